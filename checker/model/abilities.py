@@ -2,7 +2,7 @@
 
 A user's system is any object, so it may have an attribute `live` or `advice` for its own purposes. Only the public
 hooks below are looked up there, and their lists must not grow. All other hooks belong to raftframe's own systems, to
-subclasses of those or of a `Supports...` protocol, and to wrappers that forward with `__getattr__`. So a new hook
+classes that inherit them from those or from a protocol, and to wrappers that forward with `__getattr__`. So a new hook
 changes nothing for an existing system.
 """
 
@@ -26,7 +26,9 @@ PUBLIC_METHODS: Final = {
     "departure": 4,
 }
 """The hooks that a user's system may define as methods, each with its number of arguments."""
-PUBLIC_VALUES: Final = frozenset({"network", "takes_commands", "states_per_step", "ignored", "settings", "sizes"})
+PUBLIC_VALUES: Final = frozenset(
+    {"network", "takes_commands", "states_per_step", "ignored", "settings", "sizes", "rules_about_crashes"}
+)
 
 
 def hook(system: object, name: str, default: Any = None) -> Any:  # Any: each hook has its own type
@@ -36,7 +38,7 @@ def hook(system: object, name: str, default: Any = None) -> Any:  # Any: each ho
         fits = _takes(method.__func__, 1 + PUBLIC_METHODS[name]) if inspect.ismethod(method) else callable(method)
         return method if fits else default
     kind: type = type(system)
-    if name in PUBLIC_VALUES or _is_ours(kind) or not _defines(system, name):
+    if name in PUBLIC_VALUES or _is_ours(kind, name) or not _defines(system, name):
         return getattr(system, name, default)
     return default
 
@@ -46,12 +48,17 @@ def _defines(system: object, name: str) -> bool:
 
 
 @cache
-def _is_ours(kind: type) -> bool:
-    """Check whether *kind* is one of raftframe's classes, or inherits from one. `System` does not count."""
+def _is_ours(kind: type, name: str) -> bool:
+    """Check whether *kind* is one of raftframe's classes, or inherits the member *name* from one."""
     from checker.model.reachable_code import origin_of  # it is slow to import
 
-    bases = (base for base in kind.__mro__ if isinstance(base, Ability) or Protocol not in base.__bases__)
-    return any(origin_of(base.__module__) == "shipped" for base in bases)
+    ours = [base for base in kind.__mro__ if origin_of(base.__module__) == "shipped"]
+    return kind in ours or any(_declares(base, name) for base in ours)
+
+
+def _declares(kind: type, name: str) -> bool:
+    constructor = getattr(vars(kind).get("__init__"), "__code__", None)
+    return name in (*vars(kind), *inspect.get_annotations(kind), *(constructor.co_names if constructor else ()))
 
 
 @cache

@@ -150,9 +150,9 @@ def unexplored_races_of(system: System) -> str:
 def _keeps_data_of_failed_syncs(system: System) -> bool:
     """Check whether writes can fail in *system*, and it is or wraps an `ObjectSystem` without the opt-in."""
     inner: object = system
-    while inner is not None and hook(inner, "failed_sync_loses_data") is None:
+    while inner is not None and hook(inner, "_failed_sync_loses_data") is None:
         inner = hook(inner, "system")
-    is_off = inner is not None and hook(inner, "failed_sync_loses_data") is False and hook(inner, "counts_writes")
+    is_off = inner is not None and hook(inner, "_failed_sync_loses_data") is False and hook(inner, "counts_writes")
     return bool(is_off) and any(kind.name == FAIL_WRITE for kind in system.local_kinds)
 
 
@@ -163,5 +163,5 @@ def describe_fault_model(system: System, network: str, excluded: Collection[str]
     if has_files and effects.keys() - excluded and all(kind.name != FAIL_WRITE for kind in system.local_kinds):
         parts.append("no write fails or is interrupted (disk_faults=True)")
     if FAIL_WRITE not in excluded and _keeps_data_of_failed_syncs(system):
-        parts.append("a failed sync loses no data (failed_sync_loses_data=True)")
+        parts.append("a failed sync loses no data (turn on failed_sync_loses_data)")
     return "; ".join(filter(None, [*parts, unexplored_races_of(system)]))

@@ -161,6 +161,23 @@ def test_a_search_takes_no_own_attribute_for_a_hook(name, wrap, search):
     assert (found.property, found.trace.steps) == ("below_two", expected.trace.steps)
 
 
+class OwnObjects(ObjectSystem):
+    def __init__(self):
+        super().__init__(
+            NAMES, lambda name, node: CountingServer(name, NAMES, node.send), events={"add": CountingServer.count}
+        )
+        for name in {*hook_names(), "failed_sync_loses_data"} - {*dir(self)}:
+            setattr(self, name, "mine")
+
+
+@pytest.mark.extended
+def test_a_subclass_keeps_the_names_that_its_base_class_lacks():
+    system = OwnObjects()
+
+    assert (system.recovered, system.failed_sync_loses_data) == ("mine", "mine")
+    assert check(system, strategy=Unbounded(runs=5)).verdict == "pass"
+
+
 @pytest.mark.extended
 @pytest.mark.parametrize("name", WITH_OWN_ATTRIBUTES)
 def test_a_scenario_takes_no_own_attribute_for_a_hook(name, tmp_path):

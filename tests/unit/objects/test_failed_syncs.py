@@ -13,7 +13,7 @@ from checker.objects.world.write_faults import MAP_SYNC_GAP, SYNC_GAP
 from checker.workloads import Service
 from scenarios.runner import run_file
 
-OFF = "a failed sync loses no data (failed_sync_loses_data=True)"
+OFF = "a failed sync loses no data (turn on failed_sync_loses_data)"
 RECORD = b"x" * 5000  # in two pages
 
 
