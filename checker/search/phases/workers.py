@@ -101,8 +101,15 @@ class _WorkerProcess:
     def work(self, left_s: float) -> Any:
         assert self._process.stdin is not None, "it is a pipe"
         assert self._process.stdout is not None, "it is a pipe"
-        overdue = threading.Timer(limit_s := _patience_s(left_s), self._process.kill)
-        overdue.daemon, end_s = True, time.monotonic() + limit_s
+        is_overdue = False
+
+        def give_up() -> None:
+            nonlocal is_overdue
+            is_overdue = True
+            self._process.kill()
+
+        overdue = threading.Timer(limit_s := _patience_s(left_s), give_up)
+        overdue.daemon = True
         overdue.start()
         try:
             pickle.dump((self._arguments, left_s), self._process.stdin)
@@ -110,7 +117,7 @@ class _WorkerProcess:
             self._arguments = None
             return pickle.load(self._process.stdout)
         except (EOFError, OSError):
-            if time.monotonic() < end_s:
+            if not is_overdue:
                 raise
             return f"it gave no answer for {limit_s:.0f} s; search with --workers 1 to see which step does not return"
         finally:
