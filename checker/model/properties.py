@@ -35,6 +35,7 @@ from checker.model.tracebacks import (
     failed_statement,
     with_condition,
     with_details,
+    with_return,
     with_sentence,
 )
 
@@ -81,10 +82,9 @@ def raised_by_property(error: BaseException, text: str) -> str:
     return failed_assertion(error) or with_details(mistake, explain(error), PropertyMistake)
 
 
-class ReturnedFalse(str):
+class ReturnedFalse(Detailed):
     """The reason of a property that has only returned False. It shows the states, which a page shows elsewhere."""
 
-    __slots__ = ()
     BRIEF: ClassVar[str] = "it returned False"
 
 
@@ -100,6 +100,12 @@ def reason_of(answer: object, states: Mapping[ActorId, object]) -> Any:  # Any: 
     shown = ", ".join(map("".join, zip(names, texts, strict=True)))
     clipped = shown if len(shown) <= MAX_SHOWN else f"{shown[:MAX_SHOWN]}..."
     return ReturnedFalse(f"{ReturnedFalse.BRIEF}{' for ' if clipped else ''}{clipped}")
+
+
+def reason_from(function: Callable[[Any], object], argument: object, states: Mapping[ActorId, object]) -> Any:
+    """Call a plain function, and return the `reason_of` its result. Its condition names the `return`."""
+    answer = reason_of(function(argument), states)
+    return with_return(answer, function, argument) if type(answer) in (str, ReturnedFalse) and answer else answer
 
 
 def without_states(reason: str) -> str:
@@ -212,8 +218,7 @@ def properties_for(system: object, given: Iterable[AnyProperty], *, adds_own: bo
 
 
 def _check_function(function: Callable[..., Any], views: Mapping[ActorId, Any], _history: object) -> Any:
-    answer = reason_of(function(views), views)
-    return with_sentence(answer, function) if answer else answer
+    return reason_from(function, views, views)
 
 
 def as_given(checked: Property) -> object:

@@ -8,11 +8,12 @@ from __future__ import annotations
 import ast
 import linecache
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from functools import lru_cache
 from types import CodeType
 
 _FUNCTIONS = (ast.FunctionDef, ast.AsyncFunctionDef, ast.Lambda)
+_VALUE = "\0"
 
 
 def assertion_at(code: CodeType, line: int) -> str | None:
@@ -24,11 +25,21 @@ def assertion_at(code: CodeType, line: int) -> str | None:
     return _assertion_at(_source_of(code), line, code.co_varnames[: code.co_argcount])
 
 
-def sentence_in(code: CodeType, reason: str) -> str:
-    """Return the name of the `return` in *code* that has made *reason*. It is empty unless there are several."""
+def sentence_in(code: CodeType, reason: str, *, is_only_named: bool = False) -> str | None:
+    """Return the name of the text in *code* that has made *reason*, or None if it has no such text.
+
+    The name of the only text of *code* is empty, unless that *is_only_named*.
+    """
     sentences = _sentences_at(_source_of(code), code.co_firstlineno, code.co_name)
-    fitting = [text for text, pattern in sentences.items() if len(sentences) > 1 and pattern.fullmatch(reason)]
-    return f"returns '{max(fitting, key=len)}'" if fitting else ""
+    fitting = [text for text, pattern in sentences.items() if pattern.fullmatch(reason)]
+    if not fitting:
+        return None
+    return f"returns '{max(fitting, key=len)}'" if len(sentences) > 1 or is_only_named else ""
+
+
+def failing_returns(code: CodeType) -> Mapping[int, str]:
+    """Return the name of each `return` in *code* that can report a failure, by each of its lines."""
+    return _returns_at(_source_of(code), code.co_firstlineno, code.co_name)
 
 
 def _source_of(code: CodeType) -> str:
@@ -72,38 +83,86 @@ def _last_line(statement: ast.stmt) -> int:
     return statement.end_lineno or statement.lineno
 
 
-@lru_cache(maxsize=64)
-def _sentences_at(source: str, first_line: int, name: str) -> dict[str, re.Pattern[str]]:
-    """Return a pattern for each text that a function returns, by that text with `{}` for each value."""
-    functions = (
-        one
+def _nodes_of(source: str, first_line: int, name: str) -> list[ast.AST]:
+    """Return all parts of a function."""
+    return [
+        node
         for one in ast.walk(_parse(source))
         if isinstance(one, ast.FunctionDef)
         and one.name == name
-        and first_line in (one.lineno, *(decorator.lineno for decorator in one.decorator_list))
-    )
-    returned = (one.value for function in functions for one in ast.walk(function) if isinstance(one, ast.Return))
+        and first_line in (part.lineno for part in (one, *one.decorator_list))
+        for node in ast.walk(one)
+    ]
+
+
+@lru_cache(maxsize=64)
+def _returns_at(source: str, first_line: int, name: str) -> dict[int, str]:
+    nodes = _nodes_of(source, first_line, name)
+    guards = {part: f"if {_text_of(one.test)}: " for one in nodes if isinstance(one, ast.If) for part in one.body}
+    texts: list[str] = []
+    names: dict[int, str] = {}
+    returns = [one for one in nodes if isinstance(one, ast.Return)]
+    for one in sorted(returns, key=lambda statement: statement.lineno):
+        if one.value is not None and _text_of(one.value) not in ("None", "True"):
+            texts.append(text := guards.get(one, "") + _text_of(one))
+            number = f" #{texts.count(text)}" * (texts.count(text) > 1)
+            names |= dict.fromkeys(range(one.lineno, _last_line(one) + 1), text + number)
+    return names
+
+
+@lru_cache(maxsize=64)
+def _sentences_at(source: str, first_line: int, name: str) -> dict[str, re.Pattern[str]]:
+    """Return a pattern for each text that a function returns, by that text with `{}` for each value."""
+    nodes = _nodes_of(source, first_line, name)
+    variables: dict[str, list[ast.expr]] = {}
+    for node in (*_parse(source).body, *nodes):
+        match node:
+            case (
+                ast.Assign(targets=[ast.Name(id=variable)], value=value)
+                | ast.AnnAssign(target=ast.Name(id=variable), value=ast.expr() as value)
+                | ast.NamedExpr(target=ast.Name(id=variable), value=value)
+                | ast.Call(func=ast.Attribute(value=ast.Name(id=variable), attr="append"), args=[value])
+            ):
+                variables.setdefault(variable, []).append(value)
     return {
         " ".join("{}".join(pieces).split()): re.compile(".*".join(map(re.escape, pieces)), re.DOTALL)
-        for value in returned
-        for pieces in _texts_in(value)
+        for one in nodes
+        if isinstance(one, ast.Return)
+        for pieces in _texts_in(one.value, variables)
+        if "".join(pieces).strip()
     }
 
 
-def _texts_in(value: ast.expr | None) -> Iterator[list[str]]:
+def _texts_in(value: ast.expr | None, variables: Mapping[str, list[ast.expr]]) -> Iterator[list[str]]:
     """Yield the constant pieces of each text that the expression may give. Values stand between the pieces."""
+    options: list[ast.expr] = []
+    match value:
+        case ast.Name(id=name):
+            options, variables = variables.get(name, []), {**variables, name: []}
+        case ast.IfExp(body=one, orelse=other):
+            options = [one, other]
+        case ast.BoolOp(values=options) | ast.List(elts=options):
+            pass
+        case ast.Subscript(value=one) | ast.ListComp(elt=one) | ast.GeneratorExp(elt=one):
+            options = [one]
+        case ast.Call(func=ast.Attribute(value=ast.Constant(), attr="join"), args=[one]):  # the first text names it
+            yield from (pieces + [""] * bool(pieces[-1]) for pieces in _texts_in(one, variables))
+        case ast.expr():
+            yield re.split(f"{_VALUE}+", _template_of(value))
+    yield from (pieces for option in options for pieces in _texts_in(option, variables))
+
+
+def _template_of(value: ast.expr) -> str:
+    """Return the text of the expression, with _VALUE for each part that is not constant."""
     match value:
         case ast.Constant(value=str(text)):
-            yield [text]
+            return text
         case ast.JoinedStr(values=parts):
-            pieces = [""]
-            for part in parts:
-                if isinstance(part, ast.Constant):
-                    pieces[-1] += str(part.value)
-                else:
-                    pieces.append("")
-            yield pieces
-        case ast.IfExp(body=one, orelse=other):
-            yield from (*_texts_in(one), *_texts_in(other))
-        case ast.BoolOp(values=options):
-            yield from (pieces for option in options for pieces in _texts_in(option))
+            return "".join(map(_template_of, parts))
+        case ast.BinOp(left=left, op=ast.Add(), right=right):
+            return _template_of(left) + _template_of(right)
+        case ast.BinOp(left=ast.Constant(value=str(text)), op=ast.Mod()):
+            return re.sub(r"%(\(\w+\))?[-+#\d.]*[a-z%]", _VALUE, text)
+        case ast.Call(func=ast.Attribute(value=ast.Constant(value=str(text)), attr="format")):
+            return re.sub(r"\{[^{}]*\}|[{}]", _VALUE, text)
+    return _VALUE

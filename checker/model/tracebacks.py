@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import ast
+import inspect
 import linecache
 import re
 import sys
 import traceback
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
@@ -15,7 +16,7 @@ from types import CodeType, FrameType, ModuleType
 from typing import Any, Final
 
 from checker.model.description import describe, shorten
-from checker.model.statements import assertion_at, sentence_in
+from checker.model.statements import assertion_at, failing_returns, sentence_in
 
 OUR_FOLDERS: Final = tuple(
     f"{Path(__file__).resolve().parents[2] / name}/" for name in ("checker", "raftframe", "scenarios")
@@ -108,7 +109,46 @@ def with_sentence(reason: str, function: object) -> str:
     code = getattr(function, "__code__", None)
     if type(reason) is not str or code is None or code.co_filename.startswith(OUR_FOLDERS):
         return reason
-    return with_condition(reason, sentence_in(code, reason))
+    return with_condition(reason, sentence_in(code, reason) or "")
+
+
+def with_return(reason: str, function: Callable[[Any], object], argument: object) -> str:
+    """Return the *reason* for the result of `function(argument)`. Its condition names the sentence or the `return`.
+
+    If the source does not tell which one that was, the function is called again and traced.
+    """
+    code = getattr(inspect.unwrap(function), "__code__", None)
+    if code is None or code.co_filename.startswith(OUR_FOLDERS) or condition_of(reason):
+        return reason
+    is_sentence, has_several = type(reason) is str, len({*failing_returns(code).values()}) > 1
+    if is_sentence and (name := sentence_in(code, reason, is_only_named=has_several)) is not None:
+        return with_condition(reason, name)
+    if not is_sentence and not has_several:
+        return reason
+    returns = _returns_during(function, argument)
+    helpers = (one for one, _, value in returns if is_sentence and type(value) is str and value == reason)
+    sentence = next(filter(None, (sentence_in(one, reason, is_only_named=True) for one in helpers)), "")
+    lines = [line for one, line, _ in returns if one is code and has_several]
+    return with_condition(reason, sentence or (failing_returns(code).get(lines[-1], "") if lines else ""))
+
+
+def _returns_during(function: Callable[[Any], object], argument: object) -> list[tuple[CodeType, int, object]]:
+    """Call *function*, and return the code, the line and the value of each `return` in the user's code."""
+    returns: list[tuple[CodeType, int, object]] = []
+
+    def trace(frame: FrameType, event: str, value: object) -> Any:
+        if event == "return":
+            returns.append((frame.f_code, frame.f_lineno, value))
+        frame.f_trace_lines = False
+        return None if frame.f_code.co_filename.startswith(OUR_FOLDERS) else trace
+
+    outer = sys.gettrace()
+    sys.settrace(trace)
+    try:
+        function(argument)
+    finally:
+        sys.settrace(outer)
+    return returns
 
 
 def identify(error: BaseException) -> str:

@@ -21,7 +21,7 @@ from typing import Any
 from attrs import field, frozen
 
 from checker.errors import UsageError
-from checker.model.properties import Invariant, Reason, reason_of
+from checker.model.properties import Invariant, Reason, reason_from
 from checker.model.system import ActorId, State
 from checker.raft.system import RaftServer
 from raftframe.fast_evolve import fast_evolve
@@ -53,11 +53,11 @@ def application_property(function: Callable[..., Any], name: str) -> Invariant:
     if problem is not None:
         raise UsageError(f"{name} {problem}")
     if names == ["servers"]:
-        return Invariant(name, lambda servers, _history: reason_of(function(_with_own_data(servers)), {}))
+        return Invariant(name, lambda servers, _history: reason_from(function, _with_own_data(servers), {}))
 
     def judge(views: Mapping[ActorId, _ApplicationState | None], _history: object) -> Reason:
         states = {server: copy_of(view.value) for server, view in views.items() if view is not None}
-        return reason_of(function(states), states)  # type: ignore[no-any-return]  # what is no reason is a finding
+        return reason_from(function, states, states)  # type: ignore[no-any-return]  # what is no reason is a finding
 
     return Invariant(name, judge, _application_state)
 
