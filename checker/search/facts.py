@@ -33,12 +33,20 @@ class GapKind(Enum):
     LONGER_LOGS = auto()  # count: the entries of the longest log that was checked
     HOLDS_INITIALLY = auto()  # subject: the property; detail: the name of its condition
     NO_SUCCESS = auto()  # of an operation of a workload
+    NEVER_SUCCEEDS = auto()  # subject: an operation of a workload; count: its calls
     NO_RECOVERY = auto()
     WRONG_SNAPSHOT = auto()  # detail: the breach of the application's contract
 
 
 VACUOUS = frozenset(
-    {GapKind.NO_PROPERTY, GapKind.IDLE_MONITOR, GapKind.CAUSE_NEVER_HOLDS, GapKind.NEVER_QUIET, GapKind.HOLDS_INITIALLY}
+    {
+        GapKind.NO_PROPERTY,
+        GapKind.IDLE_MONITOR,
+        GapKind.CAUSE_NEVER_HOLDS,
+        GapKind.NEVER_QUIET,
+        GapKind.HOLDS_INITIALLY,
+        GapKind.NEVER_SUCCEEDS,
+    }
 )
 """These say that a property was never at risk. The other kinds say that runs were not checked."""
 

@@ -64,6 +64,10 @@ _GAPS: Final = {
     GapKind.LOOP_DOES_NOT_REPEAT: "a run that seems to violate {subject} does not repeat with its real terms",
     GapKind.LONGER_LOGS: "no run was checked beyond a log of {count} entries",
     GapKind.NO_SUCCESS: "no operation has succeeded, so no history could be wrong",
+    GapKind.NEVER_SUCCEEDS: (
+        "`{subject}` never succeeded in {count:,} calls, so none of its results was checked; "
+        "see why in a scenario: `client c1 {subject} ... => ok`"
+    ),
     GapKind.NO_RECOVERY: "no recovery check has ended, so the condition was never checked",
     GapKind.WRONG_SNAPSHOT: (
         "this search takes no snapshots, but real servers do, and those would be wrong: {detail}; "

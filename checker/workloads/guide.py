@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from random import Random
 from typing import Any, Final
@@ -13,14 +14,16 @@ from checker.runs.run import Packet, SampledRun
 from checker.search.phases.guide import Guide, Stuck
 from checker.search.phases.phase import MOST_MESSAGES, Style
 from checker.workloads.clients import WAITING
+from checker.workloads.history import CallHistory
 from checker.workloads.recovery import HASTY_ROUNDS, RecoveryEnding, ServiceRecovery, due_timers
-from checker.workloads.service import CALLS, RETRIES, Service
+from checker.workloads.service import CALLS, RETRIES, RETRY, Service
 
 CALL_WEIGHT, RETRY_WEIGHT, FAULT_WEIGHT = 5.0, 2.0, 0.4
 ROUNDS_OF_TIME: Final = (1, 1, 2, 4, 8)  # in one phase; a failure detector needs several in a row
 LATE_REQUEST_RATE: Final = 0.1  # of the requests that the service must apply once: they stay in flight for now
 ONE_KEY_RATE: Final = 0.7  # of the runs: all calls use the same key, since most bugs need several that conflict
 IMPATIENCE_RATE: Final = 0.1  # of the calls: any client makes them, and not one without an open call
+LEAST_FUTILE_CALLS: Final = 20  # of one operation, before the report warns that none has succeeded
 
 
 class ServiceGuide(Guide):
@@ -43,6 +46,21 @@ class ServiceGuide(Guide):
     def own_properties(self) -> Sequence[Property]:
         """Return the property of the workload."""
         return self.service.properties
+
+    def succeeded_operations(self, run: SampledRun) -> Collection[str]:
+        """Return the operations with a result in *run*. They all count if its history is missing or incomplete."""
+        history = next((one for one in run.checks.histories if isinstance(one, CallHistory)), None)
+        if history is None or history.problems:
+            return {str(operation[0]) for operation, _ in self.service.client_events.values()}
+        return {record.request.name for record in history.records if record.returned is not None}
+
+    def operations_without_success(self, events: Mapping[str, int], succeeded: Collection[str]) -> Mapping[str, int]:
+        """Return the calls of each operation that is frequent among the *events*, but has never *succeeded*."""
+        calls: Counter[str] = Counter()
+        for event, (operation, _) in self.service.client_events.items():
+            if operation is not RETRY and str(operation[0]) not in succeeded:
+                calls[str(operation[0])] += events.get(event, 0)
+        return {name: count for name, count in calls.items() if count >= LEAST_FUTILE_CALLS}
 
     def needed_to_recover(self) -> Collection[str]:
         """Return the budgets of the events that the fair scheduler takes."""

@@ -96,6 +96,14 @@ class Guide(Hints):
         """Check whether a request of a client has succeeded in *run*."""
         return True
 
+    def succeeded_operations(self, run: SampledRun) -> Collection[str]:
+        """Return the names of the operations of a workload that have succeeded in *run*."""
+        return ()
+
+    def operations_without_success(self, events: Mapping[str, int], succeeded: Collection[str]) -> Mapping[str, int]:
+        """Return the calls of each operation that is frequent among the *events*, but has never *succeeded*."""
+        return {}
+
     def expected_marks(self) -> Collection[str]:
         """Return the marks that the system can make. The report names those that no step has made."""
         return ()

@@ -22,7 +22,7 @@ from checker.model.system import Bounds, SupportsGaps, SupportsNetworkValidation
 from checker.model.system_info import system_name
 from checker.search.counterexample import distinct
 from checker.search.evidence import sampled_fields
-from checker.search.facts import LEAST_RUNS, MeasuredTime, Shortfall
+from checker.search.facts import LEAST_RUNS, Gap, GapKind, MeasuredTime, Shortfall
 from checker.search.phases import CLOCK_BUDGETS, NO_BOUND
 from checker.search.phases.alarm import Alarm
 from checker.search.phases.findings import Confirmations, labelled, witness_of
@@ -379,6 +379,8 @@ class _UnboundedSearch:
         own |= sampled_fields(
             problem.space, events=tally.events, delivered=tally.delivered, observations=observations, searched=searched
         )
+        futile = self._guide.operations_without_success(tally.events, tally.succeeded)
+        own["gaps"] += tuple(Gap(GapKind.NEVER_SUCCEEDS, name, count=count) for name, count in futile.items())
         return SampledReport(**_counts_of(rounds.report) | self._comparison | own)
 
     def _violations_in(self, tally: Tally) -> list[Finding]:
