@@ -11,6 +11,7 @@ A system shows writes in one of two ways:
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from typing import Final
 
 from checker.model.system import EventKind
@@ -25,6 +26,28 @@ CRASHED_IN_WRITE: Final = "crashed_in_write"
 WRITE_FAILED: Final = "write_failed"
 """The mark of a step in which an armed failure fired."""
 FAULT_MARKS: Final = frozenset({CRASHED_IN_WRITE, WRITE_FAILED})
+
+
+class FaultMark(str):
+    """One of the FAULT_MARKS, and equal to it. `write` names the write at which the fault came, as in `sync of log`."""
+
+    write = ""
+
+    @classmethod
+    def at(cls, mark: str, write: str) -> FaultMark:
+        """Return *mark* for a fault at *write*."""
+        made = cls(mark)
+        made.write = write
+        return made
+
+
+def faulty_write(marks: Iterable[object]) -> str:
+    """Return the name of the write at which a step with these *marks* met its fault, or an empty string."""
+    return next((mark.write for mark in marks if isinstance(mark, FaultMark)), "")
+
+
+WRITE_OF_ERROR: Final = "_raftframe_write"
+"""The attribute of an exception in the restart after a fault. It names the write, since that step has no marks."""
 
 CRASH: Final = "crash"
 POWER_FAILURE: Final = "power_failure"

@@ -1,7 +1,7 @@
 """Names a system in a baseline, so that its failures excuse no other system.
 
 A name is a reference, `FILE.py:NAME` or `package.module:NAME`, or else a description such as that of the built-in Raft.
-It has no settings, no mode and no path outside the project.
+It has no mode and no path outside the project. Only the name for a finding has settings, those of `--setting`.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from typing import Final
 
 from checker.model.system_info import system_name
 
-_REFERENCE: Final = re.compile(r"(.+\.py|[\w.]+):([\w.]+)(?: \(.*\))?")
+_REFERENCE: Final = re.compile(r"(.+\.py|[\w.]+):([\w.]+)(?: \((.*)\))?")
 
 
 def stored_name(reported: str, *folders: Path) -> str:
@@ -30,6 +30,12 @@ def stored_name(reported: str, *folders: Path) -> str:
         root = next((one for one in map(Path.resolve, folders) if file.is_relative_to(one)), file.parent)
         place = file.relative_to(root).as_posix()
     return f"{place}:{match[2]}"
+
+
+def settings_in(name: str) -> str:
+    """Return the end of *name* that has its settings, sorted, as in ` (batch=1, fast=true)`. It may be empty."""
+    match = _REFERENCE.fullmatch(name)
+    return f" ({', '.join(sorted(match[3].split(', ')))})" if match and match[3] else ""
 
 
 def is_same_system(stored: str, reported: str, folder: Path) -> bool:
@@ -56,6 +62,8 @@ def is_same_place(one: tuple[str, ...], other: tuple[str, ...]) -> bool:
 
 def names_object(stored: str, system: object, folder: Path) -> bool:
     """Check whether the name *stored*, of a baseline in *folder*, stands for *system* or for its factory."""
+    if settings_in(stored):
+        return False
     reported = system_name(system)
     if is_same_system(re.sub(r"(?<=, rules ).*(?=\)$)", "modified", stored), reported, folder):
         return True

@@ -8,10 +8,12 @@ a scenario, such as a typo, is never known.
 from __future__ import annotations
 
 import os
+import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from itertools import chain
 from pathlib import Path
+from typing import Final
 
 from attrs import evolve
 
@@ -27,6 +29,8 @@ from scenarios.language.settings import settings_of
 from scenarios.language.terms import Span
 from scenarios.runner.reporting import Sources
 from scenarios.runner.results import EXPECTATIONS, Failure, FileResult, InstanceResult, Verdict
+
+_SETTINGS: Final = re.compile(r" \(with the settings (.*)\)$")
 
 
 class KnownFailures:
@@ -86,11 +90,16 @@ class KnownFailures:
             return evolve(result, other_runs=())  # its recording has ended with the first failure
         runs = [evolve(result, other_runs=()), *result.other_runs]
         has_news = known is not None and not self._records
-        new = (run for run in runs if run.is_bug and has_news and known is not None and _new_failures(run, known))
+        new = (run for run in runs if run.is_bug and has_news and known and _new_failures(run, known, result))
         others = sorted((run for run in runs if not run.is_bug), key=lambda run: run.verdict is not Verdict.FAIL)
         first = next(chain(new, others if known is not None or self._records else (), runs))
         return (
-            evolve(first, seconds=result.seconds, other_runs=tuple(run for run in runs if run is not first))
+            evolve(
+                first,
+                seconds=result.seconds,
+                tried_settings=result.tried_settings,
+                other_runs=tuple(run for run in runs if run is not first),
+            )
             if result.other_runs
             else result
         )
@@ -113,7 +122,9 @@ class KnownFailures:
             return self._judge_failure(result, key)
         if _is_unexercised(result):
             return self._judge_unexercised(name, result)
-        if result.verdict is Verdict.PASS and (key in failures or name in (self._baseline.not_exercised or ())):
+        known = failures.get(key)
+        is_listed = known is not None and (not known.signatures or known.signatures != _untried(known, result))
+        if result.verdict is Verdict.PASS and (is_listed or name in (self._baseline.not_exercised or ())):
             self._notes.append(f"mended: {name} passes now; {self._record_hint} to remove its entry")
         return result
 
@@ -144,7 +155,7 @@ class KnownFailures:
                 else result
             )
         self._is_outdated |= known.system is None
-        if new := _new_failures(result, known):
+        if new := _new_failures(result, known, result):
             return evolve(result, reason=f"not in {self._baseline.path}: {'; '.join(new)}")
         for search in (one for run in (result, *result.other_runs) for one in run.explorations):
             if search.is_undecided:
@@ -175,7 +186,12 @@ class KnownFailures:
         if bugs:
             system = name_in(self._baseline, result.system)
             failures[key] = evolve(_entry_for(bugs, before), system=system, by_flag=self._by_flag)
-        elif result.unmet_premise is not None:
+        if before is not None and (untried := _untried(before, result)):
+            entry = failures.get(key, evolve(before, signatures=()))
+            checks = tuple(dict.fromkeys((*before.checks, *entry.checks)))
+            signatures = (*untried, *(entry.signatures or ()))
+            failures[key] = evolve(entry, checks=checks, signatures=signatures, why=before.why)
+        if not bugs and result.unmet_premise is not None:
             not_exercised[name] = reason or result.unmet_premise.reason
         is_kept = before is None or (key in failures and failures[key].why == before.why)
         if before is not None and not is_kept and result.verdict is not Verdict.PASS:
@@ -201,17 +217,40 @@ def _signatures_of(result: InstanceResult, *, has_conditions: bool = True) -> li
     """Return a signature for each failure. Equal lines count separately, since they check different moments."""
     signatures: list[str] = []
     for failure in result.failures:
-        whole = result.signature_of(failure)
-        signature = str(whole if has_conditions else whole.without_condition())
+        if has_conditions:
+            signature = result.located_signature_of(failure) + _suffix_for(result.settings)
+        else:
+            signature = str(result.signature_of(failure).without_condition())
         if failure.check in EXPECTATIONS or signature not in signatures:
             signatures.append(signature)
     return signatures
 
 
-def _new_failures(result: InstanceResult, known: KnownFailure) -> list[str]:
+def _suffix_for(settings: str) -> str:
+    return f" (with the settings {settings})" if settings else ""
+
+
+def _untried(known: KnownFailure, result: InstanceResult) -> tuple[str, ...]:
+    """Return the signatures in *known* that have other settings than all runs of *result*."""
+    signatures = () if known.system is None else known.signatures or ()
+    settings = ((one, match[1] if (match := _SETTINGS.search(one)) else "") for one in signatures)
+    return tuple(one for one, chosen in settings if chosen not in (result.settings, *result.tried_settings))
+
+
+def _new_failures(result: InstanceResult, known: KnownFailure, whole: InstanceResult | None = None) -> list[str]:
+    """Return the failures of one run, *result*, that *known* lacks. *whole* has all runs of its instance.
+
+    A failure that occurs with the first settings too is judged there, so a further value of a setting is no new bug.
+    """
     if known.signatures is None:
         return sorted({failure.check for failure in result.failures} - {*known.checks})
-    return list(Counter(_signatures_of(result, has_conditions=known.system is not None)) - Counter(known.signatures))
+    accepted = Counter(known.signatures)
+    if whole is not None and known.system is not None:
+        for run in (whole, *whole.other_runs):
+            is_first = run.settings != result.settings and run.settings in whole.tried_settings[:1]
+            if is_first and run.is_bug and not _new_failures(run, known):
+                accepted |= Counter(_signatures_of(evolve(run, settings=result.settings)))
+    return list(Counter(_signatures_of(result, has_conditions=known.system is not None)) - accepted)
 
 
 def _entry_for(runs: Sequence[InstanceResult], before: KnownFailure | None) -> KnownFailure:

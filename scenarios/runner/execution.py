@@ -42,7 +42,7 @@ from scenarios.runner.setting_up import (
     title_of,
     with_other_settings,
 )
-from scenarios.runner.sweep_points import SweepPoints
+from scenarios.runner.sweep_points import PointNames, SweepPoints
 from scenarios.runner.typos import typos_in
 from scenarios.runner.vacuity import warn_of_vacuous_checks
 
@@ -80,8 +80,10 @@ def execute_instance(
         is_clean |= overrides.keep_going and result.is_bug
         if run is None or not is_clean or not instance.header.tries_each_setting:
             return result, run
+        tried = [result.settings]
         for variant in with_other_settings(instance, run.setup.system):
             other, other_run = _execute_sweeps(variant, sources, handlers, overrides, to_line)
+            tried.append(other.settings)
             if result.is_bug:
                 result = _with_other_runs(result, (other, *other.other_runs))
             elif other.verdict not in (Verdict.PASS, Verdict.SKIP):
@@ -90,7 +92,7 @@ def execute_instance(
                     break
             elif result.unmet_premise is not None and other.verdict is Verdict.PASS:
                 result, run = other, other_run
-        return result, run
+        return evolve(result, tried_settings=tuple(tried)), run
 
 
 def begin_run(
@@ -130,15 +132,17 @@ def _execute_sweeps(
     """Run *instance* at each point of its sweeps. Return the first run that fails, or else the most telling one."""
     points: SweepPoints | None = SweepPoints()
     runs, warnings = [], []
+    names = PointNames()
     while points is not None:
         result, run = _execute(instance, sources, handlers, overrides, to_line, points)
+        result = _located(result, run, names, instance.header.replaced_settings)
         runs.append((result, run))
         warnings += [] if run is None else run.system_warnings
         goes_on = result.verdict is Verdict.KNOWN_BUG or (overrides.keep_going and result.is_bug)
         if run is None or (run.failures and not goes_on):
             runs = runs if any(each.is_bug for each, _ in runs) and overrides.keep_going else runs[-1:]
             break
-        has_missed = any(sweep.point is None and not fault.has_fired for sweep, fault in run.sweep_faults)
+        has_missed = any(sweep.point is None and not fault.write for sweep, fault in run.sweep_faults)
         points = points.following(has_missed=has_missed)
     result, run = min(runs, key=lambda pair: _SWEEP_VERDICTS.index(pair[0].verdict))
     if overrides.keep_going and (bugs := [pair for pair in runs if pair[0].is_bug]):
@@ -147,13 +151,29 @@ def _execute_sweeps(
     return evolve(result, seconds=sum(each.seconds for each, _ in runs), warnings=tuple(warnings)), run
 
 
+def _located(
+    result: InstanceResult, run: AnyRun | None, names: PointNames, settings: Iterable[tuple[str, str]]
+) -> InstanceResult:
+    """Return *result* with its *settings*, and each failure with the points of the sweeps that came before it."""
+    faults = [] if run is None else [fault for _, fault in run.sweep_faults]
+    points = [*zip(faults, names.of(faults), strict=True)]
+    failures = tuple(
+        evolve(
+            one, points=tuple(name for fault, name in points if name and (one.explored or fault.first_step <= one.step))
+        )
+        for one in result.failures
+    )
+    chosen = ", ".join(map("=".join, sorted(dict(settings).items())))
+    return evolve(result, failures=failures, settings=chosen, tried_settings=(chosen,))
+
+
 def _with_other_runs(result: InstanceResult, others: Iterable[InstanceResult]) -> InstanceResult:
     """Return the failed *result* with the first of *others* for each further way to fail, or to have no verdict."""
     distinct: dict[Hashable, InstanceResult] = {}
     for one in (result, *result.other_runs, *others):
         if not one.ok:
             is_undecided = any(search.is_undecided for search in one.explorations)
-            key = one.verdict, one.is_bug, is_undecided, *map(one.signature_of, one.failures)
+            key = one.verdict, one.is_bug, is_undecided, one.settings, *map(one.located_signature_of, one.failures)
             distinct.setdefault(key, evolve(one, other_runs=()))
     return evolve(result, other_runs=tuple(distinct.values())[1:])
 

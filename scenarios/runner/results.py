@@ -74,6 +74,7 @@ class Failure:
     `is_mistake` says that the line or the property is wrong, and not the system: it has a typo, or it has raised.
     `is_refusal` says that the system does something that cannot be simulated, which is a usage error.
     `signature` is set if a search found the failure; `InstanceResult.signature_of` works for every failure.
+    `points` names the write at which each earlier `sweep` has injected its fault.
     """
 
     check: str
@@ -85,6 +86,7 @@ class Failure:
     is_mistake: bool = False
     signature: Signature | None = None
     is_refusal: bool = False
+    points: tuple[str, ...] = ()
 
     @property
     def violation(self) -> Violation:
@@ -189,6 +191,8 @@ class InstanceResult:
     transcript: tuple[str, ...] = field(default=(), repr=False)  # the executed lines, with the meaning of their words
     find_origins: Callable[[], tuple[str, ...]] = field(default=tuple, repr=False, eq=False)
     other_runs: tuple[InstanceResult, ...] = field(default=(), repr=False)
+    settings: str = ""  # that `--setting` or `settings: each` has chosen for this run, as in `batch=1, fast=true`
+    tried_settings: tuple[str, ...] = ()  # the `settings` of all runs of the instance, in their order
 
     @property
     def system_info(self) -> SystemInfo:
@@ -204,6 +208,11 @@ class InstanceResult:
         """Return the signature of one of the `failures`."""
         violation = Violation(_text_of_check(failure), failure.diagnostic.label, failure.step)
         return failure.signature or Signature.of(violation, self.trace, is_shrunk=False)
+
+    def located_signature_of(self, failure: Failure) -> str:
+        """Return the signature of one of the `failures`, with the points of its sweeps."""
+        points = f" (at the {', then the '.join(failure.points)})" if failure.points else ""
+        return f"{self.signature_of(failure)}{points}"
 
     @property
     def is_bug(self) -> bool:

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Sequence
+
 from attrs import define, field
+
+from scenarios.runner.cluster.write_faults import WriteFault
 
 
 @define(eq=False)
@@ -32,3 +36,21 @@ class SweepPoints:
         while hit and hit[-1] == self._counts.get(len(hit) - 1):
             hit.pop()
         return SweepPoints([*hit[:-1], hit[-1] + 1]) if hit else None
+
+
+@define(eq=False)
+class PointNames:
+    """Names the points of all runs of a scenario, so that a write to another file changes no name."""
+
+    _points: dict[tuple[str, ...], list[int]] = field(factory=dict)  # by the earlier points of the run and the write
+
+    def of(self, faults: Sequence[WriteFault]) -> Iterator[str]:
+        """Yield a name such as `sync of log #2` for each of the *faults* of a run. It is empty if that never came."""
+        earlier: list[str] = []
+        for fault in faults:
+            alike = self._points.setdefault((*earlier, fault.write), [])
+            if fault.point not in alike:
+                alike.append(fault.point)
+            number = alike.index(fault.point) + 1
+            earlier.append(f"{fault.write} #{number}" if fault.write and number > 1 else fault.write)
+            yield earlier[-1]

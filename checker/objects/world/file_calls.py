@@ -101,7 +101,7 @@ def unlink(path: Any, *, dir_fd: int | None = None) -> None:
     if find(name, path) is None:
         fail(errno.EISDIR, path)
     del names()[name]
-    crash_point()
+    crash_point("removal", name)
 
 
 def rename(src: Any, dst: Any, *, src_dir_fd: int | None = None, dst_dir_fd: int | None = None) -> None:
@@ -114,18 +114,18 @@ def rename(src: Any, dst: Any, *, src_dir_fd: int | None = None, dst_dir_fd: int
     if source not in table or target.startswith(source + os.sep):
         fail(errno.EINVAL, src)
     if file is None:
-        failure_point()
+        failure_point("renaming", source)
         _move_folder(source, target)
-        crash_point()
+        crash_point("renaming", source)
         return
     if os.fsdecode(dst).endswith(os.sep):
         fail(errno.ENOTDIR, src)
     if disk.is_folder(target):
         fail(errno.ENOTEMPTY if source.startswith(target + os.sep) else errno.EISDIR, src)
-    failure_point()
+    failure_point("replacement", target)
     disk.add(target, file)
     del table[source]
-    crash_point()
+    crash_point("replacement", target)
 
 
 def _move_folder(source: str, target: str) -> None:
@@ -154,7 +154,7 @@ def link(src: Any, dst: Any, *, src_dir_fd: int | None = None, dst_dir_fd: int |
     if file is None or disk.exists(target):
         fail(errno.EEXIST if disk.exists(target) else errno.EPERM, src)
     disk.add(target, file)
-    crash_point()
+    crash_point("creation", target)
 
 
 def _with_both_names(function: Any) -> Any:
@@ -184,7 +184,7 @@ def truncate(path: Any, length: int) -> None:
     if file is None:
         fail(errno.EISDIR, path)
     file.resize(length)
-    crash_point()
+    crash_point("truncation", resolve(path))
 
 
 def getcwd() -> str:
@@ -246,7 +246,7 @@ def file_to_open(name: str, given: Any, flags: int, mode: int) -> File | None:
     disk.settle_maps()
     if flags & os.O_TRUNC:
         file.resize(0)
-        crash_point()
+        crash_point("truncation", name)
     return file
 
 
@@ -260,7 +260,7 @@ def _missing_file(name: str, given: Any, flags: int, mode: int) -> File | None:
         if not flags & (os.O_TRUNC | os.O_EXCL) and flags & os.O_RDWR:
             disk.note_real(name)
         disk.add(name, file := _new_file(mode))
-        crash_point()
+        crash_point("creation", name)
         return file
     if disk.is_real_folder(name):
         disk.add(name, None)
@@ -342,12 +342,12 @@ def write_to(target: OpenFile, data: Any) -> int:
         fail(errno.EBADF)
     if written and target.path != os.devnull:
         position = len(file.data) if flags & os.O_APPEND else target.position
-        failure_point()
+        failure_point("write", target.path)
         file.write(position, written)
         target.position = position + len(written)
         if flags & _SYNCS:
             disk.sync_file(file)
-        crash_point()
+        crash_point("write", target.path)
     return len(written)
 
 
@@ -397,12 +397,12 @@ def lockf(fd: int, command: int, _length: int, /) -> None:
 def fsync(fd: Any) -> None:
     """Make a file, or the names in a folder, survive a power failure."""
     target = opened(fd if isinstance(fd, int) else fd.fileno())
-    sync_point(target.file)
+    sync_point(target.file, target.path)
     if target.file is None:
         disk.sync_folder(target.path)
     else:
         disk.sync_file(target.file)
-    crash_point()
+    crash_point("sync", target.path)
 
 
 def _expect_file(path: Any, *_given: Any, dir_fd: int | None = None, **_named: Any) -> None:

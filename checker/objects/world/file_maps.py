@@ -203,11 +203,12 @@ class MemoryMap(bytearray):
                 disk.fail(errno.EINVAL)
             file, old, start = self._file, self._file.synced, self._offset + offset
             end = start + size + -size % mmap.PAGESIZE
-            sync_point(file)
+            path = next((name for name, one in disk.names().items() if one is file), "")
+            sync_point(file, path)
             disk.sync_file(file)
             old = old[: len(file.data)].ljust(len(file.data), b"\0")
             file.synced = old[:start] + file.data[start:end] + old[end:]
-            crash_point()
+            crash_point("sync", path)
 
     def close(self, *_error: object) -> None:
         """Close the map. Raise BufferError while a `memoryview` has it."""

@@ -73,7 +73,7 @@ def _control(handle: Handle, operation: int, argument: Any) -> int:
         return _answer(argument, isinstance(handle, DatabaseHandle) and handle.has_moved)
     if operation == _HAS_COMMITTED:
         store_copies()
-        crash_point()
+        crash_point("commit", handle.path)
     return _NOT_FOUND
 
 
@@ -87,7 +87,7 @@ _FILE_CALLS: Final[tuple[tuple[Any, ...], ...]] = (  # each function with its ar
     (_read, c_void_p, c_int, c_int64),
     (lambda handle, data, size, offset: handle.write(read_bytes(data, size), offset), c_void_p, c_int, c_int64),
     (lambda handle, size: handle.truncate(size), c_int64),
-    (lambda handle, _flags: _IO_ERROR if write_fails() else handle.sync(), c_int),
+    (lambda handle, _flags: _IO_ERROR if write_fails("sync", handle.path) else handle.sync(), c_int),
     (lambda handle, size: _answer(size, handle.size()), _INT64),
     (lambda handle, level: handle.lock(level), c_int),
     (lambda handle, level: handle.unlock(level), c_int),

@@ -11,9 +11,10 @@ from __future__ import annotations
 
 import copy
 import errno
+import os
 from typing import Final
 
-from checker.model.write_faults import FAIL, POWER_FAILURE, WRITE_FAILED
+from checker.model.write_faults import FAIL, POWER_FAILURE, WRITE_FAILED, FaultMark
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.world import disk
 from checker.objects.world.node import Node
@@ -30,11 +31,11 @@ MAP_SYNC_GAP: Final = (
 
 
 class CrashImage:
-    """The disk of *node*, and the output of its step, at this moment."""
+    """The disk of *node*, and the output of its step, at this moment. *write* names the latest write."""
 
-    def __init__(self, node: Node, *, loses_power: bool = False) -> None:
+    def __init__(self, node: Node, write: str = "", *, loses_power: bool = False) -> None:
         disk.settle_maps()
-        self.loses_power = loses_power
+        self.write, self.loses_power = write, loses_power
         tables = {name: vars(node.memory)[name] for name in ("files", "synced") if node.memory.has(name)}
         copies = {file: copy.copy(file) for table in tables.values() for file in table.values()}
         self._tables = {name: {path: copies[file] for path, file in table.items()} for name, table in tables.items()}
@@ -46,32 +47,32 @@ class CrashImage:
         vars(node.memory).update(self._tables)
 
 
-def crash_point() -> None:
-    """Count a write that has happened."""
+def crash_point(kind: str, path: str) -> None:
+    """Count a write of this *kind* that has happened at *path*."""
     node = RUNNING.node
     armed = node.memory.armed_fault
     if armed is not None and armed[0] != FAIL and _is_due(node):
-        node.crash_image = CrashImage(node, loses_power=armed[0] == POWER_FAILURE)
+        node.crash_image = CrashImage(node, _name_of(kind, path), loses_power=armed[0] == POWER_FAILURE)
 
 
-def write_fails() -> bool:
+def write_fails(kind: str, path: str) -> bool:
     """Count a write that is about to happen, and check whether it must fail."""
     node = RUNNING.node
     armed = node.memory.armed_fault
     if armed is None or armed[0] != FAIL or not _is_due(node):
         return False
-    node.mark(WRITE_FAILED)
+    node.mark(FaultMark.at(WRITE_FAILED, _name_of(kind, path)))
     node.memory.has_failed_write = True
     return True
 
 
-def failure_point() -> None:
+def failure_point(kind: str, path: str) -> None:
     """Raise OSError if `write_fails`."""
-    if write_fails():
+    if write_fails(kind, path):
         disk.fail(errno.EIO, hint=INJECTED)
 
 
-def sync_point(file: disk.File | None) -> None:
+def sync_point(file: disk.File | None, path: str) -> None:
     """Raise OSError if the sync of *file*, or with None that of a folder, must fail.
 
     A write into a map that changes no byte cannot be seen. A mapped file therefore loses no data, or code that writes
@@ -79,7 +80,7 @@ def sync_point(file: disk.File | None) -> None:
     """
     node = RUNNING.node
     is_mapped = any(one is not None and one.shows(file) for one in (reference() for reference in node.memory.maps))
-    if write_fails():
+    if write_fails("sync", path):
         if file is not None and node.failed_sync_loses_data and not is_mapped:
             file.drop_dirty_pages()
         elif file is not None:
@@ -96,6 +97,13 @@ def is_fail_stop(node: Node, error: BaseException | None) -> bool:
     while error is not None and INJECTED not in str(error) and "disk I/O error" not in str(error):  # as SQLite says
         error = error.__cause__ or error.__context__
     return error is not None and node.memory.has_failed_write
+
+
+def _name_of(kind: str, path: str) -> str:
+    """Return a name that is the same in each checkout. Of a file outside the node's folder, it has the last part."""
+    inner = (path + os.sep).removeprefix(RUNNING.node.folder.rstrip(os.sep) + os.sep).rstrip(os.sep)
+    name = inner.rpartition(os.sep)[2] if inner.startswith(os.sep) else inner
+    return f"{kind} of {name}" if name else kind
 
 
 def _is_due(node: Node) -> bool:

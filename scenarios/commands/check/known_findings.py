@@ -12,7 +12,7 @@ from checker.search.known import KnownFindings, entry_of, may_be_known, without_
 from checker.search.report import Report
 from checker.search.wording import shortfall, why_void
 from checker.traces.baseline import Baseline
-from checker.traces.system_names import is_same_system
+from checker.traces.system_names import is_same_system, settings_in
 from scenarios.baseline import name_in, open_baseline, project_baseline
 from scenarios.commands.check.flags import CheckOptions
 from scenarios.commands.common import counted
@@ -40,7 +40,12 @@ def findings_for(baseline: Baseline | None, system: str) -> Mapping[str, str]:
     """Return the findings of *baseline* that apply to the *system* of a verdict."""
     if baseline is None:
         return {}
-    return KnownFindings(baseline, lambda name: is_same_system(name, system, baseline.path.parent))
+    return KnownFindings(baseline, lambda name: _covers(baseline, name, system))
+
+
+def _covers(baseline: Baseline, name: str, system: str) -> bool:
+    """Check whether the stored *name* stands for *system*. A search without `--setting` has drawn all settings."""
+    return is_same_system(name, system, baseline.path.parent) and settings_in(name) in ("", settings_in(system))
 
 
 def record_findings(baseline: Baseline, report: Report) -> str:
@@ -56,8 +61,8 @@ def record_findings(baseline: Baseline, report: Report) -> str:
             findings.pop(replaced, None)
         findings.setdefault(signature, outdated.get(replaced or "") or without_states(violation.reason))
         names = systems.setdefault(signature, [])
-        if not any(is_same_system(name, report.system, baseline.path.parent) for name in names):
-            names.append(name_in(baseline, report.system))
+        if not any(_covers(baseline, name, report.system) for name in names):
+            names.append(name_in(baseline, report.system) + settings_in(report.system))
     baseline.write()
     return f"{baseline.path} has {counted(len(baseline.findings), 'finding')}"
 

@@ -98,7 +98,7 @@ class SimCluster(BuiltInCluster):
             self._fail(name, f"{type(writes[-1]).__name__}: the disk fails", step, cause)
             if not self.is_up(name):
                 self.start(name)
-        fault.fire()
+        fault.fire(type(writes[-1]).__name__)
         return True
 
     # Deferred writes and applications (option `async_storage`)

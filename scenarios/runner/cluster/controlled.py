@@ -545,6 +545,8 @@ class Cluster:
         if type(event) is Local and (budget := self.setup.kinds[event.kind].budget) is not None:
             self.used[budget] = self.used.get(budget, 0) + 1
         self.recorder.remember_reaction(before, event, result_of(step, violations))
+        if self.write_fault is not None and self.write_fault.server == name:
+            self.write_fault.see(step, violations)
         if violations:
             self._record_errors(name, violations, cause)
             return ()

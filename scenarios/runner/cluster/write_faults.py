@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Final
 
-from checker.model.step_runner import Outcomes
+from checker.model.step_runner import HandlerError, Outcomes, StepViolation
+from checker.model.system import Step
 from checker.model.write_faults import (
     CRASH,
     CRASHED_IN_WRITE,
@@ -14,6 +15,7 @@ from checker.model.write_faults import (
     FAULT_MARKS,
     POWER_FAILURE,
     arming_kind,
+    faulty_write,
 )
 from scenarios.runner.cluster.controlled import Cluster, StepCause
 from scenarios.runner.errors import ActionError
@@ -26,11 +28,15 @@ class CrashPointReached(Exception):
 
 
 class WriteFault:
-    """A crash or power failure of *server* after its write number *point* from now, or the failure of that write."""
+    """A crash or power failure of *server* after its write number *point* from now, or the failure of that write.
+
+    `write` names that write without its number, once the fault has come, even if the restart then raises.
+    `first_step` is the number of the first step that the fault can have changed.
+    """
 
     def __init__(self, cluster: Cluster, server: str, fault: str, point: int) -> None:
         self.cluster, self.server, self.fault, self.point = cluster, server, fault, point
-        self.has_fired = False
+        self.has_fired, self.write, self.first_step = False, "", 0
         self.pick_loss: Callable[[int], int] = lambda count: count  # one of so many, counted from 1
         self._loss: str | None = None
 
@@ -53,14 +59,22 @@ class WriteFault:
                 self._loss = choice = losses[self.pick_loss(len(losses)) - 1]
         return choice
 
+    def see(self, step: Step, violations: Sequence[StepViolation]) -> None:
+        """Note the write that the next step of the server names, before the step is recorded."""
+        errors = (one.reason.write for one in violations if isinstance(one.reason, HandlerError))
+        if not self.write and (write := faulty_write(step.marks) or next(errors, "")):
+            self.write, self.first_step = write, self.cluster.step_count + 1
+
     def after_step(self, kind: str | None, marks: Sequence[str]) -> None:
         """Observe a step of the server. *kind* is that of a local event."""
 
     def end(self) -> None:
         """Take the last chance to fire, after the block."""
 
-    def fire(self) -> None:
-        """Record that the fault has come. Raise CrashPointReached for a crash."""
+    def fire(self, write: str = "write") -> None:
+        """Record that the fault has come, at *write* unless its step names one. Raise CrashPointReached for a crash."""
+        if not self.write:
+            self.write, self.first_step = write, self.cluster.step_count
         self.has_fired = True
         self.cluster.note(f"sweep: {self}")
         if self.fault != FAIL:
@@ -87,7 +101,7 @@ class ArmedFault(WriteFault):
 class PendingWriteFault(WriteFault):
     """For a system whose writes complete in events of their own."""
 
-    _completed = 0
+    _completed, _write = 0, "write"
 
     def begin(self) -> None:
         self.after_step(None, ())
@@ -95,11 +109,13 @@ class PendingWriteFault(WriteFault):
     def after_step(self, kind: str | None, marks: Sequence[str]) -> None:
         cluster = self.cluster
         self._completed += kind in cluster.setup.write_kinds
+        if kind not in cluster.setup.write_kinds:  # such a system names no file
+            self._write = "write" if kind is None else f"write after {kind}"
         if self.fault == CRASH:
             if self._completed == self.point:
-                self.fire()
+                self.fire(self._write)
         elif self._completed >= self.point - 1 and _is_possible(cluster, self.server, FAIL_WRITE):
-            self.fire()
+            self.fire(self._write)
             cluster.local(self.server, FAIL_WRITE)
             cluster.flush(self.server)
 

@@ -402,3 +402,211 @@ def test_an_entry_of_format_2_is_accepted_with_a_hint_until_it_is_recorded_again
     assert (old.exit_code, "hint:" in old.output, new.exit_code, "hint:" in new.output) == (0, True, 0, False)
     entry = stored()["failures"]["a.scenario"]
     assert (len(entry["signatures"]), entry["why"]) == (2, "ticket 7")
+
+
+TWO_FILES = """
+import os
+from checker import ObjectSystem
+def put(name, *parts):
+    draft = name if name in BUGS else f"{name}.new"
+    for number, part in enumerate(parts):
+        with open(draft, "a" if number else "w") as file:
+            file.write(part)
+    os.replace(draft, name)
+class Saver:
+    def __init__(self, name, node):
+        self.texts = [open(name).read() for name in "xy" if os.path.exists(name)]
+        if "parses" in BUGS:
+            self.numbers = list(map(int, self.texts))
+    def save(self):
+        if "logs" in BUGS:
+            put("log", "1")
+        put("x", "1")
+        put("y", "1")
+        for bug in ("first", "second"):
+            with open("marks", "a") as file:
+                file.write("!" if bug in BUGS else ".")
+system = ObjectSystem(["a"], Saver, events={"save": Saver.save})
+class Marker(Saver):
+    def __init__(self, name, node):
+        self.texts = [""] if os.path.exists("marks") and open("marks").read().endswith("!") else []
+marking = ObjectSystem(["a"], Marker, events={"save": Marker.save})
+def intact(nodes):
+    return "" not in nodes["a"].texts
+"""
+
+
+@pytest.mark.parametrize(
+    ("fault", "system", "common", "known", "other", "new"),
+    [
+        ("crash", "system", "", "x", "y", "intact (at the creation of y)"),
+        ("crash", "system", "parses", "x", "y", "[ValueError in Saver.__init__] (at the creation of y)"),
+        ("fail", "system", "", "x", "y", "intact (at the write of y)"),
+        ("fail", "system", "parses", "x", "y", "[ValueError in Saver.__init__] (at the write of y)"),
+        ("crash", "marking", "", "first", "second", "intact (at the write of marks #2)"),
+    ],
+)
+def test_a_known_point_of_a_sweep_excuses_no_other_one(fault, system, common, known, other, new):
+    write(TWO_FILES, common, known)
+    scenario(f"invariant: subject.py:intact\nsweep {fault} a\n  save a\nrestart a", system)
+    run(RECORD)
+
+    results = []
+    for bugs in ((known, "logs"), (known, other), (other,)):
+        write(TWO_FILES, common, *bugs)
+        results.append(run(KNOWN))
+
+    assert [done.exit_code for done in results] == [0, 1, 1], results[0].output
+    assert all(new in done.output for done in results[1:]), results[1].output
+
+
+BATCHING = """
+from checker import EventKind, Step
+class Batching:
+    actors, local_kinds = ("a",), (EventKind("work", "work"),)
+    def __init__(self, batch=(8, 1), mode=MODES):
+        self.settings = {"batch": batch, "mode": mode}
+    def with_settings(self, values):
+        return Batching(**self.settings | {name: (value,) for name, value in values.items()})
+    def initial(self, actor):
+        return 0
+    def step(self, actor, state, event):
+        if {"always", *(values[0] for values in self.settings.values())} & {*BUGS}:
+            raise KeyError
+        return Step(1)
+system = Batching()
+""".replace("MODES", '("safe", "fast")')
+
+
+@pytest.mark.parametrize("header", ["settings: each\n", ""])
+def test_a_failure_with_one_setting_excuses_none_with_another(header):
+    small, fast = "--setting=batch=1", "--setting=mode=fast"
+    write(BATCHING, 1)
+    scenario(f"{header}work a")
+    run(RECORD, *[small] * (not header))
+
+    same = run(KNOWN, small)
+    write(BATCHING, "fast")
+    other = run(KNOWN, *[fast] * (not header))
+
+    assert (same.exit_code, other.exit_code) == (0, 1), same.output
+    assert "(with the settings mode=fast)" in other.output
+
+
+def test_recording_one_setting_keeps_the_failures_of_another():
+    write(BATCHING, 1, "fast")
+    scenario("work a")
+    flags = ["--setting=batch=1"], ["--setting=mode=fast"], []
+
+    for flag in flags:
+        run(RECORD, *flag)
+    results = [run(KNOWN, *flag) for flag in flags]
+
+    assert [(done.exit_code, "mended" in done.output) for done in results] == [(0, False)] * 3
+
+
+def test_a_failure_with_every_setting_stays_known_with_a_further_value():
+    write(BATCHING, "always")
+    scenario("settings: each\nwork a")
+    run(RECORD)
+
+    write(BATCHING.replace('"fast")', '"fast", "lazy")'), "always")
+
+    assert run(KNOWN).exit_code == 0
+
+
+def test_a_finding_with_one_setting_excuses_none_with_another():
+    write(BATCHING, 1, "fast")
+    search("--bound=work=1", "--setting=batch=1", RECORD)
+
+    results = [search("--bound=work=1", f"--setting={pair}", KNOWN) for pair in ("batch=1", "mode=fast")]
+
+    assert [done.exit_code for done in results] == [0, 1]
+
+
+OVERDRAWN = "it is overdrawn"
+
+
+def through_variables(counts):
+    if counts["a"]:
+        why = f"a has {counts['a']}"
+        return why  # noqa: RET504
+    if counts["b"]:
+        why = "b has " + str(counts["b"])
+        return why  # noqa: RET504
+    return None
+
+
+def through_one_return(counts):
+    why = None
+    if counts["a"]:
+        why = "a has {}".format(counts["a"])
+    elif counts["b"]:
+        why = OVERDRAWN
+    return why
+
+
+def through_a_list(counts):
+    problems = []
+    if counts["a"]:
+        problems.append("a has %d" % counts["a"])  # noqa: UP031
+    if counts["b"]:
+        problems.append(f"b has {counts['b']}")
+    return "; ".join(problems) or None
+
+
+def problem_of_a(counts):
+    return f"a has {counts['a']}" if counts["a"] else None
+
+
+def problem_of_b(counts):
+    return f"b has {counts['b']}" if counts["b"] else None
+
+
+def through_helpers(counts):
+    return problem_of_a(counts) or problem_of_b(counts)
+
+
+def through_false(counts):
+    if counts["a"]:
+        return False
+    if counts["b"]:  # noqa: SIM103
+        return False
+    return True
+
+
+def through_values(counts):
+    if counts["a"]:
+        return str(counts)
+    return repr(counts) if counts["b"] else None
+
+
+@pytest.mark.parametrize("strategy", [Full(), Unbounded(seed=1, runs=20, workers=1)])
+@pytest.mark.parametrize(
+    "invariant", [through_variables, through_one_return, through_a_list, through_helpers, through_false, through_values]
+)
+def test_each_way_to_return_a_failure_is_one_bug_whatever_its_values(invariant, strategy):
+    bounds = Bounds({"adds": 3})
+
+    report = check(Counters(), properties=[invariant], bounds=bounds, strategy=strategy, stop_at_first=False)
+
+    assert sorted([one.actor for one in found.schedule] for found in report.violations) == [["a"], ["b"]]
+
+
+ONCE = """\
+    last = 0
+    def start(self, request):
+        if request.id > self.last:
+            self.last = request.id
+            self.apply(request)
+    def apply("""
+
+
+@pytest.mark.parametrize(("bug", "names"), [("cas hangs", ["`cas`"]), ("", [])])
+def test_a_pass_warns_of_an_operation_that_never_succeeds(bug, names, monkeypatch, recwarn):
+    write(STORE.replace("    def start(", ONCE).replace('"clients": 1', '"clients": 1, "retries": True'), bug)
+
+    report = check(load(monkeypatch).system, strategy=Unbounded(seed=1, runs=40, workers=1))
+
+    assert report.verdict == "pass"
+    assert [text.split()[0] for text in report.warnings if "never succeeded" in text] == names
