@@ -85,14 +85,12 @@ def _last_line(statement: ast.stmt) -> int:
 
 def _nodes_of(source: str, first_line: int, name: str) -> list[ast.AST]:
     """Return all parts of a function."""
-    return [
-        node
-        for one in ast.walk(_parse(source))
-        if isinstance(one, ast.FunctionDef)
-        and one.name == name
-        and first_line in (part.lineno for part in (one, *one.decorator_list))
-        for node in ast.walk(one)
-    ]
+    for one in ast.walk(_parse(source)):
+        if isinstance(one, ast.FunctionDef) and one.name == name:
+            first_lines = [one.lineno, *(decorator.lineno for decorator in one.decorator_list)]
+            if first_line in first_lines:
+                return [*ast.walk(one)]
+    return []
 
 
 @lru_cache(maxsize=64)
