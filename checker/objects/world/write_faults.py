@@ -14,7 +14,7 @@ import errno
 import os
 from typing import Final
 
-from checker.model.write_faults import FAIL, POWER_FAILURE, WRITE_FAILED, FaultMark
+from checker.model.write_faults import CRASH, FAIL, POWER_FAILURE, SEARCHED_FAULTS, WRITE_FAILED, FaultMark
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.world import disk
 from checker.objects.world.node import Node
@@ -27,6 +27,14 @@ SYNC_GAP: Final = (
 MAP_SYNC_GAP: Final = (
     "a sync of a memory-mapped file succeeded after a failed sync and stored everything, but Linux may have dropped "
     "the data: that is not modelled"
+)
+LATE_CRASH_GAP: Final = (
+    f"searches crash only at the first {len(SEARCHED_FAULTS[CRASH])} writes of a step, and a step has more: "
+    "`sweep crash` in a scenario tries all"
+)
+LATE_FAILURE_GAP: Final = (
+    f"searches fail only the first {len(SEARCHED_FAULTS[FAIL])} writes of a step, and a step may have more: "
+    "`sweep fail` in a scenario tries all"
 )
 
 
@@ -51,7 +59,9 @@ def crash_point(kind: str, path: str) -> None:
     """Count a write of this *kind* that has happened at *path*."""
     node = RUNNING.node
     armed = node.memory.armed_fault
-    if armed is not None and armed[0] != FAIL and _is_due(node):
+    if node.crash_image is not None:
+        _count_write(node, CRASH)
+    elif armed is not None and armed[0] != FAIL and _is_due(node):
         node.crash_image = CrashImage(node, _name_of(kind, path), loses_power=armed[0] == POWER_FAILURE)
 
 
@@ -111,4 +121,17 @@ def _is_due(node: Node) -> bool:
     if not node.choices.is_open:  # a property that reads the node consumes no fault
         return False
     disk.set_or_forget(node.memory, "armed_fault", (fault, writes - 1) if writes > 1 else None)
+    _count_write(node, fault)
     return writes == 1
+
+
+def _count_write(node: Node, fault: str) -> None:
+    """Note a gap if this step has writes that no search can aim *fault* at.
+
+    A step often ends at a failed write, so the last one that a search reaches already counts as a sign of more.
+    """
+    node.armed_writes += 1
+    if fault == FAIL and node.armed_writes >= len(SEARCHED_FAULTS[FAIL]):
+        node.gaps.add(LATE_FAILURE_GAP)
+    elif fault != FAIL and node.armed_writes > len(SEARCHED_FAULTS[fault]):
+        node.gaps.add(LATE_CRASH_GAP)
