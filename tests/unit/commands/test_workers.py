@@ -155,6 +155,14 @@ def test_ctrl_c_keeps_the_results_so_far(call, monkeypatch):
     assert (interrupted["id"], interrupted["reason"]) == ("2.scenario", "interrupted in line 5")
 
 
+def test_ctrl_c_while_the_files_load_prints_an_empty_report(call):
+    write_suite("go", system=f"{SYSTEM}raise KeyboardInterrupt")
+
+    code, output, _ = call("run", ".", "--json")
+
+    assert (code, json.loads(output)["interrupted"], instances_in(output)) == (130, True, [])
+
+
 @pytest.mark.extended
 def test_hanging_workers_end_with_a_killed_parent(call):
     write_suite("hang", "interrupt", system=SYSTEM.replace("SIGINT", "SIGKILL"))
