@@ -40,11 +40,14 @@ type send struct {
 
 // Call sends a request, and blocks until its response arrives or the call fails. It takes and fills values for
 // encoding/json.
+//
+// The network may lose, delay, reorder and duplicate messages, also those of a node to itself. So the peer may serve one
+// call several times. To turn duplicates off, add "--without=duplicates" to the Flags of raftframetest.Search.
 func (n *Node) Call(to, method string, args, reply any) error {
 	return n.Go(to, method, args)(reply)
 }
 
-// Go sends a request at once, and returns the function that waits for its response. reply may be nil.
+// Go sends the request of a [Node.Call] at once, and returns the function that waits for its response. reply may be nil.
 func (n *Node) Go(to, method string, args any) func(reply any) error {
 	encoded, fields := encodeDescribed(args)
 	n.serials[to]++
@@ -66,8 +69,9 @@ func (n *Node) Go(to, method string, args any) func(reply any) error {
 	}
 }
 
-// Send sends a one-way message, which the network may lose or delay like a request. It does not block. The peer gets it
-// in [Service.Serve], whose results are dropped.
+// Send sends a one-way message, which the network may lose, delay, reorder or duplicate. It does not block. The peer
+// gets it in [Service.Serve], whose results are dropped. The flag "--without=duplicates" turns duplicates off; see
+// [Node.Call].
 func (n *Node) Send(to, method string, args any) {
 	encoded, fields := encodeDescribed(args)
 	n.send(to, Message{Method: method, Args: encoded}, fields)

@@ -4,7 +4,7 @@
 // all its goroutines are blocked. The caller's contract:
 //
 //  1. Build with the overlay of raftframe/goroutines/overlay, and call [Main].
-//  2. The service talks to others only through [Node.Call], [Node.Go] and [Node.Send].
+//  2. The service talks to others only through [Node.Call], [Node.Go] and [Node.Send]. A message may arrive twice.
 //  3. It keeps what survives a crash in files ([Node.WriteFile]), in [Node.Disk], or in [Node.Folder].
 //  4. Time passes only in [Node.Pass]. Call it in the events that stand for timers.
 //  5. The service changes no global variable, and takes nothing from math/rand or crypto/rand before [Main].
