@@ -2,9 +2,13 @@ package fsmtest
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"net"
+	"os"
+	"syscall"
 	"testing/iotest"
 )
 
@@ -12,6 +16,39 @@ var errWrite = errors.New("simulated I/O error")
 
 // errRead has the way out, since it is all that a user sees if Restore calls log.Fatal.
 var errRead = errors.New("simulated I/O error (if Restore ends the process here, set RestoreExits in fsmtest.Machine)")
+
+// closedErrors are those of a source that has gone away. None is a timeout, after which a Restore may try for ever.
+var closedErrors = []error{
+	io.ErrClosedPipe,
+	context.Canceled,
+	&os.PathError{Op: "read", Path: "snapshot", Err: os.ErrClosed},
+	&net.OpError{Op: "read", Net: "tcp", Err: net.ErrClosed},
+	&net.OpError{Op: "read", Net: "tcp", Err: os.NewSyscallError("read", syscall.ECONNRESET)},
+}
+
+// readFault is a reader's error after a part of a snapshot.
+type readFault struct {
+	offset, size int
+	err          error
+}
+
+func (f readFault) String() string {
+	text := fmt.Sprintf("Read failed after %d of %d bytes", f.offset, f.size)
+	if f.err != errRead {
+		text += fmt.Sprintf(" with %q", f.err)
+	}
+	return text
+}
+
+// readFaults has errRead and io.ErrUnexpectedEOF at each place. The closedErrors take turns, which saves time.
+func (one trial) readFaults(size int) (faults []readFault) {
+	for i, offset := range one.faultPlaces(size) {
+		for _, err := range []error{errRead, io.ErrUnexpectedEOF, closedErrors[i%len(closedErrors)]} {
+			faults = append(faults, readFault{offset, size, err})
+		}
+	}
+	return faults
+}
 
 // sink behaves like that of FileSnapshotStore: only the first call of Close or Cancel has an effect.
 type sink struct {
@@ -74,21 +111,20 @@ func (c *checker) persistTo(target *sink, one trial) {
 }
 
 func failingReader(c *checker, one trial, replay history) {
-	c.restoreWithFaults(one, func(in *instance, offset, size int, err error) {
+	c.restoreWithFaults(one, func(in *instance, fault readFault, err error) {
 		if err == nil {
-			who := fmt.Sprintf("Read failed after %d of %d bytes, but Restore returned nil, and the replica", offset, size)
-			in.follow(who, one, replay, one.cut)
+			in.follow(fault.String()+", but Restore returned nil, and the replica", one, replay, one.cut)
 		}
 	})
 }
 
 // failedRestore demands the old state: the library only logs the error, and goes on with the entries of the old log.
 func failedRestore(c *checker, one trial, replay history) {
-	c.restoreWithFaults(one, func(in *instance, offset, size int, err error) {
+	c.restoreWithFaults(one, func(in *instance, fault readFault, err error) {
 		if err == nil {
 			return
 		}
-		who := fmt.Sprintf("Read failed after %d of %d bytes, Restore returned an error, and the replica", offset, size)
+		who := fault.String() + ", Restore returned an error, and the replica"
 		expect(in.state(), replay.states[one.used], "%s has lost its state %s", who, after(one.used))
 		if !one.reusesInstances() { // only later responses show the fields that State leaves out
 			in.follow(who, one, replay, one.used)
@@ -97,30 +133,30 @@ func failedRestore(c *checker, one trial, replay history) {
 }
 
 // restoreWithFaults fails the reader of Restore at each offset, and calls judge unless Restore panics.
-func (c *checker) restoreWithFaults(one trial, judge func(in *instance, offset, size int, err error)) {
+func (c *checker) restoreWithFaults(one trial, judge func(in *instance, fault readFault, err error)) {
 	if c.restoreExits {
 		return
 	}
 	data := c.snapshotOf(one)
-	for offsets := one.faultPlaces(len(data)); len(offsets) > 0; {
+	for faults := one.readFaults(len(data)); len(faults) > 0; {
 		c.with(0, func(in *instance) {
 			in.apply(one.log[:one.used])
-			for isUsable := true; isUsable && len(offsets) > 0; {
+			for isUsable := true; isUsable && len(faults) > 0; {
 				var err error
-				offset := offsets[0]
-				offsets = offsets[1:]
-				source := io.MultiReader(bytes.NewReader(data[:offset]), iotest.ErrReader(errRead))
+				fault := faults[0]
+				faults = faults[1:]
+				source := io.MultiReader(bytes.NewReader(data[:fault.offset]), iotest.ErrReader(fault.err))
 				if in.stops(func() { err = in.fsm.Restore(io.NopCloser(source)) }) {
 					return
 				}
-				judge(in, offset, len(data), err)
+				judge(in, fault, err)
 				isUsable = err != nil && one.reusesInstances()
 			}
 		})
 	}
 }
 
-// reusesInstances reports whether an instance whose Restore has failed serves for the next offset too, which saves time.
+// reusesInstances reports whether an instance whose Restore has failed serves for the next fault too, which saves time.
 func (one trial) reusesInstances() bool { return one.faults == manyFaults }
 
 // faultPlaces returns the numbers from 0 to last, or an evenly spaced selection if they are too many.
