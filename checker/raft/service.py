@@ -28,10 +28,13 @@ CALM_RATE: Final = 0.5  # a run has partitions and restarts, but messages on ope
 ELECTION_RATE: Final = 0.7  # a phase without a working leader is an election
 FAILOVER_RATE: Final = 0.15  # a phase with a working leader replaces it, with calls before and after
 LATE_RESPONSE_RATE: Final = 0.5  # the old leader has a call whose responses arrive only after the failover
+STEP_DOWN_RATE: Final = 0.5  # the old leader's lease expires during its calls, before it learns of the new term
 CALL_RATE: Final = 0.4  # any other phase is a few calls
 LEADER_RATE: Final = 0.8  # a call goes to a server that thinks it leads
 LEADER_VICTIM_RATE: Final = 0.5  # a partition cuts such a server off
 MOST_CALLS: Final = 4  # in one phase
+MOST_LEASE_TICKS: Final = 12  # each is a fifth of an election timeout, and a leader steps down within two
+MOST_ELECTIONS: Final = 3  # in one failover; the first candidate may lack entries
 
 
 def is_on_raft(system: System) -> bool:
@@ -143,10 +146,22 @@ class RaftServiceStyle(ServiceStyle):
         if self.run.happen(candidate, "timeout"):
             self.work(candidate)
 
+    def _elect_another(self) -> set[int]:
+        """Hold elections until the moment at which a server becomes leader. Return it, or none if they all fail."""
+        before = set(self._leaders())
+        for _ in range(MOST_ELECTIONS):
+            self._elect()
+            most = MOST_MESSAGES * len(self.actors)
+            self.flow(self.closed, most, lambda: not before.issuperset(self._leaders()), is_sure=True)
+            if elected := set(self._leaders()) - before:
+                return elected
+        return set()
+
     def _fail_over(self, old: int) -> None:
         """Call the new leader before its first entry commits, and then the old one before it learns of the new term.
 
-        A read is stale at the first without a barrier, and at the second without a fresh majority.
+        A read is stale at the first without a barrier, and at the second without a fresh majority. The pending calls of
+        the old leader end in either way that deposes it: its lease expires, or the partition heals.
         """
         run, inward = self.run, {(other, old) for other in self.actors if other != old}
         self._call_at(old)
@@ -154,19 +169,26 @@ class RaftServiceStyle(ServiceStyle):
             self.closed = inward
             self._call_at(old)
         self.closed = inward | {(old, other) for other, _ in inward}
-        before = self._leaders()
-        self._elect()
-        self.flow(self.closed, MOST_MESSAGES * len(self.actors), lambda: self._leaders() != before, is_sure=True)
-        for new in set(self._leaders()).difference(before):
+        for new in self._elect_another():
             first_entries = run.sent[:]
             run.sent.clear()
             self._call_at(new)
             run.sent[:0] = first_entries
             self.spread()
-            self._call_at(new)
-            self._call_at(old)
+            for server in (new, new, old, old):  # two calls are more often a write at one, and a read at the other
+                self._call_at(server)
+            if self.chance(STEP_DOWN_RATE):
+                self._outlast_lease(old)
             run.sent += [one for one in run.flight if one.target == old][-MOST_OLD:]
             self.closed = ()
+        self.spread()
+
+    def _outlast_lease(self, leader: int) -> None:
+        """Advance the clock of *leader* until it steps down. The event `expire` would lose its replies to clients."""
+        for _ in range(MOST_LEASE_TICKS):
+            if leader not in self._leaders() or not self.run.happen(leader, "elapse"):
+                break
+            self.work(leader)
         self.spread()
 
     def _call(self) -> None:
