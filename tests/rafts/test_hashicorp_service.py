@@ -131,6 +131,7 @@ def test_a_correct_read_passes(read):
         ("shared_verification", "during another"),
         ("no_barrier", "new leader"),
         ("ignored_verification", "deposed leader"),
+        ("ignored_loss", "deposed leader"),
     ],
 )
 def test_a_stale_read_of_the_service_fails(trait, read):
@@ -144,6 +145,7 @@ def test_a_stale_read_of_the_service_fails(trait, read):
         ("correct", 0, "VerifyLeader had succeeded, but no majority"),
         ("no_barrier", 1, "linearizable violated"),
         ("shared_verification", 1, "linearizable violated"),
+        ("ignored_loss", 1, "linearizable violated"),
     ],
 )
 def test_a_search_fails_only_for_a_stale_read_of_the_service(trait, code, text):
@@ -374,7 +376,8 @@ def test_equal_replicas_pass(trait):
             r'the state after entry 6 is {"x": "1", "y": "3"} at s1 \(Apply\), but {} at s3 \(Restore\)',
         ),
         ("own_state", "the state after entry 4 is .*s1.* but .*s2"),
-        ("own_response", r'the response to entry 4 is \["1", "s1"\] at s1'),
+        ("own_response", r'the response to entry 4 is \[\]any\(\["1", \S+ServerID\("s1"\)\]\) at s1'),
+        ("own_type", r'the response to entry 4 is encoding/json.Number\("1"\) at s1.* but "1" at s2'),
         ("batches_own_response", "the response to entry 4"),
     ],
 )

@@ -10,7 +10,7 @@ import (
 )
 
 // Machine says what must be equal on all servers of a service. Values are compared as in package fsmtest: deeply, with
-// unexported fields, and without locks, channels and functions.
+// unexported fields, and without locks, channels and functions. Responses must also have the same dynamic types.
 type Machine struct {
 	// State returns the replicated state. It is called after Apply and Restore, in their goroutine, and may take locks.
 	State func() any
@@ -52,8 +52,7 @@ func (r *records) applied(entries []*raft.Log, responses []any) {
 		if r.machine.Response != nil {
 			response = r.machine.Response(response)
 		}
-		text, _ := contents.Render(response) // the library allows any response
-		r.add("the response to entry", entries[i].Index, text, "Apply")
+		r.add("the response to entry", entries[i].Index, contents.Response(response), "Apply")
 	}
 }
 
@@ -65,7 +64,7 @@ func (r *records) addState(index uint64, call string) (isAtIndex bool) {
 	if !r.hasStates() {
 		return true
 	}
-	state, isWhole := contents.Render(r.machine.State())
+	state, isWhole := contents.State(r.machine.State())
 	if !isWhole {
 		panic(shared.Unmodelled("a state with an unsafe.Pointer; return its contents from Machine.State"))
 	}

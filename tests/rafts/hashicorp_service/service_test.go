@@ -41,6 +41,10 @@ func (t *table) Apply(entry *raft.Log) any {
 	switch t.save(); t.trait {
 	case "own_response", "selected_response", "batches_own_response":
 		return []any{value, t.server}
+	case "own_type":
+		if t.server == "s1" {
+			return json.Number(value)
+		}
 	case "own_state":
 		t.Values["server"] = string(t.server)
 	}
@@ -119,6 +123,11 @@ func (s *service) verify() error {
 		return nil
 	case s.trait == "ignored_verification":
 		s.raft.VerifyLeader().Error()
+		return nil
+	case s.trait == "ignored_loss":
+		if err := s.raft.VerifyLeader().Error(); err != raft.ErrLeadershipLost {
+			return err
+		}
 		return nil
 	case s.trait != "shared_verification":
 		return s.raft.VerifyLeader().Error()

@@ -13,7 +13,8 @@
 //  8. If a Read fails, Restore returns an error and leaves the state as it was, or it stops the server.
 //
 // Snapshot may return an error for some states, as the library then keeps its log. Reads fail at every offset of ten
-// snapshots, or at 4,096 offsets of a larger one, and at a few offsets of the others.
+// snapshots, or at 4,096 offsets of a larger one, and at a few offsets of the others. Their errors include
+// io.ErrUnexpectedEOF and those of a closed file or connection; only io.EOF is the end of a snapshot.
 //
 // Instances run in bubbles of testing/synctest, which have their own clocks.
 package fsmtest
@@ -38,9 +39,12 @@ type Machine[F raft.FSM] struct {
 	Command func(random *rand.Rand) []byte
 	// State returns all that a client can see, without reading the clock. It may return the instance itself. Values are
 	// compared deeply, with unexported fields. Locks, channels, functions and the caches of protobuf messages are left
-	// out, and nil equals empty.
+	// out. So is what a decoder may change: nil equals empty, and errors are compared by their text. The type of a value
+	// in an interface counts only if it is a named struct, or the interface has methods.
 	State func(F) any
 	// Response returns the part of a response to a command that must be equal on all servers. The default is all of it.
+	// Responses are compared like states, but all dynamic types count, and nil differs from empty. Errors are compared by
+	// type, text, exported fields other than stack traces, and the errors that they wrap.
 	Response func(response any) any
 	// RestoreExits says that Restore ends the process at an error, as log.Fatal does. No Read fails then.
 	RestoreExits bool

@@ -2,14 +2,20 @@ package fsmtest
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
+	"math/big"
 	"math/rand/v2"
+	"net"
+	"os"
+	"runtime/debug"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 	"unsafe"
@@ -257,5 +263,127 @@ func TestAReportShowsBothValues(t *testing.T) {
 
 	if !strings.Contains(report, `": "2001-02-04"}`+"\n  want: {") || !strings.HasSuffix(report, `": "2000-01-01"}`) {
 		t.Error(report)
+	}
+}
+
+// changing counts its entries. Its value is one thing before a Restore, and another after it.
+type changing struct {
+	*table
+	value, restored any
+	responds        bool
+}
+
+func (m *changing) Apply(*raft.Log) any {
+	if m.Count++; m.responds {
+		return m.value
+	}
+	return nil
+}
+
+func (m *changing) Restore(source io.ReadCloser) error {
+	err := m.table.Restore(source)
+	if err == nil {
+		m.value = m.restored
+	}
+	return err
+}
+
+func passesWith(t *testing.T, before, after any, asResponse bool) bool {
+	return "" == firstFailure(t, Machine[*changing]{
+		New:     func() *changing { return &changing{&table{}, before, after, asResponse} },
+		Command: func(*rand.Rand) []byte { return nil },
+		State: func(m *changing) any {
+			if asResponse {
+				return m.Count
+			}
+			return []any{m.Count, m.value}
+		},
+		Logs: 3,
+	})
+}
+
+type (
+	created struct{ Key string }
+	updated struct{ Key string }
+	status  int
+	refusal struct {
+		Revision int
+		Stack    []byte
+	}
+)
+
+func (status) Error() string   { return "refused" }
+func (*refusal) Error() string { return "refused" }
+
+func TestResponsesKeepTheirTypesAndStatesSurviveADecoder(t *testing.T) {
+	type holder struct{ value any }
+	type labelled struct{ Label fmt.Stringer }
+	for name, pair := range map[string]struct {
+		before, after           any
+		sameResponse, sameState bool
+	}{
+		"structs":            {created{"k"}, updated{"k"}, false, false},
+		"pointers":           {&created{"k"}, &updated{"k"}, false, false},
+		"nested structs":     {holder{created{"k"}}, holder{updated{"k"}}, false, false},
+		"types with methods": {labelled{time.Month(1)}, labelled{time.Weekday(1)}, false, false},
+		"pointer and value":  {&created{"k"}, created{"k"}, false, true},
+		"integers":           {int32(1), int64(1), false, true},
+		"JSON numbers":       {map[string]any{"k": 1}, map[string]any{"k": 1.0}, false, true},
+		"JSON arrays":        {[]string{"a"}, []any{"a"}, false, true},
+		"JSON set members":   {struct{}{}, map[string]any{}, false, true},
+		"bytes and string":   {[]byte("a"), "a", false, true},
+		"typed nil":          {nil, (*refusal)(nil), false, true},
+		"nil map":            {map[string]int(nil), map[string]int{}, false, true},
+		"nil bytes":          {[]byte(nil), []byte{}, false, true},
+		"error types":        {status(1), errors.New("refused"), false, true},
+		"error codes":        {status(1), status(2), false, true},
+		"error fields":       {&refusal{Revision: 1}, &refusal{Revision: 2}, false, true},
+		"wrapped errors":     {fmt.Errorf("%w", status(1)), fmt.Errorf("%w", &refusal{}), false, true},
+		"joined errors":      {errors.Join(status(1)), errors.Join(&refusal{}), false, true},
+		"stack traces":       {&refusal{Stack: debug.Stack()}, &refusal{}, true, true},
+		"equal errors":       {fmt.Errorf("a: %w", io.EOF), fmt.Errorf("a: %w", io.EOF), true, true},
+		"equal pointers":     {&created{"k"}, &created{"k"}, true, true},
+		"big zeros":          {new(big.Int), new(big.Int).Sub(big.NewInt(1), big.NewInt(1)), true, true},
+	} {
+		if passes := passesWith(t, pair.before, pair.after, true); passes != pair.sameResponse {
+			t.Errorf("%s as responses: passes is %t", name, passes)
+		}
+		if passes := passesWith(t, pair.before, pair.after, false); passes != pair.sameState {
+			t.Errorf("%s as states: passes is %t", name, passes)
+		}
+	}
+}
+
+// lenientTable takes one error of its reader for the end of the snapshot.
+type lenientTable struct {
+	*table
+	end error
+}
+
+func (m lenientTable) Restore(source io.ReadCloser) error {
+	data, err := io.ReadAll(source)
+	if err != nil && !errors.Is(err, m.end) {
+		return err
+	}
+	m.Items, m.Count = map[string]string{}, 0
+	json.Unmarshal(data, m.table)
+	return nil
+}
+
+func TestRestoreMustNotTakeAnErrorForTheEnd(t *testing.T) {
+	for _, end := range []error{
+		io.EOF, io.ErrUnexpectedEOF, io.ErrClosedPipe, os.ErrClosed, net.ErrClosed, syscall.ECONNRESET, context.Canceled,
+	} {
+		report := firstFailure(t, Machine[lenientTable]{
+			New:     func() lenientTable { return lenientTable{&table{Items: map[string]string{}}, end} },
+			Command: func(*rand.Rand) []byte { return []byte("set a") },
+			State:   lenientTable.items,
+			Logs:    3,
+		})
+
+		isNamed := strings.HasPrefix(report, "Restore hides an error") && strings.Contains(report, end.Error())
+		if end == io.EOF && report != "" || end != io.EOF && !isNamed {
+			t.Errorf("%v: %s", end, report)
+		}
 	}
 }

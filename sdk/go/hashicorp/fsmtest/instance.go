@@ -123,20 +123,18 @@ type instance struct {
 }
 
 func (in *instance) state() string {
-	text, isWhole := contents.Render(in.checker.stateOf(in.fsm))
+	text, isWhole := contents.State(in.checker.stateOf(in.fsm))
 	if !isWhole {
 		fail("the state has an unsafe.Pointer, which cannot be compared; return its contents from Machine.State")
 	}
 	return text
 }
 
-// response leaves out unsafe pointers, since the library allows any response.
 func (in *instance) response(entry raft.Log, value any) string {
 	if in.checker.responseOf != nil && entry.Type == raft.LogCommand {
 		value = in.checker.responseOf(value)
 	}
-	text, _ := contents.Render(value)
-	return text
+	return contents.Response(value)
 }
 
 // stops reports whether a call panics, which stops a server.

@@ -4,6 +4,7 @@ package contents
 import (
 	"fmt"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,16 +13,24 @@ import (
 	"time"
 )
 
-// Render returns one line that is equal for values with equal contents. encoding/json would leave out unexported
+// State returns one line that is equal for values with equal contents. encoding/json would leave out unexported
 // fields, and fmt would print addresses. isWhole is false if the value has an unsafe.Pointer, which cannot be followed.
-func Render(value any) (text string, isWhole bool) {
+//
+// The line leaves out what the decoder of a correct Restore may change: nil becomes empty, an error keeps only its text,
+// and in an any, an int becomes a float64, a []string a []any, or a pointer a value.
+func State(value any) (text string, isWhole bool) {
 	r := renderer{isWhole: true}
-	text = r.value(reflect.ValueOf(value))
+	text = r.boxed(value)
 	return text, r.isWhole
 }
 
+// Response is like [State], but shows all dynamic types, and tells nil from empty, as the caller of Apply can. It leaves
+// out unsafe pointers, since the library allows any response.
+func Response(value any) string { return (&renderer{isExact: true}).boxed(value) }
+
 type renderer struct {
 	path    []reference // from the root to the current value
+	isExact bool        // for a response
 	isWhole bool
 }
 
@@ -32,13 +41,14 @@ type reference struct {
 	length  int
 }
 
+func (r *renderer) boxed(value any) string { return r.value(reflect.ValueOf(&value).Elem()) }
+
 func (r *renderer) value(value reflect.Value) string {
 	kind := value.Kind()
-	if !value.IsValid() || (kind == reflect.Pointer || kind == reflect.Interface) && value.IsNil() {
+	if (kind == reflect.Pointer || kind == reflect.Interface) && value.IsNil() {
 		return "nil"
-	}
-	if err, ok := value.Interface().(error); ok && kind != reflect.Interface {
-		return fmt.Sprintf("error(%q)", err.Error()) // its fields may have a stack trace
+	} else if kind == reflect.Interface {
+		return r.dynamic(value)
 	}
 	if kind == reflect.Pointer || kind == reflect.Map || kind == reflect.Slice && value.Len() > 0 {
 		here := reference{address: value.Pointer(), kind: value.Type()}
@@ -51,10 +61,89 @@ func (r *renderer) value(value reflect.Value) string {
 		r.path = append(r.path, here)
 		defer func() { r.path = r.path[:len(r.path)-1] }()
 	}
+	if err, ok := value.Interface().(error); ok {
+		return "error(" + strings.Join(append([]string{strconv.Quote(err.Error())}, r.details(err)...), ", ") + ")"
+	}
+	return r.contents(value)
+}
+
+// dynamic returns the value in an interface, with its type if that counts.
+func (r *renderer) dynamic(box reflect.Value) string {
+	text, kind := r.value(box.Elem()), box.Elem().Type()
+	switch box.Interface().(type) {
+	case bool, int, string: // their literals show their types
+		return text
+	case error, time.Time, *time.Time:
+		if !r.isExact {
+			return text
+		}
+	}
+	if !r.isExact {
+		if kind.Kind() == reflect.Pointer {
+			kind = kind.Elem()
+		}
+		// A decoder cannot choose a named struct or a type with methods by itself, so the program has chosen it.
+		if text == "nil" || kind.Name() == "" || kind.Kind() != reflect.Struct && box.NumMethod() == 0 {
+			return text
+		}
+	}
+	if text == "" {
+		return ""
+	}
+	return typeName(kind) + "(" + text + ")"
+}
+
+// typeName has the whole import path, since two packages may have the same name.
+func typeName(kind reflect.Type) string {
+	if kind.PkgPath() != "" {
+		return kind.PkgPath() + "." + kind.Name()
+	} else if kind.Kind() == reflect.Pointer {
+		return "*" + typeName(kind.Elem())
+	}
+	return strings.ReplaceAll(kind.String(), "interface {}", "any")
+}
+
+var stackField = regexp.MustCompile("Stack|Trace|Frames|Callers")
+
+// details returns what errors.Is and errors.As reveal of an error in a response: its exported fields or its value, and
+// the errors that it wraps. A stack trace is left out, since it depends on the caller of Apply.
+func (r *renderer) details(err error) (parts []string) {
+	if !r.isExact {
+		return nil
+	}
+	if value := reflect.Indirect(reflect.ValueOf(err)); value.Kind() != reflect.Struct {
+		parts = append(parts, r.contents(value))
+	} else {
+		for _, field := range reflect.VisibleFields(value.Type()) {
+			item, missing := value.FieldByIndexErr(field.Index)
+			if missing == nil && item.CanInterface() && !stackField.MatchString(field.Name) {
+				parts = append(parts, field.Name+": "+r.value(item))
+			}
+		}
+	}
+	switch wrapper := err.(type) {
+	case interface{ Unwrap() error }:
+		parts = append(parts, r.boxed(wrapper.Unwrap()))
+	case interface{ Unwrap() []error }:
+		parts = append(parts, r.value(reflect.ValueOf(wrapper.Unwrap())))
+	}
+	return parts
+}
+
+func (r *renderer) contents(value reflect.Value) string {
+	kind := value.Kind()
+	// The digits of a zero in package big are nil or empty, and no caller can tell.
+	if r.isExact && (kind == reflect.Map || kind == reflect.Slice) && value.IsNil() && value.Type().PkgPath() != "math/big" {
+		return "nil"
+	}
 	var parts []string
 	switch kind {
-	case reflect.Pointer, reflect.Interface:
-		return r.value(value.Elem())
+	case reflect.Pointer:
+		text := r.value(value.Elem())
+		if r.isExact && text == "nil" {
+			return "&nil"
+		}
+		return text
 	case reflect.String:
 		return strconv.Quote(value.String())
 	case reflect.Struct:
@@ -102,7 +191,7 @@ func (r *renderer) structure(value reflect.Value) string {
 		known.Range(func(key, item any) bool { items[key] = item; return true })
 		return r.value(reflect.ValueOf(items))
 	case *atomic.Value:
-		return r.value(reflect.ValueOf(known.Load()))
+		return r.boxed(known.Load())
 	}
 	kind := value.Type()
 	if kind.PkgPath() == "sync/atomic" && strings.HasPrefix(kind.Name(), "Pointer[") {

@@ -9,7 +9,7 @@ import (
 	"unsafe"
 )
 
-func TestRenderShowsContents(t *testing.T) {
+func TestStateShowsContents(t *testing.T) {
 	type ring struct {
 		sync.Mutex
 		next  *ring
@@ -20,13 +20,13 @@ func TestRenderShowsContents(t *testing.T) {
 	value.next = value
 	value.table.Store("k", 1.5)
 
-	want := `{next: cycle, items: {1: 1970-01-01T00:00:00Z, 2: error("no"), 3: "x", 4: 1000000000, 5: []}, table: {"k": 1.5}}`
-	if got, isWhole := Render(value); got != want || !isWhole {
+	want := `raftframe/hashicorp/internal/contents.ring({next: cycle, items: {1: 1970-01-01T00:00:00Z, 2: error("no"), 3: "x", 4: 1000000000, 5: []}, table: {"k": 1.5}})`
+	if got, isWhole := State(value); got != want || !isWhole {
 		t.Error(got, isWhole)
 	}
 }
 
-func TestRenderFollowsAtomicPointersAndEndsAtASliceInItself(t *testing.T) {
+func TestStateFollowsAtomicPointersAndEndsAtASliceInItself(t *testing.T) {
 	var value struct {
 		set, unset atomic.Pointer[string]
 		boxed      atomic.Value
@@ -38,13 +38,13 @@ func TestRenderFollowsAtomicPointersAndEndsAtASliceInItself(t *testing.T) {
 	value.state = []any{nil}
 	value.state[0] = value.state
 
-	if got, isWhole := Render(&value); got != `{set: "x", unset: nil, boxed: 2, state: [cycle]}` || !isWhole {
+	if got, isWhole := State(&value); got != `{set: "x", unset: nil, boxed: 2, state: [cycle]}` || !isWhole {
 		t.Error(got, isWhole)
 	}
 }
 
 func TestAnUnsafePointerIsReported(t *testing.T) {
-	if _, isWhole := Render([]any{unsafe.Pointer(new(int))}); isWhole {
+	if _, isWhole := State([]any{unsafe.Pointer(new(int))}); isWhole {
 		t.Error("the value counts as whole")
 	}
 }
