@@ -17,6 +17,19 @@ from tests.rafts.tools import run
 OLD_MODULE = Path(__file__).with_name("gomodule")  # it has go 1.16 and hashicorp/raft 1.3
 WORKFLOW = Path(".github/workflows/raftframe-simtest.yml")
 SDK_FILE = Path("simtest/raftframe_sdk/node.go")
+GUIDE = Path(__file__).parents[2] / "examples" / "hashicorp_store" / "README.md"
+WRAPPED_STORE = """package store
+
+import "github.com/hashicorp/raft"
+
+type fsm Store
+
+type Store struct {
+	raft.BatchingFSM
+	raft   *raft.Raft
+	values map[string]string
+}
+"""
 ANSWER_TEST = """package main
 
 import (
@@ -90,6 +103,14 @@ def test_an_old_module_stays_as_it_is_and_a_clone_has_a_failing_first_test(tmp_p
     assert Path("simtest/raftframe_sdk/LICENSE").read_text().startswith("MIT License")
     assert run(".", "gofmt", "-l", "simtest") == ""
     run(".", "go", "run", ACTIONLINT, WORKFLOW)
+
+
+def test_the_wrapper_of_the_guide_compiles_in_an_old_module():
+    shutil.copytree(OLD_MODULE, ".", dirs_exist_ok=True)
+    wrapper = GUIDE.read_text().partition("```go\n")[2].partition("```")[0]
+    write({"guide/wrapper.go": wrapper, "guide/store.go": WRAPPED_STORE})
+
+    run(".", "go", "build", "./guide")
 
 
 def test_a_replacement_by_an_old_raft_is_left_out():
