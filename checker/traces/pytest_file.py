@@ -35,7 +35,7 @@ SCHEDULE = {schedule}
 
 def test_{function}() -> None:
     """{reason}"""
-    check_schedule({arguments})
+    {setup}check_schedule({arguments})
 '''
 _SCENARIO_TEMPLATE: Final = '''"""{header}"""
 
@@ -129,10 +129,14 @@ def render_pytest(
     names = [system] if violated is None else [system, violated]
     name = trace.violation.property
     network = trace.about.get("network", "unordered")
-    arguments = [system.expression, "SCHEDULE"]
+    subject, setup = system.expression, ""
+    if violated is None and own is not None and subject != system.name:  # another call would make other properties
+        subject = "made_system" if system.name == "system" else "system"
+        setup = f"{subject} = {system.expression}\n    "
+    arguments = [subject, "SCHEDULE"]
     arguments += [f"properties=[{violated.expression}]"] if violated is not None else []
     if violated is None and own is not None:
-        arguments += [f"properties=[one for one in {system.expression}.{own} if one.name == {json.dumps(name)}]"]
+        arguments += [f"properties=[one for one in {subject}.{own} if one.name == {json.dumps(name)}]"]
     arguments += [f'network="{network}"'] if network != "unordered" else []
     arguments += [f"{option}={_as_dict(value)}" for option, value in options.items() if value]
     arguments += ["test_every_step=True"] if name in (DETERMINISTIC_STEP, UNCHANGED_INPUT) else []
@@ -145,6 +149,7 @@ def render_pytest(
         schedule=_as_literal("\n".join(["", *_schedule_lines(trace), ""])),
         function=re.sub(r"\W", "_", name),
         reason=_in_quotes(reason),
+        setup=setup,
         arguments=", ".join(arguments),
     )
 
