@@ -15,6 +15,7 @@ from typing import Any
 from checker.errors import UsageError, did_you_mean
 from checker.model.abilities import hook
 from checker.model.description import show
+from checker.model.factories import record_factory
 from checker.model.live import SupportsSizes
 from checker.model.state_space import initial_state, validate_system
 from checker.model.step_runner import describe_error
@@ -115,7 +116,9 @@ def _system(reference: str, found: Any, servers: int | None) -> System:
             raise UsageError(f"{reference} is neither a system nor a function that makes one: {show(found)}")
         if servers is not None and "servers" not in inspect.signature(found).parameters:
             raise UsageError(f"{reference} takes no `servers`: leave --servers out")
-        found = found(**({"servers": servers} if servers is not None else {}))
+        arguments = {"servers": servers} if servers is not None else {}
+        found = found(**arguments)
+        record_factory(found, *_module_and_name(reference), arguments)
     elif servers is not None and (with_servers := hook(found, "with_servers")):
         # If only this size cannot start, that fails the runs of this size, and no others.
         _system(reference, found, None)
@@ -129,6 +132,11 @@ def _system(reference: str, found: Any, servers: int | None) -> System:
     for actor in system.actors:
         _check_initial_state(reference, system, actor)
     return system
+
+
+def _module_and_name(reference: str) -> tuple[str, str]:
+    place, _, name = reference.rpartition(":")
+    return module_of(Path(place).resolve())[0] if place.endswith(".py") else place, name
 
 
 def _check_initial_state(reference: str, system: System, actor: ActorId) -> None:
@@ -172,8 +180,7 @@ def importable_name(reference: str, arguments: str | None = None) -> ImportableN
 
     With *arguments*, the object may be a function that makes a system; then the test calls it with them.
     """
-    place, _, name = reference.rpartition(":")
     named = load_name(reference, "a system")
-    module = sys.modules[module_of(Path(place).resolve())[0] if place.endswith(".py") else place]
+    module, name = _module_and_name(reference)
     is_system = isinstance(named, System) and not inspect.isclass(named)
-    return ImportableName.of(module, name, None if is_system else arguments)
+    return ImportableName.of(sys.modules[module], name, None if is_system else arguments)
