@@ -5,9 +5,10 @@ the step does: an added round trip, a renamed message, one more tick. Each run b
 the cause of a divergence can lie before the line that shows it. The search has these stages:
 
 1. Follow the saved steps.
-2. Follow them with other counts (`checker/traces/counts.py`).
-3. If a line has diverged, follow a part of them, and continue at random.
-4. Run an ordinary random simulation, with the budgets that the saved steps use.
+2. On asyncio or threads, follow them with the timers and turns that a new wait in the code needs.
+3. Follow them with other counts (`checker/traces/counts.py`).
+4. If a line has diverged, follow a part of them, and continue at random.
+5. Run an ordinary random simulation, with the budgets that the saved steps use.
 
 No run has more crashes, disk faults or duplicates than the counterexample, because a system may tolerate only so many.
 Only a repeated retry may lose more messages or connections. The search is seeded and counts steps, so its result is the
@@ -23,19 +24,19 @@ from contextlib import suppress
 from functools import partial
 from itertools import chain, islice, repeat
 from random import Random
-from typing import Final, TypeAlias, cast
+from typing import Final, NamedTuple, TypeAlias, cast
 
 from attrs import Factory, evolve, field, frozen
 
 from checker.model.channels import ExactMessage
 from checker.model.debugging import DEBUGGING
 from checker.model.live import Chooser
-from checker.model.preemption import PREEMPTION, holds_thread
+from checker.model.preemption import HELD, PREEMPTION, holds_thread
 from checker.model.state_space import DISCONNECTS, DROPS, DUPLICATES, Action, StateSpace
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT, Outcomes, run_step
 from checker.model.system import ActorId, Bounds, Event, Local, State, Step, replayable_kinds
 from checker.model.system_info import crash_effects_of
-from checker.objects.runtimes.base import LOOP_TURN
+from checker.objects.runtimes.base import LOOP_TURN, TIMER
 from checker.runs.checks import Sightings
 from checker.runs.moves import LOCAL, Move
 from checker.runs.nodes import CheckedNodes, StepSample
@@ -62,7 +63,8 @@ from checker.traces.replay import Properties
 GUIDED_STEPS, RANDOM_STEPS = 3_000, 1_000
 UNCHANGED_STEPS: Final = 300  # if every line still applies; the violation may only come a few steps later
 SIMULATED_PHASES: Final = (4, 8, 16)  # one for each run
-COUNT_STEPS, SIMULATED_STEPS = 1_500, 500
+WAITING_STEPS, COUNT_STEPS, SIMULATED_STEPS = 1_500, 1_500, 500
+MOST_HOLDS: Final = 12  # places at which a saved hold of a thread is tried, after a new wait
 SLOW_STEP_COST: Final = (
     5  # steps that a new one on asyncio or threads adds in these stages; it replays a node's history
 )
@@ -76,6 +78,21 @@ _NETWORK_FAULTS: Final = {DROP: DROPS, DUPLICATE: DUPLICATES, DISCONNECT: DISCON
 _NODE_FAULTS: Final = ("crashes", "restarts", "power_failures", "time_jumps", "wipes", "failed_writes", "tears")
 
 _Strategy: TypeAlias = Callable[[SampledRun], object]  # it chooses the moves of one run
+
+
+class _WaitPlan(NamedTuple):
+    """An actor takes at `most` so many events of `kinds` in a row if a step does not apply, or after each one."""
+
+    kinds: tuple[str, ...]
+    most: int
+    is_eager: bool
+
+
+_WAIT_PLANS: Final = [
+    _WaitPlan(kinds, most, is_eager)
+    for kinds in ((TIMER,), (TIMER, LOOP_TURN))
+    for most, is_eager in ((1, True), (64, False), (4, True), (32, True))
+]
 
 
 @frozen
@@ -159,9 +176,11 @@ class NearbySearch:
                 return found.name != NO_HANDLER_ERROR or _exception_in(reason) in ("", _exception_in(found.reason))
             return False
 
-        cost = SLOW_STEP_COST * any(kind.name == LOOP_TURN for kind in self.space.system.local_kinds)
+        has_runtime = any(kind.name == LOOP_TURN for kind in self.space.system.local_kinds)
+        cost = SLOW_STEP_COST * has_runtime
         stages: list[tuple[Iterable[_Strategy], StateSpace, int, int]] = [
             (repeat(follow), self._bounded(1 + has_diverged), GUIDED_STEPS if has_diverged else UNCHANGED_STEPS, 0),
+            (self._with_waits(), self._bounded(1, unbounded=[TIMER] * has_diverged), WAITING_STEPS * has_runtime, cost),
             (self._with_other_counts(), self._bounded(NO_BOUND, losses=NO_BOUND), COUNT_STEPS, cost),
             (repeat(simulate), self._bounded(1), RANDOM_STEPS if has_diverged else 0, 0),
             (repeat(simulate_anew), self._bounded(NO_BOUND), SIMULATED_STEPS, cost),
@@ -235,6 +254,22 @@ class NearbySearch:
         variant.stepped = self.actors
         return variant
 
+    def _with_waits(self) -> Iterator[_Strategy]:
+        has_held = False
+
+        def follow(plan: _WaitPlan, hold: int | None, run: SampledRun) -> None:
+            nonlocal has_held
+            follower = _Follower(run, self.steps, self, 0.0)
+            has_held = follower.follow_with_waits(plan, hold)
+            follower.finish()
+
+        for plan in _WAIT_PLANS:
+            yield partial(follow, plan, None)
+            for hold in range(MOST_HOLDS * any(holds_thread(step.choice) for step in self.steps)):
+                yield partial(follow, plan, hold)
+                if not has_held:
+                    break
+
     def _with_other_counts(self) -> Iterator[_Strategy]:
         def follow(steps: Sequence[SavedStep], run: SampledRun, *, is_patient: bool = False) -> None:
             follower = _Follower(run, steps, self, 0.0)
@@ -252,10 +287,10 @@ class NearbySearch:
         always = {NO_HANDLER_ERROR, DETERMINISTIC_STEP, UNCHANGED_INPUT}
         return always | {checked.name for checked in every_property(self.properties)}
 
-    def _bounded(self, repeats: int, *, losses: int = 1) -> StateSpace:
+    def _bounded(self, repeats: int, *, losses: int = 1, unbounded: Iterable[str] = ()) -> StateSpace:
         """Return the space with the budgets of the saved steps: once for faults, and else *repeats* times.
 
-        The budgets of lost messages and connections are there *losses* times.
+        The budgets of lost messages and connections are there *losses* times. The *unbounded* events are free.
         """
         system, faults = self.space.system, self.space.network_rules.faults
         budgets = {kind.name: kind.budget for kind in replayable_kinds(system)}
@@ -263,7 +298,7 @@ class NearbySearch:
         local.update(name for step in self.steps if (name := _NETWORK_FAULTS.get(step.verb)) in faults)
         factors = {budgets[kind]: 1 for kind in self.faults} | {DUPLICATES: 1, DROPS: losses, DISCONNECTS: losses}
         bounds = {name: min(NO_BOUND, count * factors.get(name, repeats)) for name, count in local.items()}
-        free = [*guide_of(system).background, *([HEARTBEAT] if repeats > 1 else [])]
+        free = [*unbounded, *guide_of(system).background, *([HEARTBEAT] if repeats > 1 else [])]
         bounds |= {budgets.get(kind): NO_BOUND for kind in free}
         named, checked = Bounds({name: count for name, count in bounds.items() if name is not None}), self.properties
         return evolve(self.space, bounds=named, monitors=checked.monitors, step_rules=checked.step_rules)
@@ -306,6 +341,11 @@ class NearbySearch:
 def _exception_in(reason: str) -> str:
     found = re.search(r" raised ([\w.]+)", reason)
     return found[1] if found else ""
+
+
+def _file_of(choice: str) -> str:
+    """Return where the outcome with *choice* holds a thread, without the line, which an edit may have moved."""
+    return re.sub(r":\d+", "", choice.partition(HELD)[2])
 
 
 class _Follower:
@@ -362,6 +402,50 @@ class _Follower:
             if step.verb == EVENT and step.kind not in self._faults:
                 events[step.source] = step
         return not skipped
+
+    def follow_with_waits(self, plan: _WaitPlan, hold: int | None) -> bool:
+        """Take the saved steps, and the further timers and turns of *plan*.
+
+        A new wait splits a step in two, so a saved hold of a thread may belong to a later part. With *hold*, such a
+        step holds none, and a later timer or turn holds it at the place with this number. Return whether it has.
+        """
+        self._order, pending, has_held = "closest", dict[int, tuple[str, dict[str, tuple[str, str]]]](), False
+
+        def catch_up(actor: int) -> None:
+            nonlocal has_held
+            for _ in range(plan.most):
+                if hold is not None and actor in pending:
+                    saved, places = pending[actor]
+                    for kind, choice in self._holds_like(saved, actor, plan.kinds):
+                        places.setdefault(choice.partition(HELD)[2], (kind, choice))
+                    if hold < len(places):
+                        del pending[actor]
+                        kind, choice = list(places.values())[hold]
+                        move = Move(LOCAL, actor, len(self._run.moves) + 1, choice=choice)
+                        has_held |= self._run.happen(actor, kind, move)
+                        continue
+                if not any(self._run.happen(actor, kind) for kind in plan.kinds):
+                    return
+
+        for step in self._steps:
+            taken = step if hold is None or not holds_thread(step.choice) else evolve(step, choice="")
+            if not self._take(taken):
+                catch_up(self._places[step.source])
+                self._take(taken)
+            if taken is not step:
+                pending[self._places[step.target]] = step.choice, {}
+            if plan.is_eager and step.verb in (EVENT, DELIVER):
+                catch_up(self._places[step.target])
+        return has_held
+
+    def _holds_like(self, saved: str, actor: int, kinds: Iterable[str]) -> list[tuple[str, str]]:
+        """Return the events of *kinds* and their choices that hold a thread in the file of the *saved* choice."""
+        return [
+            (kind, outcome.step.choice)
+            for kind in kinds
+            for outcome in self._actors.outcomes(actor, self._run.states[actor], Local(kind), may_hold=True)
+            if _file_of(outcome.step.choice) == _file_of(saved)
+        ]
 
     def lose_dropped(self) -> None:
         """Take the messages that saved steps have dropped off the network."""

@@ -172,3 +172,59 @@ def test_a_lost_message_repeats_only_with_a_retry():
 
     assert ["timer", "m", "timer", "m"] in variants
     assert all(variant.count("m") <= variant.count("timer") for variant in variants)
+
+
+SHOP = """
+import threading, time
+from checker import ObjectSystem
+
+class Shop:
+    def __init__(self, name, node):
+        self.name, self.send, self.stock, self.lock = name, node.send, 1, threading.Lock()
+
+    def order(self):
+        if self.name == "a":
+            return False
+        self.send("a", "order")
+
+    def on_message(self, sender, message):
+        threading.Thread(target=self.serve).start()
+
+    def serve(self):
+        # before
+        with self.lock:
+            has_stock = self.stock > 0
+            self.stock -= has_stock and IS_FIXED
+        # between
+        with self.lock:
+            self.stock -= has_stock and not IS_FIXED
+
+system = ObjectSystem(["a", "b"], Shop, Shop.on_message, events={"order": Shop.order})
+
+def holds(nodes):
+    return nodes["a"].stock >= 0
+"""
+SLEEP = "\n        time.sleep(0.1)"
+WAITS = {
+    "a sleep": {"# before": f"#{SLEEP}"},
+    "five sleeps": {"# before": f"#{SLEEP * 5}"},
+    "a lock and a sleep": {"# before": f"with self.lock: pass{SLEEP}"},
+    "a sleep on both sides": {"# before": f"#{SLEEP}", "# between": f"#{SLEEP}"},
+    "a sleep with a budget": {"# before": f"#{SLEEP}", "Shop.order}": 'Shop.order}, timer_budget="timers"'},
+}
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("name", [pytest.param(name, marks=[pytest.mark.slow] * (name != "a sleep")) for name in WAITS])
+def test_a_saved_race_survives_a_new_wait(call, tmp_path, name):
+    flags = ("--system=program.py:system", HOLDS, "--bound=order=2", "--reduce=none", "--workers=1")
+    edited = SHOP
+    for old, new in WAITS[name].items():
+        edited = edited.replace(old, new)
+
+    with in_folder(tmp_path / "saved", text := f"IS_FIXED = False{SHOP}"):
+        violated = write_files(call, Case(text, "", flags))
+    with in_folder(tmp_path / "edited", f"IS_FIXED = False{edited}", like=tmp_path / "saved"):
+        expect_failures(call, violated)
+    with in_folder(tmp_path / "fixed", f"IS_FIXED = True{edited}", like=tmp_path / "saved"):
+        expect_passes(call)
