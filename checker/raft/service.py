@@ -10,8 +10,8 @@ from typing import Any, Final
 
 from checker.model.description import describe_as_message
 from checker.model.system import ActorId, EventKind, Message, System
+from checker.raft.adapter.replicas import replica_properties
 from checker.raft.logs import describe_terms
-from checker.raft.replicas import replica_properties
 from checker.runs.run import SampledRun
 from checker.search.phases.phase import MOST_MESSAGES, MOST_OLD, Style
 from checker.workloads.guide import ServiceGuide, ServiceStyle

@@ -15,6 +15,7 @@ from checker.model.system import Bounds, EventKind, Message, State, System
 from checker.raft.adapter import RaftAdapter
 from checker.raft.adapter.faults import counts_writes, write_kinds
 from checker.raft.adapter.properties import server_of, state_machine_safety
+from checker.raft.adapter.replicas import replica_properties
 from checker.raft.adapter.settings import OUTSIDERS, required_settings
 from checker.raft.adapter.ticks import PASS_TIME
 from checker.raft.adapter.trial import awaits_responses, overlaps_commands, sends_snapshots, writes_in_background
@@ -22,7 +23,6 @@ from checker.raft.features import EVENTS, SIZES
 from checker.raft.habits import HABITS
 from checker.raft.lockstep import why_untimed
 from checker.raft.properties import may_hold
-from checker.raft.replicas import replica_properties
 from raftframe import Command, Log
 from scenarios.adapted import verbs
 from scenarios.adapted.cluster import AdaptedCluster
