@@ -68,6 +68,8 @@ class KnownFailures:
         """Return the key that the entry for *result* has, or would get."""
         name = _name_in_project(result.id)
         entries, folder = self._entries_of(name), self._baseline.path.parent
+        if result.verdict is Verdict.PASS and [*entries] == [name]:
+            return name  # the fixed system may have another name, and a removed entry hides no failure
         system = name_in(self._baseline, result.system)
         same = (
             key

@@ -51,9 +51,6 @@ def test_another_file_or_a_further_check_is_a_new_failure(failures):
 
 def test_a_mended_failure_is_named_and_then_struck():
     run(FAILING, RECORD)
-    for flag in (KNOWN, RECORD):  # another system has never had this bug
-        assert "mended" not in run(FAILING, flag, system="examples.small_raft:raft").output
-    Path("known.json").write_text(Path("known.json").read_text().replace(":careless", ":raft"))
 
     told, _ = (run(FAILING, flag, system="examples.small_raft:raft") for flag in (KNOWN, RECORD))
 
