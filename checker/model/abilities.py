@@ -37,8 +37,11 @@ def hook(system: object, name: str, default: Any = None) -> Any:  # Any: each ho
         method: Any = getattr(system, name, None)
         fits = _takes(method.__func__, 1 + PUBLIC_METHODS[name]) if inspect.ismethod(method) else callable(method)
         return method if fits else default
+    if name in PUBLIC_VALUES:
+        value = getattr(system, name, default)
+        return default if callable(value) else value
     kind: type = type(system)
-    if name in PUBLIC_VALUES or _is_ours(kind, name) or not _defines(system, name):
+    if _is_ours(kind, name) or not _defines(system, name):
         return getattr(system, name, default)
     return default
 

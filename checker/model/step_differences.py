@@ -32,7 +32,7 @@ def describe_fields(system: System, state: State) -> Description:
     """Return the description of all fields of *state*, even if its class describes itself in another way."""
 
     def opened(thing: Any) -> Description:
-        return describe(thing, opened=True, ignore=getattr(system, "ignored", ()))
+        return describe(thing, opened=True, ignore=hook(system, "ignored", ()))
 
     if not isinstance(system, SupportsReading):
         return opened(state)

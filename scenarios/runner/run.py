@@ -14,6 +14,7 @@ from attrs import define, evolve, field, frozen
 
 from checker.errors import is_refusal
 from checker.model.properties import PropertyMistake
+from checker.model.step_runner import NO_HANDLER_ERROR, describe_error
 from checker.model.tracebacks import details_of
 from scenarios.language import tree
 from scenarios.language.diagnostics import Diagnostic, Via
@@ -136,7 +137,9 @@ class Run(Generic[ClusterT]):
                 raise
             self.has_stopped = True
             self._report_violations()
-            self.fail("action", explanation_of(error), self.current, is_mistake=True)
+            raised = (one.violation.reason for one in self.failures if one.check == NO_HANDLER_ERROR)
+            is_bug = not is_refusal(error) and any(describe_error(error) in reason for reason in raised)
+            self.fail("action", explanation_of(error), self.current, is_mistake=not is_bug)
             self.failures[-1] = evolve(self.failures[-1], is_refusal=is_refusal(error))
 
     def execute_all(self, statements: Iterable[tree.Statement]) -> None:

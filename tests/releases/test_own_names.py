@@ -137,7 +137,9 @@ def below_two(states):
 
 
 WithValues = type("WithValues", (Counters,), dict.fromkeys(hook_names(), "mine"))
-WithOtherMethods = type("WithOtherMethods", (Counters,), dict.fromkeys(hook_names(), never_called))
+WithOtherMethods = type(
+    "WithOtherMethods", (Counters,), dict.fromkeys((*hook_names(), *abilities.PUBLIC_VALUES), never_called)
+)
 WithPrivateHooks = type(
     "WithPrivateHooks", (Counters,), dict.fromkeys({*hook_names()} - {*abilities.PUBLIC_METHODS}, is_called)
 )

@@ -6,6 +6,7 @@ import re
 from collections.abc import Collection, Hashable, Mapping, Sequence
 from typing import ClassVar, Final
 
+from checker.model.abilities import hook
 from checker.model.network import rules_of
 from checker.model.properties import Property
 from checker.model.step_runner import StepObservers, run_step
@@ -41,7 +42,7 @@ class Setup:
         self.system, self.header, self.needs = system, header, needs
         self.actors: Mapping[str, ActorId] = {str(actor): actor for actor in system.actors}
         self.kinds: Mapping[str, EventKind] = {kind.name: kind for kind in system.local_kinds}
-        self.network: str = header.network or getattr(system, "network", None) or "unordered"
+        self.network: str = header.network or hook(system, "network") or "unordered"
         self.network_rules = rules_of(self.network)
         self.seed = header.seed or 0
         self.own_properties: tuple[Property, ...] = ()

@@ -42,6 +42,31 @@ def test_a_recorded_failure_has_its_reason_and_is_accepted():
     assert "1 passed, 1 known bug" in second.output and "failed first" not in second.output
 
 
+RAISING_TIMER = """
+from checker import RaftAdapter
+from examples import small_raft
+
+def cluster(names, raises):
+    class Server(small_raft.Server):
+        def tick(self):
+            return {}["key"] if raises else super().tick()
+
+    return small_raft.cluster(names, Server)
+
+raft = RaftAdapter(cluster, server=small_raft.server, settings={"raises": [False, True]})
+"""
+
+
+@pytest.mark.extended
+def test_an_exception_that_stops_an_election_can_be_recorded():
+    Path("raising_timer.py").write_text(RAISING_TIMER)
+    Path("a.scenario").write_text("scenario: elects\nsystem: raft\nsettings: raises=true\n\nelect s1\n")
+
+    first, second = (run("a.scenario", flag, system="raising_timer.py:raft") for flag in (RECORD, KNOWN))
+
+    assert (first.exit_code, second.exit_code, [*recorded()]) == (0, 0, ["a.scenario"])
+
+
 @pytest.mark.parametrize("failures", [{}, {FAILING: {"checks": ["election_restriction"], "why": "only a rule"}}])
 def test_another_file_or_a_further_check_is_a_new_failure(failures):
     write(failures)
