@@ -6,10 +6,11 @@ from typing import Final
 
 from checker.errors import did_you_mean
 from checker.model.system import ClientCommand
-from checker.model.write_faults import armed_by, arming_kind
+from checker.model.write_faults import POWER_FAILURE, armed_by, arming_kind
 from scenarios.language import tree
 from scenarios.language.terms import Pattern, Selector
 from scenarios.runner.cluster import scheduler
+from scenarios.runner.cluster.controlled import choices_of
 from scenarios.runner.cluster.pauses import ScenarioPausePoint
 from scenarios.runner.cluster.write_faults import ArmedFault
 from scenarios.runner.dialect import Handlers
@@ -37,6 +38,8 @@ def event(run: AnyRun, statement: tree.Event) -> None:
 
     for name in acting(run, statement, statement.servers, objection):
         choice = chosen_outcome(run, name, cluster.local_event(kind), statement.choice)
+        if kind == POWER_FAILURE and statement.choice is None:
+            _warn_of_kept_writes(run, statement, name)
         if kind in ("crash", "restart"):
             (cluster.crash if kind == "crash" else cluster.start)(name, choice=choice)
         else:
@@ -55,6 +58,18 @@ def command(run: AnyRun, statement: tree.Command) -> None:
 
     for name in acting(run, statement, statement.servers, objection):
         run.cluster.command(name, sent, chosen_outcome(run, name, sent, statement.choice))
+
+
+def _warn_of_kept_writes(run: AnyRun, statement: tree.Event, name: str) -> None:
+    """Warn if the power failure could lose data. Without a choice it keeps everything, which few authors expect."""
+    header = run.instance.header
+    if header.minimised or header.generated:
+        return
+    outcomes = run.cluster.outcomes_to_choose(name, run.cluster.local_event(POWER_FAILURE))
+    if len(outcomes) > 1:
+        run.warn(
+            f"this power failure keeps the unsynced writes of {name}; to lose them, {choices_of(outcomes)}", statement
+        )
 
 
 def advance(run: AnyRun, statement: tree.Advance) -> None:

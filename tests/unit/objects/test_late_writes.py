@@ -1,4 +1,4 @@
-"""A search says so if a step has more writes than it can aim a fault at."""
+"""Searches and scenarios warn of the disk faults that they leave out."""
 
 import os
 
@@ -6,6 +6,7 @@ import pytest
 
 from checker import Bounds, ObjectSystem, check
 from checker.objects.world.write_faults import LATE_CRASH_GAP, LATE_FAILURE_GAP
+from scenarios.runner import run_file
 
 
 class Log:
@@ -15,6 +16,19 @@ class Log:
     def append(self):
         for _ in range(self.records):
             os.write(self.file, b"r")
+
+
+system = ObjectSystem(["a"], lambda name, node: Log(1), events={"append": Log.append})
+
+
+@pytest.mark.parametrize(("choice", "warnings"), [("", 1), ('("")', 0), ("(loses writes to log)", 0)])
+def test_a_power_failure_that_keeps_unsynced_writes_by_default_warns(choice, warnings, tmp_path):
+    path = tmp_path / "a.scenario"
+    path.write_text(f"scenario: power\nsystem: {__name__}:system\n\nappend a\npower_failure a {choice}\n")
+
+    (result,) = run_file(path).instances
+
+    assert (result.ok, sum("keeps the unsynced writes" in one.message for one in result.warnings)) == (True, warnings)
 
 
 @pytest.mark.extended
