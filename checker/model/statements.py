@@ -8,12 +8,23 @@ from __future__ import annotations
 import ast
 import linecache
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from functools import lru_cache
 from types import CodeType
+from typing import NamedTuple
 
 _FUNCTIONS = (ast.FunctionDef, ast.AsyncFunctionDef, ast.Lambda)
 _VALUE = "\0"
+
+
+class _Sentence(NamedTuple):
+    """A text that a function can return. `shape` has `{}` for each value; `name` also tells equal shapes apart."""
+
+    shape: str
+    name: str
+    pattern: re.Pattern[str]
+    lines: range
+    is_joined: bool
 
 
 def assertion_at(code: CodeType, line: int) -> str | None:
@@ -25,16 +36,29 @@ def assertion_at(code: CodeType, line: int) -> str | None:
     return _assertion_at(_source_of(code), line, code.co_varnames[: code.co_argcount])
 
 
-def sentence_in(code: CodeType, reason: str, *, is_only_named: bool = False) -> str | None:
-    """Return the name of the text in *code* that has made *reason*, or None if it has no such text.
+def sentences_in(code: CodeType, reason: str, lines_run: Sequence[int] = ()) -> set[str]:
+    """Return the names of the texts in *code* that have made *reason*.
 
-    The name of the only text of *code* is empty, unless that *is_only_named*.
+    Texts of equal shape share one name, unless *lines_run* tells which of them were made.
     """
     sentences = _sentences_at(_source_of(code), code.co_firstlineno, code.co_name)
-    fitting = [text for text, pattern in sentences.items() if pattern.fullmatch(reason)]
-    if not fitting:
-        return None
-    return f"returns '{max(fitting, key=len)}'" if len(sentences) > 1 or is_only_named else ""
+    fitting = [one for one in sentences if (one.pattern.search if one.is_joined else one.pattern.fullmatch)(reason)]
+    # The line of `if ...: return text` runs even if the condition is false, so a text on the last line excludes others.
+    returned = [one for one in fitting if lines_run and lines_run[-1] in one.lines and not one.is_joined]
+    made = returned or [one for one in fitting if any(line in one.lines for line in lines_run)]
+    whole = max((one.shape for one in made or fitting if not one.is_joined), key=len, default="")
+    chosen = (one for one in made or fitting if one.is_joined or one.shape == whole)
+    return {f"returns {one.name if made else one.shape}" for one in chosen}
+
+
+def shapes_in(code: CodeType) -> list[str]:
+    """Return each text that *code* can return, with `{}` for each value."""
+    return [one.shape for one in _sentences_at(_source_of(code), code.co_firstlineno, code.co_name)]
+
+
+def separators_in(code: CodeType) -> frozenset[str]:
+    """Return each text with which *code* joins others, such as `; `."""
+    return _separators_at(_source_of(code), code.co_firstlineno, code.co_name)
 
 
 def failing_returns(code: CodeType) -> Mapping[int, str]:
@@ -79,7 +103,7 @@ def _assertion_at(source: str, line: int, parameters: tuple[str, ...]) -> str | 
     return _text_of(statement) + (f" #{copies.index(statement) + 1}" if copies[0] is not statement else "")
 
 
-def _last_line(statement: ast.stmt) -> int:
+def _last_line(statement: ast.stmt | ast.expr) -> int:
     return statement.end_lineno or statement.lineno
 
 
@@ -109,8 +133,15 @@ def _returns_at(source: str, first_line: int, name: str) -> dict[int, str]:
 
 
 @lru_cache(maxsize=64)
-def _sentences_at(source: str, first_line: int, name: str) -> dict[str, re.Pattern[str]]:
-    """Return a pattern for each text that a function returns, by that text with `{}` for each value."""
+def _separators_at(source: str, first_line: int, name: str) -> frozenset[str]:
+    joins = (
+        one for one in _nodes_of(source, first_line, name) if isinstance(one, ast.Attribute) and one.attr == "join"
+    )
+    return frozenset(str(one.value.value) for one in joins if isinstance(one.value, ast.Constant))
+
+
+@lru_cache(maxsize=64)
+def _sentences_at(source: str, first_line: int, name: str) -> list[_Sentence]:
     nodes = _nodes_of(source, first_line, name)
     variables: dict[str, list[ast.expr]] = {}
     for node in (*_parse(source).body, *nodes):
@@ -118,36 +149,56 @@ def _sentences_at(source: str, first_line: int, name: str) -> dict[str, re.Patte
             case (
                 ast.Assign(targets=[ast.Name(id=variable)], value=value)
                 | ast.AnnAssign(target=ast.Name(id=variable), value=ast.expr() as value)
+                | ast.AugAssign(target=ast.Name(id=variable), value=ast.List() | ast.ListComp() | ast.IfExp() as value)
                 | ast.NamedExpr(target=ast.Name(id=variable), value=value)
-                | ast.Call(func=ast.Attribute(value=ast.Name(id=variable), attr="append"), args=[value])
+                | ast.Call(func=ast.Attribute(value=ast.Name(id=variable), attr="append" | "extend"), args=[value])
             ):
                 variables.setdefault(variable, []).append(value)
-    return {
-        " ".join("{}".join(pieces).split()): re.compile(".*".join(map(re.escape, pieces)), re.DOTALL)
-        for one in nodes
-        if isinstance(one, ast.Return)
-        for pieces in _texts_in(one.value, variables)
-        if "".join(pieces).strip()
-    }
+    results = (one.value for one in nodes if isinstance(one, ast.Return | ast.Yield))
+    texts = dict(text for result in results for text in _texts_in(result, variables))
+    order = sorted(texts, key=lambda text: (text.lineno, text.col_offset))
+    pieces = {text: re.split(f"{_VALUE}+", _template_of(text)) for text in order}
+    shapes = {text: f"'{' '.join('{}'.join(pieces[text]).split())}'" for text in order}
+    sentences = []
+    for text, shape in shapes.items():
+        twins = [one for one in order if shapes[one] == shape]
+        place = [one for one in twins if _text_of(one) == _text_of(text)].index(text)
+        label = shape if len(twins) == 1 else _text_of(text) + f" #{place + 1}" * (place > 0)
+        parts = [*filter(None, pieces[text])] if texts[text] else pieces[text]  # a leading `.*` slows a search
+        pattern = re.compile(".*".join(map(re.escape, parts)), re.DOTALL)
+        # A constant of the module counts as made on every line.
+        lines = range(text.lineno, _last_line(text) + 1) if text in nodes else range(len(source))
+        sentences.append(_Sentence(shape, label, pattern, lines, texts[text]))
+    return sentences
 
 
-def _texts_in(value: ast.expr | None, variables: Mapping[str, list[ast.expr]]) -> Iterator[list[str]]:
-    """Yield the constant pieces of each text that the expression may give. Values stand between the pieces."""
+def _texts_in(value: ast.expr | None, variables: Mapping[str, list[ast.expr]]) -> Iterator[tuple[ast.expr, bool]]:
+    """Yield each text with constant words that the expression may give, and whether it is joined with others."""
     options: list[ast.expr] = []
     match value:
         case ast.Name(id=name):
             options, variables = variables.get(name, []), {**variables, name: []}
         case ast.IfExp(body=one, orelse=other):
             options = [one, other]
-        case ast.BoolOp(values=options) | ast.List(elts=options):
+        case ast.BoolOp(values=options) | ast.List(elts=options) | ast.Tuple(elts=options):
             pass
-        case ast.Subscript(value=one) | ast.ListComp(elt=one) | ast.GeneratorExp(elt=one):
+        case (
+            ast.Subscript(value=one)
+            | ast.ListComp(elt=one)
+            | ast.GeneratorExp(elt=one)
+            | ast.Call(func=ast.Name(id="sorted" | "filter"), args=[*_, one])
+        ):
             options = [one]
-        case ast.Call(func=ast.Attribute(value=ast.Constant(), attr="join"), args=[one]):  # the first text names it
-            yield from (pieces + [""] * bool(pieces[-1]) for pieces in _texts_in(one, variables))
+        case ast.Call(func=ast.Attribute(value=ast.Constant(), attr="join"), args=[one]):
+            yield from ((text, True) for text, _ in _texts_in(one, variables))
         case ast.expr():
-            yield re.split(f"{_VALUE}+", _template_of(value))
-    yield from (pieces for option in options for pieces in _texts_in(option, variables))
+            calls = (call for call in ast.walk(value) if isinstance(call, ast.Call) and call is not value)
+            joined = {text: True for call in calls for text, is_joined in _texts_in(call, variables) if is_joined}
+            if len(joined) > 1:  # a heading and its list; a list of one shape is only a value
+                yield from joined.items()
+            elif _template_of(value).replace(_VALUE, "").strip():
+                yield value, False
+    yield from (text for option in options for text in _texts_in(option, variables))
 
 
 def _template_of(value: ast.expr) -> str:

@@ -13,10 +13,10 @@ from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
 from types import CodeType, FrameType, ModuleType
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from checker.model.description import describe, shorten
-from checker.model.statements import assertion_at, failing_returns, sentence_in
+from checker.model.statements import assertion_at, failing_returns, sentences_in, separators_in, shapes_in
 
 OUR_FOLDERS: Final = tuple(
     f"{Path(__file__).resolve().parents[2] / name}/" for name in ("checker", "raftframe", "scenarios")
@@ -109,38 +109,93 @@ def with_sentence(reason: str, function: object) -> str:
     code = getattr(function, "__code__", None)
     if type(reason) is not str or code is None or code.co_filename.startswith(OUR_FOLDERS):
         return reason
-    return with_condition(reason, sentence_in(code, reason) or "")
+    names = sentences_in(code, reason) if len({*shapes_in(code)}) > 1 else set()
+    return with_condition(reason, " and ".join(sorted(names)))
+
+
+def sentences_of(condition: str) -> list[str]:
+    """Return the condition of each sentence that *condition* names."""
+    return re.split(" and (?=returns )", condition)
+
+
+class _Call(NamedTuple):
+    """A finished call in the user's code, or a step of a generator. `lines` have run, in this order."""
+
+    code: CodeType
+    depth: int
+    lines: list[int]
+    result: object
 
 
 def with_return(reason: str, function: Callable[[Any], object], argument: object) -> str:
-    """Return the *reason* for the result of `function(argument)`. Its condition names the sentence or the `return`.
+    """Return the *reason* for the result of `function(argument)`. Its condition names what has made that result.
 
-    If the source does not tell which one that was, the function is called again and traced.
+    These are all its sentences, or else each `return` that has passed it on. Unless the function has only one sentence,
+    it is called again and traced.
     """
     code = getattr(inspect.unwrap(function), "__code__", None)
     if code is None or code.co_filename.startswith(OUR_FOLDERS) or condition_of(reason):
         return reason
-    is_sentence, has_several = type(reason) is str, len({*failing_returns(code).values()}) > 1
-    if is_sentence and (name := sentence_in(code, reason, is_only_named=has_several)) is not None:
-        return with_condition(reason, name)
-    if not is_sentence and not has_several:
+    is_sentence = type(reason) is str
+    is_single = len(shapes_in(code)) == 1 and not _has_several_returns(code) and sentences_in(code, reason)
+    if is_sentence and is_single and not separators_in(code):
         return reason
-    returns = _returns_during(function, argument)
-    helpers = (one for one, _, value in returns if is_sentence and type(value) is str and value == reason)
-    sentence = next(filter(None, (sentence_in(one, reason, is_only_named=True) for one in helpers)), "")
-    lines = [line for one, line, _ in returns if one is code and has_several]
-    return with_condition(reason, sentence or (failing_returns(code).get(lines[-1], "") if lines else ""))
+    calls = _calls_during(function, argument)
+    names = _sentences_made(reason, calls) if is_sentence else set()
+    if is_single and names == sentences_in(code, reason):
+        return reason
+    returns = _returns_passed(reason if is_sentence else False, calls, code)
+    return with_condition(reason, " and ".join(sorted(names)) or ", ".join(returns))
 
 
-def _returns_during(function: Callable[[Any], object], argument: object) -> list[tuple[CodeType, int, object]]:
-    """Call *function*, and return the code, the line and the value of each `return` in the user's code."""
-    returns: list[tuple[CodeType, int, object]] = []
+def _has_several_returns(code: CodeType) -> bool:
+    return len({*failing_returns(code).values()}) > 1
+
+
+def _sentences_made(reason: str, calls: Sequence[_Call]) -> set[str]:
+    """Return the names of the texts that *calls* have returned, if they are *reason* or joined to make it."""
+    separators = {one for code in {call.code for call in calls} for one in separators_in(code) if one.strip(" ")}
+    return {
+        name
+        for call in calls
+        for text in (call.result if isinstance(call.result, list | tuple) else [call.result])
+        if type(text) is str
+        if text == reason or any(f"{one}{text}{one}" in f"{one}{reason}{one}" for one in separators)
+        for name in sentences_in(call.code, text, call.lines)
+    }
+
+
+def _returns_passed(result: object, calls: Sequence[_Call], outermost: CodeType) -> Iterator[str]:
+    """Yield the `return` of a function, of its last call, and so on, while they give *result* and have a choice."""
+    last = max((place for place, call in enumerate(calls) if call.code is outermost), default=-1)
+    depth = -1
+    for call in reversed(calls[: last + 1]):
+        if call.code.co_name.startswith("<"):  # a generator expression or a lambda has no `return`
+            continue
+        is_passed = call.depth > depth and type(call.result) is type(result) and call.result == result
+        if depth >= 0 and not is_passed:
+            return
+        depth = call.depth
+        if call.lines and _has_several_returns(call.code) and (name := failing_returns(call.code).get(call.lines[-1])):
+            yield name if call.code is outermost else f"{name} in {call.code.co_name}"
+
+
+def _calls_during(function: Callable[[Any], object], argument: object) -> list[_Call]:
+    """Call *function*, and return the calls in the user's code in the order of their ends."""
+    calls: list[_Call] = []
+    stack: list[list[int]] = []
 
     def trace(frame: FrameType, event: str, value: object) -> Any:
-        if event == "return":
-            returns.append((frame.f_code, frame.f_lineno, value))
-        frame.f_trace_lines = False
-        return None if frame.f_code.co_filename.startswith(OUR_FOLDERS) else trace
+        if event == "call":
+            if not _is_users(frame):
+                return None
+            stack.append([])
+        elif event == "line":
+            stack[-1].append(frame.f_lineno)
+        elif event == "return":
+            lines = stack.pop()
+            calls.append(_Call(frame.f_code, len(stack), lines, value))
+        return trace
 
     outer = sys.gettrace()
     sys.settrace(trace)
@@ -148,7 +203,7 @@ def _returns_during(function: Callable[[Any], object], argument: object) -> list
         function(argument)
     finally:
         sys.settrace(outer)
-    return returns
+    return calls
 
 
 def identify(error: BaseException) -> str:
@@ -230,12 +285,14 @@ def _cause_of(error: BaseException) -> BaseException | None:
 
 
 def _frames_of(error: BaseException) -> list[tuple[FrameType, int]]:
-    return [
-        (frame, line)
-        for frame, line in traceback.walk_tb(error.__traceback__)
-        if not frame.f_code.co_filename.startswith((*OUR_FOLDERS, "<"))
+    return [(frame, line) for frame, line in traceback.walk_tb(error.__traceback__) if _is_users(frame)]
+
+
+def _is_users(frame: FrameType) -> bool:
+    return (
+        not frame.f_code.co_filename.startswith((*OUR_FOLDERS, "<"))
         and str(frame.f_globals.get("__name__")).partition(".")[0] not in sys.stdlib_module_names
-    ]
+    )
 
 
 def _lines_of(frames: list[tuple[FrameType, int]]) -> list[str]:

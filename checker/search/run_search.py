@@ -12,10 +12,13 @@ from checker.engine.native.compiled import cold_seconds
 from checker.engine.search_clock import SearchClock
 from checker.engine.store.visited import collision_probability
 from checker.errors import ForcedStop
+from checker.model.tracebacks import condition_of
 from checker.search.confirm import CounterexampleReplay
+from checker.search.counterexample import Counterexample
 from checker.search.evidence import Evidence
 from checker.search.problem import SearchProblem
 from checker.search.report import Report, SometimesResult, Verdict
+from checker.traces.signature import Signature
 
 
 class Stopwatch:
@@ -61,7 +64,7 @@ def report_of(search: Search, problem: SearchProblem) -> Report:
         searched_events=None if search.complete else search.searched_events,
         deadlocks=counts.deadlocks,
         pruned=counts.pruned,
-        violations=tuple(replay.failure(violation, search.schedule(violation)) for violation in violations),
+        violations=_without_mixtures([replay.failure(one, search.schedule(one)) for one in violations]),
         reached=replay.witness(goal, search.schedule(goal)) if goal is not None else None,
         sometimes={
             predicate.name: SometimesResult(matches[predicate.name], _depth(search, predicate.name))
@@ -77,6 +80,13 @@ def report_of(search: Search, problem: SearchProblem) -> Report:
     )
     problem.reports[:] = [max((*problem.reports, report), key=lambda one: (len(one.violations), one.states))]
     return report
+
+
+def _without_mixtures(failures: list[Counterexample]) -> tuple[Counterexample, ...]:
+    """Return *failures* without those that only join the sentences of others."""
+    signatures = [Signature(found.property, condition=condition_of(found.reason)) for found in failures]
+    texts = {*map(str, signatures)}
+    return tuple(found for found, one in zip(failures, signatures, strict=True) if not one.is_mixture_of(texts))
 
 
 def report_after(stop: ForcedStop, problem: SearchProblem) -> Report:

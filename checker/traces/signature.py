@@ -12,7 +12,7 @@ from typing import Final
 
 from attrs import evolve, frozen
 
-from checker.model.tracebacks import condition_of, exception_of
+from checker.model.tracebacks import condition_of, exception_of, sentences_of
 from checker.traces.trace import Trace, Violation
 
 FIGURE_2: Final = "figure 2"
@@ -63,14 +63,21 @@ class Signature:
         return tuple(self.rule.split(_AND)) if self.rule else ()
 
     def parts_among(self, others: Collection[str]) -> list[Signature]:
-        """Return the signatures in *others* that have some of these rules, but not all, and are otherwise equal."""
+        """Return the signatures in *others* that have some of these rules, but not all, and are otherwise equal.
+
+        Without rules, return one for each of several sentences, but only if *others* have them all.
+        """
+        if not self.rule:
+            singles = [evolve(self, condition=sentence) for sentence in sentences_of(self.condition)]
+            return singles if len(singles) > 1 and all(str(single) in others for single in singles) else []
         subsets = (subset for size in range(1, len(self.rules)) for subset in combinations(self.rules, size))
         parts = (evolve(self, rule=text_of_rules(subset)) for subset in subsets)
         return [part for part in parts if str(part) in others]
 
     def is_mixture_of(self, others: Collection[str]) -> bool:
-        """Check whether each rule has a simpler signature in *others*. The run then only combines their bugs."""
-        return bool(self.rules) and {rule for part in self.parts_among(others) for rule in part.rules} == {*self.rules}
+        """Check whether each rule or sentence has a simpler signature in *others*. The run only combines their bugs."""
+        parts = self.parts_among(others)
+        return bool(parts) and {rule for part in parts for rule in part.rules} == {*self.rules}
 
     def is_among(self, others: Collection[str]) -> bool:
         """Check whether *others* have this signature, or the simpler ones that it combines."""

@@ -581,16 +581,79 @@ def through_values(counts):
     return repr(counts) if counts["b"] else None
 
 
+def through_a_helper(counts):
+    return all(through_false(one) for one in [counts])
+
+
+def through_equal_shapes(counts):
+    if counts["a"]:
+        return f"{counts['a']} != 0"
+    return f"{counts['b']} != 0" if counts["b"] else None
+
+
 @pytest.mark.parametrize("strategy", [Full(), Unbounded(seed=1, runs=20, workers=1)])
-@pytest.mark.parametrize(
-    "invariant", [through_variables, through_one_return, through_a_list, through_helpers, through_false, through_values]
-)
+@pytest.mark.parametrize("invariant", [value for name, value in [*globals().items()] if name.startswith("through_")])
 def test_each_way_to_return_a_failure_is_one_bug_whatever_its_values(invariant, strategy):
     bounds = Bounds({"adds": 3})
 
     report = check(Counters(), properties=[invariant], bounds=bounds, strategy=strategy, stop_at_first=False)
 
     assert sorted([one.actor for one in found.schedule] for found in report.violations) == [["a"], ["b"]]
+
+
+LISTING = """
+def found(n):
+    problems = []
+    if n.balance < 0:
+        problems.append(f"{n.balance} != 0")
+    if n.fees:
+        problems.append(f"{n.fees} != 0")
+    return problems
+def overdrawn(n):
+    return f"it owes {n.balance}" if n.balance < 0 else None
+def healthy(n):
+    if n.balance < 0:
+        return False
+    if n.fees:
+        return False
+    return True
+OWES = "it owes"
+def inv(nodes):
+    n, problems = nodes["a"], []
+    if n.fees:
+        problems.append(f"{n.fees} fees")
+"""
+
+
+@pytest.mark.parametrize(
+    "end",
+    [
+        "return healthy(n)",
+        "return False if not healthy(n) else True",
+        "return '; '.join(found(n)) or None",
+        "problems += [OWES] if n.balance else []; return '; '.join(problems) or None",
+        "problems.append(overdrawn(n)); return '; '.join(filter(None, problems)) or None",
+        "problems.extend(['owes'] if n.balance else []); return 'bad: ' + ', '.join(problems) if problems else None",
+    ],
+)
+def test_a_known_sentence_or_return_excuses_no_further_one(end):
+    code = f"{ACCOUNT}{LISTING}    {end}\n".replace("self.fees, self.balance = 0,", "self.fees, self.balance = 2,")
+    write(code)
+    scenario("invariant: subject.py:inv\ncharge a\nrefund a")
+    run(RECORD)
+
+    write(code, moved_by=2)
+    moved = run(KNOWN)
+    write(code, "overdraws")
+
+    assert (moved.exit_code, run(KNOWN).exit_code) == (0, 1), moved.output
+
+
+def test_only_the_returned_one_of_two_equal_shapes_is_named():
+    returns = [f"    if n.{field}: return f'{{n.{field}}} != 0'\n" for field in ("balance", "fees")]
+    write(f"{ACCOUNT}def inv(nodes):\n    n = nodes['a']\n{''.join(returns)}")
+
+    assert signatures("--invariant=subject.py:inv", "--bound=charge=1") == ["inv [returns f'{n.fees} != 0']"]
 
 
 ONCE = """\
