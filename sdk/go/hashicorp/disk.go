@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"raftframe/goroutines/adapter"
+	"raftframe/hashicorp/internal/stream"
 	"slices"
 
 	"github.com/hashicorp/raft"
@@ -169,5 +170,6 @@ func (d *disk) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if d.snapshots[id] == nil {
 		return nil, nil, fmt.Errorf("the store has no snapshot %q", id)
 	}
-	return d.snapshots[id].Open(id)
+	meta, source, err := d.snapshots[id].Open(id)
+	return meta, stream.Open(source), err
 }

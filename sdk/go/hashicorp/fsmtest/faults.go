@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"raftframe/hashicorp/internal/stream"
 	"syscall"
 	"testing/iotest"
 )
@@ -53,11 +54,13 @@ func (one trial) readFaults(size int) (faults []readFault) {
 // sink behaves like that of FileSnapshotStore: only the first call of Close or Cancel has an effect.
 type sink struct {
 	data                  []byte
-	room                  int // the number of writes that succeed, or -1 for all
+	room                  int  // the number of writes that succeed, or -1 for all
+	failsOnce             bool // the writes after the failed one succeed
 	failsClose            bool
 	isClosed, isCancelled bool
 	writes                int
 	failedCall            string
+	lost                  []byte // the data of the write that has failed once, until the next write
 }
 
 func (s *sink) Write(data []byte) (int, error) {
@@ -65,8 +68,15 @@ func (s *sink) Write(data []byte) (int, error) {
 		return 0, nil
 	} else if s.isClosed || s.writes == s.room {
 		s.failedCall = fmt.Sprintf("Write failed after %d bytes", len(s.data))
+		if s.failsOnce && !s.isClosed {
+			s.room, s.lost = -1, bytes.Clone(data)
+		}
 		return 0, errWrite
 	}
+	if bytes.Equal(data, s.lost) { // a retry has written it
+		s.failedCall = ""
+	}
+	s.lost = nil
 	s.data, s.writes = append(s.data, data...), s.writes+1
 	return len(data), nil
 }
@@ -87,12 +97,13 @@ func (s *sink) Cancel() error {
 
 func (s *sink) ID() string { return "snapshot" }
 
-// failingSink fails each Write in turn, and Close.
+// failingSink fails Close, and each Write in turn: with all later ones, and alone.
 func failingSink(c *checker, one trial, _ history) {
 	complete := &sink{room: -1, failsClose: true}
 	c.persistTo(complete, one)
 	for _, room := range one.faultPlaces(complete.writes - 1) {
 		c.persistTo(&sink{room: room}, one)
+		c.persistTo(&sink{room: room, failsOnce: true}, one)
 	}
 }
 
@@ -146,7 +157,7 @@ func (c *checker) restoreWithFaults(one trial, judge func(in *instance, fault re
 				fault := faults[0]
 				faults = faults[1:]
 				source := io.MultiReader(bytes.NewReader(data[:fault.offset]), iotest.ErrReader(fault.err))
-				if in.stops(func() { err = in.fsm.Restore(io.NopCloser(source)) }) {
+				if in.stops(func() { err = in.fsm.Restore(stream.Open(source)) }) {
 					return
 				}
 				judge(in, fault, err)

@@ -6,10 +6,10 @@
 //  1. Apply is deterministic, whatever the clock shows. It leaves the entry as it is.
 //  2. ApplyBatch does not depend on how the log is cut into batches.
 //  3. Snapshot, Persist and Release leave the state machine as it is.
-//  4. A snapshot has the whole state. Restore accepts short reads.
+//  4. A snapshot has the whole state. Restore accepts short reads, and does not read after Close.
 //  5. An Apply or Restore between Snapshot and Persist does not change the snapshot.
 //  6. Restore discards the earlier state.
-//  7. Persist returns the error of any Write, and of Close if it calls that. It may also panic.
+//  7. Persist returns the error of any Write that it does not retry, and of Close if it calls that. It may also panic.
 //  8. If a Read fails, Restore returns an error and leaves the state as it was, or it stops the server.
 //
 // Snapshot may return an error for some states, as the library then keeps its log. Reads fail at every offset of ten
@@ -20,10 +20,13 @@
 package fsmtest
 
 import (
+	"flag"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 	"unicode/utf8"
@@ -40,7 +43,8 @@ type Machine[F raft.FSM] struct {
 	// State returns all that a client can see, without reading the clock. It may return the instance itself. Values are
 	// compared deeply, with unexported fields. Locks, channels, functions and the caches of protobuf messages are left
 	// out. So is what a decoder may change: nil equals empty, and errors are compared by their text. The type of a value
-	// in an interface counts only if it is a named struct, or the interface has methods.
+	// in an interface counts only if it is a named struct, or the interface has methods. Times are compared as instants.
+	// A type with Equal or Cmp, such as net.IP, is compared by MarshalText, if UnmarshalText gives an equal value.
 	State func(F) any
 	// Response returns the part of a response to a command that must be equal on all servers. The default is all of it.
 	// Responses are compared like states, but all dynamic types count, and nil differs from empty. Errors are compared by
@@ -60,13 +64,30 @@ const thoroughLogs, manyFaults, fewFaults = 10, 4096, 4
 // attempts is how often a shorter log may pass before it is rejected. No seed controls the order of a map.
 const attempts = 30
 
-// Check fails the test at the first broken rule, with a shrunk log and the two values that differ.
+// Check fails the test at the first broken rule, with a shrunk log and the two values that differ. Go's test
+// cache is off for a run that calls it.
 func Check[F raft.FSM](t *testing.T, machine Machine[F]) {
 	t.Helper()
+	if err := disableCache(); err != nil {
+		t.Fatalf("go test would cache this result, and might show it when it is stale; add -count=1: %v", err)
+	}
 	if report := firstFailure(t, machine); report != "" {
 		t.Error(report)
 	}
 }
+
+// disableCache removes the log of inputs, without which go test caches nothing. That log lacks the variables and files
+// that a package reads while it is initialized.
+var disableCache = sync.OnceValue(func() error {
+	log := flag.Lookup("test.testlogfile")
+	if log == nil || log.Value.String() == "" {
+		return nil
+	}
+	if err := os.Remove(log.Value.String()); err != nil { // package testing goes on writing to the removed file
+		return err
+	}
+	return os.WriteFile(log.Value.String(), nil, 0o600) // a second M.Run opens it again
+})
 
 // trial is a log, and the places at which a rule takes a snapshot and restores it.
 type trial struct {

@@ -12,6 +12,8 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"runtime/debug"
 	"strings"
 	"sync"
@@ -83,6 +85,11 @@ func (m *table) Snapshot() (raft.FSMSnapshot, error) {
 }
 
 func (m *table) Persist(sink raft.SnapshotSink) error {
+	if m.trait == "ignores the first write" || m.trait == "retries the first write" {
+		if _, err := sink.Write([]byte(" ")); err != nil && m.trait == "retries the first write" {
+			sink.Write([]byte(" "))
+		}
+	}
 	err := json.NewEncoder(sink).Encode(m)
 	if err == nil && m.trait == "ignores the second write" {
 		sink.Write([]byte("\n"))
@@ -120,6 +127,10 @@ func (m *table) Restore(source io.ReadCloser) error {
 		clear(m.Items)
 	case "clears a hidden field first":
 		m.Count = 0
+	case "closes first":
+		source.Close()
+	case "closes last":
+		defer source.Close()
 	}
 	var data bytes.Buffer
 	err := json.NewDecoder(io.TeeReader(source, &data)).Decode(&restored)
@@ -213,6 +224,7 @@ func TestCorrectMachinesPass(t *testing.T) {
 	for _, trait := range []string{
 		"", "appended at", "holds the lock", "leaves a goroutine", "batches", "stores configurations", "unsafe response",
 		"selected response", "refuses some snapshots", "leaves the sink open", "panics at errors", "exits",
+		"retries the first write", "closes last",
 	} {
 		if report := reportOf(t, trait); report != "" {
 			t.Errorf("%s: %s", trait, report)
@@ -239,6 +251,8 @@ func TestEachBugIsNamedWithAShrunkLog(t *testing.T) {
 		{"merges", "does not discard the earlier state", 2},
 		{"ignores writes", "Persist hides an error", 0},
 		{"ignores the second write", "Write failed after", 0},
+		{"ignores the first write", "Write failed after 0 bytes", 0},
+		{"closes first", "file already closed", 0},
 		{"only cancels", "but Persist returned nil", 0},
 		{"ignores close", "Close failed, but Persist returned nil", 0},
 		{"ignores reads", "Restore hides an error", 1},
@@ -312,12 +326,41 @@ type (
 	}
 )
 
+// The methods of these types come from embedded fields, which may be nil.
+type (
+	reply struct {
+		error
+		count int
+	}
+	otherReply reply
+	codedReply struct{ *status }
+	chain      interface{ Unwrap() error }
+	chained    struct {
+		status
+		chain
+	}
+)
+
+// version is equal to another whatever its spelling. Its text leaves out the build.
+type version struct{ name, build string }
+
+func (v version) MarshalText() ([]byte, error)     { return []byte(strings.ToLower(v.name)), nil }
+func (v *version) UnmarshalText(text []byte) error { v.name = string(text); return nil }
+func (v version) Equal(other version) bool {
+	return strings.EqualFold(v.name, other.name) && v.build == other.build
+}
+
 func (status) Error() string   { return "refused" }
 func (*refusal) Error() string { return "refused" }
 
 func TestResponsesKeepTheirTypesAndStatesSurviveADecoder(t *testing.T) {
 	type holder struct{ value any }
 	type labelled struct{ Label fmt.Stringer }
+	type host struct {
+		net.IP
+		port int
+	}
+	ip := net.IPv4(10, 0, 0, 1)
 	for name, pair := range map[string]struct {
 		before, after           any
 		sameResponse, sameState bool
@@ -343,6 +386,21 @@ func TestResponsesKeepTheirTypesAndStatesSurviveADecoder(t *testing.T) {
 		"stack traces":       {&refusal{Stack: debug.Stack()}, &refusal{}, true, true},
 		"equal errors":       {fmt.Errorf("a: %w", io.EOF), fmt.Errorf("a: %w", io.EOF), true, true},
 		"equal pointers":     {&created{"k"}, &created{"k"}, true, true},
+		"nil errors":         {reply{nil, 1}, reply{nil, 1}, true, true},
+		"beside nil errors":  {&reply{nil, 1}, &reply{nil, 2}, false, false},
+		"nil error types":    {reply{nil, 1}, otherReply{nil, 1}, false, false},
+		"nil error pointers": {codedReply{}, codedReply{}, true, true},
+		"nil wrappers":       {chained{}, chained{}, true, true},
+		"equal addresses":    {ip.To4(), ip, true, true},
+		"other addresses":    {ip, net.IPv4(10, 0, 0, 2), false, false},
+		"beside addresses":   {host{ip, 1}, host{ip, 2}, false, false},
+		"equal fractions":    {new(big.Rat), big.NewRat(0, 1), true, true},
+		"other fractions":    {big.NewRat(1, 2), big.NewRat(1, 3), false, false},
+		"equal floats":       {big.NewFloat(0.1), big.NewFloat(0.1).SetPrec(200), true, true},
+		"other floats":       {big.NewFloat(0.1), big.NewFloat(0.1).SetPrec(24), false, false},
+		"equal versions":     {version{"A", ""}, version{"a", ""}, true, true},
+		"lossy texts":        {version{"a", "1"}, version{"a", ""}, false, false},
+		"time zones":         {time.Unix(5, 0).UTC(), time.Unix(5, 0).In(time.FixedZone("", 3600)), true, true},
 		"big zeros":          {new(big.Int), new(big.Int).Sub(big.NewInt(1), big.NewInt(1)), true, true},
 	} {
 		if passes := passesWith(t, pair.before, pair.after, true); passes != pair.sameResponse {
@@ -385,5 +443,27 @@ func TestRestoreMustNotTakeAnErrorForTheEnd(t *testing.T) {
 		if end == io.EOF && report != "" || end != io.EOF && !isNamed {
 			t.Errorf("%v: %s", end, report)
 		}
+	}
+}
+
+func TestCheckLeavesGoNoLogOfInputsToCacheWith(t *testing.T) {
+	if os.Getenv("FSMTEST_CHILD") != "" {
+		Check(t, Machine[*table]{
+			New:     func() *table { return &table{Items: map[string]string{}} },
+			Command: func(*rand.Rand) []byte { return []byte("set a") },
+			State:   (*table).items,
+			Logs:    3,
+		})
+		return
+	}
+	log := filepath.Join(t.TempDir(), "log")
+	child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.testlogfile="+log)
+	child.Env = append(os.Environ(), "FSMTEST_CHILD=1")
+	if output, err := child.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, output)
+	}
+
+	if inputs, err := os.ReadFile(log); err != nil || len(inputs) > 0 {
+		t.Errorf("%q, %v", inputs, err)
 	}
 }

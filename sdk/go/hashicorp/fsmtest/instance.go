@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"raftframe/hashicorp/internal/contents"
+	"raftframe/hashicorp/internal/stream"
 	"raftframe/internal/shared"
 	"runtime"
 	"slices"
@@ -207,7 +208,7 @@ func (in *instance) snapshot() raft.FSMSnapshot {
 }
 
 func (in *instance) restore(snapshot io.Reader) {
-	if err := in.fsm.Restore(io.NopCloser(snapshot)); err != nil {
+	if err := in.fsm.Restore(stream.Open(snapshot)); err != nil {
 		fail("Restore returns the error: %v", err)
 	}
 }

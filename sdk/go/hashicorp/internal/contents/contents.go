@@ -2,7 +2,9 @@
 package contents
 
 import (
+	"encoding"
 	"fmt"
+	"math/big"
 	"reflect"
 	"regexp"
 	"slices"
@@ -17,7 +19,8 @@ import (
 // fields, and fmt would print addresses. isWhole is false if the value has an unsafe.Pointer, which cannot be followed.
 //
 // The line leaves out what the decoder of a correct Restore may change: nil becomes empty, an error keeps only its text,
-// and in an any, an int becomes a float64, a []string a []any, or a pointer a value.
+// and in an any, an int becomes a float64, a []string a []any, or a pointer a value. A time is an instant,
+// without its zone. For a type with an Equal or Cmp method, see [canonicalText].
 func State(value any) (text string, isWhole bool) {
 	r := renderer{isWhole: true}
 	text = r.boxed(value)
@@ -62,9 +65,17 @@ func (r *renderer) value(value reflect.Value) string {
 		defer func() { r.path = r.path[:len(r.path)-1] }()
 	}
 	if err, ok := value.Interface().(error); ok {
-		return "error(" + strings.Join(append([]string{strconv.Quote(err.Error())}, r.details(err)...), ", ") + ")"
+		if text, ok := try(func() string { return err.Error() }); ok {
+			return "error(" + strings.Join(append([]string{strconv.Quote(text)}, r.details(err)...), ", ") + ")"
+		}
 	}
 	return r.contents(value)
+}
+
+// try calls a method of a value. It reports false for a panic, since the method may be that of an embedded nil.
+func try[T any](call func() T) (result T, ok bool) {
+	defer func() { _ = recover() }()
+	return call(), true
 }
 
 // dynamic returns the value in an interface, with its type if that counts.
@@ -73,7 +84,11 @@ func (r *renderer) dynamic(box reflect.Value) string {
 	switch box.Interface().(type) {
 	case bool, int, string: // their literals show their types
 		return text
-	case error, time.Time, *time.Time:
+	case error:
+		if !r.isExact && strings.HasPrefix(text, "error(") {
+			return text
+		}
+	case time.Time, *time.Time:
 		if !r.isExact {
 			return text
 		}
@@ -123,9 +138,11 @@ func (r *renderer) details(err error) (parts []string) {
 	}
 	switch wrapper := err.(type) {
 	case interface{ Unwrap() error }:
-		parts = append(parts, r.boxed(wrapper.Unwrap()))
+		wrapped, _ := try(func() error { return wrapper.Unwrap() })
+		parts = append(parts, r.boxed(wrapped))
 	case interface{ Unwrap() []error }:
-		parts = append(parts, r.value(reflect.ValueOf(wrapper.Unwrap())))
+		wrapped, _ := try(func() []error { return wrapper.Unwrap() })
+		parts = append(parts, r.value(reflect.ValueOf(wrapped)))
 	}
 	return parts
 }
@@ -135,6 +152,9 @@ func (r *renderer) contents(value reflect.Value) string {
 	// The digits of a zero in package big are nil or empty, and no caller can tell.
 	if r.isExact && (kind == reflect.Map || kind == reflect.Slice) && value.IsNil() && value.Type().PkgPath() != "math/big" {
 		return "nil"
+	}
+	if text, _ := try(func() string { return canonicalText(value) }); text != "" {
+		return text
 	}
 	var parts []string
 	switch kind {
@@ -174,16 +194,60 @@ func (r *renderer) contents(value reflect.Value) string {
 	return fmt.Sprintf("%#v", value.Interface())
 }
 
+type textual interface {
+	encoding.TextMarshaler
+	encoding.TextUnmarshaler
+}
+
+// canonicalText returns one text for all forms of a value, such as a net.IP of 4 or 16 bytes, or "" if it knows none.
+// The result of MarshalText counts only if it decodes to an equal value, by the type's own Equal or Cmp.
+func canonicalText(value reflect.Value) string {
+	kind := value.Type()
+	if kind.PkgPath() == "" || !reflect.PointerTo(kind).Implements(reflect.TypeFor[textual]()) {
+		return ""
+	}
+	original, decoded := addressable(value).Addr(), reflect.New(kind)
+	switch known := original.Interface().(type) {
+	case *time.Time: // a correct snapshot may keep only the instant, as a Unix time or a protobuf Timestamp does
+		return known.UTC().Format(time.RFC3339Nano)
+	case *big.Float: // its decimal text depends on its precision
+		return known.Text('x', -1)
+	}
+	compare, equal := original.MethodByName("Equal"), any(true)
+	if !compare.IsValid() {
+		compare, equal = original.MethodByName("Cmp"), 0
+	}
+	if !compare.IsValid() || compare.Type().NumIn() != 1 || compare.Type().NumOut() != 1 {
+		return ""
+	}
+	other := decoded
+	if compare.Type().In(0) == kind {
+		other = decoded.Elem()
+	} else if compare.Type().In(0) != decoded.Type() { // the method of an embedded field ignores the other fields
+		return ""
+	}
+	text, err := original.Interface().(textual).MarshalText()
+	if err != nil || decoded.Interface().(textual).UnmarshalText(text) != nil {
+		return ""
+	} else if compare.Call([]reflect.Value{other})[0].Interface() != equal {
+		return ""
+	}
+	return fmt.Sprintf("text(%q)", text)
+}
+
+func addressable(value reflect.Value) reflect.Value {
+	if value.CanAddr() {
+		return value
+	}
+	copied := reflect.New(value.Type()).Elem()
+	copied.Set(value)
+	return copied
+}
+
 // structure returns "" for a lock or a cache.
 func (r *renderer) structure(value reflect.Value) string {
-	if !value.CanAddr() {
-		copied := reflect.New(value.Type()).Elem()
-		copied.Set(value)
-		value = copied
-	}
+	value = addressable(value)
 	switch known := value.Addr().Interface().(type) {
-	case *time.Time:
-		return known.UTC().Format(time.RFC3339Nano)
 	case *sync.Mutex, *sync.RWMutex, *sync.Cond, *sync.WaitGroup, *sync.Once, *sync.Pool:
 		return ""
 	case *sync.Map:
