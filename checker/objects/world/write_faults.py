@@ -36,6 +36,7 @@ LATE_FAILURE_GAP: Final = (
     f"searches fail only the first {len(SEARCHED_FAULTS[FAIL])} writes of a step, and a step may have more: "
     "`sweep fail` in a scenario tries all"
 )
+SECOND_FAILURE_GAP: Final = "a step writes again after a failed write, but only one write of a step can fail"
 
 
 class CrashImage:
@@ -69,6 +70,8 @@ def write_fails(kind: str, path: str) -> bool:
     """Count a write that is about to happen, and check whether it must fail."""
     node = RUNNING.node
     armed = node.memory.armed_fault
+    if node.memory.has_failed_write and WRITE_FAILED in node.marks:
+        node.gaps.add(SECOND_FAILURE_GAP)
     if armed is None or armed[0] != FAIL or not _is_due(node):
         return False
     node.mark(FaultMark.at(WRITE_FAILED, _name_of(kind, path)))

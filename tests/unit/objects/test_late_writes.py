@@ -1,11 +1,13 @@
 """Searches and scenarios warn of the disk faults that they leave out."""
 
 import os
+from contextlib import suppress
+from pathlib import Path
 
 import pytest
 
 from checker import Bounds, ObjectSystem, check
-from checker.objects.world.write_faults import LATE_CRASH_GAP, LATE_FAILURE_GAP
+from checker.objects.world.write_faults import LATE_CRASH_GAP, LATE_FAILURE_GAP, SECOND_FAILURE_GAP
 from scenarios.runner import run_file
 
 
@@ -16,6 +18,27 @@ class Log:
     def append(self):
         for _ in range(self.records):
             os.write(self.file, b"r")
+
+
+class RetryingLog:
+    def __init__(self, name, node):
+        Path("log").write_text("")
+
+    def append(self):
+        for _ in range(2):
+            with suppress(OSError):
+                Path("log").write_text("r")
+                return
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("failures", "gap"), [(1, None), (2, SECOND_FAILURE_GAP)])
+def test_a_pass_says_that_a_retry_in_the_same_step_never_fails(failures, gap):
+    retrying = ObjectSystem(["a"], RetryingLog, events={"append": RetryingLog.append}, disk_faults=True)
+
+    report = check(retrying, bounds=Bounds({"append": 1, "failed_writes": failures}))
+
+    assert (report.verdict, report.not_explored) == ("pass", gap)
 
 
 system = ObjectSystem(["a"], lambda name, node: Log(1), events={"append": Log.append})
