@@ -8,7 +8,6 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
-	"sync"
 )
 
 // argumentsVariable takes the test's own arguments through the command to the processes that it starts, as JSON.
@@ -75,18 +74,3 @@ func replayCommand(file string) string {
 	}
 	return line + "raftframe replay " + file
 }
-
-// disableCache keeps go test from caching the result of this process.
-//
-// Go's cache knows only the variables that this process reads, and the files that it reads inside the module. The
-// result also depends on what the nodes read, and on the command. Go caches nothing without its log of these inputs.
-var disableCache = sync.OnceValue(func() error {
-	log := flag.Lookup("test.testlogfile")
-	if log == nil || log.Value.String() == "" {
-		return nil
-	}
-	if err := os.Remove(log.Value.String()); err != nil { // package testing goes on writing to the removed file
-		return err
-	}
-	return os.WriteFile(log.Value.String(), nil, 0o600) // a second M.Run opens it again
-})

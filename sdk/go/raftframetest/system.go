@@ -19,6 +19,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"raftframe/internal/shared"
 	"regexp"
 	"slices"
 	"strconv"
@@ -84,7 +85,7 @@ func enter(t *testing.T, system System) bool {
 		}
 		return false
 	}
-	if err := disableCache(); err != nil {
+	if err := shared.DisableTestCache(); err != nil {
 		t.Fatalf("go test would cache this result, and might show it when it is stale; add -count=1: %v", err)
 	} else if _, isSecond := callers.LoadOrStore(t, true); isSecond {
 		t.Fatal("a test can call Check or Run only once; put each call into its own t.Run")

@@ -20,13 +20,11 @@
 package fsmtest
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
-	"os"
+	"raftframe/internal/shared"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 	"unicode/utf8"
@@ -68,26 +66,13 @@ const attempts = 30
 // cache is off for a run that calls it.
 func Check[F raft.FSM](t *testing.T, machine Machine[F]) {
 	t.Helper()
-	if err := disableCache(); err != nil {
+	if err := shared.DisableTestCache(); err != nil {
 		t.Fatalf("go test would cache this result, and might show it when it is stale; add -count=1: %v", err)
 	}
 	if report := firstFailure(t, machine); report != "" {
 		t.Error(report)
 	}
 }
-
-// disableCache removes the log of inputs, without which go test caches nothing. That log lacks the variables and files
-// that a package reads while it is initialized.
-var disableCache = sync.OnceValue(func() error {
-	log := flag.Lookup("test.testlogfile")
-	if log == nil || log.Value.String() == "" {
-		return nil
-	}
-	if err := os.Remove(log.Value.String()); err != nil { // package testing goes on writing to the removed file
-		return err
-	}
-	return os.WriteFile(log.Value.String(), nil, 0o600) // a second M.Run opens it again
-})
 
 // trial is a log, and the places at which a rule takes a snapshot and restores it.
 type trial struct {
