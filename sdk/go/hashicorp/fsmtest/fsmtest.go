@@ -16,10 +16,13 @@
 // snapshots, or at 4,096 offsets of a larger one, and at a few offsets of the others. Their errors include
 // io.ErrUnexpectedEOF and those of a closed file or connection; only io.EOF is the end of a snapshot.
 //
+// A call that does not return for 30 to 60 seconds ends the process, with the stacks of all goroutines.
+//
 // Instances run in bubbles of testing/synctest, which have their own clocks.
 package fsmtest
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"raftframe/internal/shared"
@@ -85,7 +88,8 @@ type trial struct {
 // failure is a broken rule. want and got are empty if there are no two values.
 type failure struct {
 	what, want, got string
-	isRefusal       bool // Snapshot has returned an error, which ends a trial and breaks no rule
+	headline        string // if the failure has nothing to do with the rule that was being checked
+	isRefusal       bool   // Snapshot has returned an error, which ends a trial and breaks no rule
 }
 
 func firstFailure[F raft.FSM](t *testing.T, machine Machine[F]) string {
@@ -95,6 +99,7 @@ func firstFailure[F raft.FSM](t *testing.T, machine Machine[F]) string {
 	c := newChecker(t, func() raft.FSM { return machine.New() }, func(fsm raft.FSM) any { return machine.State(fsm.(F)) })
 	c.responseOf, c.restoreExits = machine.Response, machine.RestoreExits
 	defer close(c.waits)
+	defer c.watchdog.start()()
 	trials, found := c.draw(machine.Command, machine.Logs)
 	if found != nil {
 		return found.what
@@ -227,7 +232,7 @@ func (one trial) without(place int) trial {
 
 func (c *checker) report(rule rule, one trial, found *failure) string {
 	one, found = c.shrink(rule, one, found)
-	lines := []string{rule.broken}
+	lines := []string{cmp.Or(found.headline, rule.broken)}
 	for i, entry := range one.log {
 		data := string(entry.Data)
 		if entry.Type == raft.LogConfiguration {

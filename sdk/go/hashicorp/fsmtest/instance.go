@@ -29,6 +29,7 @@ type checker struct {
 
 	responseOf   func(any) any // or nil
 	restoreExits bool
+	watchdog     watchdog
 }
 
 const longestPatience = 100 * time.Millisecond
@@ -64,6 +65,8 @@ func (c *checker) replay(one trial) (replay history, found *failure) {
 
 // with calls use with a new instance, whose clock is ahead by the offset.
 func (c *checker) with(offset time.Duration, use func(*instance)) {
+	c.watchdog.calls.Add(1)
+	c.watchdog.isAfterFail.Store(false)
 	found := &failure{what: "the state machine waits for ever"}
 	defer func() {
 		// synctest panics if goroutines stay blocked. Those that an instance leaves behind break no rule.
@@ -124,6 +127,7 @@ type instance struct {
 }
 
 func (in *instance) state() string {
+	in.checker.watchdog.calls.Add(1)
 	text, isWhole := contents.State(in.checker.stateOf(in.fsm))
 	if !isWhole {
 		fail("the state has an unsafe.Pointer, which cannot be compared; return its contents from Machine.State")
@@ -140,9 +144,13 @@ func (in *instance) response(entry raft.Log, value any) string {
 
 // stops reports whether a call panics, which stops a server.
 func (in *instance) stops(call func()) bool {
+	in.checker.watchdog.calls.Add(1)
+	in.checker.watchdog.isAfterFail.Store(true)
 	in.hasStopped = catch(call) != nil
 	return in.hasStopped
 }
+
+const noSnapshot = "Persist stores no snapshot"
 
 const otherResponse = "%s gives another response to entry %d (Machine.Response can select what must be equal)"
 
@@ -217,9 +225,9 @@ func persist(snapshot raft.FSMSnapshot) []byte {
 	defer snapshot.Release()
 	target := &sink{room: -1}
 	if err := snapshot.Persist(target); err != nil {
-		fail("Persist returns the error: %v", err)
+		panic(&failure{headline: noSnapshot, what: fmt.Sprint("Persist returns the error: ", err)})
 	} else if target.isCancelled {
-		fail("Persist cancels its sink without an error")
+		panic(&failure{headline: noSnapshot, what: "Persist cancels its sink without an error"})
 	}
 	return target.data
 }
