@@ -1,8 +1,11 @@
 """Random simulation freezes objects. Neither the checked code nor the caller may notice that."""
 
 import gc
+import sys
+import warnings
 import weakref
 from contextlib import closing, nullcontext
+from unittest import mock
 
 import pytest
 
@@ -42,6 +45,16 @@ class Holder:
 
 def holders(*names):
     return ObjectSystem(["a"], lambda _name, node: Holder(node), events={one: getattr(Holder, one) for one in names})
+
+
+@pytest.fixture(autouse=True, scope="module")
+def without_earlier_garbage():
+    """Collect what earlier tests have left frozen, such as open pipes. Its warnings would fail a test of this file."""
+    with mock.patch.object(sys, "unraisablehook", lambda _failure: None), warnings.catch_warnings(action="ignore"):
+        gc.unfreeze()
+        gc.collect()
+    yield
+    gc.freeze()  # as after the collection of the tests
 
 
 @pytest.fixture(autouse=True)

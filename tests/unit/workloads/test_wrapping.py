@@ -7,7 +7,7 @@ import pytest
 
 import checker
 from checker import Bounds, Full, ObjectSystem, Step, check
-from checker.model.abilities import hook
+from checker.model.abilities import PUBLIC_VALUES, hook
 from checker.model.system import Reference
 from checker.model.system_info import describe_fault_model
 from checker.workloads import AtomicCounter, Service, UniqueIds
@@ -60,11 +60,9 @@ class Able(Plain):
     def __getattr__(self, name):
         if name.startswith("__"):
             raise AttributeError(name)
-        return (
-            "unordered"
-            if name == "network"
-            else lambda *arguments: {"unexplored_races": "no races at atomics"}.get(name, {})
-        )
+        if name in PUBLIC_VALUES:
+            return "unordered" if name == "network" else {}
+        return lambda *arguments: {"unexplored_races": "no races at atomics"}.get(name, {})
 
 
 @pytest.mark.extended
