@@ -40,15 +40,16 @@ func TestALeakedLockIsReported(t *testing.T) {
 		}
 	}
 
-	firstFailure(t, Machine[leakingTable]{
+	report := firstFailure(t, Machine[leakingTable]{
 		New:     func() leakingTable { return leakingTable{&table{Items: map[string]string{}}, &gate, &hasLeaked} },
 		Command: func(*rand.Rand) []byte { return []byte("set a") },
 		State:   func(m leakingTable) any { return m.Items },
 		Logs:    3,
 	})
 
-	if len(messages) != 1 {
-		t.Error("the stall was not reported")
+	// Under the overlay of package goroutines, synctest sees the wait itself.
+	if len(messages) != 1 && !strings.Contains(report, "waits for ever") {
+		t.Error("the stall was not reported: ", report)
 	}
 }
 
