@@ -10,6 +10,7 @@ import pytest
 from checker import Bounds, Deliver, Local, System, check
 from checker.explore import ExactStates, Full
 from checker.model.system import ActorId
+from examples.blocking_events import blocking_events
 from examples.two_phase_commit import (
     COORDINATOR,
     Coordinator,
@@ -106,3 +107,7 @@ def test_an_unknown_message_is_an_error() -> None:
     """A message of another system raises, which the checker would report."""
     with pytest.raises(TypeError, match="p1 cannot read"):
         TwoPhaseCommit().step("p1", Participant(), Deliver("c", "hello"))
+
+
+def test_only_a_crash_of_the_coordinator_blocks_every_run() -> None:
+    assert blocking_events() == {"crash c"}
