@@ -245,6 +245,8 @@ def sigterm_as_ctrl_c(*, owns_process: bool = False) -> Iterator[None]:
         find_exit_work = getattr(sys.modules.get("checker.exit_work"), "find_exit_work", None)
         if countdown.number and countdown.exit_code is not None and find_exit_work and find_exit_work() is None:
             _exit(countdown.exit_code)  # freeing the objects of a long search takes seconds
+        if signal.SIGINT in taken:  # Python is about to remove its handlers, and Ctrl-C would replace the exit code
+            signal.signal(signal.SIGINT, signal.SIG_IGN)
 
     atexit.register(end_process)  # before those that clean up, so that it runs after them
     for number in taken:

@@ -188,3 +188,29 @@ def test_a_thread_of_the_user_does_not_keep_the_process_alive(tmp_path):
     done = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, timeout=300)
 
     assert (done.returncode, "poller has not ended for 0.1 s" in done.stderr) == (0, True)
+
+
+LATE_CTRL_C = """
+import os, sys
+
+class Late:
+    def __del__(self, kill=os.kill, getpid=os.getpid, write=os.write):
+        write(1, b"pressed")
+        kill(getpid(), 2)
+
+sys.late = Late()
+import raftframe_entry
+raftframe_entry.main()
+"""
+
+
+@pytest.mark.extended
+def test_ctrl_c_while_python_frees_its_modules_keeps_the_exit_code(tmp_path):
+    for name in ("own.py", "a.scenario"):
+        (tmp_path / name).write_text(FILES[name])
+    program = f"import signal; signal.signal(2, signal.default_int_handler){LATE_CTRL_C}"
+
+    command, environment = [sys.executable, "-c", program, "run", "."], os.environ | {"PYTHONPATH": str(ROOT)}
+    done = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, timeout=300)
+
+    assert (done.returncode, "pressed" in done.stdout) == (0, True)
