@@ -183,7 +183,7 @@ def test_a_broken_rule_is_pursued_until_a_property_fails(monkeypatch):
     monkeypatch.setattr("checker.raft.simulation.portfolio.conformance_plans", tuple)  # one of them shows this bug
     raft = adapted(CommitsOlderTerms, servers=3)
 
-    report = check(raft, properties=raft.properties, strategy=Unbounded(seed=27, runs=1000, recovery=False))
+    report = check(raft, properties=raft.properties, strategy=Unbounded(runs=1000, recovery=False))
 
     assert report.violations[0].property == "leader_completeness"
     assert "found by: pursuit (leader_commit)" in report.notes()

@@ -20,7 +20,7 @@ ANNOUNCE_RATE: Final = 0.7  # the followers hear of a new leader before its firs
 HEAL_RATE: Final = 0.4  # the partition ends before a command
 LAGGARD_RATE: Final = 0.5  # one follower is then cut off
 PARTIAL_REPLICATION_RATE: Final = 0.3  # the last entry of a term reaches only one follower
-UNANNOUNCED_COMMIT_RATE: Final = 0.5  # or else its client has the result, and no follower knows of the commit
+UNANNOUNCED_COMMIT_RATE: Final = 0.5  # no follower knows of the last commit of a term, and its client does
 LAST_LEADER_STAYS_RATE: Final = 0.5
 
 PERTURBATIONS: Final = (1, 2, 2, 3)  # of one plan
@@ -46,6 +46,9 @@ def sample_plan(random: Random, size: int, voters: int) -> RunPlan:
         followers = followers or [(leader + 1) % size]
         steps += _term(random, leader, followers)
         if terms_left or random.random() >= LAST_LEADER_STAYS_RATE:
+            # A further commit in each term would rule out Figure 8, which needs terms without any.
+            if steps[-2:] == [PlanStep("command", [leader]), _EXCHANGE] and random.random() < UNANNOUNCED_COMMIT_RATE:
+                steps[-2:] = _unannounced(steps[-2])
             steps += _end_of_term(random, leader, followers)
         leader = followers[-1]
     return RunPlan("", size, size - voters, (), steps)
@@ -77,8 +80,6 @@ def _end_of_term(random: Random, leader: int, followers: Sequence[int]) -> Itera
     if random.random() < PARTIAL_REPLICATION_RATE:
         yield _only_apart(leader, random.choice(followers))
         yield from (command, PlanStep("hop", argument=random.randint(1, 2)))
-    elif random.random() < UNANNOUNCED_COMMIT_RATE:
-        yield from _unannounced(command)
     yield _only_apart(leader, *followers[: random.randrange(len(followers) // 2 or 1)])
     yield from [command] * random.choice(STRANDED_COMMANDS)
     yield PlanStep("settle")
