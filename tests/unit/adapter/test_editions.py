@@ -29,6 +29,7 @@ NONE = 'edition: none (edition="0.6" adds checks and faults)'
         ({"edition": None}, set(), "restart", NONE),
         ({"events": {"restart": None}}, PLAIN, None, "edition 0.6"),
         ({"events": {"restart": "restart"}}, PLAIN | DISK, "restart", "power_failures (needs events= without"),
+        ({"opt_out": ["lasting_faults"]}, PLAIN | DISK, "power_failure", "lasting_faults (opted out)"),
         ({"opt_out": [*DISK, "power_failures"]}, PLAIN, "restart", "disk_faults, power_failures (opted out)"),
         ({"reply": dict}, PLAIN | DISK, "power_failure", "without answers (needs the field `open_requests`)"),
         ({"server": lambda s: server(s) | {"open_requests": []}}, PLAIN | DISK | {"answers"}, "power_failure", "0.6"),
