@@ -1,6 +1,6 @@
 """The events that set the environment of a node and run none of its code: `elapse 150ms` and `random seed 7`.
 
-A system takes them if it has the hook `_pending_timers`. No exhaustive search makes them.
+A system takes them if it has the hooks `_pending_timers` and `_clock_s`. No exhaustive search makes them.
 """
 
 from __future__ import annotations
@@ -10,6 +10,8 @@ from typing import Final, NamedTuple
 
 ELAPSE_PREFIX, SEED_PREFIX = "elapse ", "random seed "
 ENVIRONMENT_EVENT: Final = re.compile(r"elapse [0-9]{1,12}ms|random seed [0-9]{1,20}")
+EXACT_CLOCK: Final = "elapse 0ms"
+"""From this event on, a node's state includes its clock. Otherwise a return to an equal state sets the clock back."""
 
 
 class Timeout(NamedTuple):

@@ -13,6 +13,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 from itertools import count
 from typing import Final, TypeAlias
 
+from checker.model.abilities import hook
 from checker.model.environment import Timeout, elapse_kind
 from checker.runs.run import Run
 
@@ -67,6 +68,14 @@ class NodeTimers:
             self.elapse(elapse_kind(milliseconds))
         for node in range(len(self._leads_ms)):
             self._leads_ms[node] += milliseconds * (self.speeds.get(node, 1) - (1 if self._moves_clocks else 0))
+
+    def synchronise(self) -> None:
+        """Advance each clock to the latest one. A timer that fires out of turn moves only the clock of its node."""
+        run, clock_s = self.run, hook(self.run.rules.system, "_clock_s")
+        times_s = [clock_s(run.states[node]) for node in run.rules.nodes]
+        for node, time_s in enumerate(times_s):
+            if lag_ms := round(1000 * (max(times_s) - time_s)):
+                run.fire(node, elapse_kind(lag_ms))
 
     def fire_next(self, node: int) -> None:
         """Fire the next timer of *node*."""

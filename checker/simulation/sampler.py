@@ -378,7 +378,8 @@ class Sampler:
         run, variant = strategy.run, blank.variant
         if run.checks.is_pruned:
             return
-        moves, ending = tuple(run.moves), strategy.adjust_ending(variant.guide.draw_ending(run.random, is_last=is_last))
+        moves = run.moves_with_losses()
+        ending = strategy.adjust_ending(variant.guide.draw_ending(run.random, is_last=is_last))
         # A demand that always fails would hide the later ones.
         if skipped := [one for one in sorted(self._conditions) if one and strategy.chance(SKIPPING_RATE)]:
             ending = variant.guide.without_demands(ending, skipped)

@@ -15,7 +15,7 @@ from attrs import Factory, evolve, frozen
 
 from checker.engine.search_clock import REAL_CLOCK
 from checker.model.abilities import hook
-from checker.model.environment import elapse_kind, elapsed_ms
+from checker.model.environment import EXACT_CLOCK, elapse_kind, elapsed_ms
 from checker.model.forward import FORWARD
 from checker.model.live import StaleState, TimeIsUp
 from checker.model.message_text import describe_message
@@ -25,7 +25,7 @@ from checker.model.step_runner import NO_HANDLER_ERROR, StepViolation
 from checker.model.system import Event, Local, State, Step
 from checker.model.tracebacks import condition_of, exception_of, failure_kind
 from checker.runs.checks import CoverageCounts
-from checker.runs.moves import LOCAL, Move
+from checker.runs.moves import ENVIRONMENT, LOCAL, Move
 from checker.runs.replaying import repeat_move
 from checker.runs.run import Found, MoveCounts, Run, RunEnds
 from checker.runs.shrink import (
@@ -42,6 +42,7 @@ from checker.search.strategy import SHRINK_TIME_S
 from checker.simulation import RECOVERS
 from checker.simulation.costs import STARTING_COST, STEPPED_FACTOR_ON_THREADS, move_cost
 from checker.simulation.guide import Inconclusive, Stuck
+from checker.simulation.recovery import FaultEnding
 from checker.simulation.variants import Mode, Variant, Variants, Variation, every_property
 from checker.traces.signature import Signature, text_of_rules
 
@@ -312,13 +313,17 @@ class Shrinker:
         A recovery check waits for dozens of rounds, and the counterexample keeps only the first one of its loop. So
         live nodes give that verdict, and the slower `System.step` repeats just the moves that are kept.
         """
+        runs = [self._best]
+        if "clock" in self._variant.rules.named_environment:
+            runs.append((Move(ENVIRONMENT, 0, 0, Local(EXACT_CLOCK)), *self._best))
         with confirming(self.pending.name):
-            if self.pending.stuck is None or not self._variant.is_live:
-                return self._replay(self._best, Mode.STEPPED)[1]
-            failure = self._replay(self._best, self.pending.mode)[1]
-            if failure is None or failure.stuck is None:
-                return None
-            return failure.repeated_in(self._new_run(Mode.STEPPED)) or self._replay(self._best, Mode.STEPPED)[1]
+            for moves in runs if self.pending.stuck is not None and self._variant.is_live else ():
+                failure = self._replay(moves, self.pending.mode)[1]
+                if failure is None or failure.stuck is None:
+                    return None
+                if (repeated := failure.repeated_in(self._new_run(Mode.STEPPED))) is not None:
+                    return repeated
+            return next(filter(None, (self._replay(moves, Mode.STEPPED)[1] for moves in runs)), None)
 
     def _is_misread(self) -> bool:
         """Check whether a property of the user fails on live nodes only. It may keep a part of a node that changes."""
@@ -361,6 +366,7 @@ class Shrinker:
         self._is_cut_short = self._is_over()
         if self._is_cut_short or not self.repeats():
             return
+        self._keep_losses()
         self._use_plainer_ending()
         if self.pending.stuck is None:
             self._move_shrinker().remove_concurrent_moves()
@@ -419,6 +425,12 @@ class Shrinker:
             if has_changed or move.number in needed:
                 needed |= {move.number, *([move.cause] if move.has_message else [])}
         return [move.number for move in moves if move.number not in needed and move.is_step]
+
+    def _keep_losses(self) -> None:
+        """Let the end of the faults lose all messages, if a hang needs a loss. A shrunk run has no moves for that."""
+        ending = self._ending
+        if isinstance(ending, FaultEnding) and not ending.loses_messages and not self.repeats():
+            self._ending = ending._replace(loses_messages=True)
 
     def _use_plainer_ending(self) -> None:
         before = self._ending

@@ -23,6 +23,7 @@ MOST_MOVES_PER_NODE: Final = 100  # between two timers; after so many, the messa
 MOST_IN_FLIGHT: Final = 2_000  # beyond that, messages multiply, and a probe would never get its turn
 LONG_TIMER_SHARE: Final = 1 / 20  # of a wait; a timer that is longer has had too few turns
 LONGEST_JUMP_MS: Final = 86_400_000
+GRADUAL_MARGIN: Final = 4  # a client backs off, so it may call long after a timeout has ended
 MOST_EXTENSIONS: Final = 60  # of a wait, each by a quarter, while a backlog shrinks
 
 
@@ -81,14 +82,14 @@ class ServiceWaits:
     """The waits of one recovery check in *run*. One that *is_hasty* gives up early.
 
     busy_since: the first move since which the messages have not ceased, or None.
-    has_skipped_timers: in the current wait, the clocks that the code polls have jumped over ticks or timers.
+    skipped_ms: in the current wait, the time that clocks which the code polls have jumped over ticks or timers.
     """
 
     def __init__(self, service: Service, run: Run, random: Random, *, is_hasty: bool) -> None:
         self._service, self._run, self._is_hasty = service, run, is_hasty
         self.clock = ServiceClock(service, NodeTimers(run, service._deadline_kinds), random, self.settle, run.fire)
         self.busy_since: int | None = None
-        self._settled_steps, self.has_skipped_timers = -1, False
+        self._settled_steps, self.skipped_ms = -1, 0
 
     def settle(self, _until: Condition = bool) -> None:
         """Deliver the oldest message, or else do background work, until nothing is left."""
@@ -124,10 +125,18 @@ class ServiceWaits:
             if jump_ms := self._jump_ms(number, waited_ms):
                 self.clock.jump(jump_ms)
                 has_jumped, is_overdue = True, self.clock.has_ticks or 0 in self.clock.timers.remaining_ms()
-                self.has_skipped_timers |= is_overdue and self.clock.is_polled
+                self.skipped_ms += jump_ms if is_overdue and self.clock.is_polled else 0
                 yield
         if has_jumped:
             yield from self._with_backlog(count)
+
+    def gradual_rounds(self, duration_ms: int) -> Iterator[None]:
+        """Do `rounds`, but let several times *duration_ms* pass in short jumps."""
+        count = self._service.recovery_rounds
+        yield from self._with_backlog(count)
+        for _ in range(GRADUAL_MARGIN * count):
+            self.clock.jump(duration_ms // count + 1)
+            yield
 
     def _with_backlog(self, count: int) -> Iterator[None]:
         """Yield *count* times, and on while a backlog shrinks. Its end gets another quarter of that."""

@@ -74,6 +74,8 @@ class ServiceCluster(Cluster):
             return
         for number in range(service.recovery_rounds):
             if not has_ended():
+                if number == 1:
+                    timers.vary_random_numbers()
                 if number and clock.is_polled and not timers.remaining_ms():
                     clock.jump(PERIOD_MS)
                 clock.take_round(number, has_ended)

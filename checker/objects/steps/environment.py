@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Collection
 
-from checker.model.environment import SEED_PREFIX, Timeout, elapsed_ms
+from checker.model.environment import EXACT_CLOCK, SEED_PREFIX, Timeout, elapsed_ms
 from checker.objects.ground.choices import option_texts
 from checker.objects.runtimes.base import TIMER
 from checker.objects.world.network.calls import DEADLINE
@@ -36,6 +36,8 @@ def set_environment(node: Node, kind: str) -> None:
     """Advance the clocks of *node*, or seed its random numbers."""
     if (milliseconds := elapsed_ms(kind)) is None:
         node.memory.stream = int(kind.removeprefix(SEED_PREFIX)), 0
+    elif kind == EXACT_CLOCK:
+        node.memory.has_exact_clock = True
     else:
         node.now = round(node.now + milliseconds / 1000, 6)
         node.memory.jumped_s = round(node.memory.jumped_s + milliseconds / 1000, 6)

@@ -25,6 +25,9 @@ class LiveReader(Protocol):
     def object(self) -> Any:
         """Return the user's object."""
 
+    def clock_s(self) -> float:
+        """Return the wall clock."""
+
     def timeouts(self) -> tuple[Timeout, ...]:
         """Return the pending timers."""
 
@@ -105,6 +108,11 @@ def _node_of(state: LiveState) -> LiveReader:
 def read_live(state: LiveState, question: Callable[[Any], Any]) -> Any:
     """Return question(object). Raise UsageError if *state* is no longer that of its node."""
     return _node_of(state).read(question)
+
+
+def live_clock_s(state: LiveState) -> float:
+    """Return the wall clock of the node of *state*."""
+    return _node_of(state).clock_s()
 
 
 def live_timeouts(state: LiveState) -> tuple[Timeout, ...]:

@@ -33,10 +33,6 @@ CLOCK_GAP: Final = (
     "the code reads the clock, but no time passed between its timers and sleeps, so no lease or deadline expired "
     "there: the budget time_jumps lets time pass (--bound time_jumps=1)"
 )
-SKIPPED_TIMERS_GAP: Final = (
-    "a run recovered only after its clocks jumped over ticks or timers. If those restart a timeout forever, the jump "
-    "has hidden a hang: test that with `elapse for` in a scenario"
-)
 CLOCK_RESET_WARNING: Final = (
     "the code reads the clock, and a node has returned to an earlier state, which sets its clock back; if the absolute "
     "time matters, store `self.started = time.time()`"

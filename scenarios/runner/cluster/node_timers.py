@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from checker.model.environment import Timeout
+from checker.model.environment import SEED_PREFIX, Timeout, seed_kind
 from checker.model.live import choose
 from checker.runs.clock import Condition, NodeTimers
 from scenarios.runner.cluster import scheduler
@@ -24,6 +24,11 @@ class ClusterTimers(NodeTimers):
     def elapse(self, kind: str) -> None:
         for node in self.run.rules.affected_nodes(kind, self.run.states):
             self._cluster.local(self._cluster.names[node], kind, "")
+
+    def vary_random_numbers(self) -> None:
+        """Seed the nodes, unless the scenario has. Otherwise each retry would draw the same numbers."""
+        if not any(move.kind.startswith(SEED_PREFIX) for move in self.run.moves):
+            self.elapse(seed_kind(self._cluster.setup.seed))
 
     def fire(self, node: int, timeout: Timeout) -> bool:
         return self.try_event(node, timeout.kind, timeout.choice)

@@ -97,6 +97,7 @@ def elapse(run: AnyRun, statement: tree.ElapseFor) -> None:
         due = [kind for kind, gap in ticks.items() if number % gap < 1]
         return starmap(timers.try_event, product(cluster.run.rules.nodes, due))
 
+    timers.vary_random_numbers()
     clock = VirtualClock(timers.settle, timers=timers, tick=tick)
     if ticks:
         clock.tick_after(PERIOD_MS, repeats=True)

@@ -259,13 +259,119 @@ class RenewedLease(PolledLease):
         request.ok(request.id) if self.is_expired else request.fail()
 
 
-@pytest.mark.parametrize(("kind", "events"), [(RenewedLease, ["tick"]), (PolledLease, [])])
-def test_a_jump_over_ticks_is_reported(kind, events):
-    service = service_of(lambda *_: kind(), UniqueIds(), events=events, recovery_rounds=40)
+class TickedLease(RenewedLease):
+    def tick(self):
+        self.is_expired |= time.monotonic() > self.expiry
 
-    recover(service)
 
-    assert ("jumped over ticks" in (service.not_explored() or "")) == bool(events)
+def tick_each_second(node):
+    node.tick()
+    asyncio.get_running_loop().call_later(1, tick_each_second, node)
+    return node
+
+
+@pytest.mark.parametrize("live", [True, False])
+@pytest.mark.parametrize(("kind", "demand"), [(RenewedLease, "generate"), (TickedLease, None)])
+def test_a_clock_jump_does_not_hide_a_timeout_that_each_tick_restarts(kind, demand, live):
+    service = service_of(lambda *_: kind(), UniqueIds(), events=["tick"], recovery_rounds=20)
+
+    assert recover(service, live=live)[0] == demand
+
+
+def test_a_clock_jump_does_not_hide_a_timeout_that_a_timer_restarts():
+    service = service_of(lambda *_: tick_each_second(RenewedLease()), UniqueIds())
+
+    assert recover(service)[0] == "generate"
+
+
+class Timestamps:
+    """The node b refuses a request whose timestamp is 30 s off. Both wake up each minute."""
+
+    is_broken = False
+
+    def __init__(self, _name, node):
+        self.send, self.requests = node.send, {}
+        self.wake()
+
+    def wake(self):
+        asyncio.get_running_loop().call_later(60, self.wake)
+
+    def start(self, request):
+        self.requests[request.id] = request
+        self.send("b", (request.id, time.time()))
+
+    def receive(self, sender, message):
+        number, value = message
+        if sender == "a":
+            self.send("a", (number, time.time() - value < 30))
+        elif request := self.requests.pop(number, None):
+            self.is_broken |= not value
+            request.ok(number) if value else request.fail()
+
+
+def timestamps():
+    return service_of(Timestamps, UniqueIds(), names=["b", "a"], nodes=["a"], recovery_rounds=8)
+
+
+def test_clock_skew_ends_with_the_faults():
+    assert recover(timestamps(), "timer")[0] is None
+
+
+def refuses_nothing(nodes):
+    return not nodes["a"].is_broken
+
+
+def test_a_counterexample_keeps_the_clock_of_a_node_whose_state_repeats():
+    report = check(timestamps(), properties=[refuses_nothing], strategy=Unbounded(runs=99, recovery=False))
+
+    assert [violation.property for violation in report.violations] == ["refuses_nothing"]
+
+
+class Dice:
+    async def start(self, request):
+        while random.randrange(6) != 5:
+            await asyncio.sleep(0.1)
+        request.ok(request.id)
+
+
+def dice():
+    return Service(ObjectSystem(["a"], lambda *_: Dice()), UniqueIds(), start=Dice.start)
+
+
+def test_random_numbers_vary_while_a_scenario_waits_for_a_result(tmp_path):
+    file = tmp_path / "dice.scenario"
+    file.write_text(f"scenario: dice\nformat: 3\nsystem: {__name__}:dice\n\nclient c1 generate to a => ok\n")
+
+    assert run_file(file).ok
+
+
+class Pool:
+    """Each lost message leaks one of 16 slots."""
+
+    def __init__(self, _name, node):
+        self.send, self.slots = node.send, {}
+
+    def start(self, request):
+        if len(self.slots) == 16:
+            return request.fail()
+        self.slots[request.id] = request
+        return self.send("b", request.id)
+
+    def receive(self, sender, number):
+        if sender == "a":
+            self.send("a", number)
+        elif number in self.slots:
+            self.slots.pop(number).ok(number)
+
+
+@pytest.mark.parametrize("seed", [5, 8])
+def test_a_hang_after_earlier_message_loss_is_shrunk(seed):
+    service = service_of(Pool, UniqueIds(), names=["a", "b"], nodes=["a"], recovery_rounds=8)
+
+    (violation,) = check(service, strategy=Unbounded(seed=seed, runs=300)).violations
+
+    assert violation.property == "recovers"
+    assert len(violation.trace.steps) < 50
 
 
 class Gossip:
