@@ -191,5 +191,7 @@ def describe_edition(system: System, excluded: Collection[str] = ()) -> str:
 
 def describe_fault_model(system: System, network: str, excluded: Collection[str] = ()) -> str:
     """Return for example `a crash loses unsynced writes; network fifo (drop, duplicate)`."""
+    if (own := hook(system, "_fault_model")) is not None:
+        return str(own())
     parts = describe_crashes(system, excluded), describe_network(network, excluded), unexplored_races_of(system)
     return "; ".join(filter(None, [*parts, describe_edition(system, excluded)]))

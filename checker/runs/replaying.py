@@ -72,8 +72,11 @@ def similar_choices(run: Run, actor: int, event: Event, saved: str, *, takes_any
 def repeat_move(run: Run, move: Move) -> bool:
     """Make *move* of another run in *run*, or the most similar one. Return False if there is none."""
     verb, actor, peer = move.verb, move.actor, move.peer
-    if verb == ACT or max(actor, peer) >= len(run.states):
-        return False  # the other run had a scenario, or more actors
+    if max(actor, peer) >= len(run.states):
+        return False  # the other run had more actors
+    if verb == ACT:
+        run.record_act(actor, move.wording)
+        return True
     if verb == LOCAL:
         return run.fire(actor, move.kind, move)
     if move.is_step:

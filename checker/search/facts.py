@@ -150,6 +150,7 @@ class Sampling:
     shortfall: why the runs are too little for a pass, or None.
     slowest: with too few runs, the code that took the most time, and its share of the time.
     no_live_nodes: why the runs saved a state at each step, which is slower. None if states are plain values anyway.
+    least_runs: the runs that a pass needs.
     lost_workers: why there was only one worker, although the machine has more cores.
     """
 
@@ -175,6 +176,7 @@ class Sampling:
     times: tuple[MeasuredTime, ...] = ()
     unchecked: Mapping[str, str] | None = None
     no_live_nodes: str | None = None
+    least_runs: int = LEAST_RUNS
 
 
 @frozen

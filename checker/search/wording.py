@@ -15,7 +15,6 @@ from checker.model.system_info import without_edition
 from checker.runs import RECOVERS
 from checker.search.counterexample import Counterexample
 from checker.search.facts import (
-    LEAST_RUNS,
     VACUOUS,
     Gap,
     GapKind,
@@ -157,7 +156,7 @@ def shortfall(sampling: Sampling) -> str:
     """Return why the sampled runs are too little for a pass."""
     match sampling.shortfall:
         case Shortfall.FEW_RUNS:
-            return f"{_counted(sampling.runs, 'run')} ended, and a pass needs {LEAST_RUNS}"
+            return f"{_counted(sampling.runs, 'run')} ended, and a pass needs {sampling.least_runs}"
         case Shortfall.NO_EVENT:
             return "no event was ever possible"
         case Shortfall.NO_SUCCESS:

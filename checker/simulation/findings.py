@@ -28,7 +28,7 @@ from checker.simulation.guide import guide_of
 from checker.simulation.shrink import Finding, Symptom, confirming
 from checker.simulation.variants import SimulationConfig
 from checker.traces.replay import Properties, replay_in_space
-from checker.traces.trace import FAILING_RUNS, FAULTS_END, STRATEGY, Violation
+from checker.traces.trace import FAILING_RUNS, FAULTS_END, SCRIPT, STRATEGY, Violation
 
 WRITING_S: Final = 0.5  # for each finding, and once more for imports
 WRITING_REPLAYS: Final = 2  # one checks the scenario, and one collects the output of the steps for the page
@@ -85,6 +85,8 @@ def counterexample_of(config: SimulationConfig, finding: Finding) -> Counterexam
     found = evolve(
         found, found_by=finding.strategy, is_cut_short=finding.is_cut_short, is_over_budget=finding.is_over_budget
     )
+    if finding.script:
+        found = evolve(found, trace=evolve(found.trace, about={**found.trace.about, SCRIPT: "; ".join(finding.script)}))
     if settings := " ".join(f"{name}={value}" for name, value in finding.variation.settings):
         return evolve(found, trace=evolve(found.trace, about={**found.trace.about, "settings": settings}))
     return found

@@ -15,6 +15,7 @@ from checker.model.step_runner import StepViolation
 from checker.model.system import Event, State, Step, System
 from checker.runs.checks import Watch
 from checker.runs.run import Found, Run
+from checker.search.facts import LEAST_RUNS
 from checker.simulation import NO_BOUND
 from checker.simulation.hints import Hints
 from checker.simulation.strategy import RandomStrategy
@@ -57,6 +58,9 @@ class Guide(Hints):
     measures_times: a recovery check can measure how long it takes, so a report says if none has.
     warnings: rules whose violation is only a warning. Those in `looking_ahead` need states that stay valid.
     portfolio: names a subclass of `RunPortfolio` as `module:Class`, if the system has several strategies.
+    shrinker: names a subclass of `Shrinker` in the same way, if single moves must not be left out.
+    has_exhaustive_part: every order of events is legal, so exhaustive searches take turns with the runs.
+    least_runs: the runs that a pass needs.
     shows_earlier_states: the state before a step can be read after it, also on live nodes.
     """
 
@@ -64,7 +68,9 @@ class Guide(Hints):
     measures_times = True
     warnings: Sequence[StepRule] = ()
     looking_ahead: Collection[str] = ()
-    portfolio = ""
+    portfolio = shrinker = ""
+    has_exhaustive_part = True
+    least_runs = LEAST_RUNS
 
     def strategy(self, run: Run) -> RandomStrategy:
         """Draw the habits of *run*."""

@@ -85,6 +85,8 @@ class Rounds:
     @property
     def has_more(self) -> bool:
         """True if a larger space is left to search, and memory for it."""
+        if not self._guide.has_exhaustive_part:
+            return False
         return (self.report is None or bool(self._raisable())) and self._grown_bytes < self._most_bytes
 
     def is_due(self, allowed_s: float, *, is_aside: bool) -> bool:

@@ -440,7 +440,7 @@ class _UnboundedSearch:
         asked, space = self._strategy.runs, self._problem.space
         if self._rounds.is_whole or (asked is not None and tally.runs >= asked and tally.moves):
             return None
-        if tally.runs < LEAST_RUNS:
+        if tally.runs < self._guide.least_runs:
             return Shortfall.FEW_RUNS
         if not tally.moves:
             return Shortfall.NO_EVENT
@@ -490,6 +490,7 @@ class _UnboundedSearch:
             },
             found_by=first.strategy or None if first else None,
             shortfall=shortfall,
+            least_runs=self._guide.least_runs,
             slowest=self._alarm.slowest() if shortfall is Shortfall.FEW_RUNS else None,
             no_live_nodes=self._sampler.why_not_live,
             lost_workers=self._workers.excuse,

@@ -138,6 +138,7 @@ class Finding:
     count: int = 1
     is_cut_short: bool = False
     is_over_budget: bool = False
+    script: tuple[str, ...] = ()  # the lines of a scenario from which all actions follow, if the guide has such
     strategy: str = ""
 
 

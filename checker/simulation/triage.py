@@ -10,6 +10,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterator, Sequence
 from functools import cache
+from pkgutil import resolve_name
 from typing import Final
 
 from attrs import Factory, define, evolve
@@ -240,4 +241,6 @@ class Triage:
     def _shrinker(self, pending: PendingFailure, stop: Callable[[], bool] = never_stop) -> Shrinker:
         """Return a shrinker on an open variant. That of *pending* may have been closed."""
         pending = evolve(pending, variant=self._variants[pending.variant.variation])
-        return Shrinker(pending, self._variants, stop, self._budget.now, self._budget.finding_s)
+        own = pending.variant.guide.shrinker
+        kind: type[Shrinker] = resolve_name(own) if own and not pending.is_audit else Shrinker
+        return kind(pending, self._variants, stop, self._budget.now, self._budget.finding_s)

@@ -40,7 +40,7 @@ from checker.views.columns import LONGEST, Fields
 from checker.views.diagram import Condition, Diagram, DrawnStep, build_diagram
 
 _MOST_CHANGES = 8  # of one step, in a brief table
-_BRIEF_LABELS = ("settings", "members")  # of `Trace.about`
+_BRIEF_LABELS = ("settings", "members", "script")  # of `Trace.about`
 _CONNECTION = re.compile(r"(?:[Oo]ther )?(?:connect to port \d+|accept|end|reset)$")
 _PRIMITIVE = re.compile(r"<asyncio\.locks\.\w+ object \[([^]]*)\]>")
 _MIN_EVENT_WIDTH = 40

@@ -159,9 +159,10 @@ class KeyValue(_Sequential):
     `cas-none` has the calls of `cas`, and also those whose OLD is None. They must create an absent key.
     """
 
+    _GET, _PUT = "get", "put"
     reads = ("get",)
     _probes_all, _may_refuse = True, False
-    without_result = ("put", "append", "delete")
+    without_result: tuple[str, ...] = ("put", "append", "delete")
     _creates = _has_cas = False
     _ARGUMENTS: Final = {"put": NEW, "get": "", "cas": f"{OLD} {NEW}", "append": NEW, "delete": ""}
 
@@ -207,34 +208,34 @@ class KeyValue(_Sequential):
 
     def value_seen(self, operation: Operation, result: Any) -> Any:
         """Return the value that the call has read or written."""
-        if operation[0] == "get":
+        if operation[0] == self._GET:
             return super().value_seen(operation, result)
-        return operation[-1] if operation[0] == "put" or result is True else None
+        return operation[-1] if operation[0] == self._PUT or result is True else None
 
     def _overwrites(self, operation: Operation) -> bool:
-        return operation[0] in ("put", "delete")
+        return operation[0] in (self._PUT, "delete")
 
     def problem_with(self, calls: Sequence[Any], last: Operation) -> str | None:
         """Return a sentence unless the calls are linearizable. An invented value is not a stale one."""
         problem = super().problem_with(calls, last)
-        if problem is None or last[0] != "get":
+        if problem is None or last[0] != self._GET:
             return problem
         part = [call for call in calls if self.key_of(call.operation) == self.key_of(last)]
-        written = [None, *(call.operation[-1] for call in part if call.operation[0] in ("put", "cas"))]
-        is_invented = any(call.operation[0] == "get" and call.answer not in written for call in part)
+        written = [None, *(call.operation[-1] for call in part if call.operation[0] in (self._PUT, "cas"))]
+        is_invented = any(call.operation[0] == self._GET and call.answer not in written for call in part)
         has_append = any(call.operation[0] == "append" for call in part)
         return with_condition(problem, "never written") if is_invented and not has_append else problem
 
     def apply(self, state: Any, operation: Operation) -> tuple[Any, Any]:
         """Run *operation* on the value of its key."""
         match operation:
-            case ("get", _):
+            case (self._GET, _):
                 return state, state
             case ("cas", _, old, new):
                 return (new, True) if state == old else (state, False)
             case ("append", _, value):
                 return value_of(("" if state is None else value_text(state)) + value_text(value)), None
-            case ("put", _, value):
+            case (self._PUT, _, value):
                 return value, None
         return None, None
 
@@ -353,13 +354,16 @@ class GrowingSet(Workload):
 
     def problem_with(self, calls: Sequence[Any], last: Operation) -> str | None:
         """Return a sentence if a read has an element whose `add` has failed, or was never called."""
-        added = {call.operation[1] for call in calls if call.operation[0] == "add"}
-        strange = [one for call in calls for one in call.answer or () if one not in added]
+        added = {call.operation[1] for call in calls if call.operation[0] != "read"}
+        answers = (call.answer for call in calls if call.answer and not added.issuperset(call.answer))
+        strange = [element for answer in answers for element in answer if element not in added]
         return f"a read has returned {value_text(strange[0])}, which no call has added" if strange else None
 
     def disagreement(self, calls: Sequence[Any], results: Mapping[str, Any]) -> str | None:
         """Return a sentence if a node lacks an acknowledged element, or one that another node has."""
-        acknowledged = [call.operation[1] for call in calls if call.operation[0] == "add" and call.returned is not None]
+        acknowledged = [
+            call.operation[1] for call in calls if call.operation[0] != "read" and call.returned is not None
+        ]
         owners = [("was acknowledged", acknowledged), *((f"{node} has", some) for node, some in results.items())]
         for why, elements in owners:
             for node, own in results.items():

@@ -10,7 +10,7 @@ from attrs import evolve
 from checker.errors import UsageError
 from checker.model.properties import Property
 from checker.model.system import Message, System
-from checker.workloads.clients import UNKNOWN, WAITING, ClientReply, ClientState, OperationRequest
+from checker.workloads.clients import UNKNOWN, WAITING, ClientReply, ClientState, OperationRequest, OutsiderState
 from checker.workloads.operations import parse_operation, value_of, value_text
 from checker.workloads.service import CALLS, RETRY, Service
 from scenarios.language import terms, tree
@@ -105,7 +105,7 @@ def cut_nodes(run: ServiceRun, statement: tree.Partition | tree.Isolate) -> None
     cluster, before = run.cluster, set(run.cluster.cut)
     faults.HANDLERS[type(statement)](run, statement)
     named = {one.name for one in terms.walk(statement) if isinstance(one, terms.Selector)}
-    unnamed = cluster.system.clients.keys() - named
+    unnamed = {*cluster.system._client_names} - named
     cluster.set_cut(link for link in cluster.cut if link in before or unnamed.isdisjoint(link))
 
 
@@ -113,7 +113,7 @@ class NodeResolver(Resolver):
     """Leaves the clients out of groups."""
 
     def _group(self, name: str) -> tuple[str, ...]:
-        nodes = {one: state for one, state in self.state.servers.items() if not isinstance(state, ClientState)}
+        nodes = {one: state for one, state in self.state.servers.items() if not isinstance(state, OutsiderState)}
         return Resolver._group(evolve(self, state=evolve(self.state, servers=nodes)), name)
 
 
@@ -128,6 +128,7 @@ class ServiceDialect(Dialect):
         tree.Partition: cut_nodes,
         tree.Isolate: cut_nodes,
     }
+    cluster_class = ServiceCluster
     resolver_class = NodeResolver
     replayer_class = ServiceReplayer
 
@@ -167,7 +168,7 @@ class ServiceDialect(Dialect):
     ) -> ServiceCluster:
         """Return nodes and clients that have just started."""
         checked = None if properties is None else self.system.complete_properties(properties, adds_own=False)
-        cluster = ServiceCluster(self, title=title, properties=checked)
+        cluster = self.cluster_class(self, title=title, properties=checked)
         cluster.check_states()
         return cluster
 

@@ -16,6 +16,7 @@ from checker.raft.simulation.cluster import retried_serial
 from checker.raft.system import RaftSystem
 from checker.search.report import Counterexample
 from checker.simulation import RECOVERS
+from checker.traces.trace import SCRIPT
 from checker.traces.variants import TraceVariant
 from scenarios.language.header import property_name
 from scenarios.language.loaded import Header
@@ -24,7 +25,13 @@ from scenarios.raft.builtin.recovery_file import recovery_file
 from scenarios.raft.builtin.setup import find_application, plain_parts
 from scenarios.raft.recovery_scenario import recovery_scenario
 from scenarios.runner.cluster.trace_recorder import ReplayableEvent
-from scenarios.runner.counterexample import ONLY_IN_SEARCHES, counterexample_of, replayable_events_of
+from scenarios.runner.counterexample import (
+    ONLY_IN_SEARCHES,
+    counterexample_of,
+    headers_of,
+    in_a_line,
+    replayable_events_of,
+)
 from scenarios.runner.dialect import Dialect
 from scenarios.runner.endless_file import searching_counterexample
 from scenarios.runner.setting_up import own_dialect, text_of_setting
@@ -71,6 +78,8 @@ def scenario_of_run(
     where: dict[str, Any] = {"handlers": HANDLERS, "headers": {"generated": generated}, "place": place}
     if name == CONTRACT:
         raise ValueError("`checker.check_application` repeats a breach of the contract, given these commands")
+    if SCRIPT in failure.trace.about:
+        return _scenario_of_script(setup, failure, name, place, generated)
     if name == RECOVERS:
         return str(recovery_scenario(setup, failure, given=given, **where))
     events = replayable_events_of(setup, failure.schedule, given=given)
@@ -87,6 +96,19 @@ def scenario_of_run(
             **where,
         )
     )
+
+
+def _scenario_of_script(setup: Dialect, failure: Counterexample, name: str, place: Path, generated: str) -> str:
+    """Return the scenario of a run whose steps all follow from a script. Its first line is a header.
+
+    The file has no tag `counterexample`: its lines apply to changed code too, and need no search of nearby runs.
+    """
+    seed, *lines = failure.trace.about[SCRIPT].split("; ")
+    title = f"counterexample - {name} - {in_a_line(failure.reason)}"
+    headers = {"scenario": title, "format": "3", "generated": generated, **headers_of(setup, place)}
+    if not lines or not lines[-1].startswith(RECOVERS):
+        lines.append(f"expect {name}")
+    return "\n".join([*(f"{key}: {text}" for key, text in headers.items()), seed, "", *lines, ""])
 
 
 def _obeys_rules(failure: Counterexample) -> bool:
