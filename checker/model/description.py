@@ -274,7 +274,7 @@ def _fields_of(thing: Any, *, opened: bool, ignore: Collection[str] = ()) -> dic
         return None
     if isinstance(thing, tuple):
         return dict(zip(thing._fields, thing, strict=True)) if hasattr(thing, "_fields") else None
-    if not opened and not has_generated_text(kind):
+    if not opened and not has_generated_text(kind) and not hasattr(kind, "IS_NAMESPACE"):
         return None
     try:
         data = {name: value for name, value in fields_shown(thing) if not is_surrounding(value)}

@@ -65,7 +65,7 @@ _READS_OUTSIDE: Final = {
     "sys": ("modules", "argv"),
     "importlib": ("import_module", "metadata", "resources"),
 }
-_READS_A_PATH: Final = frozenset({"read_text", "read_bytes"})
+_READS_A_PATH: Final = frozenset({"read_text", "read_bytes", "run_program"})
 
 
 class ReachableCode:

@@ -10,10 +10,11 @@ import sys
 import threading
 import weakref
 from collections.abc import Callable, Iterable, Mapping
-from functools import cache
+from functools import cache, partial
 from typing import Any, Final
 
 from checker.objects.ground.libraries import CARRIERS, is_service_module
+from checker.objects.ground.sources import source_named
 from checker.objects.memory.awaitables import Contents
 from checker.objects.memory.holders import BASIC, CACHE, Holder, read_cache
 from checker.objects.memory.key_parts import Marker
@@ -51,6 +52,7 @@ def is_tool(kind: type) -> bool:
 def _sentinels(_module_count: int) -> dict[int, Any]:
     """Return each `object()` that is a global variable of some module, by its identity."""
     spaces = [getattr(module, "__dict__", {}) for module in list(sys.modules.values())]
+    spaces = [space for space in spaces if source_named(space.get("__name__")) is None]
     return {identity(one): one for space in spaces for one in list(space.values()) if type(one) is object}
 
 
@@ -153,6 +155,18 @@ class ForeignObjects:
         if hasattr(thing, "__dict__"):
             self._attributes(thing)
 
+    def _exception(self, thing: BaseException) -> None:
+        if not self._is_known(thing):
+            self._out.append(type(thing))
+            self._walk.can_repeat = False
+            self._each((thing.args,))
+            self._attributes(thing)
+
+    def _partial(self, thing: partial[Any]) -> None:
+        self._walk.can_repeat &= not thing.keywords
+        self._out.append(partial)
+        self._each((thing.func, thing.args, tuple(thing.keywords.items())))
+
     def _weak(self, thing: Any) -> None:
         if self._is_known(thing):
             return
@@ -190,7 +204,8 @@ class ForeignObjects:
     def _cache(self, thing: Any) -> None:
         """Visit a function behind `lru_cache`. If it is a global function of a library, it belongs to the process."""
         function = thing.__wrapped__
-        if hasattr(function, "__self__") or "<" in getattr(function, "__qualname__", "<"):
+        is_of_program = source_named(getattr(function, "__module__", None)) is not None
+        if is_of_program or hasattr(function, "__self__") or "<" in getattr(function, "__qualname__", "<"):
             self._read_only(lambda cached: Contents(read_cache(cached), has_attributes=False), thing)
         else:
             self._identity(thing)

@@ -8,6 +8,7 @@ from functools import lru_cache
 from typing import Any, Final, TypeAlias
 
 from checker.objects.ground.clock import INSTANTS, Instant
+from checker.objects.ground.sources import first_copy, is_copy
 
 Pick: TypeAlias = Callable[[Any], tuple[Any, ...]]  # returns some items of a dict or tuple
 _EXACT: Final = frozenset({int, str, bytes, bool, type(None)})  # two equal values of one of these types are the same
@@ -88,7 +89,8 @@ class KeyPartMaker:
         types = tuple(map(type, values))
         split = self._splits.get(types)
         if split is None:
-            split = self._splits[types] = ValueSplit(types)
+            types = tuple(map(first_copy, types))
+            split = self._splits.get(types) or self._splits.setdefault(types, ValueSplit(types))
         return self._make(layout, split, values)
 
     def edit(self, part: KeyPart, attributes: dict[str, Any], edited: Iterable[str]) -> KeyPart:
@@ -208,9 +210,11 @@ def _round_to_microseconds(seconds: float) -> float:
 def _constant(thing: Any) -> Any:
     """Return a value that tells a class, or a tuple of simple values and classes, apart. Return None for another."""
     if type(thing) is not tuple:
-        return thing
+        return None if is_copy(thing) else thing
     types = tuple(map(type, thing))
-    is_constant = _EXACT.issuperset(types) or all(kind in _EXACT or _is_metaclass(kind) for kind in types)
+    is_constant = _EXACT.issuperset(types) or all(
+        type(part) in _EXACT or (_is_metaclass(type(part)) and not is_copy(part)) for part in thing
+    )
     return (types, thing) if is_constant else None
 
 

@@ -18,6 +18,7 @@ import attrs
 from checker.model.description import show
 from checker.objects.ground.clock import INSTANTS
 from checker.objects.memory.holders import holder_of
+from checker.objects.memory.namespaces import Namespace
 
 T = TypeVar("T")
 MAX_OBJECTS: Final = 100_000
@@ -71,7 +72,8 @@ def attributes(thing: Any) -> dict[str, Any]:
     """Return the attributes of one object, in slots too, sorted by name."""
     if type(thing) in (dict, list, tuple, set):
         return {}
-    found = {**slot_values(thing, slots_of(type(thing))), **(thing.__dict__ if has_dict(thing) else {})}
+    slots = () if type(thing) is Namespace else slots_of(type(thing))
+    found = {**slot_values(thing, slots), **(thing.__dict__ if has_dict(thing) else {})}
     return {name: found[name] for name in sorted(found)}
 
 
@@ -175,6 +177,8 @@ def ignored_names(kind: type, ignore: Iterable[str]) -> set[str]:
     """Return the names of the attributes that *ignore* (`attribute`, or `Class.attribute`) means in a class."""
     classes = {base.__name__ for base in kind.__mro__}
     pairs = [name.rpartition(".") for name in ignore]
+    if kind is Namespace:  # it stands for any module or class
+        return {name for _, _, name in pairs}
     is_own = kind.__module__.startswith("checker.objects.")  # `data` must not mean the contents of the node's files
     return {name for owner, _, name in pairs if owner in classes or not (owner or is_own)}
 

@@ -32,6 +32,7 @@ from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.libraries import LIBRARIES, is_service_module
 from checker.objects.ground.raw_memory import body_of
 from checker.objects.ground.redirects import namespace_of
+from checker.objects.ground.sources import is_copy
 from checker.objects.ground.values import ATOMS
 from checker.objects.memory.concurrency import UserCode, has_other_user_thread, used_as_values
 from checker.objects.memory.holders import BASIC, CACHE, Holder, Items, holder_of
@@ -46,6 +47,7 @@ MAX_THINGS: Final = 200_000
 _DYNAMIC: Final = frozenset({"globals", "eval", "exec"})
 # Objects of these packages are tools, not data: they keep records and caches that decide nothing.
 _TOOLS: Final = LIBRARIES | {"checker", "_pytest", "hypothesis", "numba", "typing", "unittest", "mock", "asyncio"}
+_ASYNCIO_DATA: Final = ("asyncio.locks", "asyncio.queues")
 _CONSTANT_PACKAGES: Final = ("pydantic_core", "numpy")
 _FUNCTION_FIELDS: Final = ("__func__", "fget", "fset", "fdel")
 _LOCKS: Final = {
@@ -176,7 +178,8 @@ class PlaceFinder:
             if kind is not socket.socket:
                 self.statics[identity(thing)] = Marker(way.text)
             self._push(kind, way)
-            if package_of(kind.__module__) not in _TOOLS and not issubclass(kind, logging.Filterer):
+            is_tool = package_of(kind.__module__) in _TOOLS and kind.__module__ not in _ASYNCIO_DATA
+            if not is_tool and not issubclass(kind, logging.Filterer):
                 self._data(thing, evolve(way, above=(*way.above, identity(thing))))
 
     # --- code ---------------------------------------------------------------------------------------------------------
@@ -219,6 +222,7 @@ class PlaceFinder:
             "<locals>" in kind.__qualname__
             and identity(kind) not in self._visited
             and is_service_module(kind.__module__)
+            and not is_copy(kind)
         ):
             self._visited[identity(kind)] = kind
             first = self._namespace(namespace_of(kind), kind, Way(kind.__name__)).first

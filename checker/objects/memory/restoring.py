@@ -100,3 +100,10 @@ def put_rlock(target: Any, depth: int) -> None:
         _RLOCK.release(target)
     for _ in range(depth - present):
         _RLOCK.acquire(target, blocking=False)
+
+
+def put_variables(owner: Any, variables: dict[str, Any]) -> None:
+    """Give the variables of a module or class their old values."""
+    for name, value in variables.items():
+        if vars(owner).get(name, variables) is not value:
+            setattr(owner, name, value)

@@ -37,10 +37,12 @@ from typing import Any, Final, TypeAlias
 
 from checker.objects.ground.clock import INSTANTS, Instant
 from checker.objects.ground.redirects import Running
+from checker.objects.ground.sources import first_copy, is_copy, source_named
 from checker.objects.memory.awaitables import Contents, reader_of
 from checker.objects.memory.foreign import CannotSnapshot, ForeignObjects, is_tool
 from checker.objects.memory.holders import holder_of
 from checker.objects.memory.key_parts import AttributeLayout, KeyPart, KeyPartMaker, Marker
+from checker.objects.memory.namespaces import Namespace, class_named, parts_of_namespace, source_of, variables_of
 from checker.objects.memory.paths import (
     frozen_fields,
     has_dict,
@@ -51,7 +53,15 @@ from checker.objects.memory.paths import (
     slot_values,
     slots_of,
 )
-from checker.objects.memory.restoring import put_bytes, put_cell, put_deque, put_factory, put_set, put_slots
+from checker.objects.memory.restoring import (
+    put_bytes,
+    put_cell,
+    put_deque,
+    put_factory,
+    put_set,
+    put_slots,
+    put_variables,
+)
 from checker.objects.memory.saved_contents import ObjectSnapshot, SavedContents, Walk
 
 Handler: TypeAlias = Callable[[Any], None]
@@ -87,6 +97,7 @@ class Snapshotter(ForeignObjects):
         self._known: dict[int, SavedContents] = {}  # present contents, by the identity of their list, dict or set
         self._constants: dict[int, tuple[Any, tuple[Any, ...]]] = {}  # object, its part of the key
         self._functions: dict[int, tuple[Any, Marker | types.CodeType, tuple[Any, ...]]] = {}
+        self._has_met_program = False
         self._handlers: dict[type, Handler] = {
             bool: self._bool,
             float: self._float,
@@ -101,7 +112,10 @@ class Snapshotter(ForeignObjects):
             types.MethodType: self._method,
             types.FunctionType: self._function,
             types.BuiltinFunctionType: self._builtin,
-            types.ModuleType: self._identity,
+            types.ModuleType: self._module,
+            Namespace: lambda thing: self._each((Namespace, *parts_of_namespace(thing))),
+            property: lambda thing: self._each((property, thing.fget, thing.fset, thing.fdel)),
+            **dict.fromkeys((classmethod, staticmethod), lambda thing: self._each((type(thing), thing.__func__))),
             types.CodeType: self._identity,
             Running: self._identity,  # a redirected method refers to it; what it holds is the checker's
             types.CellType: self._cell,
@@ -158,9 +172,17 @@ class Snapshotter(ForeignObjects):
             self._each(part.parts)
             self._visit_sets()
         self._walk.addresses = [saved.address for saved in self._contents]
+        if self._has_met_program:
+            self._forget_copies()
         key, hidden = tuple(self._out[:size]), tuple(self._out[size:])
         can_put_back = self._can_put_back or self._is_partial
         return ObjectSnapshot(root, now, key, hidden, self._contents, self._others, self._walk, can_put_back)
+
+    def _forget_copies(self) -> None:
+        """Put one class for all of its copies into the key, and let go of the process that has them."""
+        self._out = [first_copy(word) if isinstance(word, type) else word for word in self._out]
+        self._handlers = {kind: handler for kind, handler in self._handlers.items() if not is_copy(kind)}
+        self._constants, self._functions, self._has_met_program = {}, {}, False
 
     def _repeat(self, before: ObjectSnapshot, now: float) -> ObjectSnapshot | None:
         """Return the present snapshot if all objects refer to the same others as in *before*, apart from leaves. Return
@@ -270,7 +292,11 @@ class Snapshotter(ForeignObjects):
 
     def _handler_for(self, thing: Any, kind: type) -> Handler:
         """Choose the method that visits objects of the class *kind*."""
-        self.kinds.add(kind)
+        self.kinds.add(first_copy(kind))
+        handler = self._handler_by_class(thing, kind)
+        return functools.partial(self._of_program, handler) if is_copy(kind) else handler
+
+    def _handler_by_class(self, thing: Any, kind: type) -> Handler:
         if issubclass(kind, type):
             return self._class
         if issubclass(kind, enum.Enum):  # a combination of flags has no name
@@ -304,7 +330,8 @@ class Snapshotter(ForeignObjects):
                 return functools.partial(self._subclass_of_container, self._handlers[container], slots)
         fields = frozen_fields(kind)
         if fields is not None:
-            return functools.partial(self._frozen, AttributeLayout(kind, fields))
+            layout = self._known_layouts.setdefault((first_copy(kind), fields), AttributeLayout(kind, fields))
+            return functools.partial(self._frozen, layout)
         if issubclass(kind, BaseException):
             return self._exception
         if getattr(kind, "CANNOT_PUT_BACK", False):
@@ -376,6 +403,9 @@ class Snapshotter(ForeignObjects):
 
     def _learn_layouts(self, names: tuple[Any, ...]) -> tuple[AttributeLayout, AttributeLayout]:
         """Return the layouts of the visible and the ignored attributes. *names* has a class and all its attributes."""
+        names = first_copy(names[0]), *names[1:]
+        if names in self._layouts:
+            return self._layouts[names]
         kind, attributes = names[0], set(names[1:])
         left_out = ignored_names(kind, self.ignore)
         orders = tuple(sorted(attributes - left_out)), tuple(sorted(attributes & left_out))
@@ -431,15 +461,29 @@ class Snapshotter(ForeignObjects):
             self._constants[identity(thing)] = thing, tuple(self._out[start:])
             self._walk.can_repeat = can_repeat
 
-    def _exception(self, thing: BaseException) -> None:
-        if not self._is_known(thing):
-            self._out.append(type(thing))
-            self._walk.can_repeat = False
-            self._each((thing.args,))
-            self._attributes(thing)
-
     def _class(self, thing: type) -> None:
         self._out += (CLASS, thing)
+        self._has_met_program |= is_copy(thing)
+        if is_copy(thing) and not issubclass(thing, enum.Enum) and not self._is_known(thing):
+            self._variables(thing, thing)
+            self._each((thing.__bases__,))
+
+    def _of_program(self, visit: Handler, thing: Any) -> None:
+        self._class(type(thing))
+        visit(thing)
+
+    def _module(self, thing: types.ModuleType) -> None:
+        if source_of(thing) is None:
+            self._identity(thing)
+        elif not self._is_known(thing):
+            self._variables(thing, class_named(thing.__name__))
+
+    def _variables(self, owner: Any, kind: type) -> None:
+        """Visit a module or class of a program as if it were an object of the class *kind*."""
+        self._has_met_program, self._can_put_back, self._walk.can_repeat = True, False, False
+        variables = variables_of(owner)
+        self._others.append((put_variables, owner, variables))
+        self._add(self._look_at(kind, variables))
 
     # --- values -------------------------------------------------------------------------------------------------------
 
@@ -616,7 +660,11 @@ class Snapshotter(ForeignObjects):
         """
         known = self._functions.get(identity(thing))
         if known is None:
-            parts = () if hasattr(thing, "IS_TOOL") else (thing.__defaults__, thing.__kwdefaults__, thing.__closure__)
+            parts: tuple[Any, ...] = (
+                () if hasattr(thing, "IS_TOOL") else (thing.__defaults__, thing.__kwdefaults__, thing.__closure__)
+            )
+            if source_named(thing.__module__) is not None and vars(thing):
+                parts += (vars(thing),)
             if len(self._functions) >= MAX_KNOWN:
                 self._functions.clear()
             code = self._mark(thing.__code__) if self._orders_dicts else thing.__code__
@@ -642,11 +690,6 @@ class Snapshotter(ForeignObjects):
             return
         self._out += (METHOD, thing.__name__)
         self._each((owner,))
-
-    def _partial(self, thing: functools.partial[Any]) -> None:
-        self._walk.can_repeat &= not thing.keywords
-        self._out.append(functools.partial)
-        self._each((thing.func, thing.args, tuple(thing.keywords.items())))
 
 
 __all__ = ["CannotSnapshot", "ObjectSnapshot", "Snapshotter"]

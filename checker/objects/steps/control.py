@@ -14,17 +14,19 @@ import mmap
 import pickle
 import sys
 import types
-from collections.abc import Callable, Hashable, Iterable, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 from contextlib import suppress
 from functools import cache, partial
 from typing import Any, Final
 
 from checker.errors import UsageError, did_you_mean
 from checker.model.exclusive import acquire_process, exclusive, owns_process, release_process
+from checker.model.real_types import codes_in
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.libraries import LIBRARIES
 from checker.objects.ground.loans import LENDER, Loan
 from checker.objects.ground.redirects import RUNNING, Function, original, outside, real_thread, redirect
+from checker.objects.ground.sources import SourceFile
 from checker.objects.memory import lifetimes
 from checker.objects.memory.holders import Holder
 from checker.objects.memory.places import C_FUNCTION, PlaceFinder, Way
@@ -32,16 +34,20 @@ from checker.objects.memory.survey import Survey
 from checker.objects.memory.variables import Changes, IgnoredChanges, Sharing, Variables, is_same
 from checker.objects.world import boundary
 from checker.objects.world.clocks import timed_waits
+from checker.objects.world.disk import set_or_forget
 from checker.objects.world.file_maps import REAL_MAP
 from checker.objects.world.guard import GUARD, StepInterrupted, refuse
 from checker.objects.world.node import Node
+from checker.objects.world.node_memory import NodeMemory
 from checker.objects.world.output import OUTPUT
+from checker.objects.world.process import NodeProcess
 from checker.objects.world.randomness import unique_bytes
 from checker.objects.world.refusals import REPLACE, refusal
 from checker.objects.world.time_jumps import CLOCK_NAMES
 
 _ASYNCHRONOUS: Final = LIBRARIES | {"asyncio", "_asyncio"}
 _FILE_METHODS: Final = ("read", "readinto", "readline", "readlines", "seek", "truncate", "write", "writelines", "close")
+_STREAMS: Final = ("stdin", "stdout", "stderr")
 _BOOTSTRAP: Final[Any] = vars(importlib)["_bootstrap"]
 _NUMPY_GAP: Final = "numpy.random gave each node one sequence of numbers: to try others, choose them with node.choose"
 _NUMPY_GENERATOR: Final = Holder(
@@ -93,6 +99,9 @@ class Control:
         self.context = self._context
         self.imported: list[str] = []  # the libraries that steps have imported
         self._outer: list[Any] = []
+        self._process: NodeProcess | None = None  # that is entered
+        self._streams: tuple[Any, Any, Any] = sys.stdin, sys.stdout, sys.stderr  # of a node that has replaced none
+        self._sources: set[SourceFile] = set()
         self.loan = timed_waits()  # a runtime with threads has a larger one
 
     def use_loan(self, loan: Loan) -> None:
@@ -105,11 +114,17 @@ class Control:
         """Check whether a function that the handlers can reach refers to asyncio, or to a library on top of it."""
         return not _ASYNCHRONOUS.isdisjoint(self.finder.foreign)
 
+    @property
+    def names(self) -> set[str]:
+        """Return the names in the code of the handlers and of the programs."""
+        return self.finder.names.union(*(source.names for source in self._sources))
+
     def named_environment(self) -> set[str]:
         """Return those of `clock` and `random` that the code may read."""
-        finder = self.finder
-        has_clock = not CLOCK_NAMES.isdisjoint(finder.names) or not finder.foreign.isdisjoint(("time", "datetime"))
-        has_random = "random" in finder.names or not finder.foreign.isdisjoint(("random", "secrets"))
+        names = self.names
+        packages = self.finder.foreign.union(*(source.packages for source in self._sources))
+        has_clock = not CLOCK_NAMES.isdisjoint(names) or not packages.isdisjoint(("time", "datetime"))
+        has_random = "random" in names or not packages.isdisjoint(("random", "secrets"))
         return {name for name, is_named in (("clock", has_clock), ("random", has_random)) if is_named}
 
     @property
@@ -153,7 +168,7 @@ class Control:
             if _ENTERED:
                 outer = RUNNING.thread, RUNNING.node, RUNNING.watch, _ENTERED[-1].context, _ENTERED[-1].suspend()
             boundary.LIBRARY_HOOKS.run()  # first, since a hook may refuse its library
-            self._outer.append(outer)
+            self._outer.append(outer and (*outer, _ENTERED[-1].switch_process(None), self._streams))
             _ENTERED.append(self)
             if memory.variables or memory.ignored.changes or not variables.is_untouched():
                 variables.adopt()
@@ -168,6 +183,10 @@ class Control:
             for way, resource in self.finder.resources:
                 _fence(resource, way)
             OUTPUT.begin_step()
+            self._streams = sys.stdin, sys.stdout, sys.stderr
+            if memory.streams or memory.process is not None:
+                vars(sys).update(memory.streams)
+                self.switch_process(memory.process)
             LENDER.lend(self.loan)
             RUNNING.node, RUNNING.watch, RUNNING.thread = node, variables.watch, real_thread()
         except BaseException:
@@ -178,6 +197,9 @@ class Control:
         """End the step. Call `save` before: here the global variables get their first values."""
         try:
             RUNNING.thread = None
+            if self._process is not None:
+                self.switch_process(None)
+            sys.stdin, sys.stdout, sys.stderr = self._streams
             OUTPUT.end_step()
             _ENTERED.pop()
             LENDER.lend(_ENTERED[-1].loan if _ENTERED else None)
@@ -185,10 +207,23 @@ class Control:
                 _fence(resource, None)
             self.variables.reset()
             if (outer := self._outer.pop()) is not None:
-                RUNNING.thread, RUNNING.node, RUNNING.watch, _ENTERED[-1].context, changes = outer
+                RUNNING.thread, RUNNING.node, RUNNING.watch, _ENTERED[-1].context, changes, process, self._streams = (
+                    outer
+                )
+                _ENTERED[-1].switch_process(process)
                 _ENTERED[-1].variables.write(changes)
         finally:
             release_process()
+
+    def switch_process(self, process: NodeProcess | None) -> NodeProcess | None:
+        """Make the interpreter look like the *process* of a program, or like the real one. Return the one before."""
+        before, self._process = self._process, None
+        if before is not None:
+            before.leave()
+        if process is not None:
+            process.enter()
+            self._process = process
+        return before
 
     def peek(self, node: Node, question: Callable[[Any], Any]) -> Any:
         """Return question(object of *node*) in its world, without the cost of a step. It must change nothing.
@@ -201,11 +236,15 @@ class Control:
         LENDER.lend(self.loan)
         RUNNING.node, RUNNING.watch, RUNNING.thread = node, self.variables.watch, real_thread()
         try:
+            if node.memory.process is not None:
+                self.switch_process(node.memory.process)
             return question(node.memory.object)
         except StepInterrupted as interruption:
             raise interruption.ERROR(str(interruption)) from None
         finally:
             RUNNING.thread = None
+            if self._process is not None:
+                self.switch_process(None)
             OUTPUT.end_step()
             _ENTERED.pop()
             LENDER.lend(None)
@@ -219,7 +258,21 @@ class Control:
     def begin_process(self) -> None:
         """Give the running node what a new process has, beside the first values of variables."""
         self._make_context(())
-        if "numpy" in self.finder.foreign and "random" in self.finder.names and "default_rng" not in self.finder.names:
+        vars(sys).update({name: self._streams[_STREAMS.index(name)] for name, _ in self._replaced_streams()})
+        self._seed_numpy(self.finder.foreign, self.finder.names)
+
+    def add_source(self, source: SourceFile) -> None:
+        """Take note of a file that the running program is about to execute."""
+        if source not in self._sources:
+            self._sources.add(source)
+            with outside():
+                self._survey(name for name in source.packages if getattr(sys.modules.get(name), "__file__", None))
+            for code in codes_in(source.code):
+                self.finder.code.add(code, set(code.co_names))
+        self._seed_numpy(source.packages, source.names)
+
+    def _seed_numpy(self, packages: Collection[str], names: Collection[str]) -> None:
+        if "numpy" in packages and "random" in names and "default_rng" not in names:
             with outside():
                 from numpy.random import mtrand
             self.variables.watch(mtrand._rand, "numpy.random", _NUMPY_GENERATOR)
@@ -240,12 +293,30 @@ class Control:
             memory.variables = visible
         if self._ignores and not (memory.has("ignored") and is_same(ignored, memory.ignored.changes)):
             memory.ignored = IgnoredChanges(ignored)
+        self.save_streams(memory)
         values = self._context_values() if len(self.context) else ()
         if not values:
             if memory.context:
                 del memory.context
         elif not is_same(values, memory.context):
             memory.context = values
+
+    def save_streams(self, memory: NodeMemory) -> None:
+        """Keep the standard streams that the running node has replaced. A program's process has its own."""
+        if self._process is None and (memory.streams or (sys.stdin, sys.stdout, sys.stderr) != self._streams):
+            replaced = self._replaced_streams()
+            if not is_same(replaced, memory.streams):
+                set_or_forget(memory, "streams", replaced)
+
+    def _replaced_streams(self) -> tuple[tuple[str, Any], ...]:
+        streams = zip(_STREAMS, (sys.stdin, sys.stdout, sys.stderr), self._streams, strict=True)
+        return tuple(
+            [
+                (name, now)
+                for name, now, first in streams
+                if now is not first and not hasattr(type(now), "IS_ENVIRONMENT")
+            ]
+        )
 
     # --- context variables --------------------------------------------------------------------------------------------
 
@@ -331,6 +402,13 @@ def _install_grpc(_module: Any) -> None:
 
 
 def _find_and_load(name: str, importer: Function) -> Any:
+    process = RUNNING.node.memory.process
+    if process is None:
+        return _import_for_all(name, importer)
+    return process.import_module(name, partial(_import_for_all, name, importer))
+
+
+def _import_for_all(name: str, importer: Function) -> Any:
     load = partial(original(_BOOTSTRAP._find_and_load), name, importer)
     return load() if name in sys.modules else _ENTERED[-1].import_module(name, load)
 

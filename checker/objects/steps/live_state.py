@@ -10,7 +10,9 @@ from checker.errors import UsageError
 from checker.model.description import describe
 from checker.model.environment import Timeout
 from checker.model.real_types import builtin_type
+from checker.objects.ground.sources import public_class
 from checker.objects.ground.values import ATOMS
+from checker.objects.memory.namespaces import Namespace
 from checker.objects.views.object_view import ObjectState, ObjectView, Question, kept_attributes
 from checker.objects.views.pictures import LiveViewer
 
@@ -55,7 +57,7 @@ class LiveState(ObjectState):
         node, kind = _node_of(self), self.__kind
         node.read_names.add(name)
         is_stored = kind.__dictoffset__ and kind.__getattribute__ is object.__getattribute__ and not hasattr(kind, name)
-        value = node.object.__dict__.get(name, self) if is_stored else self
+        value = node.object.__dict__.get(name, self) if is_stored and kind is not Namespace else self
         if type(value) not in ATOMS:
             value = getattr(self._as_view(), name)
         kept_attributes(self)[name] = value
@@ -83,7 +85,7 @@ class LiveState(ObjectState):
 
     @property  # type: ignore[misc]  # unittest.mock does the same
     def __class__(self) -> Any:
-        return self.__kind
+        return public_class(self.__kind)
 
     def __reduce__(self) -> Any:
         raise TypeError("the state of a live node cannot be pickled: replay its events with System.step")

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import collections
+import enum
 from collections.abc import Callable, Iterable
 from typing import Any, Final, NoReturn
 
 from checker.objects.ground.clock import INSTANTS
+from checker.objects.ground.sources import is_copy, public_class, public_constant
 from checker.objects.ground.values import ATOMS, FrozenDict, FrozenList, FrozenSet
 from checker.objects.memory.messages import is_constant
 from checker.objects.memory.paths import contents, is_value_class
@@ -129,11 +131,11 @@ def copy_data(thing: Any, other: Callable[[Any], Any]) -> Any:
     if kind in INSTANTS:
         return float(thing)
     if issubclass(kind, tuple) and hasattr(kind, "_fields") and not getattr(thing, "__dict__", None):
-        return tuple.__new__(kind, [copy_data(one, other) for one in thing])
+        return tuple.__new__(public_class(kind), [copy_data(one, other) for one in thing])
     if kind in _DICT_VIEWS:
         items = dict(thing) if _DICT_VIEWS[kind] == "items" else dict.fromkeys(thing)
         return getattr(copy_as(dict, items, other), _DICT_VIEWS[kind])()
-    return thing if _is_unchanging(thing) else other(thing)
+    return public_constant(thing) if _is_unchanging(thing) else other(thing)
 
 
 def copy_as(base: type, thing: Any, other: Callable[[Any], Any]) -> Any:
@@ -169,6 +171,8 @@ def _is_builtin(factory: Any) -> bool:
 
 def _is_unchanging(thing: Any) -> bool:
     kind = type(thing)
+    if is_copy(kind) and not issubclass(kind, type | enum.Enum | int | float | str | bytes):
+        return False  # it would differ from the equal object of another node
     if issubclass(kind, type) or is_value_class(kind) or is_constant(thing):
         return True
     return issubclass(kind, int | float | str | bytes) and not getattr(thing, "__dict__", None)

@@ -16,7 +16,9 @@ from functools import lru_cache, partial
 from typing import Any, Final, Protocol
 
 from checker.model.real_types import with_real_types
+from checker.objects.ground.sources import public_class
 from checker.objects.ground.values import ATOMS
+from checker.objects.memory.namespaces import Namespace, class_behind, read_for_property
 from checker.objects.memory.paths import identity
 from checker.objects.memory.snapshots import Snapshotter
 from checker.objects.views.frozen_copies import CONTAINERS, copy_as, copy_data
@@ -54,7 +56,7 @@ class ViewParts:
     __slots__ = ("answers", "base", "hash", "kind", "place", "reader")
 
     def __init__(self, reader: ObjectReader, kind: type, place: Any) -> None:
-        self.reader, self.kind, self.place = reader, kind, place
+        self.reader, self.kind, self.place = reader, public_class(kind), place
         self.base: Any = None  # a frozen copy of its items, if the class is derived from a collection
         self.hash: int | None = None
         self.answers: dict[Any, Any] = {}
@@ -144,6 +146,9 @@ class ObjectView(_View):
     def __call__(self, *given: Any, **named: Any) -> Any:
         return _ask(self, _call, given, named)
 
+    def __instancecheck__(self, thing: object) -> bool:
+        return isinstance(thing, _remembered(self, "class", class_behind))
+
     def __repr__(self) -> str:
         return str(_remembered(self, "repr", repr))
 
@@ -187,6 +192,8 @@ def base_of(kind: type) -> type | None:
 
 def _attribute(view: ObjectView, name: str) -> Any:
     parts = view._view_parts
+    if parts.kind is Namespace:
+        return parts.reader.peek(view, partial(read_for_property, name))
     member = member_of(parts.kind, name)
     is_plain = parts.kind.__getattribute__ is (base_of(parts.kind) or object).__getattribute__
     if is_plain and isinstance(member, types.FunctionType | types.MethodDescriptorType):

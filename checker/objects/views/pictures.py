@@ -13,7 +13,9 @@ from functools import lru_cache
 from typing import Any
 
 from checker.objects.ground.libraries import is_service_module
+from checker.objects.ground.sources import first_copy
 from checker.objects.ground.values import ATOMS
+from checker.objects.memory.namespaces import Namespace
 from checker.objects.memory.paths import attributes, identity
 from checker.objects.memory.saved_contents import ObjectSnapshot
 from checker.objects.views.frozen_copies import copy_data
@@ -132,7 +134,7 @@ class ViewMaker:
 
     def _fill(self, view: ObjectView, thing: Any) -> None:
         kind: Any = type(thing)
-        if not _is_data_class(kind):
+        if not _is_data_class(first_copy(kind)):
             return
         parts = parts_of(view)
         if base_of(kind) is not None:
@@ -143,7 +145,7 @@ class ViewMaker:
         for name, value in {**self._defaults[kind], **attributes(thing)}.items():
             if type(value) in (set, frozenset):
                 self._sets.append((view, name, value))
-            elif not _is_computed(kind, name):
+            elif not _is_computed(first_copy(kind), name):
                 remember(view, name, copy_data(value, self.view_of))
 
 
@@ -151,7 +153,7 @@ class ViewMaker:
 def _is_data_class(kind: type) -> bool:
     """Check whether objects of a class belong to the service, and have their attributes as they are stored."""
     is_plain = kind.__getattribute__ is (base_of(kind) or object).__getattribute__
-    return kind is types.SimpleNamespace or (is_plain and is_service_module(kind.__module__))
+    return kind in (types.SimpleNamespace, Namespace) or (is_plain and is_service_module(kind.__module__))
 
 
 @lru_cache(maxsize=8192)

@@ -10,6 +10,7 @@ import atexit
 import importlib
 import logging
 import os
+import runpy
 import select
 import socket
 import sys
@@ -35,7 +36,7 @@ from checker.objects.ground.redirects import (
 from checker.objects.memory.foreign import OF_NODE
 from checker.objects.memory.holders import BASIC, Holder, Items
 from checker.objects.world import clocks, file_locks, files, randomness, refusals, replacements, shown_step
-from checker.objects.world.guard import GUARD
+from checker.objects.world.guard import GUARD, refuse
 from checker.objects.world.refusals import close_module, refusal
 
 _HARMLESS_IN_OS: Final = (
@@ -82,9 +83,23 @@ def _install_process() -> None:
     if hasattr(os, "register_at_fork"):
         redirect(os.register_at_fork, lambda **_hooks: None)
     for change in (os.putenv, os.unsetenv):
-        redirect(change, lambda *_given: RUNNING.watch(vars(os.environ)["_data"], "os.environ", BASIC[dict]))
+        redirect(change, _watch_environment)
+    redirect(vars(runpy)["_run_module_code"], _run_module_code)
     redirect(ThreadPoolExecutor.submit, _submit)
     redirect(socket.setdefaulttimeout, _set_default_timeout)
+
+
+def _watch_environment(*_given: object) -> None:
+    if RUNNING.node.memory.process is None:  # a program has an environment of its own
+        RUNNING.watch(vars(os.environ)["_data"], "os.environ", BASIC[dict])
+
+
+def _run_module_code(code: Any, init_globals: Any = None, mod_name: Any = None, *given: Any, **named: Any) -> Any:
+    """Refuse a script in a thread: while it waits, it would be the `__main__` of all nodes and of the real process."""
+    if mod_name == "__main__" and RUNNING.node.is_in_thread:
+        script = code.co_filename.rpartition(os.sep)[2]
+        refuse(f"runs {script} with runpy in a thread: let make= return node.run_program({script!r})")
+    return original(vars(runpy)["_run_module_code"])(code, init_globals, mod_name, *given, **named)
 
 
 _DEFAULT_TIMEOUT: Final = Holder(
@@ -130,12 +145,15 @@ def _write_logger(logger: logging.Logger, items: Items) -> None:
 
 
 _LOGGER: Final = Holder(_read_logger, _write_logger)
+_DISABLED_LEVEL: Final = Holder(lambda manager: (manager.disable,), lambda _, items: original(logging.disable)(*items))
 
 
 def _install_logging() -> None:
     """Give each node its own settings of loggers. Handlers of the real process write to no real file or socket."""
     for method in (logging.Logger.addHandler, logging.Logger.removeHandler, logging.Logger.setLevel):
         redirect(method, partial(_configure, method))
+    redirect(logging.Filterer.addFilter, _add_filter)
+    redirect(logging.disable, _disable_logging)
     redirect(logging.shutdown, lambda *_given: None)  # it would close the handlers of the real process
     redirect(logging.Handler.__init__, _make_handler)
     redirect(logging.Handler.handle, _handle)
@@ -144,6 +162,17 @@ def _install_logging() -> None:
 def _configure(method: Function, logger: logging.Logger, value: Any) -> None:
     RUNNING.watch(logger, f"the logger {logger.name!r}", _LOGGER)
     original(method)(logger, value)
+
+
+def _add_filter(owner: logging.Filterer, filter: Any) -> None:
+    if isinstance(owner, logging.Logger):
+        RUNNING.watch(owner, f"the logger {owner.name!r}", _LOGGER)
+    original(logging.Filterer.addFilter)(owner, filter)
+
+
+def _disable_logging(level: int = logging.CRITICAL) -> None:
+    RUNNING.watch(logging.root.manager, "logging.disable", _DISABLED_LEVEL)
+    original(logging.disable)(level)
 
 
 def _make_handler(handler: logging.Handler, level: int = logging.NOTSET) -> None:

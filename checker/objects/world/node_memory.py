@@ -12,7 +12,7 @@ from checker.model.system import Send
 from checker.objects.memory.variables import Changes, IgnoredChanges
 
 _OF_THE_PROCESS: Final = (
-    *("open", "databases", "folder", "random", "context", "unsent", "is_new", "maps", "umask"),
+    *("open", "databases", "folder", "random", "context", "unsent", "is_new", "maps", "umask", "process", "streams"),
     *("armed_fault", "restart_fault", "has_failed_write", "has_failed_sync", "refuses_connect"),
 )
 
@@ -27,6 +27,8 @@ class NodeMemory:
     object: Any = None  # that `make` has returned
     runtime: Any = None  # what waits between steps, such as an event loop with its tasks and timers
     sockets: Any = None  # with their connections, if the runtime has sockets
+    process: Any = None  # of the program that the node runs
+    streams: tuple[tuple[str, Any], ...] = ()  # the standard streams that any other node has replaced, by name
     variables: Changes = ()  # of global variables and class attributes
     ignored = IgnoredChanges(())  # the same for those that `ignore` names
     context: tuple[tuple[Any, Any], ...] = ()  # context variables with their values

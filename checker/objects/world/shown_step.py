@@ -44,7 +44,10 @@ class ShownStep:
     def __enter__(self) -> None:
         logger: Any = logging.Logger
         self._before = sys.stdout, sys.stderr, logger.isEnabledFor, logger.callHandlers, sys.gettrace()
-        sys.stdout = sys.stderr = self._text
+        is_program = self._is_on_a_node and RUNNING.node.memory.process is not None
+        if not is_program:  # its own streams call `show_output`
+            own = dict(RUNNING.node.memory.streams) if self._is_on_a_node else {}
+            sys.stdout, sys.stderr = own.get("stdout", self._text), own.get("stderr", self._text)
         logger.isEnabledFor, logger.callHandlers = _is_enabled_for, lambda one, record: self._log(one, record)
         _SHOWN.append(self)
         if self._stops:
@@ -63,7 +66,10 @@ class ShownStep:
                 self._open_debugger().inspect(error)
         finally:
             _SHOWN.pop()
-            sys.stdout, sys.stderr, logger.isEnabledFor, logger.callHandlers = self._before[:4]
+            logger.isEnabledFor, logger.callHandlers = self._before[2:4]
+            for name, stream in zip(("stdout", "stderr"), self._before, strict=False):
+                if getattr(sys, name) is self._text:
+                    setattr(sys, name, stream)
 
     def stop_in(self, frame: FrameType) -> None:
         """Open the debugger at the next line of the service."""
@@ -87,6 +93,12 @@ class ShownStep:
     def _log(self, logger: logging.Logger, record: logging.LogRecord) -> None:
         if record.levelno >= logger.getEffectiveLevel() or is_user_file(record.pathname):
             self._text.write(f"{_FORMAT.format(record)}\n")
+
+
+def show_output(data: bytes) -> None:
+    """Keep the output of a program, if its step is shown."""
+    if _SHOWN:
+        _SHOWN[-1]._text.write(data.decode(errors="replace"))
 
 
 def _is_enabled_for(logger: logging.Logger, level: int) -> bool:

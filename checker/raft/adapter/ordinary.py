@@ -90,7 +90,7 @@ async def _await_or_refuse(request: Coroutine[Any, Any, Any], refused: bool | No
 
 def may_read_clock(system: ObjectSystem) -> bool:
     """Check whether the code of *system* has the name of a clock."""
-    return any(map(_CLOCKS.fullmatch, system.runner.control.finder.names))
+    return any(map(_CLOCKS.fullmatch, system.runner.control.names))
 
 
 def tick_wrappers(stepper: Stepper) -> dict[str, Wrapper]:

@@ -477,6 +477,8 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
         """Let the step fail with *error*, unless it is one that asyncio logs, and the user ignores those."""
         is_ours = is_refusal(error) or package_of(type(error).__module__) == "checker"
         if isinstance(error, Exception) and not is_ours:
+            if self.node.survives(error):
+                return
             if LOGGED_ERRORS.are_ignored:
                 self.node.gaps.add(IGNORED_GAP)
                 return

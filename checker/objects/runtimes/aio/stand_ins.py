@@ -12,7 +12,7 @@ import socket
 import sys
 import zlib
 from collections.abc import Callable, Iterator
-from contextlib import closing, suppress
+from contextlib import closing, contextmanager, suppress
 from functools import cache, partial
 from importlib import import_module
 from typing import Any, Final
@@ -238,6 +238,19 @@ class StandIns:
         self._depth -= 1
         if not self._depth:
             self._restore()
+
+    @contextmanager
+    def lifted(self) -> Iterator[None]:
+        """Bring back the originals while a library is imported, and then add the stand-ins for that library."""
+        depth, self._depth = self._depth, 0
+        self._restore()
+        try:
+            yield
+        finally:
+            self._module_count = 0
+            if depth:
+                self.__enter__()
+            self._depth = depth
 
     def _restore(self) -> None:
         while self._originals:

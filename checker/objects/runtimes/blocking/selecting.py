@@ -25,7 +25,7 @@ def _number_of(file: Any) -> int:
     number = file if isinstance(file, int) else int(file.fileno())
     if number < 0:
         raise ValueError(f"file descriptor cannot be a negative integer ({number})")
-    if not is_socket_number(number):
+    if not is_socket_number(number) and _pipe(RUNNING.node.memory.sockets, number) is None:
         refuse(
             f"waits for the file {number}, which is not a blocking socket of its node: wait for sockets only, and "
             "wake the thread through socket.socketpair()"
@@ -33,13 +33,28 @@ def _number_of(file: Any) -> int:
     return number
 
 
+def _pipe(sockets: Sockets, number: int) -> Any:
+    """Return the standard stream with *number*, if the node runs a program."""
+    process = sockets.node.memory.process
+    return process.pipes[number] if process is not None and number < len(process.pipes) else None
+
+
+def _file(sockets: Sockets, number: int) -> Any:
+    return sockets.files.get(number) or _pipe(sockets, number)
+
+
 def _events(sockets: Sockets, number: int) -> int:
-    file = sockets.files.get(number)
-    return _INVALID if file is None else int(file.buffer.events())
+    file = _file(sockets, number)
+    return _INVALID if file is None else int(getattr(file, "buffer", file).events())
 
 
 def _has_events(sockets: Sockets, wanted: Iterable[tuple[int, int]]) -> bool:
     return any(_events(sockets, number) & mask for number, mask in wanted)
+
+
+def _with_pause(sockets: Sockets, masks: Mapping[int, int], timeout_s: float | None) -> float | None:
+    """Return *timeout_s*, or the pause of a loop that keeps polling standard input."""
+    return _pipe(sockets, 0).poll_timeout_s() if timeout_s == 0 and 0 in masks else timeout_s
 
 
 def select(read: Any, write: Any, error: Any, timeout: float | None = None) -> tuple[list[Any], ...]:
@@ -51,9 +66,9 @@ def select(read: Any, write: Any, error: Any, timeout: float | None = None) -> t
         [[(one, _number_of(one)) for one in files] for files in (read, write, error)],
     )
     wanted = [(number, mask) for files, mask in zip(lists, _OF_SELECT, strict=True) for _, number in files]
-    if any(number not in sockets.files for number, _ in wanted):
+    if any(_file(sockets, number) is None for number, _ in wanted):
         raise os_error(errno.EBADF)
-    wait(partial(_has_events, sockets, wanted), timeout)
+    wait(partial(_has_events, sockets, wanted), _with_pause(sockets, dict(wanted), timeout))
     return tuple(
         [one for one, number in files if _events(sockets, number) & mask]
         for files, mask in zip(lists, _OF_SELECT, strict=True)
@@ -94,7 +109,8 @@ class Poll:
             self._is_polling = False
 
     def _wait(self, timeout_ms: float | None) -> list[tuple[int, int]]:
-        wait(self._ready, None if timeout_ms is None or timeout_ms < 0 else timeout_ms / 1000)
+        timeout_s = None if timeout_ms is None or timeout_ms < 0 else timeout_ms / 1000
+        wait(self._ready, _with_pause(self._sockets, self._masks, timeout_s))
         return self._ready()
 
     def _watched(self) -> Mapping[int, int]:
@@ -122,14 +138,14 @@ class Epoll(Poll):
         self.close()
 
     def _watched(self) -> Mapping[int, int]:
-        files = self._sockets.files
-        return {number: mask for number, mask in self._masks.items() if files.get(number) is self._files[number]}
+        sockets = self._sockets
+        return {number: mask for number, mask in self._masks.items() if _file(sockets, number) is self._files[number]}
 
     def _checked(self, fd: Any, eventmask: int, *, is_watched: bool) -> int:
         number = _number_of(fd)
         if eventmask & _EDGES:
             refuse("uses EPOLLET or EPOLLONESHOT, which are not modelled: leave them out during the test")
-        if number not in self._sockets.files:
+        if _file(self._sockets, number) is None:
             raise os_error(errno.EBADF)
         if (number in self._watched()) != is_watched:
             raise os_error(errno.ENOENT if is_watched else errno.EEXIST)
@@ -138,7 +154,7 @@ class Epoll(Poll):
     def register(self, fd: Any, eventmask: int = READABLE | _URGENT | WRITABLE) -> None:
         """Watch a socket."""
         number = self._checked(fd, eventmask, is_watched=False)
-        self._masks[number], self._files[number] = eventmask, self._sockets.files[number]
+        self._masks[number], self._files[number] = eventmask, _file(self._sockets, number)
 
     def modify(self, fd: Any, eventmask: int) -> None:
         """Watch a socket for other events."""

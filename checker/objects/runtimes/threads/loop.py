@@ -113,6 +113,8 @@ class ThreadLoop(VirtualLoop):
         """Return the result of *future*."""
         task = asyncio.ensure_future(future, loop=self)
         task.add_done_callback(self._stop_behind)
+        if (process := self.node.memory.process) is not None:
+            process.keep_main_locals()
         try:
             self.run_forever()
         finally:
@@ -207,9 +209,9 @@ async def _make_in_loop(make: Callable[[], Any]) -> Any:
     return await made if asyncio.iscoroutine(made) else made
 
 
-def call_handler(scheduler: Scheduler, act: Callable[[], Any]) -> Any:
-    """Call a handler in the main loop. Return False if it has said at once that its event is impossible."""
-    loop, results = scheduler.main_loop, list[Any]()
+def call_handler(scheduler: Scheduler, loop: ThreadLoop, act: Callable[[], Any]) -> Any:
+    """Call a handler in *loop*. Return False if it has said at once that its event is impossible."""
+    results: list[Any] = []
     idle = [one for one in scheduler.threads if one.is_ready == loop.has_work and not one.is_held]
     loop.call_soon(_call_in_loop, loop, act, results)
     if idle:

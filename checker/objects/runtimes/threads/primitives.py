@@ -204,6 +204,8 @@ def _start(scheduler: Scheduler, thread: Any) -> None:
     if not scheduler.step.is_open:
         return
     started = scheduler.add(thread.run, thread)
+    if (process := scheduler.node.memory.process) is not None:
+        process.keep_main_locals()
     if scheduler.step.usage.probes_threads:
         started.before_end = partial(_point_before_end, scheduler)
     if getattr(thread, "_context", None) is not None:  # from Python 3.14 on

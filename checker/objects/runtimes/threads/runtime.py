@@ -26,7 +26,7 @@ from checker.objects.runtimes.blocking.install import install as install_sockets
 from checker.objects.runtimes.threads import loop, primitives
 from checker.objects.runtimes.threads.deadlocks import raise_for_deadlock
 from checker.objects.runtimes.threads.locks import LOCK
-from checker.objects.runtimes.threads.polling import Fingerprint
+from checker.objects.runtimes.threads.polling import MOST_POLLS, Fingerprint
 from checker.objects.runtimes.threads.scheduler import ENDED, Claim, Scheduler, SchedulerSettings
 from checker.objects.runtimes.threads.thread import NodeThread
 from checker.objects.runtimes.threads.tracing import Follower
@@ -66,6 +66,7 @@ _BOUND_GAP: Final = (
 _EXCEPTHOOK: Final = Holder(
     lambda module: (module.excepthook,), lambda module, items: setattr(module, "excepthook", *items)
 )
+_LOOP_ORDER_GAP: Final = "the timers of a program's event loop fired only in the order of their deadlines"
 _MAKE_GAP: Final = "while make= ran, only one thread was preempted, and only until all others waited"
 
 
@@ -123,11 +124,15 @@ class ThreadRuntime:
         for _ in range(MAX_TIMERS_OF_MAKE):
             scheduler.run()
             held = [thread for thread in scheduler.threads if thread.is_held]
+            if step.awaits_program and all(thread.polls > MOST_POLLS for thread in held):  # those never wait
+                step.awaits_program = False
+                scheduler.switch_to(maker)
+                continue
             if maker.stack.dead or not (held or scheduler.timers()):
                 break
             if held:
                 scheduler.node.gaps.add(_MAKE_GAP)
-                scheduler.switch_to(held[0])
+                scheduler.switch_to(min(held, key=lambda thread: step.awaits_program and thread.polls > MOST_POLLS))
             else:
                 scheduler.fire(scheduler.timers()[0])
         step.maker = None
@@ -153,13 +158,17 @@ class ThreadRuntime:
         return self._step(scheduler, partial(self._react, scheduler, act, name, sender, is_overtaker))
 
     def _react(self, scheduler: Scheduler, act: Action, name: str | None, sender: Hashable, overtakes: bool) -> Any:
+        process = scheduler.node.memory.process
+        main_loop = scheduler.main_loop if process is None else process.loop_for(is_coroutine=False)
         if name is None:
             scheduler.step.skips_library = True
             if act() is False:
                 return False
             scheduler.wake_dozers()
-        elif scheduler.main_loop is not None:
-            if loop.call_handler(scheduler, act) is False:
+        elif process is not None and process.has_exited:
+            return None if name == "on_message" else False
+        elif main_loop is not None:
+            if loop.call_handler(scheduler, main_loop, act) is False:
                 return False
         else:
             handler = self._add_handler(scheduler, act)
@@ -222,6 +231,8 @@ class ThreadRuntime:
 
     def _fire(self, scheduler: Scheduler, overtakes: bool) -> None:
         threads = scheduler.timers()[: 1 if self._timers_in_order else None]
+        if not self._timers_in_order and len(scheduler.deadlines()) > len(threads):
+            scheduler.node.gaps.add(_LOOP_ORDER_GAP)
         scheduler.overtakers += overtakes
         scheduler.step.skips_library = False
         scheduler.fire(threads[scheduler.node.choices.select([thread.timer_name for thread in threads])])
@@ -256,7 +267,8 @@ def _call_handler(scheduler: Scheduler, act: Action) -> Any:
     """Call a handler. A coroutine that it returns becomes a task of the main loop."""
     result = act()
     if type(result) is types.CoroutineType:
-        loop.main_loop(scheduler).create_task(result)
+        process = scheduler.node.memory.process
+        ((process and process.loop_for(is_coroutine=True)) or loop.main_loop(scheduler)).create_task(result)
         return None
     return result
 
@@ -270,8 +282,12 @@ def _poll(node: Node) -> None:
 def _point_behind_send(node: Node) -> None:
     """Let the response come before the next line of a thread that the service has started."""
     scheduler = node.memory.runtime
-    if type(scheduler) is Scheduler and scheduler.ident:
+    if type(scheduler) is Scheduler and (scheduler.ident or _is_main_beside_others(scheduler)):
         scheduler.fine_point("after a send", is_behind_call=True)
+
+
+def _is_main_beside_others(scheduler: Scheduler) -> bool:
+    return scheduler.current is not None and scheduler.current.is_main and len(scheduler.threads) > 1
 
 
 def _sleep(node: Node, seconds: float) -> None:

@@ -75,6 +75,7 @@ class _Step:
         self.may_hold = False
         self.skips_library = False  # the first thread that wakes is not held if it runs only a library
         self.maker: NodeThread | None = None  # the thread of `make`, until the object exists
+        self.awaits_program = False  # the maker goes on when all other threads wait
         self.clock_reads = 0
         self.shown, self.watches_shown = settings.shown, False
         self.whole: object = None  # what was shown when the running thread began, or when it last let go of its locks
@@ -197,6 +198,8 @@ class Scheduler:
         self, thread: NodeThread, innermost: types.FrameType | None, word: str = "at", *, is_extra: bool = False
     ) -> bool:
         """Let the search decide whether *thread* is held. Then the step ends, unless `make` has yet to return."""
+        if self.step.awaits_program and not self._has_rivals():
+            return False
         is_allowed = always if innermost is None else self._is_whole
         text_of = partial(_text_of_extra_hold if is_extra else _text_of_hold, thread, innermost, word)
         if not self.node.choices.holds(text_of, is_allowed, is_extra=is_extra):
@@ -204,6 +207,9 @@ class Scheduler:
         thread.is_held, self.step.may_hold = True, False
         self.step.is_stopped = self.step.maker is None or self.step.maker.stack.dead
         return True
+
+    def _has_rivals(self) -> bool:
+        return len(self.threads) > (2 if self.step.awaits_program else 1)
 
     def _is_whole(self) -> bool:
         return not self.step.watches_shown or self._shown() == self.step.whole
@@ -238,6 +244,8 @@ class Scheduler:
         self._enter(thread, thread.stack.switch)
         if thread.stack.dead:
             self._remove(thread)
+            if thread.error is not None and thread.thread is not None and self.node.survives(thread.error):
+                thread.error = None
         if GUARD.interruption is not None or thread.error is not None:
             GUARD.overdue_advice = _SPIN_ADVICE if self.is_threaded else ""
             raise GUARD.interruption or thread.error  # type: ignore[misc]  # one of them is set
@@ -286,11 +294,20 @@ class Scheduler:
 
     def timer_names(self) -> tuple[str, ...]:
         """Return what each pending timer is for, the next one first."""
-        return tuple([thread.timer_name for thread in self.timers()])
+        if self.node.memory.process is None:
+            return tuple([thread.timer_name for thread in self.timers()])
+        named: list[tuple[float, str]] = []
+        for thread in self.timers():
+            named.append((_deadline_of(thread), thread.timer_name))
+            if (loop := thread.idle_loop) is not None:
+                named += zip(loop.deadlines()[1:], loop.timer_names()[1:], strict=True)
+        return tuple([name for _, name in sorted(named, key=lambda pair: pair[0])])
 
     def deadlines(self) -> list[float]:
         """Return the monotonic time of each timer, the next one first."""
-        return [*map(_deadline_of, self.timers())]
+        threads = self.timers()
+        later = [deadline for thread in threads if (loop := thread.idle_loop) for deadline in loop.deadlines()[1:]]
+        return sorted([*map(_deadline_of, threads), *later])
 
     def next_timer_choice(self) -> str:
         """Return the `choice` that fires the next timer."""
@@ -351,12 +368,31 @@ class Scheduler:
         self.current.polls, self.current.poll_watch = 0, None
         return is_in_time
 
+    def wait_for_program(self) -> None:
+        """Let `make` wait until the threads of its program do."""
+        self.step.awaits_program = True
+        self.suspend(never)
+
+    def fail(self, error: Exception) -> None:
+        """End the step with *error*, which the running thread cannot catch."""
+        if self.current is None:
+            raise error
+        self.current.error = error
+        self.suspend(never)
+
+    def halt(self) -> None:
+        """Stop all threads for ever, as the exit of a process does. No `finally` block runs."""
+        for thread in self.threads:
+            thread.is_ready, thread.deadline, thread.awaited, thread.condition = never, None, None, None
+            thread.is_due = thread.is_held = thread.is_dozing = False
+        self.suspend(never)
+
     def is_held_here(self, word: str = "at") -> bool:
         """Let the search decide whether the running thread is held. Then the caller has to suspend it."""
         thread = self.current
         if thread is None or thread.inner_locks or not self.is_threaded:
             return False
-        self.step.could_race |= len(self.threads) > 1
+        self.step.could_race |= self._has_rivals()
         thread.is_marked, thread.mark = False, None
         return self._holds(thread, sys._getframe(1), word)
 

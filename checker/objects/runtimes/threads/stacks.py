@@ -34,6 +34,7 @@ _OPERANDS: Final = {
     **dict.fromkeys(("FOR_ITER", "WITH_EXCEPT_START"), 0),
     **dict.fromkeys(("BEFORE_WITH", "LOAD_ATTR", "LOAD_METHOD", "GET_ITER", "SEND", "DELETE_ATTR"), 1),
     **dict.fromkeys(("STORE_ATTR", "BINARY_SUBSCR", "BINARY_OP", "DELETE_SUBSCR"), 2),
+    "IMPORT_NAME": 2,
     "STORE_SUBSCR": 3,
 }
 _PLAIN_ITERATORS: Final = (types.GeneratorType, enumerate, type(iter(int, 0)))
@@ -140,6 +141,8 @@ def _keeps_nothing(function: Any, inner: types.FrameType) -> bool:
         function = getattr(function, "__func__", None) or getattr(function, "func", None) or function.__wrapped__
     if type(function) is types.FunctionType or any(function is one for one in _PLAIN_CALLERS):
         return True
+    if function is print:  # only the end of its line can make a program's thread wait
+        return inner.f_code.co_qualname.startswith("TextPipeFile.")
     if type(function) is types.BuiltinFunctionType:
         return original(function) is not function or type(function.__self__) is contextvars.Context
     makers = (function.__init__, function.__new__) if isinstance(function, type) else ()  # type: ignore[misc]  # of a class

@@ -45,6 +45,8 @@ class NodeThread:
     `thread` is the user's object, or None for the handler of an event. The main thread has the `number` 0.
     """
 
+    is_main = False  # of a program
+
     def __init__(self, function: Callable[[], Any], number: int, thread: threading.Thread | None) -> None:
         self.function, self.number, self.thread = function, number, thread
         self.is_ready: Callable[[], Any] = always
@@ -98,6 +100,8 @@ class NodeThread:
 
     def title(self, frames: list[types.FrameType]) -> str:
         """Return `thread 2 in Server.serve`, or the name that the user has given it. *frames* are its own ones."""
+        if self.is_main:
+            return "the main thread"
         if self.thread is not None and not _DEFAULT_NAME.match(self.thread.name):
             return f"thread {self.thread.name}"
         return f"thread {self.number} in {self._entry_name(frames).rpartition('<locals>.')[2]}"
@@ -109,8 +113,16 @@ class NodeThread:
         return name_of(getattr(self.thread, "function", None) or getattr(self.thread, "_target", None) or self.function)
 
     @property
+    def idle_loop(self) -> Any:
+        """Return the event loop of a program in which this thread waits for work, or None."""
+        loop = self.running_loop
+        return loop if loop and loop.node.memory.process is not None and self.is_ready == loop.has_work else None
+
+    @property
     def timer_name(self) -> str:
         """Return what the deadline is for: `sleep in Server.run`, `timeout in Server.ask`, or a timer's function."""
+        if (loop := self.idle_loop) is not None and loop.timers:
+            return str(loop.timer_names()[0])
         frame = self.stack.gr_frame
         while frame is not None and not is_service_module(frame.f_globals.get("__name__")):
             frame = frame.f_back

@@ -1,0 +1,114 @@
+"""The source files of programs, and the classes that they define.
+
+Each process of a program executes its modules anew, so it has its own *copy* of every class. States and properties need
+one class in place of all copies. A class keeps the very string that its module had as `__name__`, so the identity of
+that string leads from a copy to its file, even after its process has ended.
+"""
+
+from __future__ import annotations
+
+import dis
+import enum
+import sys
+import types
+from collections import Counter
+from functools import cache
+from pathlib import Path
+from typing import Any, Final
+
+from checker.model.real_types import codes_in
+
+_BY_NAME: Final[dict[int, SourceFile]] = {}
+_identity: Final = object.__hash__
+
+
+class SourceFile:
+    """A compiled file, for the module `name`. A namespace package has a folder as its `path`, and empty code."""
+
+    IS_ENVIRONMENT = True  # a snapshot leaves it as it is
+
+    def __init__(self, name: str, path: str, text: bytes) -> None:
+        self.code = compile(text, path, "exec", dont_inherit=True)
+        self._interned = sys.intern(name)  # so that Python never hands out `self.name` in its place
+        self.name, self.path = name.swapcase().swapcase(), path  # a new string, even for a single letter
+        codes = list(codes_in(self.code))
+        self.names = {name for code in codes for name in code.co_names}
+        steps = (step for code in codes for step in dis.get_instructions(code))
+        self.imports: list[str] = sorted({step.argval for step in steps if step.opname == "IMPORT_NAME"} - {""})
+        self.packages = sorted({name.partition(".")[0] for name in self.imports})
+        self.definitions = Counter(code.co_qualname for code in codes)
+        self.first_copies: dict[str, type] = {}  # by qualified name
+        self.enums: dict[str, type] = {}  # that all processes share
+        self.real_module: types.ModuleType | None = None  # if the user's test has imported this file too
+        _BY_NAME[_identity(self.name)] = self
+
+    def real_class(self, qualified_name: str) -> type | None:
+        """Return the class of this name that the user's test has imported."""
+        found: Any = self.real_module
+        for name in qualified_name.split("."):
+            found = getattr(found, "__dict__", {}).get(name)
+        return found if isinstance(found, type) else None
+
+
+compile_source: Final = cache(SourceFile)
+
+
+def source_named(module_name: object) -> SourceFile | None:
+    """Return the file of a program's module, class or function, given its `__name__` or `__module__`."""
+    return _BY_NAME.get(_identity(module_name))
+
+
+def is_copy(kind: type) -> bool:
+    """Check whether the process of a program has defined a class."""
+    return _identity(kind.__module__) in _BY_NAME
+
+
+def first_copy(kind: type) -> type:
+    """Return the class that stands for *kind* in the keys of states."""
+    source = source_named(kind.__module__)
+    return kind if source is None else source.first_copies.setdefault(kind.__qualname__, kind)
+
+
+def public_class(kind: type) -> type:
+    """Return the class that properties see in place of *kind*: the one that they can import, or the first copy."""
+    source = source_named(kind.__module__)
+    if source is None or source.definitions[kind.__qualname__] > 1:  # its copies may have different methods
+        return kind
+    return source.real_class(kind.__qualname__) or first_copy(kind)
+
+
+def public_constant(thing: Any) -> Any:
+    """Return a class or a member of an enumeration as properties see it, and any other constant as it is."""
+    if isinstance(thing, type):
+        return public_class(thing)
+    if isinstance(thing, enum.Enum) and is_copy(type(thing)):
+        kind: Any = public_class(type(thing))
+        return kind(thing._value_) if isinstance(thing, enum.Flag) else kind.__members__.get(thing._name_, thing)
+    return thing
+
+
+class RealModules:
+    """Finds the `real_module` of each source file."""
+
+    def __init__(self) -> None:
+        self._seen: dict[str, Any] = {}
+        self._by_file: dict[object, types.ModuleType] = {}
+
+    def refresh(self) -> None:
+        """Look at the modules that are new. No program may have its own in `sys.modules`."""
+        newest = next(reversed(sys.modules))
+        if len(self._seen) != len(sys.modules) or self._seen.get(newest) is not sys.modules[newest]:
+            self._seen = sys.modules.copy()
+            modules = [module for module in self._seen.values() if type(module) is types.ModuleType]
+            self._by_file = {vars(module).get("__file__"): module for module in modules}
+            for source in _BY_NAME.values():
+                source.real_module = self._by_file.get(source.path)
+
+    def read(self, name: str, path: str) -> SourceFile:
+        """Return the real file or folder at *path* as the module *name*. The same text is compiled once."""
+        source = compile_source(name, path, b"" if Path(path).is_dir() else Path(path).read_bytes())
+        source.real_module = self._by_file.get(path)
+        return source
+
+
+REAL_MODULES: Final = RealModules()

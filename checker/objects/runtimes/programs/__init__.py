@@ -1,0 +1,9 @@
+"""Runs a command line as a node, on the runtime with threads. `Node.run_program` is the entrance.
+
+command     parses the command line
+importing   gives each process its own copy of the project's modules
+enums       lets the processes share constant enumerations
+streams     the standard streams, as files and as transports of asyncio
+running     the main thread, from the start of the process to its exit
+install     leads `input`, `atexit` and the like to the running program
+"""

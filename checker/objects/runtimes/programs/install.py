@@ -1,0 +1,143 @@
+"""Leads the functions that concern a whole process to the running program. Other nodes keep what they have."""
+
+from __future__ import annotations
+
+import asyncio
+import atexit
+import fcntl
+import io
+import os
+import signal
+import sys
+from functools import cache, partial
+from typing import Any, Final
+
+from checker.objects.ground.redirects import RUNNING, Function, original, redirect, rehash_tables, replacement_of
+from checker.objects.runtimes.blocking.waiting import need_scheduler
+from checker.objects.runtimes.programs.enums import NEW_ENUM, new_enum
+from checker.objects.runtimes.programs.running import RunningProgram
+from checker.objects.runtimes.programs.streams import InputPipe, PipeTransport, open_pipe
+from checker.objects.runtimes.threads.loop import ThreadLoop
+from checker.objects.runtimes.threads.stacks import passes_on
+from checker.objects.world.boundary import LIBRARY_HOOKS
+from checker.objects.world.guard import refuse
+
+_NUMBERS: Final = {0: 0, 1: 1, 2: 2, "/dev/stdin": 0, "/dev/stdout": 1, "/dev/stderr": 2}
+_ONLY_STREAMS: Final = (
+    "uses {}, which the simulated event loop lacks, except for a program's standard streams: replace it during the test"
+)
+_PIPE_STATUS: Final = os.stat_result((0o10600, 0, 0, 1, 0, 0, 0, 0, 0, 0))
+
+
+@cache
+def install() -> None:
+    """Redirect these functions."""
+    redirect(NEW_ENUM, new_enum)
+    _in_programs(input, _input)
+    _in_programs(atexit.register, _register)
+    _in_programs(atexit.unregister, _unregister)
+    _in_programs(os._exit, RunningProgram.exit)
+    _in_programs(signal.pause, lambda _program: need_scheduler().wait())
+    _on_pipes(io.open, lambda pipe, mode="r", buffering=-1, *_given, **_named: open_pipe(pipe, mode, buffering))
+    _on_pipes(os.read, lambda pipe, count: open_pipe(pipe, "rb", 0).read1(count))
+    _on_pipes(os.write, lambda pipe, data: open_pipe(pipe, "wb", 0).write(data))
+    _on_pipes(os.isatty, lambda _pipe: False)
+    _on_pipes(os.fstat, lambda _pipe: _PIPE_STATUS)
+    _on_pipes(os.get_blocking, lambda pipe: pipe.is_blocking)
+    _on_pipes(os.set_blocking, lambda pipe, is_blocking: setattr(pipe, "is_blocking", bool(is_blocking)))
+    LIBRARY_HOOKS.run()  # one of them redirects `fcntl` for all nodes
+    _on_pipes(fcntl.fcntl, _control)
+    for name, method in (
+        ("connect_read_pipe", _connect_pipe),
+        ("connect_write_pipe", _connect_pipe),
+        ("add_reader", _add_reader),
+        ("remove_reader", _remove_reader),
+    ):
+        setattr(ThreadLoop, name, method)
+    rehash_tables()
+
+
+def _in_programs(function: Any, replacement: Function) -> None:
+    """Call replacement(program, ...) for *function* in the nodes that run a program."""
+    before = replacement_of(function)
+
+    @passes_on
+    def call(*given: Any, **named: Any) -> Any:
+        if (program := RUNNING.node.memory.process) is not None:
+            return replacement(program, *given, **named)
+        return (before or original(function))(*given, **named)
+
+    redirect(function, call)
+
+
+def _on_pipes(function: Any, replacement: Function) -> None:
+    """Call replacement(pipe, ...) for *function* if its first argument is a standard stream of a program."""
+    before = replacement_of(function)
+
+    @passes_on
+    def call(*given: Any, **named: Any) -> Any:
+        if given and (pipe := _pipe_of(given[0])) is not None:
+            return replacement(pipe, *given[1:], **named)
+        return (before or original(function))(*given, **named)
+
+    redirect(function, call)
+
+
+def _pipe_of(file: Any) -> Any:
+    program = RUNNING.node.memory.process
+    if program is None:
+        return None
+    name = file.fileno() if hasattr(file, "fileno") else file
+    return program.pipes[_NUMBERS[name]] if type(name) in (int, str) and name in _NUMBERS else None
+
+
+def _input(_program: RunningProgram, prompt: object = "") -> str:
+    sys.stdout.write(str(prompt))
+    sys.stdout.flush()
+    if line := sys.stdin.readline():
+        return str(line.removesuffix("\n"))
+    raise EOFError("EOF when reading a line")
+
+
+def _register(program: RunningProgram, function: Function, /, *given: Any, **named: Any) -> Function:
+    if getattr(function, "__module__", None) != "weakref":  # its hook would run the finalizers of the real process
+        program.exit_hooks.append((function, given, named))
+    return function
+
+
+def _unregister(program: RunningProgram, function: Function) -> None:
+    program.exit_hooks = [hook for hook in program.exit_hooks if hook[0] != function]
+
+
+def _control(pipe: Any, command: int, flags: int = 0) -> int:
+    """Do what `fcntl.fcntl` does. Only O_NONBLOCK has an effect."""
+    if command == fcntl.F_SETFL:
+        pipe.is_blocking = not flags & os.O_NONBLOCK
+    return os.O_NONBLOCK if command == fcntl.F_GETFL and not pipe.is_blocking else 0
+
+
+# --- methods of the event loop ----------------------------------------------------------------------------------------
+
+
+async def _connect_pipe(loop: ThreadLoop, protocol_factory: Any, pipe: Any) -> tuple[PipeTransport, Any]:
+    if _pipe_of(pipe) is None:
+        refuse(_ONLY_STREAMS.format("a pipe"))
+    protocol = protocol_factory()
+    transport = PipeTransport(loop, pipe, _pipe_of(pipe), protocol)
+    await asyncio.sleep(0)
+    return transport, protocol
+
+
+def _add_reader(loop: ThreadLoop, fd: Any, callback: Function, *given: Any) -> None:
+    _stdin(fd, "loop.add_reader()").watch((loop, partial(callback, *given)))
+
+
+def _remove_reader(_loop: ThreadLoop, fd: Any) -> bool:
+    return _stdin(fd, "loop.remove_reader()").watch(None)
+
+
+def _stdin(file: Any, call: str) -> InputPipe:
+    pipe = _pipe_of(file)
+    if not isinstance(pipe, InputPipe):
+        refuse(_ONLY_STREAMS.format(call))
+    return pipe

@@ -1,0 +1,244 @@
+"""The main thread of a program, from the start of its process to the exit."""
+
+from __future__ import annotations
+
+import concurrent.futures.thread
+import inspect
+import logging
+import os
+import sys
+import types
+from collections.abc import Callable, Iterator
+from itertools import islice
+from typing import Any, Final
+
+from checker.errors import CannotCheckError
+from checker.objects.ground.redirects import referrers
+from checker.objects.ground.sources import source_named
+from checker.objects.memory.awaitables import read_only_attributes
+from checker.objects.memory.namespaces import Namespace, locals_of
+from checker.objects.runtimes.aio.stand_ins import STAND_INS
+from checker.objects.runtimes.programs.command import parse_command
+from checker.objects.runtimes.programs.importing import Importer, ProjectFiles
+from checker.objects.runtimes.programs.streams import InputPipe, OutputPipe, open_pipe
+from checker.objects.runtimes.threads.scheduler import Scheduler
+from checker.objects.runtimes.threads.stacks import frames_from, passes_on
+from checker.objects.runtimes.threads.thread import NodeThread
+from checker.objects.world import disk
+from checker.objects.world.files import BinaryUpdater, BinaryWriter
+from checker.objects.world.node import ProgramLaunch
+from checker.objects.world.process import HIDDEN, NodeProcess
+
+_MAIN_FUNCTIONS: Final = 3  # the locals of so many outermost functions are variables of the program
+_QUOTED_LINES: Final = 5
+
+
+class ProgramExitError(RuntimeError):
+    """A program has exited with another code than 0."""
+
+
+class RunningProgram(NodeProcess):
+    """The process of a program, with its main thread. *is_first* is false after a restart."""
+
+    def __init__(self, scheduler: Scheduler, files: ProjectFiles, launch: ProgramLaunch, *, is_first: bool) -> None:
+        command, folder = parse_command(launch.command), disk.resolve(".")
+        env = {**dict(command.env), **launch.env}
+        self._target, self._on_exit, self._scheduler, self._is_first = (
+            command.target,
+            launch.on_exit,
+            scheduler,
+            is_first,
+        )
+        self._script = None if command.is_module else files.script(command.target, folder, launch.caller_folder)
+        first = [folder, launch.caller_folder] if self._script is None else [disk.parent_of(self._script)]
+        given = map(disk.resolve, filter(None, env.get("PYTHONPATH", "").split(os.pathsep)))
+        self.pipes = InputPipe(scheduler), OutputPipe(scheduler, 1, launch.on_stdout), OutputPipe(scheduler, 2, None)
+        streams = tuple(open_pipe(pipe, buffering=0 if env.get("PYTHONUNBUFFERED") else -1) for pipe in self.pipes)
+        super().__init__([command.target, *command.arguments], [*first, *given, *files.real_path], env, streams)
+        package = command.target.partition(".")[0] if command.is_module else ""
+        self._importer = Importer(self, files, package, scheduler.step)
+        self._main = self.modules["__main__"] = types.ModuleType("__main__")
+        self._main.__file__ = command.target
+        self._starters: list[types.FrameType] = []  # the main functions that have started the first thread
+        self.has_exited = False
+        self.main_thread = scheduler.add(self._run)
+        self.main_thread.is_main = True
+
+    @property
+    def contents(self) -> tuple[Any, ...]:
+        """Return all that decides what this process does, beside its threads, for a snapshot."""
+        modules = [sys.modules.get(name) for name in sorted(self.modules) if self.modules[name] is not HIDDEN]
+        kept = [tuple(locals_of(frame).items()) for frame in self._starters]
+        return *modules, *kept, self.variables, self.streams, self.exit_hooks, self._on_exit, self.has_exited
+
+    def start(self) -> Namespace:
+        """Return the variables of the program. Within `make`, run it until all of its threads wait."""
+        for handler in logging.root.handlers[:]:  # or `basicConfig` would do nothing
+            logging.root.removeHandler(handler)
+        if logging.root.level != logging.WARNING:
+            logging.root.setLevel(logging.WARNING)
+        if self._scheduler.current is self._scheduler.step.maker:
+            self._scheduler.wait_for_program()
+        self._is_first = False
+        return Namespace(self._main, self._further_names)
+
+    # --- imports ------------------------------------------------------------------------------------------------------
+
+    @passes_on
+    def import_module(self, name: str, import_library: Callable[[], Any]) -> Any:
+        """Return the module *name*: the process's own copy, or else import_library()."""
+        if not self._importer.is_own(name):
+            if name in sys.modules:
+                return import_library()
+            if name in self.modules:
+                raise ModuleNotFoundError(f"No module named {name!r}", name=name)
+            with self.left(), STAND_INS.lifted():
+                return import_library()
+        thread = self._scheduler.current
+        if thread is None or (thread.is_main and self._scheduler.step.maker is not None):
+            return self._importer.load(name)
+        thread.inner_locks += 1  # Python's import lock keeps other threads from seeing half of a module
+        try:
+            return self._importer.load(name)
+        finally:
+            thread.inner_locks -= 1
+
+    # --- variables ----------------------------------------------------------------------------------------------------
+
+    def _further_names(self) -> dict[str, Any]:
+        """Return the locals of the main functions, and the project's modules."""
+        found: dict[str, Any] = {}
+        for frame in (*self._starters, *self._main_frames()):
+            found = locals_of(frame) | found
+        modules = {name: module for name, module in sorted(self.modules.items()) if module and "." not in name}
+        return modules | found
+
+    def _main_frames(self) -> list[types.FrameType]:
+        thread = self.main_thread
+        innermost = sys._getframe() if thread.stack and thread.stack.gr_frame is None else thread.stack.gr_frame
+        frames: list[types.FrameType] = []
+        for frame in reversed(list(frames_from(innermost))):
+            if frame.f_code.co_qualname == "ThreadLoop.run_until_complete":
+                frames += _frames_of_task(locals_of(frame).get("task"))
+            elif frame.f_code.co_qualname == "ThreadLoop.run_forever":
+                break
+            frames.append(frame)
+        return list(islice(filter(_is_own_function, frames), _MAIN_FUNCTIONS))
+
+    def keep_main_locals(self) -> None:
+        """Keep the variables of the main functions, which may return while their threads and tasks go on."""
+        if not self._starters and self._scheduler.current is self.main_thread:
+            self._starters = self._main_frames()[:1]
+
+    def loop_for(self, *, is_coroutine: bool) -> Any:
+        """Return the event loop in which a handler of the system runs, or None if it needs a thread."""
+        main = self.main_thread
+        if is_coroutine:
+            return next(filter(None, (thread.running_loop for thread in (main, *self._scheduler.threads))), None)
+        loop = main.running_loop if self.pipes[1].on_line is None else None
+        return None if loop is None or self.pipes[0].is_awaited_by(main) else loop
+
+    # --- the main thread ----------------------------------------------------------------------------------------------
+
+    def _run(self) -> None:
+        code, cause = 0, None
+        try:
+            if self._script is None:
+                self._importer.run_module(self._main, self._target)
+            else:
+                self._importer.run_script(self._main, self._script)
+        except SystemExit as end:
+            code, cause = self._code_of(end), end
+        self._flush_output()
+        if not self._has_only_daemons():
+            self._scheduler.block(self._has_only_daemons, None)
+        while self.exit_hooks:
+            function, given, named = self.exit_hooks.pop()
+            function(*given, **named)
+        self._flush_output()
+        _flush_files()
+        self.exit(code, cause)
+
+    def _code_of(self, end: SystemExit) -> int:
+        if end.code is None or isinstance(end.code, int):
+            return (end.code or 0) % 256
+        self.streams[2].write(f"{end.code}\n")
+        return 1
+
+    def _flush_output(self) -> None:
+        for stream in (sys.stdout, self.streams[1]):
+            if hasattr(stream, "flush") and not getattr(stream, "closed", False):
+                stream.flush()
+
+    def _has_only_daemons(self) -> bool:
+        return not any(map(_delays_exit, self._scheduler.threads))
+
+    def exit(self, code: int, cause: SystemExit | None = None) -> None:
+        """End the process. The calling thread never goes on."""
+        scheduler, node = self._scheduler, self._scheduler.node
+        if scheduler.step.is_open:
+            self.has_exited = True
+            try:
+                self._report_exit(code, cause)
+            except Exception as error:
+                scheduler.fail(error)
+            node.memory.sockets = scheduler.sockets = scheduler.sockets.after_exit()
+        scheduler.halt()
+
+    def _report_exit(self, code: int, cause: SystemExit | None) -> None:
+        node, (output, errors) = (
+            self._scheduler.node,
+            (pipe.tail.data.decode(errors="replace") for pipe in self.pipes[1:]),
+        )
+        if self._on_exit is not None:
+            self._on_exit(code, errors)
+            return
+        lines = " | ".join(line.strip() for line in (errors or output).strip().splitlines()[-_QUOTED_LINES:])
+        text, quote = f"{self._target} exited with code {code}", f": {lines}" if lines else ""
+        if self._is_first and code:
+            raise CannotCheckError(f"{text} when {node.name} started{quote}")
+        if code:
+            error = ProgramExitError(text + quote).with_traceback(None if cause is None else cause.__traceback__)
+            error.__context__ = cause and cause.__context__
+            raise error
+        node.mark("exited")
+        if self._is_first:
+            node.gaps.add(f"{text} when {node.name} started, so that node handled no event{quote}")
+
+
+read_only_attributes(RunningProgram, "contents")
+
+
+def _is_own_function(frame: types.FrameType) -> bool:
+    return bool(frame.f_code.co_flags & inspect.CO_OPTIMIZED and source_named(frame.f_globals.get("__name__")))
+
+
+def _frames_of_task(task: Any) -> Iterator[types.FrameType]:
+    awaited = task.get_coro() if hasattr(task, "get_coro") else None
+    while (frame := getattr(awaited, "cr_frame", None)) is not None:
+        yield frame
+        awaited = getattr(awaited, "cr_await", None)
+
+
+def _delays_exit(thread: NodeThread) -> bool:
+    """Check whether Python would wait for *thread* before it exits. It ends the idle workers of pools."""
+    if thread.thread is None or thread.thread.daemon:
+        return False
+    if getattr(thread.thread, "_target", None) is not vars(concurrent.futures.thread)["_worker"]:
+        return True
+    return thread.can_run() or any(
+        frame.f_code.co_qualname == "_WorkItem.run" for frame in frames_from(thread.stack.gr_frame)
+    )
+
+
+def _flush_files() -> None:
+    """Flush the files that are still open, as their finalizers would."""
+    users: list[Any] = [
+        target.user for target in disk.descriptors().values() if target.flags & (os.O_WRONLY | os.O_RDWR)
+    ]
+    if raws := [raw for user in users if user is not None and (raw := user()) is not None]:
+        holders = referrers(*raws)
+        holders += referrers(*(holder for holder in holders if type(holder) is dict))
+        files = [holder for holder in holders if type(holder) in (BinaryWriter, BinaryUpdater)]
+        for file in sorted(files, key=lambda file: file.fileno()):
+            file.flush()

@@ -1,0 +1,80 @@
+"""The parts of the interpreter that a program has to itself: modules, arguments, environment and standard streams."""
+
+from __future__ import annotations
+
+import builtins
+import fileinput
+import os
+import sys
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from typing import Any, Final
+
+from checker.objects.ground.sources import REAL_MODULES
+
+_STREAMS: Final = ("stdin", "stdout", "stderr", "__stdin__", "__stdout__", "__stderr__")
+_ENVIRONMENTS: Final = [vars(getattr(os, name)) for name in ("environ", "environb") if hasattr(os, name)]
+_VARIABLES: Final = (
+    *((vars(sys), name) for name in ("argv", "path", "excepthook", *_STREAMS)),
+    (vars(builtins), "print"),
+    (vars(fileinput), "_state"),
+    *((space, "_data") for space in _ENVIRONMENTS),
+)
+HIDDEN: Final = None  # in place of a real module that the program has not imported yet
+
+
+class NodeProcess:
+    """The process of a program. It exchanges its variables and `modules` with the real ones around each step."""
+
+    def __init__(self, argv: list[str], path: list[str], env: Mapping[str, str], streams: tuple[Any, ...]) -> None:
+        environ: Any = os.environ
+        data = environ._data | {environ.encodekey(name): environ.encodevalue(text) for name, text in env.items()}
+        self.streams = streams  # by descriptor
+        self.modules: dict[str, Any] = {}
+        self.exit_hooks: list[tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]] = []
+        self._others = [argv, path, sys.__excepthook__, *streams, *streams, print, None, *(data for _ in _ENVIRONMENTS)]
+        self._real_modules: dict[str, Any] = {}
+
+    @property
+    def variables(self) -> tuple[Any, ...]:
+        """Return `sys.argv` and the like, while the process is entered."""
+        return tuple([space[name] for space, name in _VARIABLES])
+
+    def enter(self) -> None:
+        """Make the interpreter look like this process."""
+        REAL_MODULES.refresh()
+        self._exchange()
+        self._real_modules = {name: _put_module(name, module) for name, module in self.modules.items()}
+
+    def leave(self) -> None:
+        """Bring back the real process."""
+        for name, module in self._real_modules.items():
+            self.modules[name] = _put_module(name, module)
+        self._exchange()
+
+    @contextmanager
+    def left(self) -> Iterator[None]:
+        """Bring back the real process until the context ends."""
+        self.leave()
+        try:
+            yield
+        finally:
+            self.enter()
+
+    def set_module(self, name: str, module: Any) -> None:
+        """Put a module into `sys.modules` for this process alone."""
+        self.modules[name] = module
+        self._real_modules.setdefault(name, _put_module(name, module))
+
+    def _exchange(self) -> None:
+        others = self._others
+        for place, (space, name) in enumerate(_VARIABLES):
+            space[name], others[place] = others[place], space[name]
+
+
+def _put_module(name: str, module: Any) -> Any:
+    """Set or remove an entry of `sys.modules`, and return the old one."""
+    if module is HIDDEN:
+        return sys.modules.pop(name, HIDDEN)
+    old, sys.modules[name] = sys.modules.get(name, HIDDEN), module
+    return old

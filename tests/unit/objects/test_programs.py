@@ -1,0 +1,424 @@
+"""A node can be a Python command line."""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import importlib
+import io
+import logging
+import os
+import runpy
+import sys
+import threading
+import typing
+from contextlib import closing
+from pathlib import Path
+from textwrap import dedent
+
+import pytest
+
+from checker import Bounds, Local, ObjectSystem, Unbounded, UsageError, check
+from checker.model.description import describe, differences
+
+WAIT = "\nimport threading\nthreading.Event().wait()\n"
+
+
+@pytest.fixture(autouse=True)
+def _in_empty_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("RAFTFRAME_SECOND_PROCESS", "off")
+
+
+def write(text, name="main.py"):
+    Path(name).parent.mkdir(exist_ok=True)
+    Path(name).write_text(dedent(text))
+
+
+def programs(command="main.py {}", names="ab", **named):
+    return ObjectSystem(list(names), lambda name, node: node.run_program(command.format(name)), **named)
+
+
+def after(system, *kinds, name="a"):
+    return system.state_after(name, map(Local, kinds))
+
+
+class Piped:
+    def __init__(self, _name, node, command="main.py"):
+        self.node, self.lines = node, []
+        self.program = node.run_program(command, on_stdout=self.lines.append)
+
+    def feed(self):
+        self.node.write_stdin("é1\ntwo\n")
+
+
+def piped(command="main.py"):
+    return ObjectSystem(["a"], lambda name, node: Piped(name, node, command), events={"feed": Piped.feed})
+
+
+STORE = """
+    import enum, dataclasses, collections, functools, typing
+    class Role(enum.Enum):
+        OFF, ON = 0, 1
+    class Mode(enum.Enum):
+        FAST = 1
+        def size(self):
+            return len(LOG)
+    @dataclasses.dataclass
+    class Entry:
+        term: int = 0
+    @dataclasses.dataclass(frozen=True)
+    class Vote:
+        term: int
+    class Counter:
+        count = 0
+    Pair = collections.namedtuple("Pair", "left right")
+    Log = typing.List[Entry]
+    LOG, MISSING, role, mode = [Entry(1), Vote(1), Pair(1, 2)], object(), Role.OFF, Mode.FAST
+    def count():
+        Counter.count = (Counter.count + 1) % 3
+    def flip():
+        global role
+        role = Role(1 - role.value)
+"""
+
+
+def stores(**named):
+    write(STORE, "own_store.py")
+    write("import own_store" + WAIT)
+    events = {"count": lambda main: main.own_store.count(), "flip": lambda main: main.own_store.flip()}
+    return programs(events=events, unbounded=events, **named)
+
+
+# --- the process ------------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("command", ["python3 -u app/__main__.py", "app", "python -m app", "-m app.__main__"])
+def test_a_program_runs_as_main_with_its_arguments_and_environment(command):
+    write("import os, sys\nseen = __name__, sys.argv[1:], os.environ['WHO']" + WAIT, "app/__main__.py")
+
+    assert programs(f"WHO={{0}} {command} --id '{{0}} 1'").initial("b").seen == ("__main__", ["--id", "b 1"], "b")
+
+
+def test_a_package_has_relative_and_circular_imports():
+    write("from . import one", "app/__init__.py")
+    write("import app.two\nX = 1", "app/one.py")
+    write("from . import one\nY = 2", "app/two.py")
+    write("from .two import Y" + WAIT, "app/serve.py")
+
+    state = programs("-m app.serve").initial("a")
+
+    assert (state.Y, state.app.one.X) == (2, 1)
+
+
+def test_a_program_leaves_the_real_process_alone():
+    write("", "own_helper.py")
+    write(
+        "import logging, os, sys, own_helper\nsys.path.append('x'); sys.argv.clear(); os.environ['NEW'] = '1'\n"
+        "logging.basicConfig(level=1, filename='log'); logging.disable(5); sys.stdout = None; os.chdir('/')" + WAIT
+    )
+
+    def process():
+        logs = logging.root.level, logging.root.handlers[:], logging.root.manager.disable
+        return sys.path[:], sys.argv[:], dict(os.environ), logs, sys.stdout, sys.modules["__main__"], Path.cwd()
+
+    before = process()
+    programs().initial("a")
+
+    assert process() == before
+    assert "own_helper" not in sys.modules
+    assert not Path("log").exists()
+
+
+def test_a_restart_imports_afresh_and_keeps_the_files():
+    write("starts = []", "own_helper.py")
+    write("from own_helper import starts\nstarts.append(1)\nopen('f', 'a').write('x')\nkept = open('f').read()" + WAIT)
+
+    state = after(programs(), "restart", "restart")
+
+    assert (state.starts, state.kept) == ([1], "xxx")
+
+
+@pytest.mark.parametrize(
+    ("command", "words"),
+    [
+        ("gone.py", "no script gone.py"),
+        ("-m gone", "no module gone"),
+        ("python", "names no program"),
+        ("python -O main.py", "option -O"),
+        ("main.py > log", "no shell"),
+        ("main.rb", "not a Python script"),
+        ("main.py --wrong", "code 2 when a started.*unrecognized arguments: --wrong"),
+    ],
+)
+def test_a_wrong_command_is_a_usage_error(command, words):
+    write("import argparse\nargparse.ArgumentParser().parse_args()")
+    write("puts 1", "main.rb")
+
+    with pytest.raises(UsageError, match=words):
+        check(programs(command))
+
+
+@pytest.mark.parametrize(
+    ("line", "words"),
+    [("sys.exit('no disk')", "exited with code 1: no disk"), ("os._exit(3)", "code 3"), ("1 / 0", "ZeroDivisionError")],
+)
+def test_a_later_failure_is_a_violation(line, words):
+    write(f"import os, sys, time\ntime.sleep(1)\n{line}")
+
+    assert words in check(programs(names="a")).violations[0].reason
+
+
+def test_an_exit_waits_for_threads_runs_hooks_and_stops_daemons():
+    write("""
+        import atexit, threading, time
+        log, file = [], open("f", "a")
+        kept = open("f").read()
+        def work(seconds):
+            try:
+                time.sleep(seconds)
+            finally:
+                log.append(seconds)
+        atexit.register(log.append, "hook")
+        file.write("unflushed")
+        threading.Thread(target=work, args=[1]).start()
+        threading.Thread(target=work, args=[2], daemon=True).start()
+    """)
+    system = programs()
+
+    assert after(system, "timer").log == [1, "hook"]
+    assert system.step("a", after(system, "timer"), Local("timer")) is None
+    assert after(system, "timer", "restart").kept == "unflushed"
+
+
+def test_a_pass_warns_of_a_program_that_ends_at_once():
+    write("def main(): pass")
+
+    assert "main.py exited with code 0" in check(programs()).not_explored
+
+
+# --- states and properties --------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(("ignore", "count"), [([], 6), (["Counter.count"], 2), (["own_store.role"], 3)])
+def test_states_merge_although_each_replay_defines_new_classes(ignore, count):
+    system = stores(ignore=ignore)
+
+    assert check(system, test_every_step=True).verdict == "pass"
+    assert len(system.states("a")) == count
+
+
+def test_a_fresh_process_agrees_with_the_search(monkeypatch):
+    monkeypatch.delenv("RAFTFRAME_SECOND_PROCESS")
+
+    assert check(stores(names="a")).verdict == "pass"
+
+
+@pytest.mark.parametrize("is_live", [False, True])
+def test_properties_see_one_class_for_all_nodes_and_their_own_import(is_live, monkeypatch):
+    system = stores()
+    monkeypatch.syspath_prepend(Path.cwd())
+    monkeypatch.setitem(sys.modules, "own_store", None)
+    del sys.modules["own_store"]
+    real = importlib.import_module("own_store")
+
+    with closing(system.live()) as live:
+        states = live.begin(0) if is_live else {name: system.initial(name) for name in "ab"}
+        counted = (
+            live.step(0, "b", states["b"], Local("count"), "").state if is_live else after(system, "count", name="b")
+        )
+        one, other = states["a"].own_store, counted.own_store
+
+        assert one.LOG == other.LOG == real.LOG
+        assert isinstance(one.LOG[0], real.Entry)
+        assert isinstance(one.LOG[0], other.Entry)
+        assert one.mode is other.mode is real.Mode.FAST
+        assert system.read(counted, lambda main: main.own_store.role is real.Role.OFF)
+        assert (one.Counter.count, other.Counter.count, real.Counter.count) == (0, 1, 0)
+
+
+def test_a_trace_shows_the_variables_that_change():
+    system = stores()
+
+    before, later = (system.read(state, describe) for state in (after(system), after(system, "count", "flip")))
+
+    assert sorted(differences(before, later)) == [
+        ("own_store.Counter.count", "0", "1"),
+        ("own_store.role", "OFF", "ON"),
+    ]
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "def main():\n data = [1]\n input()\nmain()",
+        "def main():\n data = [1]\n signal.signal(signal.SIGTERM, print)\n signal.pause()\nmain()",
+        "def main():\n data = [1]\n threading.Thread(target=input).start()\nmain()",
+        "async def main():\n data = [1]\n await asyncio.Future()\nasyncio.run(main())",
+        "async def main():\n data = [1]\nl = asyncio.new_event_loop()\nl.run_until_complete(main())\nl.run_forever()",
+    ],
+)
+def test_the_locals_of_main_are_variables(text):
+    write(f"import asyncio, signal, threading\n{text}")
+
+    assert after(programs(events={"add": lambda main: main.data.append(2)}), "add").data == [1, 2]
+
+
+def test_handlers_run_in_the_loop_of_the_program():
+    write("""
+        import asyncio
+        done = []
+        async def work():
+            await asyncio.sleep(1)
+            done.append(asyncio.get_running_loop() is loop)
+        loop = asyncio.new_event_loop()
+        loop.run_forever()
+    """)
+    system = programs(
+        events={"direct": lambda main: main.work(), "task": lambda main: asyncio.create_task(main.work())}
+    )
+
+    assert system.pending_timers(after(system, "direct", "task")) == ("sleep in work",) * 2
+    assert after(system, "direct", "task", "timer").done == [True, True]
+
+
+def test_finished_runs_leave_no_classes_behind():
+    def count_after(runs):
+        for _ in range(runs):
+            live.begin(0)
+        for clear_cache in typing._cleanups:
+            clear_cache()
+        gc.collect()
+        return sum(kind.__module__ == "own_store" for kind in object.__subclasses__())
+
+    with closing(stores().live()) as live:
+        assert count_after(2) >= count_after(10)
+
+
+# --- the network ------------------------------------------------------------------------------------------------------
+
+COUNTER = """
+    import socket, sys, threading, time
+    total, replies, lock = 0, [], threading.Lock()
+    def serve(connection):
+        global total
+        seen = total
+        with lock:
+            total = {} + 1
+            connection.sendall(b"%d" % total)
+    if sys.argv[1] == "a":
+        time.sleep(1)
+        server = socket.create_server(("localhost", 7001))
+        connection = server.accept()[0]
+        threading.Thread(target=serve, args=[connection]).start()
+        serve(connection)
+        sys.exit()
+    try:
+        replies.append(socket.create_connection(("localhost", 7001)).makefile("rb").read())
+    except OSError:
+        pass
+"""
+
+
+@pytest.mark.parametrize(("value", "verdict"), [("seen", "fail"), ("total", "pass")])
+def test_a_race_is_found_in_a_server_that_binds_localhost_late(value, verdict):
+    def replies_differ(nodes):
+        return nodes["b"].replies != [b"11"]
+
+    write(COUNTER.format(value))
+
+    assert check(programs(), properties=[replies_differ], network="tcp").verdict == verdict
+
+
+# --- standard streams -------------------------------------------------------------------------------------------------
+
+IN_LOOP = "async def main():\n loop = asyncio.get_running_loop()\n {}\nasyncio.run(main())"
+READERS = [
+    "for line in sys.stdin: say(line)",
+    "for line in fileinput.input(): say(line)",
+    "for line in open(0): say(line)",
+    "for line in sys.stdin.buffer: sys.stdout.buffer.write(line); sys.stdout.flush()",
+    "for line in io.TextIOWrapper(sys.stdin.buffer, 'utf-8'): say(line)",
+    "for line in sys.stdin: threading.Thread(target=say, args=[line]).start()",
+    "while True: print(input())",
+    "while True: os.write(1, os.read(0, 3))",
+    "while True: say(sys.stdin.read(1))",
+    "while True:\n if select.select([sys.stdin], [], [], 0)[0]: say(sys.stdin.readline())",
+    "s = selectors.DefaultSelector(); s.register(sys.stdin, 1)\nwhile s.select(): say(sys.stdin.readline())",
+    IN_LOOP.format("for line in sys.stdin: say(line)"),
+    IN_LOOP.format("while True: say(await asyncio.to_thread(sys.stdin.readline))"),
+    IN_LOOP.format("loop.add_reader(sys.stdin, lambda: say(sys.stdin.readline())); await asyncio.Future()"),
+    IN_LOOP.format(
+        "reader = asyncio.StreamReader()\n"
+        " await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(reader), sys.stdin)\n"
+        " pipe = await loop.connect_write_pipe(asyncio.streams.FlowControlMixin, sys.stdout)\n"
+        " writer = asyncio.StreamWriter(*pipe, None, loop)\n"
+        " async for line in reader: writer.write(line); await writer.drain()"
+    ),
+]
+
+
+@pytest.mark.parametrize("text", READERS)
+def test_a_program_echoes_its_input(text):
+    say = "def say(text): print(text, end='', flush=True)"
+    write(f"import asyncio, fileinput, io, os, select, selectors, sys, threading\n{say}\n{text}")
+
+    assert after(piped(), "feed", "feed").lines == ["é1", "two"] * 2
+
+
+@pytest.mark.parametrize(("command", "lines"), [("main.py", []), ("python -u main.py", ["ready"])])
+def test_output_arrives_only_when_it_is_flushed(command, lines):
+    write("print('ready')" + WAIT)
+
+    assert after(piped(command)).lines == lines
+
+
+def test_a_program_cannot_catch_the_error_of_on_stdout():
+    write("import time\ntime.sleep(1)\ntry: print('text', flush=True)\nexcept BaseException: pass")
+
+    report = check(ObjectSystem(["a"], lambda _name, node: node.run_program("main.py", on_stdout=int)))
+
+    assert "invalid literal" in report.violations[0].reason
+
+
+# --- nodes that are objects -------------------------------------------------------------------------------------------
+
+LOCK = asyncio.Lock()
+
+
+class Printer:
+    def __init__(self, name, _node):
+        self.name, self.seen = name, name
+        sys.stdout = io.StringIO(name)
+
+    def look(self):
+        self.seen = sys.stdout.getvalue()
+
+
+def test_an_object_keeps_the_standard_stream_that_it_assigns():
+    def sees_its_own(nodes):
+        return all(node.seen == name for name, node in nodes.items())
+
+    system, real = ObjectSystem(["a", "b"], Printer, events={"look": Printer.look}), sys.stdout
+
+    assert check(system, properties=[sees_its_own], bounds=Bounds({"look": 2, "restarts": 1})).verdict == "pass"
+    assert check(system, properties=[sees_its_own], strategy=Unbounded(runs=2)).verdict == "pass"
+    assert sys.stdout is real
+
+
+def test_each_node_has_its_own_global_asyncio_lock():
+    async def work(_object):
+        async with LOCK:
+            await asyncio.sleep(1)
+
+    system = ObjectSystem(["a", "b"], lambda _name, _node: None, events={"work": work})
+
+    assert check(system, bounds=Bounds({"work": 3})).verdict == "pass"
+
+
+def test_runpy_in_a_thread_is_refused_with_the_way_out():
+    def make(_name, _node):
+        threading.Thread(target=runpy.run_path, args=["main.py", {}, "__main__"]).start()
+
+    with pytest.raises(UsageError, match=r"run_program\('main.py'\)"):
+        check(ObjectSystem(["a"], make, files={"main.py": WAIT}))
