@@ -251,7 +251,10 @@ class _Describer:
         if fields is not None:
             named = {name: self.describe(value, inner, False) for name, value in fields.items()}
             text = ", ".join(f"{name}={value.text}" for name, value in named.items())
-            return Description(f"{type(thing).__name__}({text})", {f".{name}": one for name, one in named.items()})
+            parts = {f".{name}": one for name, one in named.items()}
+            if hasattr(type(thing), "IS_NAMESPACE"):
+                return Description(f"{thing!r}({text})", dict(_opened(parts)))
+            return Description(f"{type(thing).__name__}({text})", parts)
         if isinstance(thing, tuple | list | set | frozenset | deque):
             return self._collection(thing, [self.describe(one, inner, False) for one in thing])
         return Description(_text_of_atom(thing), wait_s=_wait_of(thing))
@@ -265,6 +268,15 @@ class _Describer:
         has_parts = any(item.parts or item.wait_s is not None for item in items)
         parts = {f"[{number}]": item for number, item in enumerate(items)} if has_parts else {}
         return Description(f"({text})" if isinstance(thing, tuple) else f"[{text}]", parts)
+
+
+def _opened(variables: Mapping[str, Description]) -> Iterator[tuple[str, Description]]:
+    """Yield the variables of a program, with the attributes of an object in its place: these make better columns."""
+    for name, value in variables.items():
+        if value.parts and all(way.startswith(".") for way in value.parts):
+            yield from ((name + way, part) for way, part in value.parts.items())
+        else:
+            yield name, value
 
 
 def _fields_of(thing: Any, *, opened: bool, ignore: Collection[str] = ()) -> dict[str, Any] | None:

@@ -17,6 +17,7 @@ from typing import Any, Final
 
 _LOCK: Final[Any] = threading.RLock()
 acquire_process, release_process, owns_process = _LOCK.acquire, _LOCK.release, _LOCK._is_owned
+_EXCEPTIONS: Final[list[None]] = []  # an item for each open `with_error_logs`
 _MUTES: Final[list[None]] = []  # an item for each open `without_logs`
 
 
@@ -42,12 +43,23 @@ def without_logs() -> Iterator[None]:
             _MUTES.pop()
 
 
+@contextmanager
+def with_error_logs() -> Iterator[None]:
+    """Let errors through `without_logs` until the context ends."""
+    _EXCEPTIONS.append(None)
+    try:
+        yield
+    finally:
+        _EXCEPTIONS.pop()
+
+
 @cache
 def _install_mute() -> None:
     is_enabled, mutes, owns = logging.Logger.isEnabledFor, _MUTES, owns_process  # Python's exit clears the globals
 
     def is_enabled_here(self: logging.Logger, level: int) -> bool:
-        return not (mutes and owns()) and is_enabled(self, level)
+        is_muted = mutes and owns() and not (_EXCEPTIONS and level >= logging.ERROR)
+        return not is_muted and is_enabled(self, level)
 
     logging.Logger.isEnabledFor = is_enabled_here  # type: ignore[method-assign]  # for all loggers
 

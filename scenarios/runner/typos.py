@@ -150,6 +150,8 @@ class _KnownWords:
         places = tuple(f"{folder}/" for folder in self._folders)
         files = [getattr(module, "__dict__", {}).get("__file__") for module in list(sys.modules.values())]
         own = [one for one in files if isinstance(one, str) and one.startswith(places) and one.endswith(".py")]
+        if sources := sys.modules.get("checker.objects.ground.sources"):  # its package is slow to import
+            own += sources.program_files()
         paths = [Path(one) for one in own if not one.startswith(NOT_USER_CODE) and Path(one).is_file()]
         found = [_words_in(path, path.stat().st_mtime_ns) for path in paths]
         return {is_name: frozenset().union(*(one[is_name] for one in found)) for is_name in (False, True) if found}

@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import collections
 import gc
-import importlib
 import os
 import pickle
 import select
@@ -21,7 +20,7 @@ import sys
 import threading
 import warnings
 import weakref
-from collections.abc import Callable, Hashable, Iterable
+from collections.abc import Callable, Hashable
 from contextlib import suppress
 from typing import Any, BinaryIO, Final, NoReturn
 
@@ -39,11 +38,14 @@ class NoAnswer(Exception):
 
 
 class FreshProcess:
-    """A copy of this process as it is now. It answers each request in a child of its own, with *answer*."""
+    """A copy of this process as it is now. It answers each request in a child of its own, with *answer*.
+
+    Before that, the copy itself calls prepare(needs), whose effects last.
+    """
 
     _silence = ""  # why a copy gave no answer in time; later copies of this process would hang in the same way
 
-    def __init__(self, answer: Callable[[Any], Any]) -> None:
+    def __init__(self, answer: Callable[[Any], Any], prepare: Callable[[Any], object]) -> None:
         self._owner = os.getpid()
         self.end_reason = "it has ended"
         self._count = 0
@@ -53,7 +55,7 @@ class FreshProcess:
         with warnings.catch_warnings(action="ignore", category=DeprecationWarning):  # the copy needs no other thread
             self._pid = os.fork()
         if not self._pid:
-            _serve(requests[0], answers[1], control, answer)
+            _serve(requests[0], answers[1], control, answer, prepare)
         with suppress(OSError):  # it may have ended
             os.setpgid(self._pid, self._pid)  # so that its children end with it
         control.close()
@@ -86,8 +88,8 @@ class FreshProcess:
         self._counts[kind] += 1
         return self._count <= FIRST_STEPS or self._counts[kind].bit_count() == 1
 
-    def ask(self, request: Any, libraries: Iterable[str] = ()) -> Any:
-        """Import *libraries*, and return the answer to *request*. Raise BlockingCallError if the child dies."""
+    def ask(self, request: Any, needs: Any = None) -> Any:
+        """Return the answer to *request*. Raise BlockingCallError if the child dies."""
         if self._silence or not self.end.alive:
             raise NoAnswer(self._silence or self.end_reason)
         if os.getpid() != self._client:
@@ -97,7 +99,7 @@ class FreshProcess:
         except Exception as error:
             raise NoAnswer(f"an event cannot be pickled: {error}") from error
         try:
-            unsent = memoryview(pickle.dumps((packed, list(libraries), GUARD.limit_s)))
+            unsent = memoryview(pickle.dumps((packed, needs, GUARD.limit_s)))
             while unsent:
                 self._await(self._requests, select.POLLOUT)
                 unsent = unsent[self._requests.write(unsent) or 0 :]
@@ -130,7 +132,7 @@ _LIVING: Final[collections.deque[weakref.ref[FreshProcess]]] = collections.deque
 MAX_LIVING: Final = 4
 
 
-def start(answer: Callable[[Any], Any]) -> FreshProcess | None:
+def start(answer: Callable[[Any], Any], prepare: Callable[[Any], object] = bool) -> FreshProcess | None:
     """Return a fresh process, or None if there can be none. The oldest one ends if there are too many."""
     if os.environ.get(SWITCH) == "off" or not hasattr(os, "fork"):
         return None
@@ -142,7 +144,7 @@ def start(answer: Callable[[Any], Any]) -> FreshProcess | None:
             old.end()
     try:
         with outside():
-            process = FreshProcess(answer)
+            process = FreshProcess(answer, prepare)
     except OSError:  # the system has no room for one more
         return None
     _LIVING.append(weakref.ref(process))
@@ -172,7 +174,9 @@ def _cause_of_death(number: signal.Signals) -> str:
 # --- in the fresh process ---------------------------------------------------------------------------------------------
 
 
-def _serve(requests: int, answers: int, control: socket.socket, answer: Callable[[Any], Any]) -> NoReturn:
+def _serve(
+    requests: int, answers: int, control: socket.socket, answer: Callable[[Any], Any], prepare: Callable[[Any], object]
+) -> NoReturn:
     """Answer requests until the search ends. Nothing that was inherited is flushed, finalized or kept open."""
     try:
         gc.disable()
@@ -193,9 +197,8 @@ def _serve(requests: int, answers: int, control: socket.socket, answer: Callable
             if not is_copy and requests not in dict(ready.poll()):
                 is_copy = _fork_copy(control, requests, answers)
                 continue
-            packed, libraries, GUARD.limit_s = pickle.load(source)
-            for library in libraries:
-                importlib.import_module(library)
+            packed, needs, GUARD.limit_s = pickle.load(source)
+            prepare(needs)
             pickle.dump(_in_child(packed, answer), target)
             target.flush()
     finally:

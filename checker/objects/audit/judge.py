@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import importlib
 import os
+from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
+from checker.errors import UsageError
 from checker.model.forward import FORWARD
 from checker.model.system import ActorId, Local
 from checker.objects.audit import fresh
@@ -14,6 +17,7 @@ from checker.objects.ground.choices import NodeEvent, without_options
 from checker.objects.ground.libraries import CARRIERS
 from checker.objects.memory.paths import contents
 from checker.objects.steps.runner import History, ObjectRunner, Reaction
+from checker.objects.world.boundary import LIBRARY_HOOKS
 from checker.objects.world.guard import BlockingCallError
 from checker.objects.world.node import Node
 
@@ -26,7 +30,7 @@ class Judge:
 
     def __init__(self, runner: ObjectRunner) -> None:
         self._runner = runner
-        self._process = fresh.start(partial(_answer, runner))
+        self._process = fresh.start(partial(_answer, runner), partial(_prepare, runner))
         self.gaps: set[str] = set() if hasattr(os, "fork") else {fresh.NO_FORK_GAP}
         self._deaths: dict[ActorId, BlockingCallError | None] = {}  # why the object of a node cannot be made
 
@@ -73,9 +77,11 @@ class Judge:
     def _ask(self, actor: ActorId, events: tuple[NodeEvent, ...]) -> Observation | None:
         if self._process is None:
             return None
-        request = actor, events, vars(self._runner.driver.addresses), self._runner.driver.threaded
+        driver = self._runner.driver
+        request = actor, events, vars(driver.addresses)
+        needs = driver.control.imported, driver.threaded, driver.new_process is not None
         try:
-            answer = self._process.ask(request, self._runner.control.imported)
+            answer = self._process.ask(request, needs)
         except fresh.NoAnswer as error:
             self.gaps.add(f"some steps were not replayed in a fresh process, because {error}")
             return None
@@ -101,10 +107,21 @@ def _observe_failure(error: BaseException | None) -> Observation:
     return {_OUTCOME: "is impossible" if error is None else f"raises {type(error).__name__}"}
 
 
+def _prepare(runner: ObjectRunner, needs: Any) -> None:
+    """Load the libraries and runtimes that steps have needed. This runs in the fresh process, once for all children."""
+    libraries, threaded, has_programs = needs
+    runner.driver.use_threads(threaded)
+    if has_programs:
+        runner.driver.use_programs()
+    for library in libraries:
+        importlib.import_module(library)
+    with suppress(UsageError):  # the step will refuse that library
+        LIBRARY_HOOKS.run()
+
+
 def _answer(runner: ObjectRunner, request: Any) -> Any:
     """Return the observation of a node after its events. This runs in the fresh process."""
-    actor, events, addresses, threaded = request
-    runner.driver.use_threads(threaded)
+    actor, events, addresses = request
     vars(runner.driver.addresses).update(addresses)
     try:
         return runner.replay(actor, events, partial(_observe, runner))

@@ -13,6 +13,7 @@ import sys
 import types
 from collections import Counter
 from functools import cache
+from itertools import pairwise
 from pathlib import Path
 from typing import Any, Final
 
@@ -33,8 +34,12 @@ class SourceFile:
         self.name, self.path = name.swapcase().swapcase(), path  # a new string, even for a single letter
         codes = list(codes_in(self.code))
         self.names = {name for code in codes for name in code.co_names}
-        steps = (step for code in codes for step in dis.get_instructions(code))
+        importing = [code for code in codes if dis.opmap["IMPORT_NAME"] in code.co_code[::2]]
+        steps = [step for code in importing for step in dis.get_instructions(code)]
         self.imports: list[str] = sorted({step.argval for step in steps if step.opname == "IMPORT_NAME"} - {""})
+        self.imported_as: dict[str, str] = {  # the original of each name in `from ... import ... as ...`
+            store.argval: load.argval for load, store in pairwise(steps) if load.opname == "IMPORT_FROM"
+        }
         self.packages = sorted({name.partition(".")[0] for name in self.imports})
         self.definitions = Counter(code.co_qualname for code in codes)
         self.first_copies: dict[str, type] = {}  # by qualified name
@@ -56,6 +61,11 @@ compile_source: Final = cache(SourceFile)
 def source_named(module_name: object) -> SourceFile | None:
     """Return the file of a program's module, class or function, given its `__name__` or `__module__`."""
     return _BY_NAME.get(_identity(module_name))
+
+
+def program_files() -> set[str]:
+    """Return the paths of all files that programs have executed."""
+    return {source.path for source in _BY_NAME.values()}
 
 
 def is_copy(kind: type) -> bool:

@@ -142,6 +142,7 @@ _FOREIGN: Final[dict[str, Callable[[Any], Contents]]] = {
     "google.protobuf.message.Message": lambda one: Contents(
         (one.SerializePartialToString(deterministic=True),), has_attributes=False
     ),
+    "_struct.Struct": _read_settings("format", can_change=False),
     "ssl.SSLContext": _read_settings(can_change=False),
     "yarl.URL": lambda url: Contents((str(url),), can_change=False, has_attributes=False),
 }

@@ -6,6 +6,7 @@ import enum
 import functools
 import inspect
 import logging
+import os
 import sys
 import types
 from collections.abc import Callable
@@ -44,7 +45,9 @@ def variables_of(owner: Any) -> dict[str, Any]:
         if name in _OF_PYTHON or (name[:2] == "__" == name[-2:] and name not in source.names):
             continue
         if kind in _NEVER_IMPORTED_STATE or not (
-            kind in _NO_STATE or kind.__module__ in _TYPE_HINTS or any(space.get(name) is value for space in libraries)
+            kind in _NO_STATE
+            or kind.__module__ in _TYPE_HINTS
+            or any(space.get(source.imported_as.get(name, name)) is value for space in libraries)
         ):
             found[name] = value
     return found
@@ -56,7 +59,7 @@ def _is_data(value: Any) -> bool:
         return not issubclass(kind, type)
     is_tool = issubclass(kind, types.ModuleType | logging.Filterer | logging.Formatter) or hasattr(kind, "__get__")
     is_parser = kind.__module__ == "argparse" and kind.__name__ != "Namespace"
-    return not (callable(value) or is_tool or is_parser)
+    return not (callable(value) or is_tool or is_parser or value is os.environ)
 
 
 def _data_of(owner: Any) -> dict[str, Any]:
@@ -132,7 +135,9 @@ def _is_part_of(inner: Any, owner: Any) -> bool:
         return isinstance(inner, type) and inner.__qualname__.startswith(f"{owner.__qualname__}.")
     if isinstance(inner, type):
         return inner.__module__ is owner.__name__
-    return inner is not owner and (inner.__name__.rpartition(".")[0] or "__main__") == owner.__name__
+    if inner is owner or inner.__name__.endswith("_pb2_grpc"):
+        return False
+    return (inner.__name__.rpartition(".")[0] or "__main__") == owner.__name__
 
 
 def parts_of_namespace(namespace: Namespace) -> tuple[Any, Any]:

@@ -29,7 +29,10 @@ _SIMPLE: Final = (int, float, str, bytes, type(None), complex)
 _VALUES: Final = (complex, range, type(Ellipsis), type(NotImplemented), re.Pattern)
 _ADDRESS: Final = re.compile(r" at 0x[0-9a-fA-F]+")
 # Their objects have counters of the process, or belong to it.
-_NOT_CONTENTS: Final = ("logging", "concurrent.futures.thread", "unittest.mock", "_pytest")
+_NOT_CONTENTS: Final = (
+    *("logging", "concurrent.futures.thread", "unittest.mock", "_pytest"),
+    *(f"checker.objects.runtimes.{name}" for name in ("programs", "threads.scheduler", "threads.thread")),
+)
 _VALUE_MODULES: Final = ("datetime", "decimal", "fractions", "uuid", "pathlib", "ipaddress")
 
 

@@ -20,6 +20,7 @@ import pytest
 
 from checker import Bounds, Local, ObjectSystem, Unbounded, UsageError, check
 from checker.model.description import describe, differences
+from checker.model.exclusive import without_logs
 
 WAIT = "\nimport threading\nthreading.Event().wait()\n"
 
@@ -169,6 +170,13 @@ def test_a_later_failure_is_a_violation(line, words):
     assert words in check(programs(names="a")).violations[0].reason
 
 
+def test_a_failed_start_quotes_the_log_although_logs_are_muted():
+    write("import logging\nlogging.error('no such id')\nexit(1)")
+
+    with without_logs(), pytest.raises(UsageError, match="no such id"):
+        check(programs())
+
+
 def test_an_exit_waits_for_threads_runs_hooks_and_stops_daemons():
     write("""
         import atexit, threading, time
@@ -211,7 +219,16 @@ def test_states_merge_although_each_replay_defines_new_classes(ignore, count):
 def test_a_fresh_process_agrees_with_the_search(monkeypatch):
     monkeypatch.delenv("RAFTFRAME_SECOND_PROCESS")
 
-    assert check(stores(names="a")).verdict == "pass"
+    write("""
+        import asyncio
+        async def main():
+            loop = asyncio.get_running_loop()
+            while True:
+                await asyncio.sleep(1)
+        asyncio.run(main())
+    """)
+
+    assert check(programs(names="a")).verdict == "pass"
 
 
 @pytest.mark.parametrize("is_live", [False, True])
@@ -235,6 +252,12 @@ def test_properties_see_one_class_for_all_nodes_and_their_own_import(is_live, mo
         assert one.mode is other.mode is real.Mode.FAST
         assert system.read(counted, lambda main: main.own_store.role is real.Role.OFF)
         assert (one.Counter.count, other.Counter.count, real.Counter.count) == (0, 1, 0)
+
+
+def test_objects_of_libraries_and_the_environment_are_not_shown():
+    write("import os\nfrom sys import path as folders\nenv, own = os.environ, 1" + WAIT)
+
+    assert vars(after(programs())) == {"own": 1}
 
 
 def test_a_trace_shows_the_variables_that_change():
@@ -271,7 +294,7 @@ def test_handlers_run_in_the_loop_of_the_program():
         async def work():
             await asyncio.sleep(1)
             done.append(asyncio.get_running_loop() is loop)
-        loop = asyncio.new_event_loop()
+        loop = asyncio.SelectorEventLoop()
         loop.run_forever()
     """)
     system = programs(

@@ -12,7 +12,15 @@ import sys
 from functools import cache, partial
 from typing import Any, Final
 
-from checker.objects.ground.redirects import RUNNING, Function, original, redirect, rehash_tables, replacement_of
+from checker.objects.ground.redirects import (
+    RUNNING,
+    Function,
+    original,
+    outside,
+    redirect,
+    rehash_tables,
+    replacement_of,
+)
 from checker.objects.runtimes.blocking.waiting import need_scheduler
 from checker.objects.runtimes.programs.enums import NEW_ENUM, new_enum
 from checker.objects.runtimes.programs.running import RunningProgram
@@ -54,6 +62,10 @@ def install() -> None:
         ("remove_reader", _remove_reader),
     ):
         setattr(ThreadLoop, name, method)
+    selector_loop: Any = asyncio.SelectorEventLoop
+    selector_loop.__new__ = staticmethod(_new_loop)
+    LIBRARY_HOOKS.add("importlib.metadata", _install_metadata)
+    LIBRARY_HOOKS.run()
     rehash_tables()
 
 
@@ -109,6 +121,16 @@ def _unregister(program: RunningProgram, function: Function) -> None:
     program.exit_hooks = [hook for hook in program.exit_hooks if hook[0] != function]
 
 
+def _install_metadata(module: Any) -> None:
+    """Let libraries look for their versions and plugins on the real disk."""
+
+    def search(_program: RunningProgram, *given: Any) -> list[Any]:
+        with outside():
+            return list(original(module.FastPath.search)(*given))
+
+    _in_programs(module.FastPath.search, search)
+
+
 def _control(pipe: Any, command: int, flags: int = 0) -> int:
     """Do what `fcntl.fcntl` does. Only O_NONBLOCK has an effect."""
     if command == fcntl.F_SETFL:
@@ -117,6 +139,12 @@ def _control(pipe: Any, command: int, flags: int = 0) -> int:
 
 
 # --- methods of the event loop ----------------------------------------------------------------------------------------
+
+
+def _new_loop(kind: type, *_given: Any, **_named: Any) -> Any:
+    """Give a simulated loop to a program that names the class of its loop, as `uvicorn.run` does."""
+    is_in_program = RUNNING.is_here and RUNNING.node.memory.process is not None
+    return ThreadLoop(need_scheduler()) if is_in_program else object.__new__(kind)
 
 
 async def _connect_pipe(loop: ThreadLoop, protocol_factory: Any, pipe: Any) -> tuple[PipeTransport, Any]:

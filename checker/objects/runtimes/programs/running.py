@@ -13,6 +13,7 @@ from itertools import islice
 from typing import Any, Final
 
 from checker.errors import CannotCheckError
+from checker.model.exclusive import with_error_logs
 from checker.objects.ground.redirects import referrers
 from checker.objects.ground.sources import source_named
 from checker.objects.memory.awaitables import read_only_attributes
@@ -34,13 +35,15 @@ _QUOTED_LINES: Final = 5
 
 
 class ProgramExitError(RuntimeError):
-    """A program has exited with another code than 0."""
+    """A program has exited with a code other than 0. Its output is no part of a state, so only `details` has it."""
+
+    details: tuple[str, ...] = ()
 
 
 class RunningProgram(NodeProcess):
     """The process of a program, with its main thread. *is_first* is false after a restart."""
 
-    def __init__(self, scheduler: Scheduler, files: ProjectFiles, launch: ProgramLaunch, *, is_first: bool) -> None:
+    def __init__(self, files: ProjectFiles, scheduler: Scheduler, launch: ProgramLaunch, *, is_first: bool) -> None:
         command, folder = parse_command(launch.command), disk.resolve(".")
         env = {**dict(command.env), **launch.env}
         self._target, self._on_exit, self._scheduler, self._is_first = (
@@ -78,7 +81,8 @@ class RunningProgram(NodeProcess):
         if logging.root.level != logging.WARNING:
             logging.root.setLevel(logging.WARNING)
         if self._scheduler.current is self._scheduler.step.maker:
-            self._scheduler.wait_for_program()
+            with with_error_logs():  # they say why it exits
+                self._scheduler.wait_for_program()
         self._is_first = False
         return Namespace(self._main, self._further_names)
 
@@ -186,20 +190,20 @@ class RunningProgram(NodeProcess):
         scheduler.halt()
 
     def _report_exit(self, code: int, cause: SystemExit | None) -> None:
-        node, (output, errors) = (
-            self._scheduler.node,
-            (pipe.tail.data.decode(errors="replace") for pipe in self.pipes[1:]),
-        )
+        output, errors = (pipe.tail.data.decode(errors="replace") for pipe in self.pipes[1:])
         if self._on_exit is not None:
             self._on_exit(code, errors)
             return
-        lines = " | ".join(line.strip() for line in (errors or output).strip().splitlines()[-_QUOTED_LINES:])
-        text, quote = f"{self._target} exited with code {code}", f": {lines}" if lines else ""
+        node, text = self._scheduler.node, f"{self._target} exited with code {code}"
+        lines = [line.strip() for line in (errors or output).strip().splitlines()[-_QUOTED_LINES:]]
+        quote = f": {' | '.join(lines)}" if lines else ""
         if self._is_first and code:
             raise CannotCheckError(f"{text} when {node.name} started{quote}")
         if code:
-            error = ProgramExitError(text + quote).with_traceback(None if cause is None else cause.__traceback__)
-            error.__context__ = cause and cause.__context__
+            error = ProgramExitError(f"{text}: {cause}" if cause and not isinstance(cause.code, int) else text)
+            error.details = ("its last output:", *(f"  {line}" for line in lines)) if lines else ()
+            if cause is not None:
+                error.__traceback__, error.__context__ = cause.__traceback__, cause.__context__
             raise error
         node.mark("exited")
         if self._is_first:

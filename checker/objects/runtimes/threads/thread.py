@@ -116,7 +116,8 @@ class NodeThread:
     def idle_loop(self) -> Any:
         """Return the event loop of a program in which this thread waits for work, or None."""
         loop = self.running_loop
-        return loop if loop and loop.node.memory.process is not None and self.is_ready == loop.has_work else None
+        is_idle = self.is_ready == getattr(loop, "has_work", None)
+        return loop if is_idle and loop.node.memory.process is not None else None
 
     @property
     def timer_name(self) -> str:
