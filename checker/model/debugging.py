@@ -27,7 +27,7 @@ class HandlerCall(NamedTuple):
     """One event for the user's code. `step` is None if that raised.
 
     repeat(stops) runs it again, and returns the lines that it prints and logs. If *stops*, a debugger opens before its
-    first line. trace(tracer) runs it again in silence, if it is Python code.
+    first line. trace(tracer) runs it again in silence. A program in another language only tells where it waits.
     """
 
     state: State

@@ -71,10 +71,15 @@ def failed_assertion(error: BaseException) -> Reason:
     is_rewritten = "@pytest_ar" in last.f_globals and "assert " in message  # pytest has put the values into its text
     if is_rewritten and re.search(r"<generator object | at 0x", message):  # these show no values
         message, is_rewritten = re.split(r"(?:^|\n)assert ", message)[0], False
+    if is_rewritten:  # each line ` +  where ...` explains a value, and a diff is indented too
+        own, keyword, explanation = re.split(r"((?:^|\n)assert |\Z)", message, maxsplit=1)
+        values, *lines = explanation.split("\n")
+        message = own + keyword + values
+        details = tuple(re.sub(r"^ \+  |^  ", "", line) for line in lines if line.strip())
+    else:
+        details = explain(error)
     text = " ".join(message.split()) or f"`{frame.line or 'assert'}` does not hold"
-    reason: str = with_details(
-        f"{text} ({Path(frame.filename).name}:{frame.lineno})", () if is_rewritten else explain(error)
-    )
+    reason: str = with_details(f"{text} ({Path(frame.filename).name}:{frame.lineno})", details)
     return with_assertion(reason, error)
 
 

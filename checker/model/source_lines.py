@@ -108,8 +108,26 @@ class LazySource:
                 self._found = self._find()
         return self._found
 
+    def waits(self) -> tuple[PythonLine, ...]:
+        """Return the lines at which the node waits after the step."""
+        return self().waits
+
     def __reduce__(self) -> Any:
-        return LazySource, (StepSource, self._found)
+        return type(self), (StepSource, self._found)
+
+
+class LazyWaits(LazySource):
+    """The source of a step in another language. It has only waits, so nothing else repeats the step."""
+
+    __slots__ = ()
+
+    def __call__(self) -> StepSource:
+        """Return an empty source."""
+        return StepSource()
+
+    def waits(self) -> tuple[PythonLine, ...]:
+        """Return the lines at which the node waits after the step."""
+        return super().__call__().waits
 
 
 def is_checked_code(frame: FrameType) -> bool:
