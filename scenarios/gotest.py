@@ -7,23 +7,26 @@ describes the system in its first line, and then evaluates the invariants.
 from __future__ import annotations
 
 import json
+import linecache
 import os
 import re
 from collections.abc import Mapping
 from contextlib import suppress
+from fnmatch import fnmatchcase
 from functools import cache, cached_property
 from pathlib import Path
 from typing import Any, Final
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from checker.errors import CannotCheckError, UsageError, did_you_mean
 from checker.model.properties import AllOf, Invariant, Predicate, Property, Reason
 from checker.model.sentences import condition_for
+from checker.model.source_lines import PythonLine
 from checker.model.system import ActorId, State, System
-from checker.model.tracebacks import with_condition
+from checker.model.tracebacks import with_condition, with_details
 from checker.pipes.build import build_go_tests
-from checker.pipes.program import Program, ProgramError
+from checker.pipes.program import Program, ProgramError, own_line
 from checker.pipes.protocol import encode_quickly
 from checker.pipes.system import PipeState, PipeSystem
 from checker.raft.adapter.live import Moment
@@ -212,7 +215,24 @@ class _GoCheck:
         verdict: dict[str, str] = json.loads(answer)
         if "mistake" in verdict:
             raise CannotCheckError(f"the invariant {self.name} cannot be checked: {verdict['mistake']}")
-        return verdict.get("reason")
+        reason, start = verdict.get("reason"), own_line(verdict.get("stack", ""))
+        return with_details(reason, [str(_line_of_error(start, reason))]) if reason and start else reason
+
+
+def _line_of_error(start: PythonLine, text: str) -> PythonLine:
+    """Return the only line of the function at *start* whose format fits an error's *text*, or else *start*.
+
+    A Go error has no stack.
+    """
+    fitting, depth = [], 0
+    for number, line in enumerate(linecache.getlines(start.path)[start.number - 1 :], start.number):
+        for literal in re.findall(r'(?:New|Errorf)\("((?:[^"\\]|\\.)*)"', line):
+            if fnmatchcase(text, re.sub(r"%[^a-zA-Z%]*.|\\.|\[", "*", literal)):
+                fitting.append(number)
+        depth += line.count("{") - line.count("}")
+        if depth <= 0:
+            break
+    return evolve(start, number=fitting[0]) if len(fitting) == 1 else start
 
 
 @cache

@@ -19,6 +19,7 @@ from typing import Final
 
 from checker.errors import CannotCheckError, ProgramInterrupt
 from checker.machine import require_unix
+from checker.model.source_lines import PythonLine
 from checker.model.tracebacks import MOST_FRAMES, with_details, with_exception
 from checker.pipes.stacks import exception_in, exception_in_log
 from checker.programs import Stopping
@@ -33,7 +34,7 @@ REFUSAL: Final = "raftframe cannot model "  # the beginning of an error that is 
 _FAILURE: Final = re.compile(r"panic: |fatal error: |thread .* panicked at |Exception in thread |Traceback \(most")
 _FRAME: Final = re.compile(r"(.+?):(\d{1,9}) in (.+)")
 _DEPENDENCY: Final = re.compile(
-    r"@v\d+\.|/vendor/|/registry/src/|^\w+\.java:"
+    r"@v\d+\.|/vendor/|/registry/src/|^\w+\.java$"
 )  # only a project's Java files have paths
 # These parts of a stack differ between two runs, and the same failure has to read the same.
 _VOLATILE: Final = re.compile(r" \+0x[0-9a-f]+|(?<=0x)[0-9a-f]{6,}\??|(?<=goroutine) \d+|(?<=') \(\d+\)(?= panicked)")
@@ -214,13 +215,27 @@ def failure_text(error: str, stack: str) -> str:
     if len(lines) > MOST_FRAMES:
         lines[MOST_FRAMES // 2 : -MOST_FRAMES // 2] = [f"  {len(lines) - MOST_FRAMES} more"]
     details = ["traceback, with the most recent call last:", *reversed(lines)]
-    return with_exception(with_details(f"{error} ({places[0]})", details), exception_in(error, stack))
+    own = next((place for place, call in zip(places, calls, strict=True) if _is_own(call[0])), places[0])
+    where = own if own == places[0] else f"{own}; raised at {places[0]}"
+    return with_exception(with_details(f"{error} ({where})", details), exception_in(error, stack))
+
+
+def _is_own(file: str) -> bool:
+    """Check whether *file* belongs neither to a dependency nor to Go's standard library."""
+    root = file.rpartition("/src/")[0]
+    return not _DEPENDENCY.search(file) and not os.path.lexists(f"{root}/src/runtime/proc.go")
+
+
+def own_line(stack: str) -> PythonLine | None:
+    """Return the innermost call of *stack* in the user's code, if there is one."""
+    frames = filter(None, map(_FRAME.match, stack.splitlines()))
+    return next((PythonLine(frame[1], int(frame[2]), frame[3]) for frame in frames if _is_own(frame[1])), None)
 
 
 def with_own_line(text: str, stack: str) -> str:
     """Return *text* with the innermost call of *stack* that is not in a dependency, if there is one."""
     lines = stack.splitlines()
-    own = next((place for place, line in enumerate(lines) if _FRAME.match(line) and not _DEPENDENCY.search(line)), 0)
+    own = next((place for place, line in enumerate(lines) if own_line(line)), 0)
     return failure_text(text, "\n".join(lines[own:]))
 
 

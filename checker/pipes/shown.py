@@ -8,15 +8,17 @@ from __future__ import annotations
 
 import math
 import sys
+from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final
 
 from checker.errors import NondeterminismError
 from checker.model.debugging import DEBUGGING, MOST_LINES
+from checker.model.source_lines import PythonLine
 from checker.model.system import ActorId
 from checker.pipes.connection import PipeConnection
 from checker.pipes.histories import EventHistory
-from checker.pipes.program import ProgramError, ProgramTimeoutError
+from checker.pipes.program import ProgramError, ProgramTimeoutError, own_line
 
 REPLAY_VARIABLE: Final = "RAFTFRAME_REPLAY"
 
@@ -53,6 +55,15 @@ class ShownProgram:
             self._connection.answer(actor, state, history, event)
         lines = printed[len(earlier) :]
         return lines if len(lines) <= MOST_LINES else [*lines[:MOST_LINES], f"and {len(lines) - MOST_LINES} more lines"]
+
+    def waits_after(self, events: Sequence[str]) -> tuple[PythonLine, ...]:
+        """Return the user's lines at which the tasks of a new node wait after *events*."""
+        connection = self._connection
+        node, program = next(connection.ids), connection.program()
+        program.timeout_s = self._timeout_s
+        stacks = connection.repeat(node, events, f'{{"id":{node},"waits":true}}').get("waits") or ()
+        connection.drop(node, program)
+        return tuple(sorted(filter(None, map(own_line, stacks)), key=lambda line: (line.path, line.number)))
 
     def close(self) -> None:
         """End the program. The next step starts it again."""

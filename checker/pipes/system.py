@@ -34,6 +34,7 @@ from checker.model.debugging import DEBUGGING, HandlerCall
 from checker.model.description import describe_as_message
 from checker.model.editions import NO_EDITION, NODES, Edition, read_edition
 from checker.model.live import LiveNodes
+from checker.model.source_lines import LineTracer
 from checker.model.system import ActorId, Event, EventKind, Local, Message, Send, Step
 from checker.model.system_info import default_crash_effects
 from checker.model.write_faults import FAIL_WRITE, FINISH_WRITE
@@ -308,16 +309,22 @@ class PipeSystem:
 
     def _noted_step(self, calls: list[HandlerCall], state: PipeState, event: Event) -> Step | None:
         """Take a step, and add to *calls* how to repeat it for the user."""
-        repeat = partial(
-            (self._original or self)._shown.lines_of, state.actor, state.text, state.first, event_text(event)
-        )
+        owner, text = self._original or self, event_text(event)
+
+        def repeat(error: Exception | None, stops: bool) -> list[str]:
+            return owner._shown.lines_of(state.actor, state.text, state.first, text, error, stops)
+
+        def trace(tracer: LineTracer) -> None:
+            if self._announced.tells_waits:
+                tracer.waits = owner._shown.waits_after([*(state.first or ()), text])
+
         try:
             step = self._own_step(state, event)
         except ProgramError as error:
             calls.append(HandlerCall(state, event, None, partial(repeat, error)))
             raise
         if step is not None:
-            calls.append(HandlerCall(state, event, step, partial(repeat, None)))
+            calls.append(HandlerCall(state, event, step, partial(repeat, None), trace))
         return step
 
     @cached_property

@@ -15,7 +15,7 @@ from checker.model.debugging import DEBUGGING, HandlerCall, silenced
 from checker.model.message_text import describe_message
 from checker.model.network import Traffic
 from checker.model.pickled import describe_pickled
-from checker.model.source_lines import LazySource, LineTracer, StepSource
+from checker.model.source_lines import LazySource, LazyWaits, LineTracer, StepSource
 from checker.model.state_space import (
     Delivery,
     Disconnect,
@@ -95,6 +95,7 @@ class Recorder:
         self._changes: dict[int, tuple[State, State | None]] = {}  # by step, until its commands are described
         self._last_applied = 0
         self._describe_own = hook(system, "describe_own_state")
+        self._lazy_source = LazyWaits if _is_program(_innermost(system)) else LazySource
 
     def step(
         self,
@@ -120,7 +121,7 @@ class Recorder:
             own = OwnFields(partial(self._describe_own, change[0])), OwnFields(partial(self._describe_own, change[1]))
         reaction, self._next_reaction, source = self._next_reaction, None, _NO_SOURCE
         if reaction is not None and actor in self._actors:
-            source = LazySource(partial(_source_of, self.system, self._actors[str(actor)], *reaction))
+            source = self._lazy_source(partial(_source_of, self.system, self._actors[str(actor)], *reaction))
         step = TraceStep(
             kind, name, actor, number, messages, marks, outputs, {}, self.line, lost_numbers, own=own, source=source
         )
@@ -175,16 +176,24 @@ class Recorder:
                 self.steps[number], self._last_applied = evolve(step, applied=new), new[-1].index
 
 
+def _innermost(system: Any) -> Any:  # Any: a `System` with its optional members
+    while (wrapped := hook(system, "system")) is not None:
+        system = wrapped
+    return system
+
+
+def _is_program(system: System) -> bool:
+    return any(base.__module__.startswith("checker.pipes") for base in type(system).__mro__)
+
+
 def _source_of(system: System, actor: ActorId, before: State, event: Any, result: Step | str) -> StepSource:
     """Take a step again, and return the user's lines in it. A step that has raised may have hung, so it is spared."""
-    innermost: Any = system
-    while (wrapped := hook(innermost, "system")) is not None:
-        innermost = wrapped
-    if isinstance(result, str) or type(innermost).__module__.startswith("checker.pipes"):
+    innermost = _innermost(system)
+    if isinstance(result, str):
         return StepSource()
     tracer = LineTracer()
     with silenced():
-        if hasattr(innermost, "read_description"):  # its nodes are objects, which repeat their histories
+        if _is_program(innermost) or hasattr(innermost, "read_description"):  # its nodes repeat their histories
             for call in DEBUGGING.calls_of(system, actor, before, event, result):
                 if call.trace is not None:
                     call.trace(tracer)

@@ -85,7 +85,7 @@ func (p Program) announcement() map[string]any {
 	}
 	return map[string]any{
 		"version": 2, "nodes": p.Nodes, "events": events, "settings": p.Settings, "seeds": p.Seeds,
-		"commands": p.Commands, "partial": p.Partial, "races": shared.Races,
+		"commands": p.Commands, "partial": p.Partial, "races": shared.Races, "waits": shared.Waits != nil,
 	}
 }
 
@@ -98,6 +98,7 @@ type request struct {
 	Complete bool `json:"complete"`
 	Quiet    bool `json:"quiet"`
 	Drop     bool `json:"drop"`
+	Waits    bool `json:"waits"`
 }
 
 type server struct {
@@ -159,6 +160,9 @@ func (s *server) answer(before []byte, request *request) (printed []byte) {
 	node := s.nodes[request.ID]
 	if node == nil {
 		return appendJSON(before, map[string]string{"error": fmt.Sprintf("no node has the id %d", request.ID)})
+	}
+	if request.Waits {
+		return appendJSON(before, map[string][]string{"waits": shared.Waits(node.Node)})
 	}
 	step := &s.step
 	*step = Step{request.Quiet, request.Complete, false, step.sends[:0], step.marks[:0], step.outputs[:0]}

@@ -153,6 +153,7 @@ func Main(program raftframe.Program, start func(*Node) Service) {
 	}
 	shared.CrashEffect = cmp.Or(shared.CrashEffect, crashEffect())
 	shared.Races = "no races at plain or atomic memory accesses, or at global mutexes"
+	shared.Waits = func(node any) []string { return node.(*machine).waits() }
 	program.Partial = true // no state shows where the goroutines wait
 	program.New = func(first raftframe.Start) raftframe.Node { return &machine{first: first, start: start} }
 	program.Main()
@@ -201,6 +202,11 @@ func (m *machine) Show(state *raftframe.State) {
 	state.Set("open_calls", len(node.calls))
 	state.Set("pending_writes", len(node.writes))
 	state.Set("paused_tasks", len(node.paused))
+}
+
+func (m *machine) waits() (stacks []string) {
+	m.lives[len(m.lives)-1].run(func() { stacks = shared.BubbleStacks() })
+	return stacks
 }
 
 // Close ends all lives. Only now may an earlier one run again, since it could write to the disk.

@@ -2,6 +2,7 @@ package raftframetest
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"path/filepath"
 	"slices"
@@ -30,6 +31,9 @@ type searchResult struct {
 	NextStep   string `json:"next_step"`
 	Sampling   *struct{ Runs, Events int }
 	Violations []violation
+
+	FaultModel   string            `json:"fault_model"`
+	NotExercised map[string]string `json:"not_exercised"`
 }
 
 type violation struct {
@@ -132,6 +136,10 @@ func (c command) reportSearch(result searchResult) {
 	summary := fmt.Sprintf("%s: %d states", result.Verdict, result.States)
 	if result.Sampling != nil {
 		summary = fmt.Sprintf("%s: %d random runs with %d events", result.Verdict, result.Sampling.Runs, result.Sampling.Events)
+	}
+	summary += "\nfault model: " + result.FaultModel
+	if len(result.NotExercised) > 0 {
+		summary += "\nnot checked: " + strings.Join(slices.Sorted(maps.Keys(result.NotExercised)), ", ")
 	}
 	text := strings.TrimSpace(summary + "\n" + forGo(result.NextStep))
 	if result.Verdict == "pass" || result.Verdict == "known-bug" {

@@ -17,10 +17,11 @@ type Invariant struct {
 	check func(nodes json.RawMessage) verdict
 }
 
-// verdict is empty if an invariant holds. Mistake is a usage error.
+// verdict is empty if an invariant holds. Mistake is a usage error. Stack has the start of the function.
 type verdict struct {
 	Reason  string `json:"reason,omitempty"`
 	Mistake string `json:"mistake,omitempty"`
+	Stack   string `json:"stack,omitempty"`
 }
 
 // NewInvariant returns an invariant that is violated if check returns an error or panics. encoding/json decodes the
@@ -42,7 +43,8 @@ func NewInvariant[S any](name string, check func(nodes map[string]S) error) Inva
 			hasFields = true
 		}
 		if err := check(nodes); err != nil {
-			return verdict{Reason: cmp.Or(err.Error(), "an error without a text")}
+			start := shared.Stack([]uintptr{reflect.ValueOf(check).Pointer() + 1}) // as if it were a return address
+			return verdict{Reason: cmp.Or(err.Error(), "an error without a text"), Stack: start}
 		}
 		return verdict{}
 	}}

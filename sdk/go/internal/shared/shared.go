@@ -16,6 +16,9 @@ var CrashEffect string
 // Races says which races are not simulated, for reports.
 var Races string
 
+// Waits returns the stacks of the blocked goroutines of a node. It is nil for plain state machines.
+var Waits func(node any) []string
+
 // Warnings go out with the next answer.
 var Warnings []Problem
 
@@ -71,10 +74,15 @@ func Stack(counters []uintptr) string {
 			break // the calls above it only lead to Program.Main
 		}
 		if !isOurs(frame) {
-			lines = append(lines, fmt.Sprintf("%s:%d in %s", frame.File, frame.Line, frame.Function))
+			lines = append(lines, lineOf(frame))
 		}
 	}
 	return strings.Join(lines, "\n")
+}
+
+// lineOf returns a call as the protocol has it in a stack.
+func lineOf(frame runtime.Frame) string {
+	return fmt.Sprintf("%s:%d in %s", frame.File, frame.Line, frame.Function)
 }
 
 func isOurs(frame runtime.Frame) bool {

@@ -52,6 +52,10 @@ final class Machine implements Node {
         lives.clear();
     }
 
+    List<String> waits() {
+        return life().scheduler.waits();
+    }
+
     void useThreads() {
         close();
         disk = null;

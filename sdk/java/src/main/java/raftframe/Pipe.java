@@ -54,6 +54,9 @@ final class Pipe {
                 drop(id);
                 return Json.object();
             }
+            if (request.path("waits").asBoolean() && nodes.get(id) instanceof Machine machine) {
+                return Json.object("waits", machine.waits());
+            }
             return take(id, request);
         } catch (Throwable failure) { // An AssertionError or a StackOverflowError is a finding too.
             try {

@@ -177,6 +177,7 @@ public final class Program {
         }
         describeCrash();
         announcement.put("races", "no races at plain fields or concurrent collections, and no lock-order deadlocks");
+        announcement.put("waits", true);
         seeds(announcement.path("seeds").asInt(SEEDS_OF_SERVICES));
         boolean hasCalls = hasEvent("fail_call");
         return start -> new Machine(start, factory, hasCalls);

@@ -107,6 +107,13 @@ final class Scheduler {
         isPaused = mayPause && isAllowed && !ready.isEmpty() && choose(3) == 0;
     }
 
+    /** Returns the stacks of the tasks that wait. */
+    List<String> waits() {
+        return suspended.stream()
+                .map(job -> Failures.stack(job.thread.getStackTrace()))
+                .toList();
+    }
+
     int pausedTasks() {
         return isPaused ? ready.size() : 0;
     }
