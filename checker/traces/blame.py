@@ -1,17 +1,20 @@
 """Names the step and the source lines that a report shows for a violation, and the lines at which handlers wait.
 
 `TraceStep.source` repeats a step, so these functions need the system that made the trace. Call them once before a trace
-is pickled, and the copy gives the same answers. A trace from a file, or of another program, has no source lines.
+is pickled, and the copy gives the same answers. A trace from a file has no source lines. Other languages have
+only the lines at which they wait.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import islice
+from pathlib import Path
 from typing import Final
 
-from checker.model.source_lines import PythonLine
+from checker.model.source_lines import PythonLine, StepSource
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.traces.trace import StepKind, Trace, TraceStep, Violation
 
@@ -38,6 +41,8 @@ _VARIABLES: Final = {
     "applying": "appl",
     "persistence": None,
 }
+_STORES: Final = re.compile(r"\b(?:write(?:lines|_text|_bytes)?|dump|f(?:data)?sync)\(|\bprint\(.*\bfile=(?!sys)")
+_ASSIGNMENT: Final = re.compile(r"(\w+(?:, \w+)*)(?:: [^=]+)? = ")  # to local variables
 _IDLE: Final = re.compile(r"\b(?:sleep|serve_forever|run_forever|accept|wait_for_termination)\(")
 
 
@@ -83,29 +88,89 @@ def blamed_lines(trace: Trace, violation: Violation | None = None) -> list[Pytho
     return lines_of_step(step, violation.property, f"{violation.reason} {details}")
 
 
-def source_excerpts(trace: Trace) -> dict[int, list[str]]:
+def source_excerpts(trace: Trace) -> dict[int, list[PythonLine]]:
     """Return the source lines of a report by their steps, in the order of the run.
 
     Beside the `blamed_lines`, these are the earlier changes that the violation is about, or the last messages of a
-    hang's loop. Each line follows the `if` that has let it run, since a bug is often in that condition.
+    hang's loop. Each line follows the `if` that has let it run and the assignments to its local variables, since a bug
+    is often there.
     """
     blamed, violation = blamed_step(trace), trace.violation
     steps = {blamed: blamed_lines(trace)}
-    if violation is not None and violation.property != NO_HANDLER_ERROR and not trace.departures:
-        if is_hang(trace, violation):
+    if violation is not None and not trace.departures:
+        if violation.property == NO_HANDLER_ERROR:
+            steps |= _lines_before_exception(trace, violation)
+        elif is_hang(trace, violation):
             steps |= _lines_of_hang(trace)
         elif blamed != violation.step:
             steps |= islice(_earlier_changes(trace, blamed, steps[blamed]), 2)
         elif violation.property == "one_vote_per_term":
             steps |= _lines_of_first_vote(trace, blamed)
         else:
+            steps[blamed] = _with_resumed_wait(trace, blamed, steps[blamed])
             steps |= _lines_of_other_node(trace, violation)
-    excerpts: dict[int, list[str]] = {}
+    for number in _steps_with_lost_data(trace, steps):
+        steps[number] = [*_storing_lines(trace.steps[number - 1].source()), *steps.get(number, ())]
+    excerpts: dict[tuple[str, ...], tuple[int, list[PythonLine]]] = {}
     for number, lines in steps.items():
-        texts = [*dict.fromkeys(str(part) for line in lines for part in (line.condition(), line) if part)]
-        if texts and texts not in excerpts.values():
-            excerpts[number] = texts
-    return dict(sorted(excerpts.items()))
+        if parts := {str(part): part for line in lines for part in _with_inputs(trace.steps[number - 1], line)}:
+            excerpts.setdefault(tuple(parts), (number, [*parts.values()]))
+    return dict(sorted(excerpts.values()))
+
+
+def _with_inputs(step: TraceStep, line: PythonLine) -> list[PythonLine]:
+    """Return *line* after its `if`, and after the nearest assignment in *step* to a local variable that it reads."""
+    names = {*re.findall(r"(?<![\w.\"'])\w+\b(?![.(=])", line.text)}
+    assignments = [
+        other
+        for other in step.source().executed
+        if _precedes(other, line) and (match := _ASSIGNMENT.match(other.text)) and names & {*match[1].split(", ")}
+    ]
+    return sorted(filter(None, (*assignments[-1:], line.condition(), line)), key=lambda part: part.number)
+
+
+def _precedes(first: PythonLine, second: PythonLine) -> bool:
+    return (first.path, first.function) == (second.path, second.function) and first.number < second.number
+
+
+def _with_resumed_wait(trace: Trace, number: int, lines: list[PythonLine]) -> list[PythonLine]:
+    """Add the wait from which step *number* has resumed to reach the last of *lines*: an earlier check may be stale."""
+    if not lines:
+        return []
+    step = trace.steps[number - 1]
+    earlier = [other for other in trace.steps[: number - 1] if other.actor == step.actor and other.after]
+    ended = Counter(earlier[-1].source.waits() if earlier else ()) - Counter(step.source.waits())
+    waits = [wait for wait in ended if _precedes(wait, lines[-1])][-1:]
+    at = next((at for at, line in enumerate(lines) if waits and _precedes(waits[0], line)), 0)
+    return [*lines[:at], *waits, *lines[at:]]
+
+
+def _steps_with_lost_data(trace: Trace, shown: Iterable[int]) -> Iterator[int]:
+    """Yield the steps among *shown* that break the rule `persistence`, and the last change before each crash there."""
+    for number in [*filter(None, shown)]:
+        step = trace.steps[number - 1]
+        if step.departure is not None:
+            if any(rule.name == "persistence" for rule in step.departure.differences):
+                yield number
+        elif step.name.startswith(("restart", "power_failure")):
+            yield from (earlier for earlier, _ in _changes_before(trace, number)[:1])
+
+
+def _storing_lines(source: StepSource) -> list[PythonLine]:
+    """Return the first lines that write or sync a file, or else the last ones of a function that should have."""
+    senders = {line.place for line in source.effects if line.sends}
+    stores = [line for line in source.executed if _STORES.search(line.text) and line.place not in senders]
+    return stores[:2] or [line for line in source.executed if re.search("save|persist", line.function, re.I)][-2:]
+
+
+def _lines_before_exception(trace: Trace, violation: Violation) -> dict[int, list[PythonLine]]:
+    """Return the last change that another line has made to a variable of the line that raised."""
+    places = re.findall(r"\(([^\s(]+\.py):(\d+) in ([\w<>]+)", violation.reason)
+    for _, step in _changes_before(trace, violation.step)[:_MOST_REPEATED_STEPS]:
+        paths = {Path(line.path).name: line.path for line in step.source().executed}
+        if raising := [PythonLine(paths[file], int(line), name) for file, line, name in places if file in paths]:
+            return dict(islice(_earlier_changes(trace, violation.step, raising[:1]), 1))
+    return {}
 
 
 def _lines_of_other_node(trace: Trace, violation: Violation) -> dict[int, list[PythonLine]]:
@@ -175,7 +240,20 @@ def looping_steps(trace: Trace) -> range:
 def _lines_of_hang(trace: Trace) -> dict[int, list[PythonLine]]:
     if trace.loop is not None:
         return _lines_in_loop(trace)
-    return {} if waiting_lines(trace) else _lines_of_unanswered_call(trace) or _lines_in_loop(trace)
+    if waits := waiting_lines(trace):
+        return _lines_of_holder(trace, waits)
+    return _lines_of_unanswered_call(trace) or _lines_in_loop(trace)
+
+
+def _lines_of_holder(trace: Trace, waits: Mapping[PythonLine, list[str]]) -> dict[int, list[PythonLine]]:
+    """Return the lines of the last step that has changed a variable for which its node *waits*, such as a lock."""
+    for number, step in reversed([*enumerate(trace.steps, 1)]):
+        names = {word for line, nodes in waits.items() if step.actor in nodes for word in _words(line)}
+        if any(change.name in names for change in step.changes):
+            lines = lines_of_step(step, with_sends=True)
+            if {line.place for line in lines[-1:]} - {line.place for line in waits}:  # it has not just joined the queue
+                return {number: lines}
+    return {}
 
 
 def _lines_in_loop(trace: Trace) -> dict[int, list[PythonLine]]:
@@ -265,7 +343,7 @@ def waiting_lines(trace: Trace) -> dict[PythonLine, list[str]]:
     nodes: dict[PythonLine, list[str]] = {}
     for actor in trace.actors:
         if actor in latest:
-            for line in dict.fromkeys(latest[actor].source().waits):
+            for line in dict.fromkeys(latest[actor].source.waits()):
                 if not _IDLE.search(line.text):
                     nodes.setdefault(line, []).append(actor)
     return nodes

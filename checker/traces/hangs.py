@@ -44,7 +44,7 @@ def hang_lines(trace: Trace) -> list[str]:
         earlier = [f"{len(faults) - MOST_FAULTS} earlier"] if len(faults) > MOST_FAULTS else []
         lines.append(f"Faults: {'; '.join([*earlier, *faults[-MOST_FAULTS:]])}")
     if lost := _undelivered(trace):
-        lines.append(f"Never delivered: {lost}")
+        lines.append(f"Lost earlier: {lost}")
     return [*map(one_line, lines)]
 
 

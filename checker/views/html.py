@@ -18,7 +18,7 @@ from typing import Final
 from attrs import evolve, frozen
 
 from checker.model.properties import ReturnedFalse
-from checker.traces.blame import blamed_lines, is_hang
+from checker.traces.blame import blamed_lines, is_hang, looping_steps
 from checker.traces.hangs import hang_lines
 from checker.traces.lines import contrast, loop_text, one_line
 from checker.traces.signature import FIGURE_2
@@ -116,11 +116,14 @@ def _header(diagram: Diagram, title: str) -> Iterator[str]:
         where = f"step {step:,} of {len(trace.steps):,}" if step else "the initial state"
         yield f'<h1 class="broken">✗ {escaped(title)}</h1>'
         how = "".join(f": {text}" for text in loop_text(trace)) or f" in {where}"
+        blamed = trace.stuck or trace
+        if trace.loop is None and looping_steps(blamed):
+            how += "; steps like those marked ∞ kept repeating"
         yield f"<p>violates <b>{escaped(trace.violation.property)}</b>{how}</p>"
-        if is_hang(trace, trace.violation):
-            yield from (f"<p><code>{escaped(line)}</code></p>" for line in hang_lines(trace))
-        lines = blamed_lines(trace)
-        if not any(line.caller for line in lines):  # the line in a helper that sends says nothing by itself
+        if trace.stuck or is_hang(trace, trace.violation):
+            yield from (f"<p><code>{escaped(line)}</code></p>" for line in hang_lines(blamed))
+        lines = blamed_lines(blamed)
+        if not any(line.sends for line in lines):  # a line that sends says nothing by itself
             yield from (f"<p><code>{escaped(str(line))}</code></p>" for line in lines[-1:])
     waiting = "".join(f"<li>{escaped(line.replace(' -> ', ' → '))}</li>" for line in what_waits(diagram))
     if waiting:

@@ -13,7 +13,7 @@ of a log. So the size grows with what happens, not with the number of steps time
                                                a further T has the user's own fields
      "described": BOOLEAN,                     whether the system describes its states itself
      "opens": STEP, "headline": TEXT,
-     "loop": STEP or null,                     the steps after this one repeat for ever
+     "loop": [STEP, STEP] or null,             the first and the last of the steps that repeat
      "recovery": [[STEP, STEP], ...] or null,  the first and the last step of each idle part of the recovery phase
      "about": [[TEXT, TEXT], ...],
      "violations": [[STEP, TEXT, TEXT, TEXT ...], ...],    the property, the reason, and the lines of its details
@@ -47,9 +47,8 @@ from attrs import define, field
 
 from checker.model.message_text import kind_of
 from checker.model.pickled import describe_pickled
-from checker.model.source_lines import PythonLine
 from checker.model.tracebacks import details_of
-from checker.traces.blame import source_excerpts
+from checker.traces.blame import looping_steps, source_excerpts
 from checker.traces.hangs import idle_ranges
 from checker.traces.lines import message_line, one_line
 from checker.traces.log_changes import LogChange
@@ -65,26 +64,31 @@ _NOTHING: Final = ActorLog()
 
 
 def page_data(
-    diagram: Diagram, opens: int, headline: str, sources: Mapping[int, list[PythonLine]]
+    diagram: Diagram, opens: int, headline: str, sources: Mapping[int, list[tuple[str, str]]]
 ) -> dict[str, object]:
     """Return the data of a page that opens at step *opens*, under *headline*. *sources* are the `sourced_steps`."""
     return _Writer(diagram, sources).write(opens, headline)
 
 
-def sourced_steps(trace: Trace) -> dict[int, list[PythonLine]]:
-    """Return the user's lines for each step of a short failing run, or for the few that explain a long one.
+def sourced_steps(trace: Trace) -> dict[int, list[tuple[str, str]]]:
+    """Return places and texts of the user's lines: for each step of a short failing run, or a few of a long one.
 
-    Each of these steps is taken again, which can cost a replay of its node.
+    Each of these steps is taken again, which can cost a replay of its node. The page opens at the violation, so if
+    the report quotes earlier steps, that step has the lines of the report.
     """
     if trace.violation is None:
         return {}
-    wanted, lines = {*source_excerpts(trace), trace.violation.step}, {}
+    excerpts, last, lines = source_excerpts(trace.stuck or trace), trace.violation.step, {}
     for number, step in enumerate(trace.steps, 1):
-        if number in wanted or len(trace.steps) <= _SHORT_RUN:
+        if number in (*excerpts, last) or len(trace.steps) <= _SHORT_RUN:
             source = step.source()
             chosen = [part for line in source.effects or source.returns[-1:] for part in (line.caller, line) if part]
             parts = (part for line in chosen[:_MOST_SOURCE_LINES] for part in (line.condition(), line) if part)
-            lines[number] = [*{part.place: part for part in parts}.values()]
+            order = {line.place: at for at, line in enumerate(source.executed)}
+            texts = {part.place: part.text for part in (*parts, *excerpts.get(number, ()))}
+            lines[number] = sorted(texts.items(), key=lambda pair: order.get(pair[0], -1))
+    if excerpts.keys() - {last}:
+        lines[last] = [(f"step {number}, {line.place}", line.text) for number in excerpts for line in excerpts[number]]
     return lines
 
 
@@ -101,7 +105,7 @@ class _Writer:
     """Writes a trace, and remembers the texts, entries, messages and logs that it has written."""
 
     diagram: Diagram
-    sources: Mapping[int, list[PythonLine]]
+    sources: Mapping[int, list[tuple[str, str]]]
     texts: dict[str, int] = field(factory=dict)
     entries: dict[LogEntry, int] = field(factory=dict)
     logs: dict[str, ActorLog] = field(factory=dict)
@@ -119,7 +123,7 @@ class _Writer:
             "described": trace.described,
             "opens": opens,
             "headline": headline,
-            "loop": trace.loop,
+            "loop": [loop[0], loop[-1]] if (loop := looping_steps(trace.stuck or trace)) else None,
             "recovery": [[steps[0], steps[-1]] for steps in idle_ranges(trace)] or None,
             "about": [[one_line(name), one_line(text)] for name, text in trace.about.items()],
             "violations": [
@@ -198,7 +202,7 @@ class _Writer:
             "outputs": self._all(step.outputs),
             "printed": self._all(step.printed),
             "line": step.line,
-            "source": [self._all((line.place, line.text)) for line in self.sources.get(after.number, ())],
+            "source": [self._all(line) for line in self.sources.get(after.number, ())],
             "fields": {
                 self._lane(actor): self._fields(before.states.get(actor, {}), fields)
                 for actor, fields in step.after.items()
@@ -213,6 +217,8 @@ class _Writer:
 
     def _event(self, step: TraceStep, moment: DrawnStep) -> int | None:
         """Return the text of the event, unless its message tells all of it."""
+        if step.kind is StepKind.LOCAL and "client_call" in step.marks and step.sent:
+            return self._text(f"{step.actor} calls {step.sent[0].text}")
         plain = step.kind in (StepKind.DELIVER, StepKind.DROP, StepKind.DUPLICATE) and step.name == step.kind.value
         return None if plain and step.message in self.messages else self._text(moment.text)
 

@@ -414,8 +414,9 @@ def _cause(trace: Trace, width: int | None, *, quotes_rule: bool = False) -> Ite
     yield from styled(cause := first_departure(trace, quotes_rule=quotes_rule), "yellow")
     for number, excerpt in source_excerpts(trace).items():
         if not cause or number not in trace.departures:
-            yield from styled([f"In step {number}, {trace.steps[number - 1].actor} ran:"], "yellow")
-        yield from (_cut((_Span(one_line(f"  {text}")),), width) for text in excerpt)
+            actor = trace.steps[number - 1].actor
+            yield from styled([f"In step {number}, {actor} ran, among other lines:"], "yellow")
+        yield from (_cut((_Span(one_line(f"  {line}")),), width) for line in excerpt)
     if trace.violation is not None and is_hang(trace, trace.violation):
         yield from styled(hang_lines(trace), "yellow")
 

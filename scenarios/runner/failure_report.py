@@ -200,7 +200,7 @@ def find_origins(failures: Iterable[Failure], cause: Failure, trace: Trace) -> t
 
     for failure in (cause, *[failure for failure in failures if failure.check != "known-bug"][:1]):
         explain(failure, trace)
-    sourced_steps(trace)
+    sourced_steps(with_stuck_run(cause, trace))
     if not cause.is_property or not 0 < cause.step <= len(trace.steps):
         return ()
     effects = trace.steps[cause.step - 1].source().effects
@@ -209,6 +209,14 @@ def find_origins(failures: Iterable[Failure], cause: Failure, trace: Trace) -> t
         if line.sends:
             texts.append(f"{line.place} sends a message{f', called by {line.caller.place}' if line.caller else ''}")
     return tuple(texts[:MOST_ORIGINS])
+
+
+def with_stuck_run(cause: Failure | None, trace: Trace) -> Trace:
+    """Return *trace* with the loop for its page, if the cluster was stuck before *cause*."""
+    if cause is None or cause.is_property or cause.is_mistake or not _is_in(cause, trace):
+        return trace
+    is_stuck = trace.loop is None and _stuck_since(cause, trace) is not None
+    return evolve(trace, stuck=_to_blame(cause, trace)) if is_stuck else trace
 
 
 def _is_in(failure: Failure, trace: Trace) -> bool:

@@ -12,6 +12,7 @@ from checker.errors import UsageError
 from checker.model.system import MESSAGE_DISCARDED, Bounds, Deliver, Local
 from checker.model.tracebacks import explain
 from checker.pipes import ProgramError
+from checker.traces.blame import waiting_lines
 from tests.contract.pipes import TRANSCRIPTS, first_difference
 
 SDK = Path(__file__).parents[2] / "sdk" / "go"
@@ -208,3 +209,14 @@ def test_a_panic_has_only_the_calls_of_the_service_and_ends_only_its_node(event,
 
 def test_a_recovered_panic_is_no_failure(probe):
     assert steps(probe, "recover")[0].outputs == (True,)
+
+
+def test_a_blocked_goroutine_has_its_line(probe):
+    def one_is_idle(nodes):
+        return not all(node["open_calls"] for node in nodes.values())
+
+    trace = check(probe, properties=[one_is_idle], bounds=Bounds({"call": 2})).violations[0].trace
+
+    assert [(line.function, line.text, nodes) for line, nodes in waiting_lines(trace).items()] == [
+        ("main.(*probe).call", 'err := p.node.Call("b", method, "hello", &reply)', ["a", "b"])
+    ]

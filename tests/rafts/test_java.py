@@ -4,10 +4,11 @@ import shutil
 
 import pytest
 
-from checker import PipeSystem, build_program
+from checker import Bounds, PipeSystem, build_program, check
 from checker.model.system import Local
 from checker.model.tracebacks import explain
 from checker.pipes import ProgramError
+from checker.traces.blame import waiting_lines
 from tests.contract.pipes import TRANSCRIPTS, first_difference
 from tests.tidy.repository import ROOT
 
@@ -65,3 +66,12 @@ def test_a_failed_assertion_shows_its_line(probe):
 def test_the_real_world_is_refused_with_its_line(probe, events, what):
     with pytest.raises(ProgramError, match=rf"raftframe cannot model {what}.*Probe\.java:\d+"):
         state_after(probe, *events)
+
+
+def test_a_waiting_task_has_its_line(probe):
+    def is_idle(nodes):
+        return not nodes["a"]["open_calls"]
+
+    trace = check(probe, properties=[is_idle], bounds=Bounds({"lock": 1})).violations[0].trace
+
+    assert [line.text for line in waiting_lines(trace)] == ['host.call("b", "slow", null, String.class).get();']

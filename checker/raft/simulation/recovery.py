@@ -529,7 +529,7 @@ class RaftRecoveryCheck(Recovery):
             end = last
         return Stuck(
             unmet.demand,
-            f"even on a reliable network{without}, {unmet.text}",
+            f"even after message loss has stopped{without}, {unmet.text}",
             loop or (end, end),
             {name: text for name, text in about.items() if text},
             self._guide.excuse(self._run, unmet.demand),

@@ -10,6 +10,7 @@ import { eventOf, hasChanged } from "./run.js";
 
 const SCREENFUL = 34; // rows
 const SHORT_RUN = 60; // steps, which are never folded
+const SHORT_LOOP = 12; // steps, which are never folded either
 const LEAST = 3; // steps of a fold
 const PIECES = 12; // of a range in which no step stands out
 const LEAD_UP = 4; // steps before a violation that always show
@@ -32,7 +33,8 @@ function ranksOf(run, marked) {
   })];
   const hasLeadUp = run.violations.length > 0 && !hasFailedApplication(run);
   const leadUp = hasLeadUp ? Array.from({ length: LEAD_UP }, (_, back) => run.opens - back - 1) : [];
-  const loop = run.loop === null ? [] : [run.loop + 1];
+  const loop = run.loop ?? [];
+  if (run.loop && loop[1] - loop[0] < SHORT_LOOP) ranks.fill(0, loop[0], loop[1]);
   for (const step of [...marked, ...leadUp, ...loop, run.opens, run.last]) if (step in ranks) ranks[step] = 0;
   return ranks;
 }

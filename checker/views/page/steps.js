@@ -81,10 +81,10 @@ function scrollToRow(box, row, rowHeight) {
 
 /** A bracket beside the steps that repeat for ever. */
 function Loop({ run, rowOf, rowHeight }) {
-  if (run.loop === null || run.loop === run.last) return null;
-  const [first, last] = [rowOf(run.loop + 1), rowOf(run.last)];
+  if (run.loop === null) return null;
+  const [first, last] = run.loop.map(rowOf);
   const place = { top: `${(first + 0.15) * rowHeight}px`, height: `${(last - first + 0.7) * rowHeight}px` };
-  return html`<div class="loop" style=${place} title="these steps repeat for ever">∞</div>`;
+  return html`<div class="loop" style=${place} title="these steps repeat">∞</div>`;
 }
 
 /** Return the rows, and the functions that open and close folds. The selected step is never folded. */

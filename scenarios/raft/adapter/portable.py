@@ -23,7 +23,7 @@ TOPICS: Final = (
     *("elections", "replication", "commit", "persistence", "partitions", "messages", "clients", "timing"),
     *("prevote", "snapshots", "reads", "transfer", "membership", "learners", "joint", "joining", "sessions", "calls"),
 )
-_MEANINGS = {"slow_disks": " with asynchronous writes", "reports": " of failed sends"}  # of features
+_MEANINGS = {"slow_disks": " for asynchronous writes", "reports": " for telling a leader that a send failed"}
 _COLUMNS: Final = {"pass": "passed", "fail": "failed", "unknown": "unknown", "known-bug": "known", "skip": "skipped"}
 
 
@@ -104,7 +104,8 @@ def _skip_text(reasons: Counter[str]) -> str:
             features.append(f"`{match[1]}`{_MEANINGS.get(match[1], '')}{count}")
         else:
             others.append(reason + count)
-    return "; ".join([f"needs optional {', '.join(features)}", *others] if features else others)
+    needs = f"needs the feature{'s' if features[1:] else ''} {', '.join(features)}"
+    return "; ".join([needs, *others] if features else others)
 
 
 def table_of(results: Iterable[InstanceResult], width: int) -> list[str]:

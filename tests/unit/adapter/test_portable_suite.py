@@ -380,9 +380,9 @@ def test_the_command_prints_a_table_with_the_reason_for_each_skip(tmp_path):
     assert done.returncode == 0, done.stderr
     clients, reads = files_in("clients"), files_in("reads")
     assert re.search(
-        rf"^clients +{clients - OPT_IN_CLIENTS} +0 +{OPT_IN_CLIENTS}  needs optional `any_role`", done.stdout, re.M
+        rf"^clients +{clients - OPT_IN_CLIENTS} +0 +{OPT_IN_CLIENTS}  needs the features? `any_role`", done.stdout, re.M
     )
-    assert re.search(rf"^reads +0 +0 +{reads}  needs optional `reads`$", done.stdout, re.M)
+    assert re.search(rf"^reads +0 +0 +{reads}  needs the feature `reads`$", done.stdout, re.M)
 
 
 @pytest.mark.slow

@@ -131,6 +131,8 @@ def test_a_stuck_line_shows_its_fault_its_loop_and_the_handler(call, source):
 
     assert "Faults: isolate s1" in output and "in on_append_reply" in output
     assert re.search(r"(?s)s1 -> s3[^\n]* reject.* repeated until line 9", output)
+    page = Path("reports/a.html").read_text()
+    assert re.search(r'"loop":\[\d+,\d+\]', page) and "Faults: isolate s1" in page and "max(self.match[sender]" in page
 
     suite = call("run", "portable/commit/figure_8", "portable/elections/uncommitted_entry_may_win")[1]
 
@@ -157,4 +159,4 @@ def test_a_second_vote_is_shown_with_the_first_vote_of_that_server(call, source)
 
     output = call("run", "portable/elections/candidates_refuse_each_other")[1]
 
-    assert re.findall(r"(\w+) ran:", output) == ["s3", "s3"] and "self.term + 1, None" in output
+    assert re.findall(r"(\w+) ran, among other lines:", output) == ["s3", "s3"] and "self.term + 1, None" in output

@@ -14,8 +14,10 @@ from attrs import evolve
 from checker import Bounds, ObjectSystem, Unbounded, check
 from checker.model.source_lines import LineTracer
 from checker.objects.world.write_faults import FIRST_START_GAP, SECOND_FAILURE_GAP
-from checker.traces.blame import blamed_lines, blamed_step, waiting_lines
+from checker.pipes.program import failure_text
+from checker.traces.blame import blamed_lines, blamed_step, source_excerpts, waiting_lines
 from checker.traces.fitting import cut_line, wrap_line
+from checker.views.page_data import sourced_steps
 from checker.views.pages import add_pages
 from checker.workloads import Service, UniqueIds
 
@@ -206,3 +208,77 @@ def test_a_hang_names_the_line_at_which_the_handler_waits():
 def test_wrapping_keeps_words_whole_and_cutting_marks_the_loss():
     assert wrap_line("  see a/long-path now", 10) == ["  see", "    a/long-path", "    now"]
     assert cut_line("abcdef", 4) == "abc…"
+
+
+def quoted(trace):
+    return [line.text for lines in source_excerpts(trace).values() for line in lines]
+
+
+def test_a_hang_shows_the_step_that_has_kept_the_lock():
+    assert "request.ok(1)" in quoted(ids_report(Ids.leak).violations[0].trace)
+
+
+class MislabellingShop(Shop):
+    def sell(self):
+        self.stock["tea"].copy()
+        label = "tee"
+        self.stock = {label: [1]}
+
+
+def test_an_exception_shows_the_last_change_of_its_variable_with_the_local_input():
+    system = ObjectSystem(["a"], MislabellingShop, events={"sell": MislabellingShop.sell})
+
+    trace = check(system, bounds=Bounds({"sell": 2})).violations[0].trace
+
+    assert quoted(trace) == ['label = "tee"', "self.stock = {label: [1]}"]
+
+
+class HesitantShop(Shop):
+    async def sell(self):
+        if self.stock:
+            await asyncio.sleep(1)
+        self.stock["tea"].clear()
+
+
+def test_a_resumed_handler_shows_its_wait_and_the_check_before_it():
+    assert quoted(sold_out(HesitantShop)) == ["if self.stock:", "await asyncio.sleep(1)", 'self.stock["tea"].clear()']
+
+
+class Diary:
+    def __init__(self, name, node):
+        self.text = Path("diary").read_text() if Path("diary").exists() else "new"
+
+    def write(self):
+        Path("diary").write_text("")
+        self.text = "written"
+
+
+def test_a_loss_at_a_restart_shows_the_write_before_it():
+    def has_text(nodes):
+        return bool(nodes["a"].text)
+
+    system = ObjectSystem(["a"], Diary, events={"write": Diary.write})
+    report = check(system, bounds=Bounds({"write": 1, "restarts": 1}), properties=[has_text])
+
+    assert quoted(report.violations[0].trace)[0] == 'Path("diary").write_text("")'
+    assert sourced_steps(report.violations[0].trace)[2][0][1] == 'Path("diary").write_text("")'
+
+
+def test_the_values_of_an_assert_under_pytest_have_their_own_lines():
+    def unvisited(nodes):
+        assert nodes["a"].visits < 1
+
+    system = ObjectSystem(["a"], Shop, events={"sell": Shop.sell})
+    reason = check(system, bounds=Bounds({"sell": 1}), properties=[unvisited]).violations[0].trace.violation.reason
+
+    assert reason.startswith("assert 2 < 1 (test_blame.py:")
+    assert reason.details[0].startswith("where 2 = Shop(")
+
+
+@pytest.mark.parametrize("library", ["mod/raft@v1.7.0/log.go", "go/src/log/log.go"])
+def test_a_panic_in_a_library_names_the_users_call_first(library, tmp_path):
+    (tmp_path / "go/src/runtime/proc.go").mkdir(parents=True)
+
+    text = failure_text("panic", f"{tmp_path / library}:3 in Get\n{tmp_path}/src/main.go:7 in main")
+
+    assert text == "panic (main.go:7 in main; raised at log.go:3 in Get)"

@@ -25,7 +25,7 @@ def test_a_hang_folds_no_fault_operator_event_or_step_of_its_loop():
     trace = Trace("", ("a", "b"), {}, steps, Violation("recovers", "stuck", 12), {FAULTS_END: "1"}, loop=9)
 
     assert idle_ranges(trace) == [range(2, 5), range(7, 10)]
-    assert hang_lines(trace) == ["Faults: drop Ping a -> b (step 5)", "Never delivered: Ack a -> b (sent in step 1)"]
+    assert hang_lines(trace) == ["Faults: drop Ping a -> b (step 5)", "Lost earlier: Ack a -> b (sent in step 1)"]
 
 
 def test_connections_are_folded_unless_they_change_a_field():
@@ -72,7 +72,7 @@ def test_lost_messages_are_counted_also_between_healthy_nodes_and_if_they_are_se
     steps = first, again, TraceStep(StepKind.DELIVER, "deliver", "c", 2)
     trace = Trace("", ("a", "b", "c"), {}, steps, Violation("recovers", "stuck", 3), {FAULTS_END: "1", "waiting": "b"})
 
-    assert hang_lines(trace) == ["Never delivered: Ping a -> b (sent in step 1); and 1 more"]
+    assert hang_lines(trace) == ["Lost earlier: Ping a -> b (sent in step 1); and 1 more"]
 
 
 def test_a_long_recovery_shows_one_step_of_each_kind():
