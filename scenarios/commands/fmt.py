@@ -44,7 +44,11 @@ def command(paths: tuple[Path, ...], only_check: bool, upgrade: bool, skip_other
                 continue
             formatted = format_text(before, str(path))
             if upgrade and not formatted.diagnostics:
-                text = with_headers(str(path), formatted.text, {"format": str(NEWEST_FORMAT)})
+                try:
+                    text = with_headers(str(path), formatted.text, {"format": str(NEWEST_FORMAT)})
+                except UsageError as error:
+                    errors.append(f"{path}: error: {error}")
+                    continue
                 loaded = load(path, text=text)
                 if text != formatted.text and not loaded.errors:
                     click.echo(

@@ -5,11 +5,14 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping
 
+from checker.errors import UsageError
 from scenarios.language.layout import Block, SourceLine, read_layout, split_lines
 from scenarios.language.loaded import Instance
+from scenarios.language.text import split_at, words_in
 
 _DECLARATIONS = ("define", "use")
-_KNOWN_BUG_LINE = re.compile(r"^(\s*known-bug\s*:\s*line\s+)(\d{1,9})\b")
+_KNOWN_BUG = re.compile(r"\s*known-bug\s*:\s*(?:line\s+(?P<number>\d{1,9})\b|(?:line\s+)?\$(?P<parameter>\w+))")
+_PARAMETERS = re.compile(r"(\s*param\s*:([^=]*)=)(.*)")
 _PLAIN_LINE = re.compile(
     r"^(crash|deliver|drop|duplicate|elect|flush|heal|heartbeat|isolate|restart|settle|timeout)\b.*$", re.MULTILINE
 )
@@ -66,13 +69,46 @@ def with_headers(path: str, text: str, headers: Mapping[str, str]) -> str:
             lines[line.number - 1] = f"{key}: {value}  {line.comment or ''}".rstrip()
     missing = [f"{key}: {value}" for key, value in headers.items() if key not in places]
     end = header[-1].number if header else 0
-    above = [renumber(line, lambda old: old + len(missing) if old > end else old) for line in lines[:end]]
-    return _joined([*above, *missing, *lines[end:]])
+    lines[end:end] = missing
+    return _joined(renumber(lines, lambda old: old + len(missing) if old > end else old))
 
 
-def renumber(line: str, new_number: Callable[[int], int]) -> str:
-    """Return *line* with the new number of N if it is `known-bug: line N`, and otherwise unchanged."""
-    return _KNOWN_BUG_LINE.sub(lambda match: f"{match[1]}{new_number(int(match[2]))}", line)
+def renumber(lines: list[str], new_number: Callable[[int], int]) -> list[str]:
+    """Return *lines* with the new number of N in `known-bug: line N`. N may be a parameter.
+
+    Raise UsageError if that parameter must change, and has another use.
+    """
+    bug = next(filter(None, map(_KNOWN_BUG.match, lines)), None)
+    if bug is None:
+        return lines
+
+    def moved(text: str) -> str:
+        return re.sub(r"\b\d{1,9}\b", lambda number: str(new_number(int(number[0]))), text, count=1)
+
+    if bug["number"]:
+        return [moved(line) if line == bug.string else line for line in lines]
+    name = bug["parameter"]
+    changed = [_with_changed_parameter(line, name, moved) for line in lines]
+    uses = re.findall(rf"(?m)\${name}\b|(?:^assume *:| when )[^;#\n]*\b{name}\b", _joined(lines))
+    if changed != lines and len(uses) > 1:
+        raise UsageError(
+            f"the line of `known-bug:` would move, and `{name}` has another use; give it its own parameter"
+        )
+    return changed
+
+
+def _with_changed_parameter(line: str, name: str, change: Callable[[str], str]) -> str:
+    """Return *line* with *change* applied to each value of the parameter *name*, if it declares that."""
+    code = split_at(line, "#")[0]
+    match = _PARAMETERS.match(code)
+    if match is None or name not in (names := match[2].split()):
+        return line
+    separator, rows = "," if len(names) == 1 else ";", []
+    for row in split_at(match[3], separator):
+        cells = words_in(row)
+        start, end = cells[names.index(name)].span() if len(cells) == len(names) else (0, len(row))
+        rows.append(row[:start] + change(row[start:end]) + row[end:])
+    return match[1] + separator.join(rows) + line[len(code) :]
 
 
 def _verb(block: Block) -> str:

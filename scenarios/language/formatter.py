@@ -14,6 +14,7 @@ from typing import Literal, TypeAlias
 
 from attrs import evolve, frozen
 
+from checker.errors import UsageError
 from scenarios.language.diagnostics import Diagnostic, Severity
 from scenarios.language.editing import renumber
 from scenarios.language.layout import HEADER_LINE, SourceLayout, SourceLine, read_layout
@@ -61,7 +62,10 @@ def format_text(text: str, path: str = "<text>") -> Formatted:
         numbers[line.number] = len(result)
     while result and not result[-1]:
         result.pop()
-    return Formatted("".join(renumber(line, lambda old: numbers.get(old, old)) + "\n" for line in result))
+    try:
+        return Formatted("".join(f"{line}\n" for line in renumber(result, lambda old: numbers.get(old, old))))
+    except UsageError as error:
+        return Formatted(text, (Diagnostic(Severity.ERROR, str(error), Span(path, 1, 1, 1)),))
 
 
 def _with_two_spaces(layout: SourceLayout) -> list[SourceLine]:

@@ -18,6 +18,7 @@ from checker.traces.files import write_file
 from checker.traces.recorder import print_output_of, stop_before_blamed_step
 from checker.traces.trace import Trace
 from scenarios.language.diagnostics import render_all
+from scenarios.language.editing import renumber
 from scenarios.language.files import read_text
 from scenarios.language.layout import split_lines
 from scenarios.language.loaded import Instance, LoadedFile
@@ -257,12 +258,15 @@ def _update(path: str, recordings: Collection[Recording]) -> None:
             by_line.setdefault(span.line, recording)
     if not by_line:
         return
+    growth: dict[int, int] = {}
     for number in sorted(by_line, reverse=True):
         end = number
         while end < len(lines) and lines[end].lstrip().startswith("|"):
             end += 1
         indent = lines[number][: len(lines[number]) - len(lines[number].lstrip())] if end > number else "  "
         lines[number:end] = [f"{indent}| {line}" for line in by_line[number].lines]
+        growth[number] = len(by_line[number].lines) - (end - number)
+    lines = renumber(lines, lambda old: old + sum(added for number, added in growth.items() if number < old))
     write_file(path, "\n".join(lines) + "\n")
 
 
