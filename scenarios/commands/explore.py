@@ -61,14 +61,15 @@ def command(
     raftframe explore vote.scenario --at 5 --mutant forgets_vote_on_restart
     raftframe explore --system lock.py:workers --invariant lock.py:mutual_exclusion
     """
+    from scenarios.dialects import STANDARD_SYSTEM
     from scenarios.explorer.server import ExplorerServer
     from scenarios.language.settings import settings_of
 
-    project = settings_of(Path.cwd()) if file is None and reference is None and app is None else None
+    project = settings_of(Path.cwd()) if file is None and reference in (None, STANDARD_SYSTEM) and not app else None
     if project is not None:  # the run is a scenario, which takes the rest from the table itself
         app, system = (one and project.seen_from(Path.cwd(), one) for one in (project.app, project.system))
-        reference = system if state_map is None else None
-    if reference is None or file is not None:
+        reference = reference or (system if state_map is None else None)
+    if reference in (None, STANDARD_SYSTEM) or file is not None:
         _refuse(invariant=bool(invariants), needed="--system without a FILE; a FILE has `invariant:` in its header")
         _refuse(network=network not in (None, "unordered"), needed="--system FILE.py:NAME without a FILE")
         _refuse(at=file is None and at_line is not None, needed="a FILE")

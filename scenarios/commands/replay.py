@@ -156,7 +156,7 @@ def _replay_trace(
             options, mutant=None if ":" in state_map else state_map, own_rules=state_map if ":" in state_map else None
         )
     if reference is not None:
-        options = evolve(options, reference=reference)
+        options = options.with_system(reference)
     chosen = dict(setting_pairs(options.settings)) | dict(settings)
     options = evolve(options, settings=tuple(map("=".join, chosen.items())))
     with subject_of(options.validated()) as subject:

@@ -59,7 +59,7 @@ def command(form: OutputFormat, **values: Any) -> None:
     raftframe check --bound timeouts=2 --system adapter.py:raft
     """
     stop = click.get_current_context().with_resource(ended_by_ctrl_c())
-    options = CheckOptions(**values).in_project().validated()
+    options = CheckOptions(**values).with_system(values["reference"]).in_project().validated()
     if options.coverage and options.reduce is None:
         options = evolve(options, reduce="none")
     raise click.exceptions.Exit(EXIT_CODES[_check(options, form, stop)])
@@ -186,4 +186,5 @@ def read_command_line(line: str) -> CheckOptions:
         values = command.make_context("check", shlex.split(line)[2:]).params
     except (ValueError, click.ClickException) as error:
         raise UsageError(f"{line!r} is no call of `raftframe check`: {error}") from error
-    return CheckOptions(**{name: value for name, value in values.items() if name not in ("as_json", "form")})
+    options = CheckOptions(**{name: value for name, value in values.items() if name not in ("as_json", "form")})
+    return options.with_system(options.reference)

@@ -102,6 +102,7 @@ class CheckOptions:
 
     start_file: Path | None = None
     ruled_out: tuple[str, ...] = ()  # `without` of the project, which only a search without bounds takes
+    names_built_in: bool = False  # `--system builtin`, which leaves `reference` None
     # fmt: off
     reference: str | None = _flag(
         None, "--system FILE.py:NAME", RUNS, "Your Raft or other system (default: the project's).",
@@ -287,6 +288,15 @@ class CheckOptions:
         _ = self.state_map, self.searches  # each raises UsageError
         return self
 
+    def with_system(self, name: str | None) -> CheckOptions:
+        """Return the options for `--system` *name*, which may be one of the bare names that `run` takes."""
+        from scenarios.dialects import NAMED_SYSTEMS, STANDARD_SYSTEM
+
+        if name == STANDARD_SYSTEM and not self.start_file:
+            return evolve(self, reference=None, names_built_in=True)
+        reference = NAMED_SYSTEMS[name][1] if name and name in NAMED_SYSTEMS else name
+        return evolve(self, reference=reference, names_built_in=False)
+
     def in_project(self) -> CheckOptions:
         """Return the options with what `[tool.raftframe]` adds, if it is about the same application or system."""
         from scenarios.language.loaded import Header
@@ -294,6 +304,8 @@ class CheckOptions:
 
         here = Path.cwd()
         settings = None if self.start_file else settings_of(here)
+        if settings is not None and settings.system and self.names_built_in:
+            return self
         wants_ours = not self.reference and (self.state_map or self.options or self.operations)
         given = Header(
             system=self.reference,
@@ -330,6 +342,7 @@ class CheckOptions:
     def command_line(self) -> str:
         """Return the command that finds the counterexample again."""
         words = ["raftframe", "check", *filter(None, [self.start_file])]
+        words += ["--system", "builtin"] if self.names_built_in else []
         for row, value in self._given():
             for one in (value if isinstance(value, tuple) else [value]) if row.repeats else ():
                 words += [row.name] if one is True else [row.name, one]
