@@ -90,6 +90,8 @@ class ScenarioSession:
             self._text = with_headers(
                 self.path, self._text, {"system": reference_for(Path(self.path), str(instance.header.system_flag))}
             )
+        if instance.header.system and instance.header.app:
+            self._text = with_headers(self.path, self._text, {"app": instance.header.app})
         if instance.header.replaced_settings:
             self._text = with_headers(self.path, self._text, {"settings": settings_text(instance.header.settings)})
         self._instance = self._load(self._text)

@@ -290,6 +290,12 @@ class _Loader:
         own = self._vocabulary_for(headers)
         check_keys(headers, own)
         header = self._with_system(read_header(headers, own, choice.binding, self._shared_invariants(headers)))
+        is_adapted = header.system and "app" in own.headers and not own.is_open
+        if is_adapted and header.app and (header.format < 3 or header.invariants):
+            line = header.lines.get("app") or header.lines["invariant"]
+            self._error(
+                line, "header `app` has no meaning here", "on a RaftAdapter, it needs `format: 3` and no `invariant:`"
+            )
         known = values | builtin_parameters(header)
         for text in headers:
             self._check_header_variables(text.reader, known)

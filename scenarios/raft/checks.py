@@ -11,7 +11,7 @@ from scenarios.language.diagnostics import did_you_mean, suggest
 from scenarios.language.loaded import Header
 from scenarios.language.terms import Amount, Compare, Contains, Node, Number, Selector, Starts, Text, Value, Word
 from scenarios.language.tree import Crash, Eventually, RunUntil
-from scenarios.raft.store import HINT, is_operation
+from scenarios.raft.store import HINT, command_text, is_operation
 from scenarios.raft.tree import (
     Await,
     Client,
@@ -73,6 +73,11 @@ def first_word(words: Sequence[Value]) -> str:
     return words[0].value.partition(" ")[0] if words and isinstance(words[0], Text) else ""
 
 
+def known_text(words: Sequence[Value]) -> str:
+    """Return the text of *words*, with `...` for each part that is known only in the run."""
+    return "".join(word.value if isinstance(word, Text) else "..." for word in words)
+
+
 def uses_the_bank(nodes: Iterable[Node]) -> bool:
     """Check whether a client sends a command of the bank."""
     words = (first_word(node.words) for node in nodes if isinstance(node, Client | VaryRequest))
@@ -81,10 +86,12 @@ def uses_the_bank(nodes: Iterable[Node]) -> bool:
 
 def check_store_commands(entries: Sequence[AssembledStatement], header: Header) -> None:
     """Report each command of a file in format 3 that the key-value store does not have."""
+    if header.format < 3 or header.app:
+        return
     for entry in entries:
         for node in entry.nodes:
-            if header.format >= 3 and isinstance(node, Client | VaryRequest) and node.words and not node.repeats:
-                text = "".join(word.value if isinstance(word, Text) else "..." for word in node.words)
+            if isinstance(node, Client | VaryRequest) and node.words and not node.repeats:
+                text = command_text(node.words, known_text, has_store=True)
                 if first_word(node.words) and not is_operation(text):
                     entry.reader.error(f"unknown operation `{text}`", node.words[0].span, HINT)
 

@@ -9,11 +9,11 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from functools import partial
-from typing import ClassVar, Final
+from typing import Any, ClassVar, Final
 
 from attrs import evolve
 
-from checker.model.properties import Property
+from checker.model.properties import Monitor, Property
 from checker.model.system import Local, State, Step
 from checker.raft.operations.control import RaftControl
 from checker.raft.view import ServerView
@@ -29,6 +29,7 @@ from scenarios.runner.cluster.controlled import Cluster, Link, ObservedViolation
 from scenarios.runner.cluster.messages import Envelope, Matcher
 from scenarios.runner.cluster.trace_recorder import ReplayableEvent, StepCause, Wording, name_of
 from scenarios.runner.cluster.values import Plain
+from scenarios.runner.cluster_state import ClusterState
 
 LINEARIZABLE: Final = "linearizable"
 RESEND: Final = "resend"
@@ -43,6 +44,7 @@ class RaftCluster(Cluster, ABC):
     setup: RaftSetup
     clock: RaftClock
     control: RaftControl
+    commit_monitor: ClassVar[Monitor]  # it remembers the committed entries, which a snapshot hides
     late_properties: ClassVar[tuple[str, ...]] = (LINEARIZABLE,)
 
     def __init__(
@@ -98,12 +100,19 @@ class RaftCluster(Cluster, ABC):
         """Check whether *name* would append a command. Unlike a client, this asks a server of any role."""
 
     @abstractmethod
-    def index_in(self, log: Log, operation: str) -> int | None:
-        """Return the index of *operation* in *log*, or in its snapshot, or None."""
+    def index_in(self, log: Log, operation: str, history: Any = None) -> int | None:
+        """Return the index of *operation* in *log*, or in its snapshot, or None.
 
-    def has_executed(self, name: str, operation: str) -> bool | None:
+        *history* is the state of `commit_monitor` in a search.
+        """
+
+    def has_executed(self, state: ClusterState, name: str, operation: str) -> bool | None:
         """Check whether *operation* has taken effect at *name*. Return None if its index tells that."""
         return None
+
+    def application_state(self, state: ClusterState, name: str) -> Plain:
+        """Return the state of the application at *name*, which is up."""
+        return state.read(name, "state")
 
     def _carry_out(self, name: str, before: State, step: Step) -> list[fx.Reply]:
         """Start and stop the timers of *name* after *step*, and return its replies to clients."""
@@ -213,7 +222,8 @@ class RaftCluster(Cluster, ABC):
         )
         place = len(self.run.moves)
         words = self._words_when_repeated(operation)
-        self.record_request(request_event(operation.client, words, name, operation.serial))
+        label = self._name_in_replay(operation, words)
+        self.record_request(request_event(operation.client, words, name, operation.serial, label))
         self._requests_in_progress.append(place)
         try:
             has_effect = self._submit(name, operation, cause)
@@ -228,6 +238,12 @@ class RaftCluster(Cluster, ABC):
         self.recorder.act(
             "client", str(request.server), text=request.text, payload=request.payload, serial=request.serial
         )
+
+    def _name_in_replay(self, operation: Operation, words: str) -> str | None:
+        """Return the scenario's name for a new command. A condition may refer to it, and a `read` returns it."""
+        sent = self.clients.operations.values()
+        first = next(call for call in sent if (call.client, call.serial) == (operation.client, operation.serial))
+        return None if words.startswith(AGAIN) or "#" in first.name else first.name
 
     def _words_when_repeated(self, operation: Operation) -> str:
         """Return the words for *operation* in a replay of the events so far.
@@ -338,8 +354,7 @@ class RaftCluster(Cluster, ABC):
         return super()._take_down(name, how)
 
 
-def request_event(client: str, words: str, name: str, serial: int) -> ReplayableEvent:
+def request_event(client: str, words: str, name: str, serial: int, label: str | None = None) -> ReplayableEvent:
     """Return the event that *client* sends a command to *name*. *words* are the command as a line writes it."""
-    return ReplayableEvent(
-        "client", name, text=f"client {client} {words} to {name}", payload=(client, words), serial=serial
-    )
+    text = f"client {client} {words} to {name}" + (f" as {label}" if label else "")
+    return ReplayableEvent("client", name, text=text, payload=(client, words, label), serial=serial)

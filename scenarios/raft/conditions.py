@@ -23,11 +23,12 @@ from scenarios.language.terms import Selectors
 from scenarios.raft import tree as raft
 from scenarios.raft.cluster import RaftCluster
 from scenarios.raft.setup import RaftSetup, shown_value
+from scenarios.raft.store import contents
 from scenarios.raft.unstarted import why_not_started
 from scenarios.runner.cluster.values import Plain, compares, contains, starts
 from scenarios.runner.cluster_state import ClusterState
 from scenarios.runner.conditions import Conditions, describe_expected
-from scenarios.runner.errors import NotReached, Unresolved
+from scenarios.runner.errors import NeedsRun, NotReached, Unresolved
 from scenarios.runner.resolving import Resolver
 
 _ROLE_VALUES: Final = ("leader", "follower", "candidate", "precandidate", "crashed", "stopped", "not started")
@@ -79,7 +80,11 @@ class RaftResolver(Resolver):
             return self.state.down[name]
         if ref.name == "state" and ref.path and name in self.state.down:
             raise Unresolved(f"{name} is {self.state.down[name]}, and has no application state")
-        return super().read(name, ref)
+        cluster, state = cast(RaftCluster, self.state.origin), self.state
+        if not cluster.setup.reads_application(ref):
+            return super().read(name, ref)
+        value = None if name in state.down else cluster.application_state(state, name)
+        return self.follow_path(name, ref, contents(value or ()) if cluster.setup.has_store else value)
 
     def shown(self, value: Plain) -> str:
         return shown_value(value)
@@ -117,7 +122,8 @@ class RaftConditions(Conditions):
         match actual, value:
             case Log(), Command() if cast(RaftSetup, self.state.setup).is_portable:
                 operations = self._cluster.clients.operations.values()
-                return any(self._cluster.index_in(actual, sent.name) for sent in operations if sent.command == value)
+                names = (sent.name for sent in operations if sent.command == value)
+                return any(self._cluster.index_in(actual, name, self.state.history) for name in names)
             case Log(), Command():
                 return any(entry.command == value for entry in actual)
             case Log(), "noop":
@@ -174,7 +180,10 @@ class RaftConditions(Conditions):
         return tuple(name for name in self.state.names if name not in self.state.down)
 
     def _on_OutcomeIs(self, atom: raft.OutcomeIs) -> str | None:
-        operations = cast(RaftCluster, self.context.cluster("outcomes of operations")).clients.operations
+        try:
+            operations = cast(RaftCluster, self.context.cluster("outcomes of operations")).clients.operations
+        except NeedsRun as error:
+            raise NeedsRun(f"{error}; for a write, use `s1 has applied {atom.operation}`") from None
         if atom.outcome == "started":
             problem = why_not_started(atom.operation, operations)
             return problem if not atom.negated else None if problem else f"{atom.operation} has started"
@@ -204,17 +213,19 @@ class RaftConditions(Conditions):
 
     @property
     def _cluster(self) -> RaftCluster:
-        return cast(RaftCluster, self.context.cluster("the commands of clients"))
+        return cast(RaftCluster, self.state.origin)
 
     def _on_Has(self, atom: raft.Has) -> str | None:
         for name in self.resolver.servers(atom.servers):
             for operation in atom.operations:
-                is_executed = self._cluster.has_executed(name, operation) if atom.stage == "applied" else None
+                is_executed = (
+                    self._cluster.has_executed(self.state, name, operation) if atom.stage == "applied" else None
+                )
                 if is_executed is not None:
                     if not is_executed:
                         return f"{name} has not executed {operation}"
                     continue
-                index = self._cluster.index_in(self.state.read(name, "log"), operation)
+                index = self._cluster.index_in(self.state.read(name, "log"), operation, self.state.history)
                 if (index is None) != (atom.stage == "lacking"):
                     return (
                         f"{name} {'lacks' if index is None else 'has'} the entry that the scenario calls `{operation}`"
@@ -225,5 +236,8 @@ class RaftConditions(Conditions):
         return None
 
     def _on_TakesCommands(self, atom: raft.TakesCommands) -> str | None:
-        names = self.resolver.servers(atom.servers)
-        return next((f"{name} takes no command" for name in names if not self._cluster.appends_commands(name)), None)
+        cluster, names = (
+            cast(RaftCluster, self.context.cluster("`takes commands`")),
+            self.resolver.servers(atom.servers),
+        )
+        return next((f"{name} takes no command" for name in names if not cluster.appends_commands(name)), None)

@@ -89,7 +89,7 @@ SYNONYMS: Final = {
         "snapshot": "snapshotindex",
         "state": "value",
         "term": "currentterm",
-        "voted_for": "vote votedfor",
+        "voted_for": "votedfor",
         "votes": "votesgranted",
     },
     "message type": {

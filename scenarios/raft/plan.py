@@ -5,10 +5,13 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, cast
 
+from checker.model.properties import Monitor
 from checker.search.report import Counterexample
+from scenarios.language import terms
+from scenarios.raft.cluster import RaftCluster
 from scenarios.raft.setup import RaftSetup
-from scenarios.raft.store import HINT, is_operation
-from scenarios.raft.tree import VaryRequest
+from scenarios.raft.store import HINT, command_text, is_operation
+from scenarios.raft.tree import Has, VaryRequest
 from scenarios.runner.counterexample import CounterexampleFile
 from scenarios.runner.errors import ActionError
 from scenarios.runner.exploration import Plan
@@ -22,11 +25,20 @@ class RaftPlan(Plan):
         """True if commands are operations of the key-value store."""
         return cast(RaftSetup, self.run.setup).has_store
 
+    def monitor_for(self, condition: terms.Condition) -> Monitor | None:
+        """A condition that looks for a command needs the committed entries, since a snapshot may hide it."""
+        is_needed = any(map(self.finds_commands, terms.walk(condition)))
+        return cast(RaftCluster, self.run.cluster).commit_monitor if is_needed else None
+
+    def finds_commands(self, part: terms.Node) -> bool:
+        """Check whether *part* of a condition looks for a client's command in a log."""
+        return isinstance(part, Has) or (isinstance(part, terms.Contains) and part.left.name == "log")
+
     def command_of(self, item: VaryRequest) -> str:
         """Return the text of the command in *item*. For the store, the default is `write`."""
         if not item.words and not self.has_store:
             raise ActionError("vary client: add a command, as in `client c1 credit 10`")
-        text = self.run.resolver().text(item.words) if item.words else "write"
+        text = command_text(item.words, self.run.resolver().text, self.has_store) if item.words else "write"
         if not item.repeats:
             self._validate(text)
         return text

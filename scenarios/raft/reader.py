@@ -101,6 +101,11 @@ class RaftLineReader(LineReader):
             self.error("a joint configuration has only servers", span, "write: [s1 s2 | s1]")
         return Voters(tuple(servers[: len(first)]), None if second is None else tuple(servers[len(first) :]), span=span)
 
+    def _field(self, span: Span, *parts: Any) -> FieldRef:
+        """Read a field. The built-in Raft also takes an adapter's name for `voted_for`."""
+        ref = super()._field(span, *parts)
+        return evolve(ref, name="voted_for") if ref.name == "vote" and self._closed(self.vocabulary.fields) else ref
+
     def _state_is(self, span: Span, *parts: Any) -> Condition:
         """Read `s1 is leader` or `op1 is ok`. The subject decides: a server has a role, an operation an outcome."""
         subject, negated, word = parts[0], parts[-2] is not None, parts[-1]

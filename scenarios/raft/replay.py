@@ -25,9 +25,9 @@ class RaftReplayer(Replayer):
             case "heartbeat" if cluster.leads(name):
                 cluster.fire(name, Timer.HEARTBEAT)
             case "client" if cluster.is_up(name):
-                client, words = event.payload
+                client, words, label = event.payload
                 try:
-                    operation = self._begin_operation(client, words, event.serial)
+                    operation = self._begin_operation(client, words, event.serial, label)
                 except (ValueError, ActionError):
                     return False
                 cluster.ask(operation, name)
@@ -35,15 +35,13 @@ class RaftReplayer(Replayer):
                 return super()._at(name, event)
         return True
 
-    def _begin_operation(self, client: str, words: str, serial: int) -> Operation:
-        clients = self.cluster.clients
-        if words.startswith(AGAIN):
-            return clients.repeat_operation(client, words.removeprefix(AGAIN), None, follow=False)
-        if serial and clients.words_to_repeat(client, serial) is not None:
-            return clients.repeat_operation(client, f"{client}#{serial}", None, follow=False)
-        return clients.begin(
-            client, self.cluster.setup.parse(unquoted(words)), words, None, follow=False, serial=serial
-        )
+    def _begin_operation(self, client: str, words: str, serial: int, name: str | None = None) -> Operation:
+        clients, setup = self.cluster.clients, self.cluster.setup
+        again = words if words.startswith(AGAIN) else clients.words_to_repeat(client, serial)
+        if again is not None:
+            return clients.repeat_operation(client, again.removeprefix(AGAIN), name, follow=False)
+        command = setup.named(setup.parse(unquoted(words)), name)
+        return clients.begin(client, command, words, name, follow=False, serial=serial)
 
     def _move_message(self, event: ReplayableEvent, name: MessageName) -> bool:
         if event.verb != RESEND:

@@ -11,6 +11,7 @@ from checker.raft.view import RaftReader, reader_of
 from checker.traces.trace import FieldChange
 from raftframe import Command, Log
 from raftframe.api import AppAPI
+from scenarios.language.terms import FieldRef, Key, Node
 from scenarios.runner.cluster.setup import Setup
 from scenarios.runner.cluster.values import MISSING, Plain, attribute_of, shown
 
@@ -33,6 +34,7 @@ class RaftSetup(Setup):
     traced_fields: ClassVar[Mapping[str, str]] = {
         "balance": "app",
         "state": "app",
+        "vote": "voted_for",
         "last": "log",
         "last_term": "log",
         "applied": "commit",
@@ -49,6 +51,12 @@ class RaftSetup(Setup):
     def named(self, operation: Hashable, name: str | None) -> Hashable:
         """Return *operation* as the servers get it, if its line calls it *name*."""
         return operation
+
+    def reads_application(self, part: Node) -> bool:
+        """Check whether *part* of a line reads the state of the `app:`, or a key of the store."""
+        if not isinstance(part, FieldRef) or part.name not in ("state", "balance"):
+            return False
+        return bool(part.path) and isinstance(part.path[0], Key) if self.has_store else self.application is not None
 
     def why_untimed(self) -> str | None:
         """Return why the servers have no usable clock, or None."""

@@ -23,7 +23,7 @@ from scenarios.raft import tree as raft
 from scenarios.raft.clients import Operation
 from scenarios.raft.cluster import RaftCluster
 from scenarios.raft.reader import written_command
-from scenarios.raft.store import HINT, is_operation
+from scenarios.raft.store import HINT, NO_VALUE, NOTHING, command_text, is_operation
 from scenarios.runner.cluster.pauses import ScenarioPausePoint
 from scenarios.runner.cluster.scheduler import FOREVER_MS
 from scenarios.runner.cluster.values import Plain, shown
@@ -189,9 +189,14 @@ def _name_of_leader(cluster: RaftCluster, leader: int | None) -> str:
     return cluster.names[leader]
 
 
+def text_of(run: RaftRun, statement: raft.Client) -> str:
+    """Return the command of *statement*."""
+    return command_text(statement.words, run.resolver().text, run.cluster.setup.has_store)
+
+
 def client(run: RaftRun, statement: raft.Client) -> None:
     """Give a command or a read to the chosen server. Without one, run until there is a stable leader first."""
-    cluster, control, text = run.cluster, run.cluster.control, run.resolver().text(statement.words)
+    cluster, control, text = run.cluster, run.cluster.control, text_of(run, statement)
     command = cluster.clients.sent(statement.client, text).operation if statement.repeats else parse(run, text)
     is_read = cluster.is_read(command)
     may_be_refused = is_read or (statement.outcome is not None and statement.outcome.word != "ok")
@@ -227,7 +232,7 @@ def client(run: RaftRun, statement: raft.Client) -> None:
 
 def begin(run: RaftRun, statement: raft.Client, *, follows: bool) -> Operation:
     """Return the new operation of *statement*. Its client may follow redirects."""
-    text, clients = run.resolver().text(statement.words), run.cluster.clients
+    text, clients = text_of(run, statement), run.cluster.clients
     if statement.repeats:
         operation = clients.repeat_operation(statement.client, text, statement.name, follows)
     elif run.cluster.setup.has_store and not is_operation(text):
@@ -278,7 +283,9 @@ def _problem(run: RaftRun, operation: Operation, expected: raft.Outcome) -> str 
     same = operation.outcome == expected.word or (expected.word == "failed" and operation.outcome == "refused")
     if not same:
         return actual
-    return actual if expected.values and run.resolver().text(expected.values) != operation.answer_text else None
+    is_missing = run.cluster.setup.has_store and operation.answer_text == NOTHING
+    answers = NO_VALUE if is_missing else (operation.answer_text,)
+    return actual if expected.values and run.resolver().text(expected.values) not in answers else None
 
 
 def await_(run: RaftRun, statement: raft.Await) -> None:

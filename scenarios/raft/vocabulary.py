@@ -45,7 +45,7 @@ BUILT_IN_RAFT: Final = evolve(
     | {"restart": evolve(VERBS["restart"], syntax="restart n [empty]", rule="start")},
     checks=(*ANY_RAFT.checks, checks.check_words, checks.check_given, checks.check_commands),
     needs_of=checks.needs_of,
-    fields=words.FIELDS,
+    fields={**words.FIELDS, "vote": None},
     budgets=words.BUDGETS,
     limits=(*ANY_RAFT.limits, "reads", "retries"),
     message_types=words.MESSAGE_TYPES,

@@ -248,7 +248,7 @@ CONDITIONS: Topic = {
     ("s1 is leader", "s1 is not follower"): "the role of a server: leader, follower, candidate, precandidate, learner",
     ("s2 is paused", "s2 s3 is running"): "the process of a server: running, paused, crashed, stopped",
     ("s1.term == 2", "all.term >= s1.term"): "a field; with several servers, each must satisfy the comparison",
-    ("s1.state.free >= 0", 's1.state["a"] == 1'): "a part of the state of your `app` or your adapter's node",
+    ("s1.state.free >= 0", 's1.state["a"] == 1'): "a part of your `app` or adapted node; a key of `put`",
     ("s1.log == [1 1 2]", "s1.log starts [1 1]"): "the terms of the log entries, index 1 first",
     ("s1.log contains op1", "s1.log contains 2"): "the log has the entry of this operation, or an entry of this term",
     ("s1 has op1", "s1 has committed op1", "s1 has applied op1", "s1 lacks op1"): "where commands are",

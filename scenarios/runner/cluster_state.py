@@ -21,7 +21,8 @@ class ClusterState:
     """All servers at one moment.
 
     `down` has the servers that are down, with the reason, and `paused` the paused ones. `own_fields` are those of
-    `Cluster.own_fields`.
+    `Cluster.own_fields`. `origin` is the cluster that has had this state, or at which its search began. In a search,
+    `history` is the state of `Plan.monitor_for`.
     """
 
     setup: Setup
@@ -29,6 +30,8 @@ class ClusterState:
     down: Mapping[str, str]
     paused: Collection[str]
     own_fields: Mapping[str, Mapping[str, Plain]] = field(factory=dict)
+    origin: Cluster | None = field(default=None, eq=False, repr=False)
+    history: object = None
 
     @property
     def names(self) -> tuple[str, ...]:
@@ -48,4 +51,4 @@ class ClusterState:
 def capture_state(cluster: Cluster) -> ClusterState:
     """Return the current state of *cluster*."""
     paused = tuple(cluster.pauses.paused)
-    return ClusterState(cluster.setup, dict(cluster.servers), dict(cluster.down), paused, cluster.own_fields)
+    return ClusterState(cluster.setup, dict(cluster.servers), dict(cluster.down), paused, cluster.own_fields, cluster)

@@ -8,6 +8,7 @@ Unresolved, for instance a key that a mapping does not have yet. The caller deci
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from enum import Enum
 
 from attrs import evolve, frozen
@@ -91,6 +92,18 @@ class Conditions:
                 return FailedCondition(condition, "the condition after `not` holds") if self.holds(part) else None
         label = self._atom(condition)
         return None if label is None else FailedCondition(condition, label)
+
+    def why_true(self, condition: terms.Condition, moment: str = "") -> str:
+        """Return the label of a violated `never`, with the fields and roles that *condition* reads."""
+        facts = []
+        for part in terms.walk(condition):
+            with suppress(ActionError):  # `or` has not needed this part
+                if isinstance(part, terms.FieldRef):
+                    for name in self.resolver.servers(part.servers):
+                        facts.append(f"{name}{part.text} is {self.resolver.shown(self.resolver.read(name, part))}")
+                elif isinstance(part, terms.RoleIs):
+                    facts += [f"{name} is {self._condition(name)}" for name in self.resolver.servers(part.servers)]
+        return f"the forbidden condition is true{moment}: {', '.join(dict.fromkeys(facts))}".removesuffix(": ")
 
     def _either(self, condition: terms.Or, parts: Iterable[terms.Condition]) -> FailedCondition | None:
         labels, unresolved = [], None

@@ -9,7 +9,8 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from functools import cached_property
+from contextlib import suppress
+from functools import cached_property, partial
 from pathlib import Path
 
 from attrs import evolve, field, frozen
@@ -21,15 +22,19 @@ from checker.traces.lines import one_line
 from checker.traces.minimise import Attempt, minimise
 from checker.traces.recording import describe_state
 from checker.traces.trace import Trace, Violation
-from scenarios.language.layout import split_lines
+from scenarios.language.header import builtin_parameters
+from scenarios.language.layout import split_lines, variables
 from scenarios.language.loader import load
+from scenarios.language.terms import Condition
 from scenarios.language.text import is_plain, is_string, name_in_line, quoted
+from scenarios.language.tree import Never
 from scenarios.runner.cluster.controlled import Cluster, ObservedViolation
 from scenarios.runner.cluster.trace_recorder import ReplayableEvent
 from scenarios.runner.dialect import Dialect, Handlers
 from scenarios.runner.errors import ActionError
 from scenarios.runner.execution import execute_instance
 from scenarios.runner.reporting import Sources
+from scenarios.runner.run import AnyRun, Watcher
 from scenarios.runner.setting_up import vocabulary_by_import
 from scenarios.runner.user_code import reference_for
 
@@ -103,6 +108,40 @@ def replay_attempt(
     return attempt
 
 
+@frozen
+class SavedCondition:
+    """An `always` or `never` of a search. Its line follows the first `start` events, which the scenario has taken.
+
+    Correct code may violate it without these events, unless the scenario has checked it from its start.
+    """
+
+    verb: str
+    text: str
+    start: int
+    is_from_start: bool
+
+    @classmethod
+    def of(cls, run: AnyRun, watcher: Watcher, condition: Condition) -> SavedCondition:
+        """Return *condition* for a search from the state of *run*, with the values of its variables."""
+        values = {**builtin_parameters(run.instance.header), **dict(run.instance.binding)}
+        text, bound = run.reporter.sources.text(condition.span), {**run.variables, **watcher.variables}
+        for match in reversed([*variables(text)]):
+            if match[1] in bound:
+                value = bound[match[1]]
+                is_text = isinstance(value, str) and value not in run.cluster.names
+                values[match[1]] = quoted(value) if is_text else run.resolver().shown(value)
+            text = text[: match.start()] + values.get(match[1], match[0]) + text[match.end() :]
+        verb = "never" if isinstance(watcher.statement, Never) else "always"
+        start = len(run.cluster.recorder.replayable_events)
+        return cls(verb, text, start, watcher.is_from_start or not start)
+
+    def line(self, event_count: int) -> str:
+        """Return the line for a file with this many events. `always` and `never` check only later steps."""
+        if self.start < event_count:
+            return f"{self.verb} {self.text}"
+        return f"expect not ({self.text})" if self.verb == "never" else f"expect {self.text}"
+
+
 @frozen(kw_only=True)
 class CounterexampleFile:
     """A minimised run on a new cluster, and the property that it violates.
@@ -115,11 +154,15 @@ class CounterexampleFile:
     violation: Violation
     properties: tuple[Property, ...] | None = None
     headers: Mapping[str, str] = field(factory=dict)
-    watch: str | None = None  # the `always` or `never` that stands for the property
+    watch: SavedCondition | None = None  # it stands for the property
 
     def __str__(self) -> str:
         """The text of the scenario file."""
-        lines = [*self._steps, self._expectation()] if self.watch is None else [self.watch, *self._steps]
+        lines = [*self._steps]
+        if self.watch is None:
+            lines.append(self._expectation())
+        else:
+            lines.insert(self.watch.start, self.watch.line(len(lines)))
         return "\n".join([*self._header(), "", *lines]) + "\n"
 
     def trace(self) -> Trace:
@@ -182,7 +225,7 @@ class ComparingFile(CounterexampleFile):
     def _kind(self) -> str:
         last = self.last
         if last.verb == "client":
-            return f"client {' '.join(last.payload)}"
+            return f"client {' '.join(last.payload[:2])}"
         return name_in_line(last.detail) if last.verb == "event" else last.verb
 
 
@@ -195,18 +238,18 @@ def counterexample_of(
     properties: Iterable[Property] | None = None,
     headers: Mapping[str, str] | None = None,
     place: Path | None = None,
-    watch: str | None = None,
+    watch: SavedCondition | None = None,
     is_minimal: bool = False,
 ) -> CounterexampleFile:
     """Minimise *events* to a scenario file that violates the property. *place* is the file that it is for.
 
-    *watch* is the line that checks the property, if it is an `always` or `never` of a search.
+    *watch* stands for the property, if that is an `always` or `never` of a search.
     A run that *is_minimal* keeps all its events: the search knows better which ones a real cluster needs.
     The file is run once, with *handlers*, which are `scenarios.runner.verbs.HANDLERS`.
     Raise ValueError if the events, or the file, do not violate the property on a new cluster.
     """
     checked_properties = setup.properties if properties is None else tuple(properties)
-    attempt = replay_attempt(setup, property_name, checked_properties)
+    headers = {**(headers or {}), **headers_of(setup, place)}
     numbered = [evolve(event, serial=0) for event in events]  # a file's clients number their own
     if property_name in ONLY_IN_SEARCHES:
         if not numbered:
@@ -215,11 +258,43 @@ def counterexample_of(
             setup=setup,
             events=tuple(numbered[:-1]),
             violation=Violation(property_name, "the next step is no pure function of its arguments", len(numbered)),
-            headers={**(headers or {}), **headers_of(setup, place)},
+            headers=headers,
             last=numbered[-1],
         )
         verify(compared, property_name, place, handlers)
         return compared
+    shrink = partial(_minimised_file, setup, numbered, property_name, checked_properties, headers, is_minimal)
+    if watch is None:
+        example = shrink()
+        if " " not in property_name:  # else it stands for a condition, and the reader must write the last line
+            verify(example, property_name, place, handlers)
+        return example
+    if watch.is_from_start:
+        with suppress(ValueError):  # the initial state, which no line checks, may violate it too
+            example = evolve(shrink(), watch=evolve(watch, start=0))
+            verify(example, watch.verb, place, handlers)
+            return example
+    example = CounterexampleFile(
+        setup=setup,
+        events=tuple(numbered),
+        violation=Violation(property_name, watch.text, len(numbered)),
+        headers={**headers, "minimised": "by the search"},
+        watch=watch,
+    )
+    verify(example, watch.line(len(numbered)).split()[0], place, handlers)
+    return example
+
+
+def _minimised_file(
+    setup: Dialect,
+    numbered: Sequence[ReplayableEvent],
+    property_name: str,
+    checked_properties: tuple[Property, ...],
+    headers: Mapping[str, str],
+    is_minimal: bool,
+) -> CounterexampleFile:
+    """Return the file with those events that the violation needs. Raise ValueError if there is no violation."""
+    attempt = replay_attempt(setup, property_name, checked_properties)
     replayed: list[int] = []
     injections, is_minimal = sum(event.verb == "inject" for event in numbered), is_minimal or not setup.may_shrink()
 
@@ -235,23 +310,13 @@ def counterexample_of(
         repeated = replay(setup, plainer, looking_for=property_name, properties=checked_properties)
     if repeated.violation is None:
         raise ValueError("the run does not fail when it is replayed")
-    example = CounterexampleFile(
+    return CounterexampleFile(
         setup=setup,
         events=repeated.events,
         violation=Violation(property_name, repeated.violation.reason, repeated.violation.step),
         properties=checked_properties,
-        headers={
-            **(headers or {}),
-            **headers_of(setup, place),
-            "minimised": "by the search" if is_minimal else str(minimised),
-        },
-        watch=watch,
+        headers={**headers, "minimised": "by the search" if is_minimal else str(minimised)},
     )
-    if watch is not None:
-        verify(example, watch.partition(" ")[0], place, handlers)
-    elif " " not in property_name:  # else it stands for a condition, and the reader must write the last line
-        verify(example, property_name, place, handlers)
-    return example
 
 
 def headers_of(setup: Dialect, place: Path | None) -> dict[str, str]:

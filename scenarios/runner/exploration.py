@@ -20,7 +20,7 @@ from checker.engine.watchdog import ProgressCallback, never_stop
 from checker.errors import UsageError
 from checker.explore import Counterexample as Violated
 from checker.explore import Limits, Report, check
-from checker.model.properties import ExactProperties, Invariant, Predicate, Property, whole_state
+from checker.model.properties import ExactProperties, Invariant, Monitor, Predicate, Property, whole_state
 from checker.model.state_space import EventFilter, GlobalState, make_state
 from checker.model.system import ActorId, Bounds, State, expect_events
 from checker.model.temporal import Eventually, EventuallyAlways, LeadsTo, TemporalProperty
@@ -41,7 +41,7 @@ from scenarios.runner.cluster.trace_recorder import ReplayableEvent
 from scenarios.runner.cluster.values import shown
 from scenarios.runner.cluster_state import ClusterState, capture_state
 from scenarios.runner.conditions import Conditions
-from scenarios.runner.counterexample import CounterexampleFile, counterexample_of, replayable_events_of
+from scenarios.runner.counterexample import CounterexampleFile, SavedCondition, counterexample_of, replayable_events_of
 from scenarios.runner.crashed import Down, WithCrashed, seeing_through, unwrapped
 from scenarios.runner.endless_file import endless_counterexample
 from scenarios.runner.errors import ActionError, NeedsRun, NotReached, Unresolved
@@ -71,7 +71,7 @@ class Plan:
     properties: list[Property] = field(factory=list)
     temporal: list[TemporalProperty] = field(factory=list)
     endings: dict[str, tree.Eventually | tree.Whenever] = field(factory=dict)  # by temporal property
-    watches: dict[str, str] = field(factory=dict)  # by property: the line that checks an `always` or `never` in a run
+    watches: dict[str, SavedCondition] = field(factory=dict)  # by property
     free_timers: bool = False  # they fire again and again
     sometimes: list[Predicate] = field(factory=list)
     prune: list[Predicate] = field(factory=list)
@@ -129,6 +129,10 @@ class Plan:
     def view(self) -> Callable[[ActorId, State], Hashable]:
         """Return what conditions see of a state. The checker evaluates each distinct combination of views once."""
         return whole_state
+
+    def monitor_for(self, condition: terms.Condition) -> Monitor | None:
+        """Return the monitor whose state *condition* needs beside the servers, if any."""
+        return None
 
     def bounds(self) -> Bounds:
         """Return the budget of each kind of event in the block. One without a `limit` gets a default, with a note."""
@@ -231,28 +235,28 @@ class Plan:
 
     def predicate(self, condition: terms.Condition, name: str) -> Predicate:
         """Return *condition* as a predicate on the states of the search."""
-        evaluator = self._evaluator(condition, {})
-        return Predicate(name, lambda views, _history: evaluator(views).holds_surely(condition), self.view())
+        evaluator, monitor = self._evaluator(condition, {}), self.monitor_for(condition)
+        return Predicate(name, lambda views, past: evaluator(views, past).holds_surely(condition), self.view(), monitor)
 
     def invariant(self, condition: terms.Condition, never: bool, name: str, variables: Variables) -> Invariant:
         """Return the invariant that *condition* holds always, or *never*, where it has a meaning."""
         evaluator, meaningful = self._evaluator(condition, variables), self.meaningful
 
-        def problem(views: Mapping[ActorId, State], _history: object) -> str | None:
+        def problem(views: Mapping[ActorId, State], history: object) -> str | None:
             try:
-                failed = evaluator(views).failed_part(condition)
+                failed = evaluator(views, history).failed_part(condition)
             except (Unresolved, NeedsRun):  # the latter only if a role has had no server so far
                 return None
             meaningful.add(name)
             if never:
-                return "it holds" if failed is None else None
+                return evaluator(views, history).why_true(condition) if failed is None else None
             return None if failed is None else failed.label
 
-        return Invariant(name, problem, self.view())
+        return Invariant(name, problem, self.view(), self.monitor_for(condition))
 
     def _evaluator(
         self, condition: terms.Condition, variables: Variables
-    ) -> Callable[[Mapping[ActorId, State]], Conditions]:
+    ) -> Callable[[Mapping[ActorId, State], object], Conditions]:
         """Return a function that makes an evaluator for a state of the search. Paused servers are those of the run.
 
         Raise NeedsRun if *condition* cannot be evaluated in a search.
@@ -263,12 +267,13 @@ class Plan:
         is_down = lru_cache(maxsize=None)(setup.is_down)
         _expect_only_servers(run, condition, variables)
 
-        def on(views: Mapping[ActorId, State]) -> Conditions:
+        def on(views: Mapping[ActorId, State], history: object) -> Conditions:
             servers = {str(actor): unwrapped(view) for actor, view in views.items()}
             down = {name: "crashed" for name, view in servers.items() if is_down(name, view)}
             restarted = {name for name in self.restarting() if not isinstance(views[setup.actors[name]], Down)}
             down |= {name: how for name, how in crashed.items() if name not in restarted}
-            return run.conditions_on(ClusterState(setup, servers, down, paused, own_fields), earlier=variables)
+            state = ClusterState(setup, servers, down, paused, own_fields, run.cluster, history)
+            return run.conditions_on(state, earlier=variables)
 
         return on
 
@@ -655,7 +660,8 @@ def _always(run: AnyRun, plan: Plan, watcher: Watcher, place: int) -> None:
     """Add the condition at *place* in the line of *watcher* as an invariant."""
     line = watcher.statement
     condition, verb = line.conditions[place], "never" if isinstance(line, tree.Never) else "always"
-    rest = [part for part in _parts(condition) if not isinstance(part, terms.InvariantHolds)]
+    parts = condition.parts if isinstance(condition, terms.And) else (condition,)
+    rest = [part for part in parts if not isinstance(part, terms.InvariantHolds)]
     if verb == "always" and not rest:
         return  # only invariants, which the search checks anyway
     names = (f"{verb} (line {line.span.line}.{number})" for number in count(place + 1))
@@ -666,13 +672,7 @@ def _always(run: AnyRun, plan: Plan, watcher: Watcher, place: int) -> None:
         )
     )
     plan.lines[name] = watcher, place
-    text = run.reporter.sources.text(condition.span)
-    if "$" not in text:
-        plan.watches[name] = f"{verb} {text}"
-
-
-def _parts(condition: terms.Condition) -> tuple[terms.Condition, ...]:
-    return condition.parts if isinstance(condition, terms.And) else (condition,)
+    plan.watches[name] = SavedCondition.of(run, watcher, condition)
 
 
 def _sometimes(run: AnyRun, plan: Plan, option: tree.Sometimes) -> None:

@@ -127,7 +127,10 @@ class Resolver:
         Raise Unresolved if the path leads through none or to a missing key, since that may change. Raise ActionError
         for an attribute that does not exist.
         """
-        value = self.state.read(name, ref.name)
+        return self.follow_path(name, ref, self.state.read(name, ref.name))
+
+    def follow_path(self, name: str, ref: terms.FieldRef, value: Plain) -> Plain:
+        """Return the part of the field's *value* that the path of *ref* selects."""
         for place, part in enumerate(ref.path):
             found = item_of(value, self.value(part.value)) if isinstance(part, terms.Key) else attribute_of(value, part)
             if found is MISSING:

@@ -63,6 +63,7 @@ class Watcher:
     variables: Variables
     meaningful: set[int] = field(factory=set)
     over: bool = False
+    is_from_start: bool = False  # no step precedes its line
 
 
 @frozen
@@ -401,7 +402,8 @@ class ScenarioRun(Generic[ClusterT]):
                     self.fail("always", failed.label, statement, part=failed.part)
             elif isinstance(statement, tree.Never) and failed is None:
                 watcher.over = True
-                self.fail("never", f"it holds after step {self.cluster.step_count}", statement, part=condition)
+                label = conditions.why_true(condition, f" after step {self.cluster.step_count}")
+                self.fail("never", label, statement, part=condition)
 
     # The end
 

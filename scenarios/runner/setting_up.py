@@ -73,7 +73,8 @@ def _folders(header: Header, path: str, state_map: str | None = None) -> Folders
     if header.system is not None:
         files = folders_of_files(reference for _key, reference in _references(header, path))
         beside = files[:-1] if files[-1] == Path.cwd() else files  # the scenario's folder comes before the current one
-        return tuple(dict.fromkeys((*beside, *folders_of(path))))
+        of_app = _folders(Header(app=header.app), path)
+        return tuple(dict.fromkeys((*beside, *of_app, *folders_of(path))))
     named = [name for name in (header.app, state_map or header.state_map, *header.invariants) if name and ":" in name]
     above = [(Path(path).resolve().parent / up).resolve() for up in map(folder_above, named) if up]
     return tuple(dict.fromkeys((*above, *folders_of(path)))) if named else ()
@@ -87,7 +88,8 @@ def errors_in_header(instance: Instance, *, state_map: str | None = None) -> Ite
         return
     if state_map is not None:
         yield SetupError.about("system", "--mutant and --state-map do not change a system of your own; leave them out")
-    for key, reference in _references(instance.header, instance.path):
+    app = [("app", instance.header.app)] if instance.header.app and ":" in instance.header.app else []
+    for key, reference in (*_references(instance.header, instance.path), *app):
         try:
             check_reference(key, reference, folders)
         except SetupError as error:

@@ -27,6 +27,7 @@ from scenarios.raft.recovery_scenario import recovery_scenario
 from scenarios.runner.cluster.trace_recorder import ReplayableEvent
 from scenarios.runner.counterexample import (
     ONLY_IN_SEARCHES,
+    SavedCondition,
     counterexample_of,
     headers_of,
     in_a_line,
@@ -72,7 +73,7 @@ def scenario_of_run(
     *,
     given: Iterable[ReplayableEvent] = (),
     properties: Iterable[Property] | None = None,
-    watch: str | None = None,
+    watch: SavedCondition | None = None,
 ) -> str:
     """Return the scenario of the events *given* and then those of *failure*, which violate the property *name*."""
     where: dict[str, Any] = {"handlers": HANDLERS, "headers": {"generated": generated}, "place": place}

@@ -30,8 +30,10 @@ from checker.raft.view import LEADER, ServerView
 from raftframe import Log
 from raftframe import effects as fx
 from raftframe import events as ev
+from raftframe.api.app import SupportsReadOnlyOperations
 from raftframe.effects import Timer
 from raftframe.membership import ChangeStyle
+from raftframe.values import copy_of
 from scenarios.raft.adapter.control import READ, AdaptedControl
 from scenarios.raft.adapter.nodes import AdaptedNodes
 from scenarios.raft.adapter.recorder import AdaptedRecorder
@@ -43,8 +45,12 @@ from scenarios.raft.verb_table import ONLY_BUILT_IN
 from scenarios.runner.cluster.controlled import Reaction, Scheduled
 from scenarios.runner.cluster.messages import Envelope
 from scenarios.runner.cluster.trace_recorder import StepCause
+from scenarios.runner.cluster.values import Plain
+from scenarios.runner.cluster_state import ClusterState
 from scenarios.runner.errors import ActionError, NothingToActOn, NotReached
 
+READ_FEATURES: Final = frozenset({"reads", "linearizable_reads"})
+"""With one of these, the read-only commands of an `app:` bypass the log, as on the built-in Raft."""
 ROUND_MS: Final = 50
 """The time between two timers of the scheduler."""
 STEPS_AFTER_VIOLATION: Final = 100
@@ -60,6 +66,7 @@ class AdaptedCluster(RaftCluster):
 
     system: RaftAdapter
     control: AdaptedControl
+    commit_monitor = state_machine_safety
     recorder_class = AdaptedRecorder
     late_properties: ClassVar[tuple[str, ...]] = ()  # the adapter has a monitor `linearizable`
 
@@ -82,7 +89,9 @@ class AdaptedCluster(RaftCluster):
 
     @property
     def omissions(self) -> tuple[str, ...]:
-        return (f"event loops pause only in the first {STEPS_WITH_PAUSES} steps",) * self.is_asyncio_in_suite
+        if self.setup.application is not None:
+            return ("the application is replayed on this Raft's log, without its invariants",)
+        return (f"event loops pause only in the first {STEPS_WITH_PAUSES} steps",) if self.is_asyncio_in_suite else ()
 
     def _make_nodes(self, states: Mapping[ActorId, State]) -> AdaptedNodes:
         self._nodes = AdaptedNodes(self.system, states)
@@ -255,22 +264,54 @@ class AdaptedCluster(RaftCluster):
         outcomes = self.outcomes(name, Local(UNGUARDED_COMMAND, self.local_event("command").number))
         return any(server_of(outcome.step.state).view.log != self.view(name).log for outcome in outcomes)
 
-    def index_in(self, log: Log, operation: str) -> int | None:
+    def index_in(self, log: Log, operation: str, history: Any = None) -> int | None:
         if operation not in self.entries:
             return None
         index, entry = self.entries[operation]
         if index > log.base_index:
             return index if may_hold(log, index, entry) else None
-        commits: Any = self.run.checks.memory.get(state_machine_safety.name, ())
+        commits: Any = self.run.checks.memory.get(state_machine_safety.name, ()) if history is None else history
         return index if any((commit.index, commit.entry) == (index, entry) for commit in commits) else None
 
-    def has_executed(self, name: str, operation: str) -> bool | None:
+    def has_executed(self, state: ClusterState, name: str, operation: str) -> bool | None:
         sent = self.clients.operations.get(operation)
         number = self.number_of(sent) if sent and "sessions" in self.system.features else None
-        return None if number is None else number in (self.read(name, "executed") or ())
+        return None if number is None else number in (state.read(name, "executed") or ())
+
+    def application_state(self, state: ClusterState, name: str) -> Plain:
+        """Replay the commands that *name* has applied. The Raft itself knows only their numbers."""
+        view = server_of(state.servers[name]).view
+        if view.executed is not None:
+            return self._state_after([self._numbers.get(("command", number)) for number in view.executed])
+        return self._state_after(self._writes_in(view.log, state.read(name, "applied"), state.history))
+
+    def _state_after(self, writes: list[str | None] | None) -> Plain:
+        """Return the state of the application after the named *writes*. That of the store is their list."""
+        if writes is None:
+            raise ActionError("the order of the writes is unknown; return `executed` from the adapter's server=")
+        app, commands = self.setup.application, [self.clients.operations[write].operation for write in writes if write]
+        if app is None:
+            return commands
+        state = copy_of(app.initial_state())
+        for command in commands:
+            state = app.apply(state, command).state
+        return state
 
     def is_read(self, operation: Hashable) -> bool:
+        if (app := self.setup.application) is not None:
+            has_reads = not READ_FEATURES.isdisjoint(self.setup.needs)
+            return has_reads and isinstance(app, SupportsReadOnlyOperations) and app.only_reads(operation)
         return operation == READ or (self.setup.header.format >= 3 and str(operation).startswith("get "))
+
+    def _response(self, name: str, operation: Operation, output: Confirmation) -> object:
+        """Return the answer to *operation*, which *name* has confirmed with *output*."""
+        app, view = self.setup.application, self.view(name)
+        if app is None:
+            return f"ok {self._answer(name, operation, output.value)}" if output.kind == READ else "ok"
+        last: Any = output.value if output.kind == READ else output.number
+        writes = [] if last is None else self._writes_up_to(view, last)
+        before = writes[:-1] if writes and output.kind != READ else writes
+        return app.apply(self._state_after(before), operation.operation).answer
 
     def _answer(self, name: str, read: Operation, last: Any) -> object:  # Any: the value in the user's reply
         """Return the answer to *read*, for which *name* has returned the command with the number *last*."""
@@ -280,25 +321,30 @@ class AdaptedCluster(RaftCluster):
         is_named = isinstance(latest, str) and "#" not in latest
         if read.operation == READ and (is_named or self.setup.header.format < 3):
             return latest
-        writes, operations = self._writes_up_to(self.view(name), last), self.clients.operations
+        writes = self._writes_up_to(self.view(name), last)
         if read.operation == READ:
             numbers = range(self.local_event("command").number)  # a line `command` makes a write without a client
             is_whole = self.view(name).executed or all(("command", number) in self._numbers for number in numbers)
             return len(writes) if writes and is_whole else latest
         if writes is None:
             raise ActionError(f"`get` cannot tell which writes precede {latest} in the log; use `write` and `read`")
-        return value_of(str(read.operation).split()[1], [operations[write].operation for write in writes if write])
+        return value_of(read.operation, self._state_after(writes))
 
     def _writes_up_to(self, view: ServerView, last: int) -> list[str | None] | None:
         """Return the names of the writes up to the command *last*, or None if their order is unknown."""
         if view.executed is not None and last in view.executed:
             return [self._numbers.get(("command", number)) for number in view.executed[: view.executed.index(last) + 1]]
         latest = self._numbers.get(("command", last))
+        earlier = self._writes_in(view.log, self.entries[latest][0] - 1) if latest in self.entries else None
+        return None if earlier is None else [*earlier, latest]
+
+    def _writes_in(self, log: Log, last_index: int, history: object = None) -> list[str | None] | None:
+        """Return the names of the writes in *log* up to *last_index*, or None if the entry of one is unknown."""
         writes = {write for (kind, _), write in self._numbers.items() if kind != READ}
-        if latest is None or writes - self.entries.keys():
+        if writes - self.entries.keys():
             return None
-        indexes = {self.index_in(view.log, write): write for write in writes}
-        return [*(indexes[index] for index in range(self.entries[latest][0]) if index in indexes), latest]
+        indexes = {self.index_in(log, write, history): write for write in writes}
+        return [indexes[index] for index in range(last_index + 1) if index in indexes]
 
     def number_of(self, operation: Operation) -> int | None:
         """Return the number that the command of *operation* has got in its first attempt, or None."""
@@ -320,7 +366,10 @@ class AdaptedCluster(RaftCluster):
         return Local(f"retry {event.number - first}", event.number)
 
     def _submit(self, name: str, operation: Operation, cause: StepCause) -> bool:
-        event = self.request_of(operation)
+        event, app = self.request_of(operation), self.setup.application
+        if app is not None and self.leads(name) and (problem := app.problem_with(operation.operation)):
+            self._deliver_replies(name, [fx.Reply(operation.client, operation.serial, fx.Refused(problem))])
+            return False
         if event.kind == "command" and self.is_misdirected(name):
             event = self.local_event(MISDIRECTED_COMMAND)
         if self._declines(name, event):
@@ -378,6 +427,6 @@ class AdaptedCluster(RaftCluster):
         for output in step.outputs:
             if isinstance(output, Confirmation) and (output.kind, output.number) in self._numbers:
                 operation = self.clients.operations[self._numbers[output.kind, output.number]]
-                answer = f"ok {self._answer(name, operation, output.value)}" if output.kind == READ else "ok"
+                answer = self._response(name, operation, output)
                 replies.append(fx.Reply(operation.client, operation.serial, fx.Done(answer)))
         return replies

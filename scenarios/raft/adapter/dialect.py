@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from importlib import import_module
 from typing import Any, ClassVar, Final
 
@@ -27,7 +27,7 @@ from scenarios.language.loaded import Header
 from scenarios.language.text import name_in_line
 from scenarios.language.vocabulary import ORIGINAL_VERBS, Vocabulary
 from scenarios.raft.adapter import verbs
-from scenarios.raft.adapter.cluster import AdaptedCluster
+from scenarios.raft.adapter.cluster import READ_FEATURES, AdaptedCluster
 from scenarios.raft.adapter.portable import is_in_suite, short_name
 from scenarios.raft.adapter.replacements import SWITCHES
 from scenarios.raft.adapter.replay import AdaptedReplayer
@@ -74,7 +74,17 @@ class AdaptedRaft(RaftDialect):
                 header = evolve(header, settings=(*header.settings, (name, str(value).lower())))
         super().__init__(system, header, needs)
         self.kinds = {**self.kinds, PASS_TIME: EventKind(PASS_TIME, PASS_TIME)}
-        self.has_store = header.format >= 3
+        self.has_store = header.format >= 3 and not header.app
+        self._parse: Callable[[str], Hashable] = str
+        if header.app:
+            from scenarios.raft.builtin.setup import find_application  # other files need none of the built-in Raft
+
+            self.application, self._parse = find_application(header.app)
+            self.headers |= {"requires": "reads"} if READ_FEATURES & {*needs} else {}
+            self.headers |= {"app": header.app}
+
+    def parse(self, text: str) -> Hashable:
+        return self._parse(text)
 
     def why_untimed(self) -> str | None:
         return why_untimed(self.system)
@@ -82,7 +92,7 @@ class AdaptedRaft(RaftDialect):
     def headers_of_saved(self, cluster: Any) -> dict[str, str]:
         """Before format 3, any text but `read` was a write."""
         texts = {operation.operation for operation in cluster.clients.operations.values()}
-        return {"format": "3" if self.has_store or texts <= {"write", "append", "read"} else "2"}
+        return {"format": "3" if self.header.format >= 3 or texts <= {"write", "append", "read"} else "2"}
 
     @classmethod
     def size_for(cls, system: Any, servers: int | None, path: str) -> int | None:

@@ -8,23 +8,36 @@ from __future__ import annotations
 
 import difflib
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Final
 
 from scenarios.language.assembler import AssembledStatement
+from scenarios.language.header import option_features
 from scenarios.language.loaded import Header
-from scenarios.language.terms import Compare, Items, MessageTest, Node, Number, Selector, Starts, Text
-from scenarios.language.tree import Let, Limit
-from scenarios.raft.checks import check_store_commands
+from scenarios.language.terms import (
+    Compare,
+    Contains,
+    FieldRef,
+    Items,
+    Key,
+    MessageTest,
+    Node,
+    Number,
+    Selector,
+    Starts,
+)
+from scenarios.language.tree import For, Let, Limit, Restart
+from scenarios.raft.checks import check_store_commands, first_word, known_text
 from scenarios.raft.hints import READS, WRITES
-from scenarios.raft.tree import Client, PauseOn, VaryRequest
+from scenarios.raft.store import KeyValueStore
+from scenarios.raft.tree import Client, PauseOn, Recovers, VaryRequest
 
 _COMMANDS: Final = ("write", "append", "read")
 SWITCHES: Final = {"linearizable_reads": "reads"} | {
     name: name for name in ("prevote", "check_quorum", "transfer", "sessions", "membership", "snapshots")
 }
 """The options that any Raft may have, with their features."""
-_INDEX_FIELDS: Final = (".commit", ".applied", ".last", ".first", ".snapshot", ".log")
+_INDEX_FIELDS: Final = ("commit", "applied", "last", "first", "snapshot", "log", "stable", "match_index", "next_index")
 _SIZE_LIMITS: Final = ("terms", "log")
 
 
@@ -69,10 +82,8 @@ def lint_replacements(entries: Sequence[AssembledStatement], header: Header) -> 
     for entry in entries:
         for node in entry.nodes:
             warning = limit_warning(node) if header.format < 3 else None
-            if isinstance(node, Client | VaryRequest):
-                parts = [word.value if isinstance(word, Text) else "..." for word in node.words]
-                if (text := "".join(parts)) != "...":
-                    warning = command_warning(node, text, entry.reader.line.source.raw, header)
+            if isinstance(node, Client | VaryRequest) and (text := known_text(node.words)) != "...":
+                warning = command_warning(node, text, entry.reader.line.source.raw, header)
             if warning is not None:
                 entry.reader.warn(warning, entry.statement.span)
 
@@ -81,26 +92,62 @@ def check_portability(entries: Sequence[AssembledStatement], header: Header) -> 
     """Report the limits and literal indexes of a file in format 3. One that names its Raft may know its indexes."""
     if header.format < 3:
         return
-    variables: dict[str, Node] = {}
-    for entry in entries:
+    literals: dict[str, bool] = {}  # by variable
+
+    def is_literal(value: Node) -> bool:
+        if isinstance(value, Selector):
+            return literals.get(value.name, False)
+        return isinstance(value, Items) or (isinstance(value, Number) and value.value > 0)
+
+    for entry in sorted(entries, key=lambda entry: not isinstance(entry.statement, For)):  # before their blocks
         for node in entry.nodes:
-            if isinstance(node, Let):
-                variables[node.name] = node.value
-            index = _index_in(node, header)
-            if isinstance(index, Selector):
-                index = variables.get(index.name)
-            is_literal = isinstance(index, Items) or (isinstance(index, Number) and index.value != 0)
+            if isinstance(node, Let | For):
+                literals[node.name] = any(map(is_literal, node.items if isinstance(node, For) else [node.value]))
             if problem := limit_warning(node):
                 entry.reader.error(problem, entry.statement.span)
-            if header.texts.get("system", "raft") == "raft" and is_literal:
+            if header.texts.get("system", "raft") == "raft" and any(map(is_literal, _indexes_in(node, header))):
                 hint = "write `s1 has committed x` or `s1.commit == s2.last`, or name your Raft in `system:`"
                 entry.reader.error("indexes differ between Rafts", node.span, hint)
 
 
-def _index_in(node: Node, header: Header) -> Node | None:
-    """Return the value that *node* takes as an index or a log. A generated file selects its messages by any field."""
-    if isinstance(node, Compare | Starts) and node.left.text in _INDEX_FIELDS:
-        return node.right if isinstance(node, Compare) else node.value
-    if isinstance(node, MessageTest) and node.name in ("index", "commit", "last", "prev") and not header.generated:
-        return node.value
-    return node.value if isinstance(node, PauseOn) and node.kind in ("commit", "apply") else None
+def _indexes_in(node: Node, header: Header) -> Iterator[Node]:
+    """Yield the values that *node* takes as an index or a log. A generated file selects its messages by any field."""
+    match node:
+        case Compare(left=left, right=value) | Starts(left=left, value=value):
+            if left.name in _INDEX_FIELDS and not left.text.endswith("term"):
+                yield value
+        case Contains(left=left, value=value) if left.name in ("match_index", "next_index"):
+            yield value
+        case FieldRef(name="log"):
+            yield from (part.value for part in node.path if isinstance(part, Key))
+        case MessageTest(name="index" | "commit" | "last" | "prev") if not header.generated:
+            yield node.value
+        case PauseOn(kind="commit" | "apply"):
+            yield node.value
+
+
+def check_features(entries: Sequence[AssembledStatement], header: Header) -> None:
+    """Report the requests of a file in format 3 that this Raft cannot take, unless its header skips it."""
+    if header.format < 3 or not entries:
+        return
+    vocabulary = entries[0].reader.vocabulary
+    if not vocabulary.built >= {*header.requires, *option_features(header, vocabulary)}:
+        return
+    for entry in entries:
+        for node in entry.nodes:
+            if (feature := _feature_of(node, header)) and feature not in vocabulary.built:
+                hint = f"add the feature to the adapter, or skip this file with `requires: {feature}`"
+                entry.reader.error(f"this Raft has no {feature}", node.span, hint)
+
+
+def _feature_of(node: Node, header: Header) -> str | None:
+    match node:
+        case Restart():
+            return "persistence"
+        case Client(repeats=True):
+            return "sessions"
+        case Client() | VaryRequest() if not header.app and first_word(node.words) in ("get", "read"):
+            return "reads"
+        case Recovers() if not header.app and any(map(KeyValueStore().only_reads, node.commands)):
+            return "reads"
+    return None

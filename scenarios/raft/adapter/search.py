@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import cast
+from collections.abc import Mapping, Sequence
+from typing import Any, cast
 
 from attrs import define, field
 
 from checker.raft.adapter import RaftAdapter
 from checker.raft.features import PASS_TIME
-from scenarios.language import tree
+from scenarios.language import terms, tree
 from scenarios.raft.adapter.control import READ
 from scenarios.raft.adapter.replacements import command_warning, limit_warning
 from scenarios.raft.adapter.replay import AdaptedReplayer
@@ -18,6 +18,7 @@ from scenarios.raft.plan import RaftPlan
 from scenarios.raft.saved_requests import requests_by_line
 from scenarios.raft.store import KeyValueStore
 from scenarios.raft.tree import VaryRequest
+from scenarios.raft.verbs import RaftRun, parse
 from scenarios.runner.errors import ActionError
 
 
@@ -32,14 +33,34 @@ class AdaptedPlan(RaftPlan):
         if not isinstance(item, VaryRequest):
             return super().kinds_of(item)
         kind = READ if first_word(item.words) == READ else "command"
-        if self.has_store and not item.repeats:
+        run = cast(RaftRun, self.run)
+        if run.instance.header.format >= 3 and not item.repeats:
             text, servers = self.command_of(item), self.servers_of(item)
-            kind = READ if KeyValueStore().only_reads(text) else "command"
+            kind = READ if run.cluster.is_read(parse(run, text)) else "command"
             self.write_count += kind != READ
             for name in self.run.resolver().servers(servers) if servers else self.run.cluster.names:
                 self.requests.setdefault((kind, name), (item.client, text))  # the Raft cannot tell two writes apart
         self.kinds.add(kind)
         return super().kinds_of(tree.VaryItem(kind, span=item.span))
+
+    def finds_commands(self, part: terms.Node) -> bool:
+        return super().finds_commands(part) or self._reads_application(part)
+
+    def _reads_application(self, part: terms.Node) -> bool:
+        return cast(RaftRun, self.run).cluster.setup.reads_application(part)
+
+    def _refuse_application_state(self) -> None:
+        """Raise ActionError if a condition reads values, which the search's own writes would not change."""
+        if any(self._reads_application(part) for condition in self.conditions for part in terms.walk(condition)):
+            raise ActionError(
+                "a search sends only numbers to an adapted Raft, so it cannot compute `state`; send the commands "
+                "before a search that varies other events, or write `s1 has applied x`"
+            )
+
+    def with_every_event(self, _arguments: Mapping[str, Any]) -> dict[str, Any]:
+        """Return no other arguments: an adapter has all its events already."""
+        self._refuse_application_state()
+        return {}
 
     def default_budget(self, kind: str, budget: str) -> int:
         return max(self.write_count, 1) if budget == "commands" else super().default_budget(kind, budget)
@@ -49,10 +70,10 @@ class AdaptedPlan(RaftPlan):
 
     def send_only(self, commands: Sequence[str]) -> None:
         """Keys and values never reach an adapted Raft, so its usual writes and reads stand for *commands*."""
-        if not self.has_store:
+        if self.run.instance.header.format < 3:
             raise ActionError("an adapted Raft numbers its commands itself: leave out `sending`")
         super().send_only(commands)
-        if READ not in self.run.setup.kinds and any(map(KeyValueStore().only_reads, commands)):
+        if self.has_store and READ not in self.run.setup.kinds and any(map(KeyValueStore().only_reads, commands)):
             raise ActionError("this Raft has no reads; write `requires: reads`")
 
     def _warn_of_replacements(self, option: tree.SearchOption) -> None:
@@ -75,6 +96,8 @@ class AdaptedPlan(RaftPlan):
         """Let the servers do their own work."""
         for option in options:
             self._warn_of_replacements(option)
+        if self.write_count:
+            self._refuse_application_state()
         free = cast(RaftAdapter, self.run.setup.system).background_kinds
         self.local |= {
             (kind, name) for kind in free for name in self.run.cluster.names if self.run.cluster.is_running(name)

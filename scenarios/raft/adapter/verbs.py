@@ -30,7 +30,7 @@ def client(run: AdaptedRun, statement: raft.Client) -> None:
         raise ActionError(
             "this Raft repeats no command; write `requires: sessions`, and add 'sessions' to its features"
         )
-    if not statement.repeats and run.cluster.is_read(text) and READ not in run.setup.kinds:
+    if not statement.repeats and run.cluster.is_read(any_raft.parse(run, text)) and READ not in run.setup.kinds:
         raise ActionError("this Raft has no reads; write `requires: reads`, and add 'reads' to the adapter's features")
     any_raft.client(run, statement)
 

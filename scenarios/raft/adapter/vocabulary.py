@@ -7,7 +7,7 @@ from typing import Final
 from attrs import evolve
 
 from scenarios.raft import checks, words
-from scenarios.raft.adapter.replacements import SWITCHES, check_portability, lint_replacements
+from scenarios.raft.adapter.replacements import SWITCHES, check_features, check_portability, lint_replacements
 from scenarios.raft.hints import BANK_LINES, OTHER_LINES, READS, WRITES
 from scenarios.raft.verb_table import ONLY_BUILT_IN
 from scenarios.raft.vocabulary import ANY_RAFT
@@ -28,13 +28,13 @@ ADAPTED_RAFT: Final = evolve(
         for name, verb in ANY_RAFT.verbs.items()
         if name not in _EVENTS
     },
-    checks=(*ANY_RAFT.checks, checks.check_store_commands, check_portability),
+    checks=(*ANY_RAFT.checks, checks.check_store_commands, check_portability, check_features),
     lints=(lint_replacements,),
     needs_of=lambda node: {*checks.needs_of(node)} & {"progress", "joint", "learners"},
     events=_EVENTS,
     invariants=(*ANY_RAFT.invariants, "applied_once", *RULE_NAMES),
     facets=("state", "log", "messages", "clients"),
-    headers=(*ANY_RAFT.headers, "network", "eventually", "fairness"),
+    headers=(*ANY_RAFT.headers, "app", "network", "eventually", "fairness"),
     built=frozenset(words.FEATURES),
     options=dict.fromkeys(words.OPTIONS),
     option_needs={f"{option}=on": feature for option, feature in SWITCHES.items()},

@@ -97,6 +97,7 @@ class BuiltInCluster(RaftCluster):
     """Each mode adds how a server takes a step, and how time passes."""
 
     system: RaftSystem
+    commit_monitor = state_machine_safety
     servers: Mapping[str, RaftServer]
     recorder_class = _Recorder
 
@@ -165,8 +166,8 @@ class BuiltInCluster(RaftCluster):
         (outcome,) = self.outcomes(name, ProtocolEvent("command", event=ev.ClientRequest(Command("c0", 1, "write"))))
         return cast(RaftServer, outcome.step.state).durable.log != self.view(name).log
 
-    def index_in(self, log: Log, operation: str) -> int | None:
-        committed: Any = self.run.checks.memory[state_machine_safety.name]
+    def index_in(self, log: Log, operation: str, history: Any = None) -> int | None:
+        committed: Any = self.run.checks.memory[state_machine_safety.name] if history is None else history
         compacted = takewhile(
             lambda pair: pair[0] <= log.base_index, enumerate(committed.log, committed.log.base_index + 1)
         )

@@ -15,6 +15,7 @@ from checker.raft.properties import RAFT_PROPERTIES
 from checker.raft.system import RaftSystem
 from raftframe import ServerState
 from raftframe.server_state import CandidateData, LeaderData, PreCandidateData
+from scenarios.dialects import STANDARD_SYSTEM
 from scenarios.language.loaded import Header, Instance
 from scenarios.raft.builtin.cluster import BuiltInCluster
 from scenarios.raft.builtin.disks import EffectFault
@@ -71,7 +72,7 @@ class BuiltInRaft(RaftDialect):
         operations, events = cluster.clients.operations.values(), cluster.recorder.replayable_events
         is_old = any(not call.is_started for call in operations) or any(event.detail == "fail" for event in events)
         if self.has_store and not is_old and all(is_operation(call.operation) for call in operations):
-            return {"format": "3"}
+            return {"format": "3", "system": STANDARD_SYSTEM}  # without `app:`, it would get the project's system
         app = f"{self._app.__module__}:{self._app.__qualname__}"
         named = {"app": "bank" if app == BANK else app} if app in (BANK, RECORDING, STORE) else {}
         return {"format": "2" if is_old else "3", **named}

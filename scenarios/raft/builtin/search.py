@@ -219,6 +219,8 @@ def _expect_recovery(plan: Plan, options: Iterable[tree.SearchOption], condition
     """Raise ActionError for an option that does not go together with timers that fire again and again."""
     expect_only_timers(plan.kinds, plan.limits)
     expect_relative_terms(conditions)
+    if any(isinstance(part, raft.Has) for option in options for part in terms.walk(option)):
+        raise ActionError("`has` needs a limit on timers, as in `limit timeouts 2`; or write `all.commit == s1.last`")
     items = [item for option in options if isinstance(option, tree.Vary) for item in option.items]
     if any(item.kind != "deliver" and item.servers for item in items):
         raise ActionError("timers without a limit fire at every server: write `vary timeout`, or `limit timeouts 2`")
@@ -294,3 +296,5 @@ def _fields_in(condition: terms.Condition) -> Iterator[str]:
                 yield "log"
             case raft.CommittedMatch():
                 yield from ("log", "commit")
+            case raft.Has():
+                yield from ("log", "commit", "applied")

@@ -93,7 +93,8 @@ def watch(run: AnyRun, statement: tree.Always | tree.Never) -> None:
     """Check a condition after every step from here on, unless a premise was false."""
     if run.unmet_premise is None:
         run.checks.append(statement)
-        run.watchers.append(Watcher(statement, capture_state(run.cluster), dict(run.variables)))
+        state, is_first = capture_state(run.cluster), run.cluster.step_count == 0
+        run.watchers.append(Watcher(statement, state, dict(run.variables), is_from_start=is_first))
 
 
 def ignore(run: AnyRun, statement: tree.IgnoreInvariant) -> None:

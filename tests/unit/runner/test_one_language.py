@@ -12,6 +12,7 @@ from checker import RaftAdapter
 from checker.raft.adapter import builtin
 from raftframe import Options, StandardStateMap
 from scenarios.cli import raftframe
+from scenarios.language.loader import load
 from scenarios.raft.adapter.portable import FOLDER
 from scenarios.runner import run_file
 from tests.tidy.repository import ROOT
@@ -163,6 +164,14 @@ def test_get_finds_a_stale_read(run):
         "client c1 write to s1 as b; delay any by 2s; settle; expect b is ok",
         "crash s1; expect s1.commit == none and s1.members == none and s1.term == 1 and s1 has a",
         'recovers sending "put x 1", "get x"',
+        "expect s2.vote == s1 and s2.voted_for == s1; heartbeat s1; explore;   vary deliver;   always s2.vote == s1",
+        'client c1 put "k 1" "a as b" => ok; client c1 get "k 1" => ok "a as b"; client c1 read => ok 2',
+        'let v = "a  b"; client c1 put as $v => ok; client c1 get as => ok $v; expect s1.state["as"] == $v',
+        'client c1 put x "" => ok; client c1 get x => ok ""; client c1 get y => ok none',
+        'isolate s3; client c1 put x 2 => ok; compact s1; expect s1.state["x"] > 1 and s3.state["x"] == 1',
+        'client c1 put x 2 to s1; reach s1.state["x"] == 2;   vary deliver; expect s2.state["x"] == 1',
+        "client c1 write to s1 as b; reach s1 has applied b and s2 lacks b;   vary deliver; expect s3 has b",
+        "client c1 write to s1 as b; reach s2.log contains b;   vary deliver; expect s2 has b and s3 lacks b",
     ],
 )
 def test_lines_have_one_meaning(run, system, lines):
@@ -186,6 +195,10 @@ def test_an_unknown_operation_is_an_error(run, system, lines):
         ("expect s1.commit == 2", "`s1 has committed x`"),
         ("let n = 2; expect s1.commit == $n", "`s1 has committed x`"),
         ("expect count(AppendEntries index=2) == 0", "`s1 has committed x`"),
+        ("expect s1.log.length == 2", "`s1 has committed x`"),
+        ("expect s1.log[2].term == s1.term", "`s1 has committed x`"),
+        ("expect s1.match_index contains 2", "`s1 has committed x`"),
+        ("for n in 0, 2;   let m = $n;   expect s1.last >= $m", "`s1 has committed x`"),
         ("pause s1 on commit 2", "`s1 has committed x`"),
         ("crash s1; restart s1 empty", "remove the server"),
         ("explore;   vary deliver;   limit terms 2", "limit timeouts"),
@@ -219,15 +232,61 @@ def test_fmt_upgrades_only_a_file_that_stays_valid(tmp_path, command, is_upgrade
     assert ("run it again" in result.output) == is_upgraded
 
 
-def test_the_scenarios_of_the_tutorial_run_on_the_raft_of_init(tmp_path):
+@pytest.fixture
+def raft_of_init(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
     for name in "adapter.py", "my_raft.py":
         (tmp_path / name).write_text((ROOT / f"scenarios/templates/raft/{name}.template").read_text())
+    return "adapter.py:raft"
+
+
+def test_the_scenarios_of_the_tutorial_run_on_the_raft_of_init(tmp_path, raft_of_init):
     files = re.findall(r"```yaml file=(\S+)\n(.*?)```", (ROOT / "docs/tutorial.md").read_text(), re.DOTALL)
     assert files
     for name, text in files:
         (tmp_path / name).write_text(text)
 
-        assert outcome_of(run_file(tmp_path / name, system=f"{tmp_path}/adapter.py:raft")) == "pass"
+        assert outcome_of(run_file(tmp_path / name, system=raft_of_init)) == "pass"
+
+
+@pytest.mark.parametrize(("guard", "summary"), [("count > state.free", "pass: 2 passed"), ("False", "1 failed")])
+def test_the_project_of_the_tutorial_runs_on_the_raft_of_init(tmp_path, raft_of_init, guard, summary):
+    CliRunner().invoke(raftframe, ["init"])
+    app = tmp_path / "inventory.py"
+    app.write_text(app.read_text().replace("count > state.free", guard))
+
+    result = CliRunner().invoke(raftframe, ["run", "--workers=1", "--system", raft_of_init])
+
+    assert summary in result.output and "built-in" not in result.output
+
+
+@pytest.mark.parametrize("system", ["builtin", ADAPTER, f"{__name__}:without_executed"])
+def test_an_application_gets_only_committed_commands(run, system):
+    lines = "elect s1; client c1 query => ok 0; client c1 credit 5 => ok 5; exchange; isolate s1"
+    lines += "; client c1 credit 100 to s1; elect s2; client c2 debit 9 to s2 => refused; compact s2"
+    lines += "; client c2 credit 1 to s2 => ok 6; let last = s2.last; client c2 query to s2 => ok 6"
+    lines += "; expect s1.state == 5 and s2.balance == 6 and s2.last == $last"
+
+    assert run(lines, system, "format: 3\napp: bank\nrequires: reads") == "pass"
+
+
+@pytest.mark.parametrize("header", ["format: 2", "format: 3\ninvariant: a.py:b"])
+def test_an_adapter_refuses_an_application_that_it_would_not_check(run, header):
+    assert run("elect s1", ADAPTER, f"{header}\napp: bank").startswith("error: header `app`")
+
+
+@pytest.mark.parametrize(
+    ("lines", "feature"),
+    [
+        ("client c1 get x", "reads"),
+        ("explore;   vary client c1 read", "reads"),
+        ('recovers sending "get x"', "reads"),
+        ("client c1 write as a; client c1 again a", "sessions"),
+    ],
+)
+def test_a_request_that_the_raft_cannot_take_is_an_error(run, raft_of_init, lines, feature):
+    assert re.match(f"error: .*requires: {feature}", run(lines, raft_of_init))
+    assert run(lines, raft_of_init, f"format: 3\nrequires: {feature}").startswith("skip")
 
 
 @pytest.mark.extended
@@ -255,3 +314,95 @@ def test_a_typo_in_a_folder_is_no_skip_on_the_built_in_raft(project):
     result = CliRunner().invoke(raftframe, ["run", str(project), "--system", "builtin"])
 
     assert result.exit_code == 2 and "did you mean `term`" in result.output
+
+
+@pytest.mark.parametrize("system", ["builtin", None])
+@pytest.mark.parametrize(
+    ("before", "block"),
+    [
+        ("exchange", "vary crash s1;   always some leader"),
+        ("exchange", "vary crash s1;   never s1 is leader"),
+        ('client c1 put x "a b" to s1 as w', "vary deliver;   never s1 has committed w"),
+        ("let old = s2.term; let who = s2", "vary timeout s2;   always $who.term == $old"),
+    ],
+)
+def test_a_saved_condition_fails_again_on_the_same_system(project, run, system, before, block):
+    run(f'elect s1; {before}; explore;   {block};   on violation write "saved/"', system)
+
+    (result,) = run_file(*project.glob("saved/*")).instances
+
+    assert result.is_bug and ("built-in" in result.system_info.system) == (system == "builtin")
+
+
+def test_a_saved_condition_passes_once_the_bug_is_fixed(project, run):
+    lines = "elect s1; isolate s3; client c1 write => ok; settle; heal; explore;   vary timeout s3, deliver"
+    run(f'{lines};   never s2.vote == s3;   on violation write "saved/"', "builtin", state_map="ignores_candidate_log")
+    (path,) = project.glob("saved/*")
+
+    assert outcome_of(run_file(path)).startswith("fail")
+    assert outcome_of(run_file(path, state_map="none")) == "pass"
+
+
+@on_both
+def test_a_search_finds_a_command_in_a_snapshot(run, system):
+    lines = "elect s1; exchange; client c1 write to s1 as w; explore;   vary deliver, compact s1"
+    lines += ";   always s1 has w;   sometimes s1.snapshot == s1.last"
+
+    assert run(lines, system, "format: 3\nrequires: snapshots") == "pass"
+
+
+@on_both
+def test_a_random_search_reads_commands(run, system):
+    lines = "elect s1; client c1 write to s1 as w; explore;   limit runs 5;   never s1 has committed w"
+
+    assert "forbidden condition is true" in run(lines, system)
+
+
+@pytest.mark.parametrize("option", ["vary client c1 put x 2", "limit runs 1"])
+def test_an_adapter_refuses_to_search_for_values_of_new_writes(run, option):
+    assert "has applied" in run(f'elect s1; explore;   {option};   never s1.state["x"] == 2', ADAPTER)
+
+
+@pytest.mark.parametrize("lines", ["never all.term > 0; elect s1", "explore;   vary timeout;   never s3.term > 0"])
+def test_a_violated_never_shows_its_values(run, lines):
+    assert re.search("forbidden condition is true.*s3.term is 1", run(lines, None))
+
+
+@pytest.mark.usefixtures("project")
+def test_check_takes_the_built_in_raft_by_name():
+    flags = "--system builtin --mutant votes_for_everybody --runs 50 --trace t.json"
+
+    result = CliRunner().invoke(raftframe, f"check {flags}")
+
+    assert result.exit_code == 1 and "raftframe check --system builtin" in result.output
+    assert CliRunner().invoke(raftframe, "replay t.json").exit_code == 1
+
+
+@pytest.mark.parametrize("command", ["fmt", "fmt --upgrade", "run --update"])
+@pytest.mark.parametrize(
+    "header",
+    [
+        "param: N L = 1 7; 7 6\nknown-bug: line $L",
+        "param: L = 6, 7 # lines\nknown-bug: line $L",
+        "param: L = line 6, line 7\nknown-bug: $L; why",
+    ],
+)
+def test_a_rewritten_file_keeps_the_parameter_of_a_known_bug(tmp_path, command, header):
+    (path := tmp_path / "a.scenario").write_text(f"scenario: a\n{header}\nshow\n  | old\nexpect quiet\nelect s1\n")
+
+    def expected_lines():
+        return [path.read_text().splitlines()[case.header.known_bug.line - 1] for case in load(path).instances]
+
+    text, lines = path.read_text(), expected_lines()
+    CliRunner().invoke(raftframe, [*command.split(), str(path)])
+
+    assert path.read_text() != text and expected_lines() == lines
+
+
+def test_fmt_refuses_to_renumber_a_parameter_with_another_use(tmp_path):
+    text = "scenario: a\nparam: L = 4\nknown-bug: line $L\nexpect s1.term == $L\n"
+    (path := tmp_path / "a.scenario").write_text(text)
+
+    result = CliRunner().invoke(raftframe, ["fmt", str(path)])
+
+    assert (result.exit_code, path.read_text()) == (2, text)

@@ -190,7 +190,7 @@ def test_failures_in_a_define_show_the_chain() -> None:
 def test_watchers() -> None:
     """always and never hold from their line on, after every step, until they end."""
     fails("always s1.term == 0\ntimeout s1", "always", "s1.term is 1")
-    fails("never s1 is candidate\ntimeout s1", "never", "it holds after step 1")
+    fails("never s1 is candidate\ntimeout s1", "never", "the forbidden condition is true after step 1: s1 is candidate")
     passes("timeout s1\nnever s1.term == 9\nsettle")
     passes("always s1.term == 0 until s2.term == 1\ntimeout s2\ntimeout s1")
     unused = passes("always s1.term == 0")
