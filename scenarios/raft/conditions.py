@@ -232,7 +232,9 @@ class RaftConditions(Conditions):
                     )
                 field = {"committed": "commit", "applied": "applied"}.get(atom.stage)
                 if index is not None and field is not None and (last := self.state.read(name, field) or 0) < index:
-                    return f"{name} has {operation} at index {index}, and has {atom.stage} only up to {last}"
+                    return (
+                        f"{name} has the entry `{operation}` at index {index}, but has {atom.stage} only up to {last}"
+                    )
         return None
 
     def _on_TakesCommands(self, atom: raft.TakesCommands) -> str | None:

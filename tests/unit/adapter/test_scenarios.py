@@ -38,7 +38,7 @@ def test_the_words_of_raft_work(run):
     [
         ("expect s2 has x", "s2 lacks the entry that the scenario calls `x`"),
         ("expect s1 lacks x", "s1 has the entry that the scenario calls `x`"),
-        ("expect s1 has committed x", "s1 has x at index 1, and has committed only up to 0"),
+        ("expect s1 has committed x", "s1 has the entry `x` at index 1, but has committed only up to 0"),
         (
             "exchange s2 s3 until s2 has x",
             "the cluster is quiescent, and s2 lacks the entry that the scenario calls `x`",
