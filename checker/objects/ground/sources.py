@@ -9,9 +9,11 @@ from __future__ import annotations
 
 import dis
 import enum
+import io
+import pickle
 import sys
 import types
-from collections import Counter
+from collections import ChainMap, Counter
 from functools import cache
 from itertools import pairwise
 from pathlib import Path
@@ -49,10 +51,13 @@ class SourceFile:
 
     def real_class(self, qualified_name: str) -> type | None:
         """Return the class of this name that the user's test has imported."""
-        found: Any = self.real_module
-        for name in qualified_name.split("."):
-            found = getattr(found, "__dict__", {}).get(name)
-        return found if isinstance(found, type) else None
+        return _class_in(self.real_module, qualified_name)
+
+
+def _class_in(owner: Any, qualified_name: str) -> type | None:
+    for name in qualified_name.split("."):
+        owner = getattr(owner, "__dict__", {}).get(name)
+    return owner if isinstance(owner, type) else None
 
 
 compile_source: Final = cache(SourceFile)
@@ -95,6 +100,30 @@ def public_constant(thing: Any) -> Any:
         kind: Any = public_class(type(thing))
         return kind(thing._value_) if isinstance(thing, enum.Flag) else kind.__members__.get(thing._name_, thing)
     return thing
+
+
+def dump(thing: Any) -> bytes:
+    """Return the pickle of *thing*. Objects of a program's classes can be loaded outside of its process too."""
+    if not _BY_NAME:
+        return pickle.dumps(thing, pickle.HIGHEST_PROTOCOL)
+    _CopyPickler(file := io.BytesIO(), pickle.HIGHEST_PROTOCOL).dump(thing)
+    return file.getvalue()
+
+
+class _CopyPickler(pickle.Pickler):
+    def reducer_override(self, thing: Any) -> Any:
+        if not isinstance(thing, type) or (source := source_named(thing.__module__)) is None:
+            return NotImplemented
+        return _find_copy, (source.name, source.path, first_copy(thing).__qualname__)
+
+
+def _find_copy(module: str, path: str, qualified_name: str) -> type:
+    """Return the class of the running process, or else the first copy."""
+    own = _class_in(sys.modules.get(module), qualified_name)
+    if own is not None and is_copy(own):
+        return own
+    sources = [source for source in _BY_NAME.values() if (source.name, source.path) == (module, path)]
+    return ChainMap(*(source.first_copies for source in reversed(sources)))[qualified_name]
 
 
 class RealModules:

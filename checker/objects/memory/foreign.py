@@ -63,6 +63,7 @@ class ForeignObjects:
     with every walk.
     """
 
+    reads_classes = True  # the attributes of a program's classes are part of its state, but not of a message
     _out: list[Any]
     _others: list[OtherContents]
     _walk: Walk

@@ -11,6 +11,7 @@ from typing import Any, Final
 
 import attrs
 
+from checker.objects.ground.sources import dump, is_copy, public_constant
 from checker.objects.ground.values import freeze, thaw
 from checker.objects.memory.paths import identity
 from checker.objects.memory.snapshots import CannotSnapshot, Snapshotter
@@ -77,6 +78,7 @@ class PackedObject:
 
 
 _SNAPSHOTTER = Snapshotter()
+_SNAPSHOTTER.reads_classes = False
 
 
 def pack(message: Any) -> Any:
@@ -133,10 +135,12 @@ class Deliveries:
 def _pack_object(thing: Any, *, is_lazy: bool = False) -> Any:
     if isinstance(thing, float) and not math.isnan(thing):
         return float(thing)  # another node's clock says nothing about this one's
-    if isinstance(thing, type) or (_may_be_constant(type(thing)) and is_constant(thing)):
+    if isinstance(thing, type | Enum):
+        return public_constant(thing)
+    if not is_copy(type(thing)) and _may_be_constant(type(thing)) and is_constant(thing):
         return thing
     try:
-        packed = PackedObject(pickle.dumps(thing, pickle.HIGHEST_PROTOCOL))
+        packed = PackedObject(dump(thing))
         if not is_lazy:
             hash(packed)  # the sender hears of it if the object cannot be read
         return packed

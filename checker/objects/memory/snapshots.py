@@ -464,7 +464,7 @@ class Snapshotter(ForeignObjects):
     def _class(self, thing: type) -> None:
         self._out += (CLASS, thing)
         self._has_met_program |= is_copy(thing)
-        if is_copy(thing) and not issubclass(thing, enum.Enum) and not self._is_known(thing):
+        if self.reads_classes and is_copy(thing) and not issubclass(thing, enum.Enum) and not self._is_known(thing):
             self._variables(thing, thing)
             self._each((thing.__bases__,))
 

@@ -72,6 +72,11 @@ class NodeMemory:
         """The fault that a restart would meet."""
         return self.restart_fault or self.armed_fault
 
+    @property
+    def is_in_make(self) -> bool:
+        """Whether the code cannot wait for another node yet. A program can do so from its first line."""
+        return self.object is None and self.process is None
+
     def disarm(self) -> bool:
         """Forget the faults that wait for a write. Return False if there are none."""
         was_armed = self.waiting_fault is not None

@@ -18,9 +18,10 @@ from textwrap import dedent
 
 import pytest
 
-from checker import Bounds, Local, ObjectSystem, Unbounded, UsageError, check
+from checker import Bounds, Deliver, Local, ObjectSystem, Unbounded, UsageError, check
 from checker.model.description import describe, differences
 from checker.model.exclusive import without_logs
+from checker.objects.memory.messages import pack
 
 WAIT = "\nimport threading\nthreading.Event().wait()\n"
 
@@ -254,6 +255,16 @@ def test_properties_see_one_class_for_all_nodes_and_their_own_import(is_live, mo
         assert (one.Counter.count, other.Counter.count, real.Counter.count) == (0, 1, 0)
 
 
+def test_equal_objects_of_two_programs_are_equal_commands_for_an_adapter():
+    system = stores()
+
+    inside = system.read(after(system), lambda main: pack([*main.own_store.LOG, main.own_store.mode]))
+    outside = pack(system.read(after(system, name="b"), lambda main: [*main.own_store.LOG, main.own_store.mode]))
+
+    assert inside == outside
+    assert inside[0] != outside[1]
+
+
 def test_objects_of_libraries_and_the_environment_are_not_shown():
     write("import os\nfrom sys import path as folders\nenv, own = os.environ, 1" + WAIT)
 
@@ -351,6 +362,25 @@ def test_a_race_is_found_in_a_server_that_binds_localhost_late(value, verdict):
     write(COUNTER.format(value))
 
     assert check(programs(), properties=[replies_differ], network="tcp").verdict == verdict
+
+
+@pytest.mark.parametrize("call", ["socket.create_connection(PEER)", "asyncio.run(asyncio.open_connection(*PEER))"])
+def test_a_program_may_call_its_peer_before_it_binds(call):
+    write(f"""
+        import asyncio, socket, sys
+        PEER, is_refused = ("localhost", 7000 + (sys.argv[1] == "a")), False
+        try:
+            {call}
+        except ConnectionRefusedError:
+            is_refused = True
+        socket.create_server(("localhost", 7000 + (sys.argv[1] == "b"))).accept()
+    """)
+    system = programs(interleave="none")
+
+    started = system.step("a", after(system), Local("start"))
+    refusal = system.step("b", after(system, "start", name="b"), Deliver("a", started.sends[0].message)).sends[0]
+
+    assert system.step("a", started.state, Deliver("b", refusal.message)).state.is_refused
 
 
 # --- standard streams -------------------------------------------------------------------------------------------------

@@ -256,7 +256,7 @@ class BlockingSocket(VirtualSocket):
         self._become(connection)
         self._note_addresses()
         current = need_scheduler().current
-        if self._sockets.node.memory.object is None and current is not None and current.thread is None:
+        if self._sockets.node.memory.is_in_make and current is not None and current.thread is None:
             connection.is_hasty = True
         if self.timeout == 0:
             raise os_error(errno.EINPROGRESS)

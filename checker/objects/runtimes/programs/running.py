@@ -62,7 +62,7 @@ class RunningProgram(NodeProcess):
         self._importer = Importer(self, files, package, scheduler.step)
         self._main = self.modules["__main__"] = types.ModuleType("__main__")
         self._main.__file__ = command.target
-        self._starters: list[types.FrameType] = []  # the main functions that have started the first thread
+        self._starters: list[types.FrameType] = []  # the main functions that have started threads
         self.has_exited = False
         self.main_thread = scheduler.add(self._run)
         self.main_thread.is_main = True
@@ -131,8 +131,9 @@ class RunningProgram(NodeProcess):
 
     def keep_main_locals(self) -> None:
         """Keep the variables of the main functions, which may return while their threads and tasks go on."""
-        if not self._starters and self._scheduler.current is self.main_thread:
-            self._starters = self._main_frames()[:1]
+        if self._scheduler.current is self.main_thread and (self._scheduler.step.maker or not self._starters):
+            known = [frame.f_code for frame in self._starters]
+            self._starters += [frame for frame in self._main_frames()[:1] if frame.f_code not in known]
 
     def loop_for(self, *, is_coroutine: bool) -> Any:
         """Return the event loop in which a handler of the system runs, or None if it needs a thread."""

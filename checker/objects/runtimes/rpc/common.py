@@ -165,7 +165,7 @@ class ChannelBase:
 
     def connect(self) -> None:
         """Ask whether the server is ready. No answer can come while the node is made, so then it counts as ready."""
-        if self.sockets.node.memory.object is None:
+        if self.sockets.node.memory.is_in_make:
             self.set_connectivity(is_ready=True)
         elif self.connectivity is not grpc.ChannelConnectivity.READY and all(call.path for call in self.open):
             self.start(StubMethod("", None, None, False, False), None, None, True).done_writing()

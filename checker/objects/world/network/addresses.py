@@ -45,10 +45,6 @@ class AddressBook:
         """Check whether a node had bound *port* at its start."""
         return any(bound == port for _, bound in self._bound)
 
-    def has_bound(self, actor: ActorId) -> bool:
-        """Check whether *actor* had bound a port at its start."""
-        return any(actor in actors for actors in self._bound.values())
-
     def of(self, actor: ActorId, port: int) -> Address:
         """Return the address of a port that *actor* has not bound, such as that of a client."""
         return str(actor), port
