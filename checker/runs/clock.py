@@ -118,8 +118,8 @@ class VirtualClock:
         """Schedule *action*. Those of the same time keep their order, and come before timers."""
         heapq.heappush(self._queue, (self.now_ms + delay_ms, next(self._serials), action))
 
-    def tick_after(self, delay_ms: int, *, repeats: bool = False) -> None:
-        """Schedule a tick, or one for each such period."""
+    def tick_after(self, delay_ms: int, *, repeats: bool = False, passed_ms: int = 0) -> None:
+        """Schedule a tick, or one for each such period. A part of the first period may have *passed_ms*."""
 
         def begin() -> None:
             self.ticks += 1
@@ -127,7 +127,7 @@ class VirtualClock:
             if repeats:
                 self.after(delay_ms, begin)
 
-        self.after(delay_ms, begin)
+        self.after(delay_ms - passed_ms, begin)
 
     def advance(self, duration_ms: int, until: Condition = bool) -> bool:
         """Let at most *duration_ms* pass. Return True as soon as *until* holds."""

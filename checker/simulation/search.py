@@ -490,7 +490,7 @@ class _UnboundedSearch:
             },
             found_by=first.strategy or None if first else None,
             shortfall=shortfall,
-            least_runs=self._guide.least_runs,
+            least_runs=min(self._guide.least_runs, self._strategy.runs or self._guide.least_runs),
             slowest=self._alarm.slowest() if shortfall is Shortfall.FEW_RUNS else None,
             no_live_nodes=self._sampler.why_not_live,
             lost_workers=self._workers.excuse,

@@ -6,7 +6,7 @@ of any node, or until one node has had `MOST_TIMERS`. So a wait is long compared
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from random import Random
 from typing import Final
 
@@ -22,7 +22,7 @@ MOST_TIMERS: Final = 10
 MOST_MOVES_PER_NODE: Final = 100  # between two timers; after so many, the messages count as never ceasing
 MOST_IN_FLIGHT: Final = 2_000  # beyond that, messages multiply, and a probe would never get its turn
 LONG_TIMER_SHARE: Final = 1 / 20  # of a wait; a timer that is longer has had too few turns
-LONGEST_JUMP_MS: Final = 86_400_000
+LONGEST_POLLED_MS: Final = 86_400_000
 GRADUAL_MARGIN: Final = 4  # a client backs off, so it may call long after a timeout has ended
 MOST_EXTENSIONS: Final = 60  # of a wait, each by a quarter, while a backlog shrinks
 
@@ -35,8 +35,22 @@ def due_ticks(service: Service, random: Random, kinds: Callable[[str], bool]) ->
     return due
 
 
+def growing_jumps_ms(parts: int) -> Iterator[int]:
+    """Yield jumps over the deadlines that code polls. Each is one of so many *parts* of the time before it."""
+    total_ms = 0
+    while total_ms < LONGEST_POLLED_MS:
+        jump_ms = max(PERIOD_MS, total_ms // max(1, parts))
+        total_ms += jump_ms
+        yield jump_ms
+
+
 class ServiceClock(VirtualClock):
-    """The clock of *service*. *fire* tries a local event at a node."""
+    """The clock of *service*. *fire* tries a local event at a node.
+
+    tick_ms: the longest round of a service with ticks, if it has one.
+    """
+
+    tick_ms: int | None = None
 
     def __init__(
         self,
@@ -72,7 +86,9 @@ class ServiceClock(VirtualClock):
         if not self.advance(0, lambda: until() or fired.total() > MOST_MOVES_PER_NODE):
             most = min(MOST_TIMERS, number + 1)
             length_ms = max(self.timers.remaining_ms(), default=0)
-            if self.has_ticks and self.is_polled and number // 10 % 2:  # or an hourly timer sets the period of ticks
+            if self.has_ticks and self.tick_ms is not None:
+                length_ms = min(length_ms, self.tick_ms)
+            elif self.has_ticks and self.is_polled and number // 10 % 2:  # or an hourly timer sets the period of ticks
                 length_ms = min(length_ms, PERIOD_MS << number % 10)
             if length_ms:
                 self.advance(length_ms, lambda: until() or max(fired.values(), default=0) >= most)
@@ -82,14 +98,17 @@ class ServiceWaits:
     """The waits of one recovery check in *run*. One that *is_hasty* gives up early.
 
     busy_since: the first move since which the messages have not ceased, or None.
-    skipped_ms: in the current wait, the time that clocks which the code polls have jumped over ticks or timers.
+    jumped_ms: the time that the clocks have jumped in the current wait.
+    has_skipped_timers: the code reads those clocks, and they have jumped over ticks or timers.
+    late_results: the calls from before a wait that have succeeded in it. They show that a queue moves.
     """
 
     def __init__(self, service: Service, run: Run, random: Random, *, is_hasty: bool) -> None:
         self._service, self._run, self._is_hasty = service, run, is_hasty
         self.clock = ServiceClock(service, NodeTimers(run, service._deadline_kinds), random, self.settle, run.fire)
         self.busy_since: int | None = None
-        self._settled_steps, self.skipped_ms = -1, 0
+        self._settled_steps, self.jumped_ms, self.has_skipped_timers = -1, 0, False
+        self.late_results: set[int] = set()
 
     def settle(self, _until: Condition = bool) -> None:
         """Deliver the oldest message, or else do background work, until nothing is left."""
@@ -120,37 +139,39 @@ class ServiceWaits:
                     yield
             return
         yield from self._with_backlog(count)
-        has_jumped, waited_ms = False, self.clock.now_ms - begin_ms
-        for number in range(count):
-            if jump_ms := self._jump_ms(number, waited_ms):
-                self.clock.jump(jump_ms)
-                has_jumped, is_overdue = True, self.clock.has_ticks or 0 in self.clock.timers.remaining_ms()
-                self.skipped_ms += jump_ms if is_overdue and self.clock.is_polled else 0
-                yield
+        has_jumped, waited_ms = self.clock.is_polled, self.clock.now_ms - begin_ms
+        if self.clock.is_polled:
+            yield from self._after_jumps(growing_jumps_ms(count // 4))
+        for _ in range(count):
+            if (longest_ms := max(self.clock.timers.remaining_ms(), default=0)) > LONG_TIMER_SHARE * waited_ms:
+                has_jumped = True
+                yield from self._after_jumps([longest_ms])
         if has_jumped:
             yield from self._with_backlog(count)
 
     def gradual_rounds(self, duration_ms: int) -> Iterator[None]:
-        """Do `rounds`, but let several times *duration_ms* pass in short jumps."""
+        """Do `rounds`, but let several times *duration_ms* pass in equal jumps, shorter than its last ones."""
         count = self._service.recovery_rounds
         yield from self._with_backlog(count)
-        for _ in range(GRADUAL_MARGIN * count):
-            self.clock.jump(duration_ms // count + 1)
+        yield from self._after_jumps([duration_ms // count + 1] * GRADUAL_MARGIN * count)
+        yield from self._with_backlog(count)
+
+    def _after_jumps(self, jumps_ms: Iterable[int]) -> Iterator[None]:
+        clock = self.clock
+        for jump_ms in jumps_ms:
+            clock.jump(jump_ms)
+            clock.tick_ms, self.jumped_ms = jump_ms, self.jumped_ms + jump_ms
+            self.has_skipped_timers |= clock.is_polled and (clock.has_ticks or 0 in clock.timers.remaining_ms())
             yield
 
     def _with_backlog(self, count: int) -> Iterator[None]:
         """Yield *count* times, and on while a backlog shrinks. Its end gets another quarter of that."""
-        samples, quarter = [], count // 4
+        samples, results, quarter, self.clock.tick_ms = [], [], count // 4, None
         yield from [None] * (count - 3 * quarter)
         for _ in range(3 + MOST_EXTENSIONS):
             samples.append(sizes_in(self._run))
-            if len(samples) > 3 and not is_shrinking(samples[1:]):
+            results.append(len(self.late_results))
+            if len(samples) > 3 and results[-4] == results[-1] and not is_shrinking(samples[1:]):
                 return
             yield from [None] * quarter
         raise Inconclusive
-
-    def _jump_ms(self, number: int, waited_ms: int) -> int:
-        """Return the time to skip, so that a rare timer fires, or a deadline passes that the code only polls."""
-        long_ms = [left for left in self.clock.timers.remaining_ms() if left > LONG_TIMER_SHARE * waited_ms]
-        polled_ms = 2**number if self.clock.is_polled else 0
-        return max(0, *long_ms, polled_ms if waited_ms < polled_ms < LONGEST_JUMP_MS else 0)

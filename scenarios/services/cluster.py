@@ -16,7 +16,7 @@ from checker.traces.matching import DELIVER, EVENT, SavedStep
 from checker.workloads.clients import WAITING
 from checker.workloads.operations import NEW, OLD, Operation, operation_text, parse_operation
 from checker.workloads.service import RETRY, Service
-from checker.workloads.waiting import ServiceClock, due_ticks
+from checker.workloads.waiting import ServiceClock, due_ticks, growing_jumps_ms
 from scenarios.language.tree import Statement
 from scenarios.runner.cluster.controlled import Cluster
 from scenarios.runner.cluster.node_timers import ClusterTimers
@@ -72,12 +72,13 @@ class ServiceCluster(Cluster):
             rounds.tick_after(PERIOD_MS, repeats=True)
             rounds.advance(service.recovery_rounds * PERIOD_MS, has_ended)
             return
+        jumps_ms = growing_jumps_ms(service.recovery_rounds // 12)  # the rounds then last about an hour
         for number in range(service.recovery_rounds):
             if not has_ended():
                 if number == 1:
                     timers.vary_random_numbers()
                 if number and clock.is_polled and not timers.remaining_ms():
-                    clock.jump(PERIOD_MS)
+                    clock.jump(next(jumps_ms, 0))
                 clock.take_round(number, has_ended)
 
 

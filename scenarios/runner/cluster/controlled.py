@@ -89,6 +89,8 @@ class Cluster:
     exact. Each method raises ActionError if it fails.
     """
 
+    elapsed_ms = 0  # by the lines `elapse for`
+
     mode = "sim"
     recorder_class: ClassVar[type[TraceRecorder]] = TraceRecorder
     late_properties: ClassVar[tuple[str, ...]] = ()

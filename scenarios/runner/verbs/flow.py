@@ -93,15 +93,18 @@ def elapse(run: AnyRun, statement: tree.ElapseFor) -> None:
         raise ActionError("this system has no clock; give it an event `tick`, or name the `timers` of a Service")
     timers = ClusterTimers(cluster, guide.deadline_kinds, guide.prompt_kinds(cluster.run))
 
+    earlier_ticks, passed_ms = divmod(cluster.elapsed_ms, PERIOD_MS)
+
     def tick(number: int) -> Iterator[bool]:
-        due = [kind for kind, gap in ticks.items() if number % gap < 1]
+        due = [kind for kind, gap in ticks.items() if (earlier_ticks + number) % gap < 1]
         return starmap(timers.try_event, product(cluster.run.rules.nodes, due))
 
     timers.vary_random_numbers()
     clock = VirtualClock(timers.settle, timers=timers, tick=tick)
     if ticks:
-        clock.tick_after(PERIOD_MS, repeats=True)
+        clock.tick_after(PERIOD_MS, repeats=True, passed_ms=passed_ms)
     duration_ms = run.resolver().number(amount.value) * (PERIOD_MS if amount.unit == "ticks" else 1)
+    cluster.elapsed_ms += duration_ms
     if clock.advance(duration_ms, lambda: clock.ticks + timers.fired.total() > scheduler.MOST_STEPS):
         raise ActionError(f"more than {scheduler.MOST_STEPS:,} timers have fired; let less time elapse")
 

@@ -278,10 +278,77 @@ def test_a_clock_jump_does_not_hide_a_timeout_that_each_tick_restarts(kind, dema
     assert recover(service, live=live)[0] == demand
 
 
-def test_a_clock_jump_does_not_hide_a_timeout_that_a_timer_restarts():
-    service = service_of(lambda *_: tick_each_second(RenewedLease()), UniqueIds())
+def test_a_jump_to_a_rare_timer_does_not_hide_a_timeout_that_a_timer_restarts():
+    def make(*_):
+        Batches()
+        return tick_each_second(RenewedLease())
 
-    assert recover(service)[0] == "generate"
+    assert recover(service_of(make, UniqueIds(), recovery_rounds=40))[0] == "generate"
+
+
+class Damping:
+    """Serves after 30 s in which no two ticks were 2 s apart."""
+
+    def __init__(self, *_):
+        self.last = self.since = time.monotonic()
+
+    def tick(self):
+        if time.monotonic() - self.last > 2:
+            self.since = time.monotonic()
+        self.last = time.monotonic()
+
+    def start(self, request):
+        request.ok(request.id) if self.last - self.since > 30 else request.fail()
+
+
+def test_clocks_jump_in_steps_that_are_short_compared_with_the_wait():
+    assert recover(service_of(Damping, UniqueIds(), events=["tick"]))[0] is None
+
+
+class SlowQueue:
+    def __init__(self, *_):
+        self.requests, self.ticks = [], 0
+
+    def tick(self):
+        self.ticks += 1
+        if self.ticks % 30 == 0 and self.requests:
+            self.requests.pop(0).ok(self.ticks)
+
+    def start(self, request):
+        self.requests.append(request)
+
+
+def test_replies_to_earlier_calls_count_as_progress():
+    service = service_of(SlowQueue, UniqueIds(), events=["tick"])
+    run = Run.of(service)
+    assert all(run.fire(1, next(iter(service.client_events))) for _ in range(25))
+
+    stuck = ServiceRecovery(service, run, FaultEnding(False, None, 0)).problem()
+
+    run.nodes.close()
+    assert stuck is None
+
+
+class Delayed(SlowQueue):
+    def tick(self):
+        self.ticks += 1
+        if self.requests and time.monotonic() > self.requests[0][0]:
+            self.requests.pop(0)[1].ok(self.ticks)
+
+    def start(self, request):
+        self.requests.append((time.monotonic() + 3, request))
+
+
+def delayed():
+    return service_of(Delayed, UniqueIds(), events=["tick"])
+
+
+@pytest.mark.parametrize("lines", ["client c1 generate to a => ok", "repeat 5\n  elapse for 5ms\nexpect a.ticks == 2"])
+def test_time_adds_up_in_a_scenario(lines, tmp_path):
+    file = tmp_path / "time.scenario"
+    file.write_text(f"scenario: time\nformat: 3\nsystem: {__name__}:delayed\n\n{lines}\n")
+
+    assert run_file(file).ok
 
 
 class Timestamps:
