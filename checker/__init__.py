@@ -53,6 +53,7 @@ if TYPE_CHECKING:  # imported when they are first used
     from checker.model.renaming import rename_actors
     from checker.model.state_space import Action, EventFilter, GlobalState, make_state
     from checker.objects import Node, ObjectSystem
+    from checker.objects.runtimes.programs.inspecting import running_objects
     from checker.pipes import PipeSystem, build_program
     from checker.raft.adapter import AdapterError, RaftAdapter
     from checker.raft.adapter.spellings import message_fields
@@ -141,6 +142,7 @@ __all__ = [
     "promised_properties",
     "rename_actors",
     "replay",
+    "running_objects",
     "votes_restart_the_timer",
 ]
 

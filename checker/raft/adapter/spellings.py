@@ -83,22 +83,34 @@ def word_of(value: Any) -> str:
     return value.name if isinstance(value, Enum) else value.__name__ if isinstance(value, type) else str(value)
 
 
-def message_fields(message: Any, decode: Callable[[Any], Any] | None = None) -> dict[str, Any] | None:
+def message_fields(
+    message: Any, decode: Callable[[Any], Any] | None = None, *, aliases: Mapping[str, str] | None = None
+) -> dict[str, Any] | None:
     """Return the fields of a Raft message as `RaftAdapter(message=...)` does, or None if it is no such message.
 
     *message* is a dict, an object, a protobuf or gRPC message, a pair (type, fields), or bytes with JSON, msgpack,
     pickle or HTTP. Of several messages in the same bytes, return the last successful response, or else the last one.
 
     *decode* turns any other format into a dict or an object. It gets each message without the length in front of it.
+    *aliases* translates your own names of types and fields: `{"ping": "AppendEntries", "yes": "vote_granted"}`. A field
+    that is translated to a type gives that type to messages that have no other.
     """
-    if decode is not None:
-        values = [decode(one) for one in (frames(message) if isinstance(message, bytes) else [message])]
-    elif isinstance(message, bytes | bytearray | str):
-        values = values_in(message.encode(errors="replace") if isinstance(message, str) else bytes(message))
-    else:
-        return _read(message)
-    found = [fields for value in values if (fields := _read(value)) is not None]
+    plain = {plain_name(own): usual for own, usual in aliases.items()} if aliases else {}
+    found = [fields for value in _decoded(message, decode) if (fields := _read(value, plain)) is not None]
     return max(reversed(found), key=lambda fields: bool(fields.get("grant")), default=None)
+
+
+def own_fields(message: Any, decode: Callable[[Any], Any] | None) -> list[tuple[list[str], dict[str, Any]]]:
+    """Return the names that may be the type, and the fields by their plain names, of each message in *message*."""
+    return [_flattened(value) for value in _decoded(message, decode)]
+
+
+def _decoded(message: Any, decode: Callable[[Any], Any] | None) -> list[Any]:
+    if decode is not None:
+        return [*map(decode, frames(message) if isinstance(message, bytes) else [message])]
+    if isinstance(message, bytes | bytearray | str):
+        return values_in(message.encode(errors="replace") if isinstance(message, str) else bytes(message))
+    return [message]
 
 
 def members_of(thing: Any) -> dict[str, Any] | None:
@@ -118,13 +130,18 @@ def members_of(thing: Any) -> dict[str, Any] | None:
     return members or None
 
 
-def _read(message: Any) -> dict[str, Any] | None:
+def _read(message: Any, aliases: Mapping[str, str]) -> dict[str, Any] | None:
     names, values = _flattened(message)
+    implied = None
+    if aliases:
+        names = [aliases.get(plain_name(name), name) for name in names]
+        implied = next((aliases[name] for name in values if aliases.get(name) in (*_SPELLINGS, VOTE)), None)
+        values |= {plain_name(aliases[name]): value for name, value in values.items() if name in aliases}
     term, grant = _first(values, _TERMS, int), _first(values, _GRANTS, bool)
     if grant is None and (number := _first(values, "grant votegranted granted success", int)) in (0, 1):
         grant = number == 1
     kind = next(filter(None, (_raft_type(name, values, grant) for name in names)), None)
-    kind = kind or _type_by_fields(names, values, grant)
+    kind = kind or _type_by_fields(names, values, grant) or implied
     if kind is None:
         return None if term is None or not names else {"type": canonical_type(names[0]), "term": term}
     fields = {"type": kind, "term": term}

@@ -1,5 +1,6 @@
 """Drafts a `RaftAdapter` for Python servers, from an election and two commands that it watches.
 
-`draft.py` guesses the events and validates the result, `watching.py` runs the servers, and `guesses.py` finds
-the fields.
+`draft.py` leads through these stages: `command_lines.py` starts a program, `watching.py` runs the servers,
+`commands.py` lists the calls that may propose a command, `guesses.py` and `messages.py` find the fields, and
+`validating.py` corrects the result. `source.py` holds the guesses and the user's hints, and prints them.
 """

@@ -1,340 +1,359 @@
-"""Writes the Python of an adapter. Each candidate is run as it will be printed, in the namespace of the user's file."""
+"""Starts the servers, watches an election and two commands, and guesses the adapter from them."""
 
 from __future__ import annotations
 
 import inspect
+import os
 import re
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import suppress
-from itertools import islice
+import time
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from functools import partial
+from pathlib import Path
 from typing import Any, Final
 
-from attrs import define, field, frozen
+from attrs import evolve, frozen
 
-from checker.errors import CheckerError, UsageError
+from checker.errors import CannotCheckError, CheckerError, UsageError
 from checker.model.description import shorten, show
-from checker.model.editions import LATEST
 from checker.model.forward import FORWARD
 from checker.model.preemption import PREEMPTION
+from checker.model.second_process import SWITCH
 from checker.model.step_runner import describe_error
-from checker.model.system import Bounds, Local
+from checker.model.system import Local
 from checker.model.tracebacks import explanation_of
 from checker.objects.runtimes.base import TIMER
+from checker.objects.steps.driver import RESTART
 from checker.objects.system import ObjectSystem
 from checker.objects.world.network.packets import Segment
 from checker.objects.world.output import OUTPUT
-from checker.raft.adapter import AdapterError, RaftAdapter
+from checker.raft.adapter import AdapterError
 from checker.raft.adapter.events import find_events
-from checker.raft.adapter.fault_free import first_leader
-from checker.raft.adapter.faults import UNGUARDED_COMMAND
 from checker.raft.adapter.spellings import plain_name
-from checker.raft.drafting.guesses import Guess, Observation, grown_lists, guess_role, guess_server
-from checker.raft.drafting.messages import MessageDraft, sample_of
-from checker.raft.drafting.watching import UnknownServers, literal
+from checker.raft.drafting.command_lines import LEAST_SERVERS, START, names_the_cluster, start_function
+from checker.raft.drafting.commands import command_calls, methods_of, required_parameters
+from checker.raft.drafting.guesses import (
+    Guess,
+    Observation,
+    ServerGuess,
+    grown_lists,
+    guess_role,
+    guess_server,
+    has_replicated,
+    roles_in,
+)
+from checker.raft.drafting.messages import sample_of
+from checker.raft.drafting.source import AdapterSource
+from checker.raft.drafting.validating import validate
+from checker.raft.drafting.values import Values, hinted_path, literal, values_of
+from checker.raft.drafting.watching import UnknownServers
 from checker.raft.view import APPEND, REQUEST_VOTE
 
-NAMES: Final = ("s1", "s2", "s3")
-_MOST_TICKS: Final = 1_000  # until an election
-_MOST_UNKNOWN: Final = 60  # messages, none of them recognised, after which an election is assumed
-_MOST_ROUNDS: Final = 60  # until a command is committed
-_MOST_COMMANDS: Final = 12  # calls that are tried
+BLIND_CPU_S: Final = 4.0  # for an election in which no role and no message is recognised
+_MOST_ROUNDS: Final = 40  # timers that send, until an election or a commit
+LARGEST_CLUSTER: Final = 9  # of the conformance suite
+_FEW_ROUNDS: Final = 3
 _METHODS: Final = {
     "on_message": r"(on|handle|process)?(receive|recv|deliver|dispatch|step)?(message|msg|rpc)?(received)?",
     "tick": r"(on|handle|do)?(tick|poll|checktimers?|checktimeouts?)",
     "timeout": r"(on|handle)?(election)?time(out|r)|(start|begin|run)election|campaign|becomecandidate",
     "heartbeat": r"(on|handle|send|broadcast)?(heartbeats?(timeout|timer)?)|broadcastappendentries",
-    "command": r"(on|handle|add|new)?(client)?(propose|submit|execute|replicate|append|write|put|set|request)?"
-    r"(client)?(command|cmd|request|entry|log|value|operation)?",
 }
-_COMMANDS: Final[Mapping[int, tuple[str, ...]]] = {  # arguments to try, by their number
-    1: ('f"set x {number}"', '{"op": "set", "key": "x", "value": number}', 'b"%d" % number'),
-    2: ('"x", str(number)',),
-}
+_WANTED_FILE: Final = re.compile(r"files=\['([^']+)'\]")
+_CONFIGURATION: Final = re.compile(r"conf|setting|cluster|peers|nodes|servers|hosts|\.(ini|cfg|toml|ya?ml|env)$")
+_SILENT: Final = "it sent nothing. Check that it is given the addresses on which the other servers listen"
+_NO_COMMAND: Final = "lambda s, number: ..., which proposes a command"
 
 
 @frozen
 class Draft:
-    """The Python of an adapter. `problem` says why it does not pass validation, or is empty."""
+    """The Python of an adapter. `problem` says why it does not work, and lists the guesses, or is empty."""
 
     text: str
     problem: str
 
 
-def draft_adapter(namespace: dict[str, Any], name: str, progress: Callable[[str], None] = lambda _: None) -> Draft:
-    """Return the rest of an adapter for the function *name* in *namespace*, the globals of the user's file.
+def draft_adapter(
+    namespace: dict[str, Any], start: str | Sequence[str], progress: Callable[[str], None], try_suite: Callable[[], str]
+) -> Draft:
+    """Return the rest of an adapter. *namespace* has the globals of the user's file.
 
-    The function is cluster(names), which returns an `ObjectSystem`, or start(name, names[, node]), which returns one
-    server. Raise UsageError if the servers do not start, or elect nobody.
+    *start* is a list of command lines, or the name of a function: cluster(names), which returns an `ObjectSystem`, or
+    start(name, names[, node]), which returns one server. try_suite() returns why the suite refuses the adapter `raft`
+    in *namespace*, or nothing. Raise UsageError if the servers do not start, or elect nobody.
     """
-    with OUTPUT.discarded(), FORWARD, PREEMPTION.only_if(False):
-        drafter = _Drafter(namespace, name, progress)
-        drafter.watch()
-    return drafter.finish()
+    if isinstance(start, str):
+        source, counts_servers = AdapterSource(namespace, start), False
+    else:
+        source = AdapterSource(namespace, START, start_function(start))
+        counts_servers = len(start) == 1 and not names_the_cluster(start[0]) and not source.hint("files")
+        if len(start) > 1:
+            source.size, source.size_reason = len(start), "one server for each command line"
+    try:
+        with OUTPUT.discarded(), FORWARD, PREEMPTION.only_if(False), _without_second_process():
+            _Watcher(source, progress, counts_servers=counts_servers).watch()
+    except CheckerError as error:
+        raise UsageError(f"{error}\n{source.guesses()}") from error
+    guesses = source.handlers | source.fields
+    if missing := [name for name, guess in guesses.items() if guess.code is None] + source.messages.missing:
+        problem = f"fill in {', '.join(missing)}"
+    else:
+        progress("validating the adapter")
+        problem = validate(source) or try_suite()
+    return Draft(source.text(), problem and f"{problem}\n{source.guesses()}")
 
 
-@define
-class _Drafter:
-    """Collects the guesses. `handlers` has the events and `on_message`, and `options` the adapter's arguments."""
+@contextmanager
+def _without_second_process() -> Iterator[None]:
+    """Leave the determinism checks to validation. Each system that is made here would fork for them."""
+    before = os.environ.get(SWITCH)
+    os.environ[SWITCH] = "off"
+    try:
+        yield
+    finally:
+        del os.environ[SWITCH]
+        if before is not None:
+            os.environ[SWITCH] = before
 
-    namespace: dict[str, Any]
-    name: str
-    progress: Callable[[str], None]
-    handlers: dict[str, Guess] = field(factory=dict)
-    fields: dict[str, Guess] = field(factory=dict)
-    options: dict[str, Guess] = field(factory=dict)
-    messages: MessageDraft = field(init=False)
-    _timeout: str = field(init=False)  # the event that has elected the first server
 
-    def __attrs_post_init__(self) -> None:
-        decode = self.namespace.get("decode")
-        self.messages = MessageDraft(decode if inspect.isfunction(decode) else None)
+class _Watcher:
+    """Fills *source* with guesses. With *counts_servers*, the program's own configuration decides the cluster size."""
 
-    @property
-    def _arguments(self) -> int:
-        function = self.namespace[self.name]
-        count = len(_required(function)) if callable(function) else 0
-        if count not in (1, 2, 3):
-            raise UsageError(
-                f"{self.name} must be a function: start(name, names) or start(name, names, node), which returns a "
-                "server, or cluster(names), which returns an ObjectSystem"
-            )
-        return count
-
-    # --- watching -----------------------------------------------------------------------------------------------------
+    def __init__(self, source: AdapterSource, progress: Callable[[str], None], *, counts_servers: bool) -> None:
+        self.source, self.progress, self.counts_servers = source, progress, counts_servers
+        self.timeout = self.heartbeat = TIMER  # the system's names for these events
+        self.command = "command"
+        self._latest: ObjectSystem | None = None  # even if it has not started, it knows the files that it missed
 
     def watch(self) -> None:
         """Guess the events, elect a server, give it two commands, and guess the fields."""
-        commands: list[Guess | None] = [None]
-        if self._arguments > 1:
-            self.progress("starting the servers")
-            commands = [*self._guess_handlers()] or [Guess(None, "lambda s, number: ..., which proposes a command")]
-        for command in commands:
-            self.progress("watching an election" + (f", and trying {command.code}" if command and command.code else ""))
-            self.handlers |= {} if command is None else {"command": command}
-            cluster, seen = self._observe()
-            if grown_lists(seen.elected[0], seen.end[0], 2):
-                break
-        else:
-            if len(commands) > 1:
-                self.handlers["command"] = Guess(None, "lambda s, number: ..., which proposes a command")
-        server = guess_server(seen)
-        self.fields = server.fields
+        source, calls = self.source, {}
+        self.progress("starting the servers")
+        if source.arguments > 1:
+            calls = self._guess_handlers(self._first_start())
+        self.progress("watching an election")
+        cluster, start = self._elect(calls)
+        if self.counts_servers and LEAST_SERVERS <= len(cluster.reached) < source.size:
+            source.size, source.size_reason = len(cluster.reached), "the leader sent to no other server"
+            cluster, start = self._elect(calls)
+        elected = cluster.everybody()
+        self._guess_fields(cluster, start, elected)
+        if any(kind.name == "command" for kind in cluster.system.local_kinds):
+            self._commit(cluster, "command")
+        elif source.arguments > 1:
+            cluster = self._try_commands(cluster, {} if self._is_blind(cluster) else calls)
+        source.messages.guess_aliases(cluster.contents)
+        server = self._guess_fields(cluster, start, elected)
         if server.first_index == 0:
-            self.options["first_index"] = Guess("0", "the commit index of the first entry is 0")
+            source.options["first_index"] = Guess("0", "the commit index of the first entry is 0")
         if any(type(message) is Segment for message in cluster.messages):
-            self.options["network"] = Guess('"tcp"', "the servers use streams")
+            source.options["network"] = Guess('"tcp"', "the servers use streams")
         elif cluster.system.runner.driver.listens_at_start:
-            self.options["network"] = Guess('"tcp"', "a server listens on a TCP port")
-        self.messages.learn(cluster.contents(), server, lambda: self._request_of_follower(cluster))
+            source.options["network"] = Guess('"tcp"', "a server listens on a TCP port")
+        source.messages.learn([*cluster.contents], server, partial(self._request_of_follower, cluster.fork()))
+        if all(guess.code for guess in source.fields.values()):
+            self._guess_habits(cluster, server.log_path)
+            self._guess_disk(cluster, start[-1], (server.term_path, server.log_path))
 
-    def _request_of_follower(self, cluster: UnknownServers) -> dict[str, Any] | None:
-        """Let the second server campaign, and return the fields of its RequestVote, or None."""
-        cluster.first, seen = cluster.system.actors[1], len(cluster.contents())
+    # --- starting -----------------------------------------------------------------------------------------------------
 
-        def request() -> dict[str, Any] | None:
-            return self.messages.known(cluster.contents()[seen:]).get(REQUEST_VOTE)
-
-        with suppress(UsageError):  # the suite reports an exception
-            cluster.run_until(self._timeout, lambda: request() is not None, _MOST_TICKS, polls=False)
-        return request()
-
-    def _system(self) -> ObjectSystem:
+    def _system(self, source: AdapterSource, size: int) -> ObjectSystem:
         try:
-            system = self._run(self._cluster_lines())[self._cluster_name](NAMES)
-            for actor in system.actors if isinstance(system, ObjectSystem) else ():
+            system = source.cluster(size)
+            if not isinstance(system, ObjectSystem):
+                raise UsageError(f"{source.name}(names) returned {shorten(show(system))}; return an ObjectSystem")
+            self._latest = system
+            for actor in system.actors:
                 system.initial(actor)
         except CheckerError:
             raise
         except Exception as error:
-            raise UsageError(f"{self.name} raised {describe_error(error)}{explanation_of(error)}") from error
-        if not isinstance(system, ObjectSystem):
-            raise UsageError(f"{self.name}(names) returned {shorten(show(system))}; return an ObjectSystem")
+            name = "the program" if source.start_lines else source.name
+            raise UsageError(f"{name} raised {describe_error(error)}{explanation_of(error)}") from error
         return system
 
-    def _guess_handlers(self) -> Iterator[Guess]:
-        """Guess all handlers but that of commands, and yield the candidates for that one."""
-        system = self._system()
-        methods = system.read(system.initial(NAMES[0]), _methods_of)
-        has_timers = bool(system.pending_timers(system.initial(NAMES[0])))
-        found = {kind: [one for one in methods if _is_named(one, kind)] for kind in _METHODS}
-        timers = {kind: [one for one in found[kind] if not methods[one]] for kind in ("tick", "timeout", "heartbeat")}
-        for kind in () if has_timers else ["tick"] if timers["tick"] else ["timeout", "heartbeat"]:
-            if timers[kind]:
-                self.handlers[kind] = Guess(f"lambda s: s.{timers[kind][0]}()", "by its name")
-        for one in [one for one in found["on_message"] if len(methods[one]) in (1, 2)][: self._arguments == 3]:
-            is_sender_last = re.search("send|from|src|source|peer|addr", methods[one][-1].lower())
-            given = "m" if len(methods[one]) == 1 else "m, sender" if is_sender_last else "sender, m"
-            self.handlers["on_message"] = Guess(f"lambda s, sender, m: s.{one}({given})", "by its name")
-        for kind in _METHODS:
-            if inspect.isfunction(self.namespace.get(kind)):
-                self.handlers[kind] = Guess(kind, "")
-        if "command" in self.handlers:
-            yield self.handlers["command"]
-            return
-        likely = sorted(found["command"], key=lambda one: not re.search("propose|submit|client|command", one.lower()))
-        calls = (f"s.{one}({given})" for one in likely for given in _COMMANDS.get(len(methods[one]), ()))
-        for call in islice(calls, _MOST_COMMANDS):
-            yield Guess(f"lambda s, number: {call}", "the log grew")
+    def _first_start(self) -> ObjectSystem:
+        """Return a system that has the real files that it needs, and find out how many servers start."""
+        source = self.source
+        while True:
+            try:
+                system = self._system(source, source.size)
+            except UsageError as error:
+                if not self._add_files(self._wanted_files(str(error))):
+                    raise
+            else:  # any other file may be the state of an earlier run
+                wanted = self._wanted_files("")
+                if not self._add_files([name for name in wanted if _CONFIGURATION.search(Path(name).name.lower())]):
+                    break
+        if self.counts_servers:
+            source.size_reason = "the command line names no peers, and no further server starts"
+            if self._starts(LARGEST_CLUSTER):
+                source.size = LARGEST_CLUSTER
+            while source.size < LARGEST_CLUSTER and self._starts(source.size + 1):
+                source.size += 1
+        return system
 
-    def _observe(self) -> tuple[UnknownServers, Observation]:
-        system = self._system()
-        kinds = {kind.name for kind in system.local_kinds}
-        events = {}
-        with suppress(AdapterError):
-            events = find_events(system, {} if "command" in kinds else {"command": None}, ())
-        timeout = events.get("timeout") or next((one for one in ("timeout", "tick", TIMER) if one in kinds), None)
-        if timeout is None:
-            raise UsageError("the servers have no timer: define tick(s), or timeout(s) and heartbeat(s), in your file")
-        heartbeat = events.get("heartbeat") or ("heartbeat" if "heartbeat" in kinds else timeout)
-        cluster, self._timeout = UnknownServers(system), timeout
-        start = cluster.everybody()
+    def _starts(self, size: int) -> bool:
+        try:
+            return len(self._system(self.source, size).actors) == size
+        except UsageError:
+            return False
+
+    def _wanted_files(self, error: str) -> list[str]:
+        gaps = sorted(self._latest.runner.driver.gaps) if self._latest else []
+        return [name for name in _WANTED_FILE.findall(" ".join([error, *gaps])) if Path(name).is_file()]
+
+    def _add_files(self, names: Sequence[str]) -> bool:
+        new = [] if self.source.hint("files") else sorted({*names} - {*self.source.files})
+        self.source.files += new
+        return bool(new)
+
+    def _guess_handlers(self, system: ObjectSystem) -> dict[str, Guess]:
+        """Guess all handlers but that of commands. Return the candidates for that one, each as an event."""
+        state, handlers = system.initial(system.actors[0]), self.source.handlers
+        methods = system.read(state, _parameters_of_methods)
+        found = {kind: [m for m in methods if re.fullmatch(_METHODS[kind], plain_name(m) or "?")] for kind in _METHODS}
+        timers = {kind: [name for name in found[kind] if not methods[name]] for kind in _METHODS}
+        kinds = ["tick"] if timers["tick"] else ["timeout", "heartbeat"]
+        if not system.pending_timers(state):
+            handlers |= {
+                kind: Guess(f"lambda s: s.{timers[kind][0]}()", "by its name") for kind in kinds if timers[kind]
+            }
+        receiver = next((name for name in found["on_message"] if len(methods[name]) in (1, 2)), None)
+        if receiver and self.source.arguments == 3:
+            is_sender_last = re.search("send|from|src|source|peer|addr", methods[receiver][-1].lower())
+            given = "m" if len(methods[receiver]) == 1 else "m, sender" if is_sender_last else "sender, m"
+            handlers["on_message"] = Guess(f"lambda s, sender, m: s.{receiver}({given})", "by its name")
+        for kind in (*_METHODS, "command"):
+            if inspect.isfunction(self.source.namespace.get(kind)):
+                handlers[kind] = Guess(kind, "")
+        calls = [] if "command" in handlers else command_calls(partial(system.read, state))
+        return {f"call_{n}": Guess(f"lambda s, number: {call}", "the log grew") for n, call in enumerate(calls)}
+
+    # --- watching -----------------------------------------------------------------------------------------------------
+
+    def _elect(self, calls: Mapping[str, Guess]) -> tuple[UnknownServers, list[Values]]:
+        """Return a cluster whose first server leads, and the values at its start."""
+        source = self.source
+        system = self._system(evolve(source, handlers={**source.handlers, **calls}), source.size)
+        self._find_timers(system)
+        cluster = UnknownServers(system, partial(values_of, hint=source.hint("server")))
+        start, end_s = cluster.everybody(), time.process_time() + BLIND_CPU_S
+        cluster.gives_up = lambda: time.process_time() > end_s and self._is_blind(cluster)
 
         def leads() -> bool:
-            known = self.messages.known(contents := cluster.contents())
-            is_opaque = not known and len(contents) > _MOST_UNKNOWN  # the draft will ask for `decode`
-            return is_opaque or APPEND in known or guess_role(cluster.history).code is not None
+            return APPEND in source.messages.known(cluster.contents) or guess_role(cluster.history).code is not None
 
-        if not cluster.run_until(timeout, leads, _MOST_TICKS, polls=timeout == heartbeat):
-            last = [*map(sample_of, cluster.contents()[-1:])]
-            sent = f"the last message was {last[0]}" if last else "it sent nothing"
-            raise UsageError(f"s1 was not elected by the event {timeout!r}; {sent}")
-        cluster.run_until(heartbeat, lambda: False, 3, polls=timeout == heartbeat)
-        elected = cluster.everybody()
-        is_guess = "command" in self.handlers and self.handlers["command"].reason
-        with suppress(*[UsageError] * bool(is_guess)):  # a wrong call may raise
-            for number in (0, 1) if "command" in kinds else ():
-                self._commit(cluster, number, heartbeat, polls=timeout == heartbeat)
-        ends = ((self.messages.last_index(content), values) for content, values in cluster.sent_by_first)
-        appends = [(end, values) for end, values in ends if end is not None]
-        return cluster, Observation(start, elected, cluster.everybody(), cluster.history, appends)
+        try:
+            if self._run_until(cluster, self.timeout, leads, _MOST_ROUNDS):
+                self._run_until(cluster, self.heartbeat, bool, max(_FEW_ROUNDS, source.size))
+            elif not (cluster.contents and self._is_blind(cluster)):  # otherwise the draft asks for hints
+                sent = f"the last message was {sample_of(cluster.contents[-1])}" if cluster.contents else _SILENT
+                raise UsageError(f"s1 was not elected by the event {self.timeout!r}; {sent}")
+        except UsageError:
+            self._guess_fields(cluster, start, cluster.everybody())
+            source.fields = {name: source.fields[name] for name in ("role", "term") if name in source.fields}
+            for path, roles in [*roles_in(cluster.history).items()][:1]:
+                source.fields["role"] = Guess(f"{path}, which was {', '.join(roles)}", "by its values")
+            raise
+        return cluster, start
 
-    def _commit(self, cluster: UnknownServers, number: int, heartbeat: str, *, polls: bool) -> None:
-        before = cluster.history[-1]
+    def _is_blind(self, cluster: UnknownServers) -> bool:
+        """Check whether no role and no message has been recognised."""
+        has_role = roles_in(cluster.history[-1:]) or guess_role(cluster.history).code
+        return not has_role and not self.source.messages.known(cluster.contents)
+
+    def _find_timers(self, system: ObjectSystem) -> None:
+        kinds, events = {kind.name for kind in system.local_kinds}, {}
+        with suppress(AdapterError):
+            events = find_events(system, {} if "command" in kinds else {"command": None}, ())
+        timeout = events.get("timeout") or next((kind for kind in ("timeout", "tick", TIMER) if kind in kinds), None)
+        if timeout is None:
+            raise UsageError("the servers have no timer: define tick(s), or timeout(s) and heartbeat(s), in your file")
+        self.timeout = timeout
+        self.heartbeat = events.get("heartbeat") or ("heartbeat" if "heartbeat" in kinds else timeout)
+
+    def _run_until(self, cluster: UnknownServers, kind: str, holds: Callable[[], bool], rounds: int) -> bool:
+        return cluster.run_until(kind, holds, rounds, polls=self.timeout == self.heartbeat)
+
+    def _try_commands(self, elected: UnknownServers, calls: Mapping[str, Guess]) -> UnknownServers:
+        """Choose the first of *calls* whose commands reach a follower's log, and return the cluster after it."""
+        before, raised = elected.everybody(), ""
+        for kind, guess in calls.items():
+            call, cluster = str(guess.code).partition(": ")[2], elected.fork()
+            self.progress(f"trying {call}")
+            try:
+                self._commit(cluster, kind)
+            except UsageError as error:  # a wrong call may raise
+                if isinstance(error, CannotCheckError) or grown_lists(before[0], cluster.history[-1], 1):
+                    raised = raised or f"; after {call}, {str(error).splitlines()[0]}"
+                continue
+            if has_replicated(before, cluster.everybody()):
+                self.source.handlers["command"], self.command = guess, kind
+                return cluster
+        self.source.handlers["command"] = Guess(None, _NO_COMMAND + raised)
+        return elected
+
+    def _commit(self, cluster: UnknownServers, kind: str) -> None:
+        """Give two commands to the leader. Give up early on a guessed call that appends nothing."""
+
+        def has_appended() -> bool:
+            return kind == "command" or bool(grown_lists(before, cluster.history[-1], 1))
 
         def has_committed() -> bool:
             now = cluster.history[-1]
             return any("commit" in path.lower() and now[path] != before.get(path) for path in now)
 
-        cluster.take(cluster.first, Local("command", number))
-        cluster.run_until(heartbeat, has_committed, _MOST_ROUNDS, polls=polls)
-        cluster.run_until(heartbeat, lambda: False, 3, polls=polls)
+        for number in (0, 1):
+            before = cluster.history[-1]
+            cluster.take(cluster.first, Local(kind, number))
+            if not self._run_until(cluster, self.heartbeat, has_appended, 1):
+                return
+            self._run_until(cluster, self.heartbeat, has_committed, _MOST_ROUNDS)
+            self._run_until(cluster, self.heartbeat, bool, _FEW_ROUNDS)
 
-    # --- validating ---------------------------------------------------------------------------------------------------
+    def _guess_fields(self, cluster: UnknownServers, start: list[Values], elected: list[Values]) -> ServerGuess:
+        source = self.source
+        ends = ((source.messages.last_index(content), values) for content, values in cluster.sent_by_first)
+        appends = [(end, values) for end, values in ends if end is not None]
+        seen = Observation(start, elected, cluster.everybody(), cluster.history, appends)
+        server = guess_server(seen, source.hinted_options.get("first_index"), has_fixed_size=bool(source.size_reason))
+        source.fields = {name: guess for name, guess in server.fields.items() if hinted_path(name) not in start[0]}
+        return server
 
-    def finish(self) -> Draft:
-        """Validate the adapter, and correct the guesses that validation refutes."""
-        guesses = {**self.handlers, **self.fields, **self.options}
-        if missing := [name for name, guess in guesses.items() if guess.code is None] + self.messages.missing:
-            return Draft(self._text(), f"fill in {', '.join(missing)}")
-        self.progress("validating the adapter")
-        self.options["edition"] = Guess(literal(LATEST), "")
-        problem = self._problem()
-        if "of an AppendEntriesResponse is the last index" in problem:
-            self.messages.ignore_acknowledged_index()
-            problem = self._problem()
-        if "in a restart" in problem:
-            self.options["opt_out"] = Guess('["power_failures"]', "the servers do not fsync")
-            if "in a restart" in (problem := self._problem()):
-                del self.options["opt_out"]
-                self.options["events"] = Guess('{"restart": None}', "a restart lost the term and the log")
-                problem = self._problem()
-        if problem:
-            self.options["trial"] = Guess(None, "False, if all guesses are right and the Raft fails validation")
-        else:
-            self._guess_habits()
-        return Draft(self._text(), problem)
+    def _request_of_follower(self, cluster: UnknownServers) -> dict[str, Any] | None:
+        """Let the second server campaign, and return the fields of its RequestVote, or None."""
+        cluster.first, seen = cluster.system.actors[1], len(cluster.contents)
 
-    def _adapter(self) -> RaftAdapter:
-        adapter: RaftAdapter = self._run(self._text().splitlines())["raft"]
-        return adapter
+        def request() -> dict[str, Any] | None:
+            return self.source.messages.known(cluster.contents[seen:]).get(REQUEST_VOTE)
 
-    def _problem(self) -> str:
-        try:
-            adapter = self._adapter()
-            adapter.validate_network(adapter.network, Bounds({}))  # as each scenario and search does
-        except CheckerError as error:
-            return str(error)
-        return ""
+        with suppress(UsageError):  # the suite reports an exception
+            cluster.run_until(self.timeout, lambda: request() is not None, _MOST_ROUNDS, polls=False)
+        return request()
 
-    def _guess_habits(self) -> None:
-        stepper = self._adapter().stepper
-        with OUTPUT.discarded(), FORWARD, PREEMPTION.only_if(False), suppress(Exception):  # the suite will show it
-            cluster = first_leader(stepper)
-            log = cluster.view(NAMES[1]).log
-            if cluster.run.fire_event(1, Local(UNGUARDED_COMMAND)) and cluster.view(NAMES[1]).log != log:
-                self.options["habits"] = Guess('["unguarded_commands"]', "a follower appended a command")
+    # --- limits, which make the suite skip scenarios ------------------------------------------------------------------
 
-    # --- writing ------------------------------------------------------------------------------------------------------
+    def _guess_habits(self, cluster: UnknownServers, log: str) -> None:
+        source, habits = self.source, {}
+        if (after := cluster.values_after(1, Local(self.command, 2))) and after.get(log) != cluster.everybody()[1].get(
+            log
+        ):
+            habits["unguarded_commands"] = "a follower appended a command"
+        for size in (2, LARGEST_CLUSTER):
+            if not source.size_reason and not self._starts(size):
+                source.size_reason = f"a cluster of {size} does not start"
+        if not source.size_reason and not self._starts(1):
+            habits["no_single_server"] = "a single server does not start"
+        if habits:
+            source.options["habits"] = Guess(literal([*habits]), "; ".join(habits.values()))
 
-    def _run(self, lines: list[str]) -> dict[str, Any]:
-        exec(compile("\n".join([_IMPORTS, *lines]), "<draft>", "exec"), self.namespace)
-        return self.namespace
-
-    @property
-    def _cluster_name(self) -> str:
-        return self.name if self._arguments == 1 else "raft_cluster"
-
-    def _cluster_lines(self) -> list[str]:
-        if self._arguments == 1:
-            return []
-        events = {name: guess for name, guess in self.handlers.items() if name != "on_message"}
-        return [
-            f"def {self._cluster_name}(names):",
-            "    return ObjectSystem(",
-            "        names,",
-            f"        make=lambda name, node: {self.name}(name, names{', node' * (self._arguments == 3)}),",
-            *_rows({name: self.handlers[name] for name in self.handlers.keys() & {"on_message"}}, "        {}="),
-            "        events={",
-            *_rows(events, '            "{}": '),
-            "        },",
-            *["        ignore=ignore,"] * isinstance(self.namespace.get("ignore"), list | tuple),
-            "    )",
-            "",
-            "",
-        ]
-
-    def _text(self) -> str:
-        lines = [
-            *self._cluster_lines(),
-            *("def raft_fields(s):", "    return {", *_rows(self.fields, '        "{}": '), "    }", "", ""),
-            *self.messages.lines(),
-            *(f"# {note}" for note in self.messages.notes),
-            *("raft = RaftAdapter(", f"    {self._cluster_name},", "    server=raft_fields,"),
-            *["    message=raft_message,"] * bool(self.messages.lines()),
-            *(*_rows(self.options, "    {}="), ")"),
-        ]
-        used = [name for name in _IMPORTED if any(f"{name}(" in line for line in lines)]
-        return "\n".join(["", "", f"from checker import {', '.join(used)}", "", "", *lines])
+    def _guess_disk(self, cluster: UnknownServers, start: Values, paths: Sequence[str]) -> None:
+        """Find out whether the last server keeps its term or its log, which are at *paths*."""
+        after = cluster.values_after(-1, Local(RESTART))
+        if after and all(after.get(path) == start.get(path) for path in paths):
+            self.source.options["events"] = Guess('{"restart": None}', "a restart lost the term and the log")
 
 
-_IMPORTED: Final = ("ObjectSystem", "RaftAdapter", "message_fields")
-_IMPORTS: Final = f"from checker import {', '.join(_IMPORTED)}"
-
-
-def _rows(guesses: Mapping[str, Guess], start: str) -> Iterator[str]:
-    """Yield a line for each guess, which begins with *start*. A missing one is a comment."""
-    for name, guess in guesses.items():
-        key, reason = start.format(name), " ".join(guess.reason.split())
-        if guess.code is None:
-            yield f"{key[: len(key) - len(key.lstrip())]}# MISSING: {key.lstrip()}{reason}"
-        else:
-            yield f"{key}{guess.code},{f'  # guess: {reason}' if reason else ''}"
-
-
-def _required(function: Callable[..., Any]) -> list[str]:
-    """Return the names of the positional parameters that have no default."""
-    try:
-        parameters = inspect.signature(function).parameters.values()
-    except (TypeError, ValueError):
-        return []
-    return [one.name for one in parameters if one.default is one.empty and one.kind <= one.POSITIONAL_OR_KEYWORD]
-
-
-def _methods_of(server: Any) -> dict[str, list[str]]:
-    """Return the required parameters of each method of *server*, the public ones first."""
-    names = [name for name in dir(type(server)) if inspect.isfunction(getattr(type(server), name, None))]
-    return {name: _required(getattr(server, name)) for name in sorted(names, key=lambda name: name.startswith("_"))}
-
-
-def _is_named(method: str, kind: str) -> bool:
-    return not method.startswith("__") and re.fullmatch(_METHODS[kind], plain_name(method) or "?") is not None
+def _parameters_of_methods(server: Any) -> dict[str, list[str]]:
+    return {name: [each.name for each in required_parameters(method)] for name, method in methods_of(server).items()}

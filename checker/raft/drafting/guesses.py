@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
+from functools import lru_cache
 from typing import Any, Final
 
 from attrs import frozen
 
 from checker.raft.adapter.spellings import plain_name
-from checker.raft.drafting.watching import Entries, Named, Values, literal
+from checker.raft.drafting.values import Entries, Named, Values, hinted_path, literal
 
 _ROLES: Final = ("follower", "candidate", "leader")
+_BOOKKEEPING: Final = re.compile("index|idx|time|commit|applied|ack|future|callback")  # parts of an entry
 
 
 @frozen
@@ -41,34 +43,61 @@ class Observation:
 class ServerGuess:
     """A guess for each field of a server, and the way in which the Raft counts.
 
-    first_index: the index of the first entry.
+    first_index, last_index: the indexes of the first entry, and of the last one after the commands.
     commits_from_zero: the commit index begins as 0, although that is the index of an entry.
+    commit_is_count: it does so because it is the number of committed entries.
     term_shift: 1 if the first election is that of term 0. The adapter adds it to each term.
     """
 
     fields: dict[str, Guess]
     first_index: int
+    last_index: int
     commits_from_zero: bool
+    commit_is_count: bool
     term_shift: int
+    term_path: str
+    log_path: str
 
 
-def guess_server(seen: Observation) -> ServerGuess:
-    """Return the guesses about the fields of a server."""
+def guess_server(seen: Observation, first_index: int | None = None, *, has_fixed_size: bool = False) -> ServerGuess:
+    """Return the guesses about the fields of a server. *first_index* is the user's hint."""
     term = _guess_term(seen)
-    shift = int(seen.elected[0].get(term.code or "") == 0)
+    term_path = term.code or ""
+    shift = int(seen.elected[0].get(term_path) == 0)
     path = next(iter(grown_lists(seen.elected[0], seen.end[0], 2)), None)
-    log = _guess_log(seen, path, _changes(seen.history, term.code or "")[1:], shift)
+    log = _guess_log(seen, path, _changes(seen.history, term_path)[1:], shift)
     indexes = {"commit": _guess_index(seen, "commit", "commit"), "applied": _guess_index(seen, "applied", "appl")}
     first, last = (values[0].get(indexes["commit"].code or "") for values in (seen.start, seen.end))
     if last is None or seen.end[0].get(indexes["applied"].code or "") != last:
         del indexes["applied"]
-    first_index = 0 if first == -1 or (path is not None and _counts_from_zero(seen, path, last)) else 1
+    if first_index is None:
+        first_index = 0 if first == -1 or (path is not None and _counts_from_zero(seen, path, last)) else 1
+    is_count = first_index == first == 0 and path is not None and last == _length(seen.end[0], path)
     for name, guess in indexes.items():
-        if first_index == 0 and seen.start[0].get(guess.code or "") == 0:
+        if is_count:
+            indexes[name] = Guess(f"{guess.code} - 1", f"{guess.reason}; it counts the entries")
+        elif first_index == 0 and seen.start[0].get(guess.code or "") == 0:
             indexes[name] = Guess(f"{guess.code} or -1", f"{guess.reason}; 0 is taken to mean none")
     term = Guess(term.code and term.code + _plus(shift), term.reason)
-    fields = {"role": guess_role(seen.history), "term": term, "vote": _guess_vote(seen), "log": log, **indexes}
-    return ServerGuess(fields, first_index, first_index == first == 0, shift)
+    vote = _guess_vote(seen, has_fixed_size=has_fixed_size)
+    fields = {"role": guess_role(seen.history), "term": term, "vote": vote, "log": log, **indexes}
+    count = _length(seen.end[0], path or "") - _length(seen.start[0], path or "")
+    fields |= _guess_snapshot(seen.end[0], first_index)
+    return ServerGuess(
+        fields, first_index, first_index + count - 1, first_index == first == 0, is_count, shift, term_path, path or ""
+    )
+
+
+def _guess_snapshot(values: Values, first_index: int) -> dict[str, Guess]:
+    """Return the field `snapshot` if there is one. Without it, log compaction would seem to lose entries."""
+    prefix = "(last|log)?(snapshot|snap|included|base)(last)?(included)?"
+    index, term = (
+        next((path for path in values if re.fullmatch(prefix + end, _last_name(path))), None)
+        for end in ("(index|idx)", "term")
+    )
+    if index is None or term is None or values[index] != first_index - 1 or values[term] not in (0, -1):
+        return {}
+    return {"snapshot": Guess(f"({index}, {term})", "by their names")}
 
 
 def _counts_from_zero(seen: Observation, log: str, commit: int | None) -> bool:
@@ -82,14 +111,17 @@ def _length(values: Values, path: str) -> int:
 
 
 def _by_name(paths: Iterable[str], *words: str) -> list[str]:
-    """Return *paths*, first those whose last name contains the first of *words*, and so on."""
+    """Return *paths*, first the hinted ones and those whose last name contains the first of *words*, and so on."""
 
     def rank(path: str) -> int:
+        if path in map(hinted_path, words):
+            return -1
         return next((place for place, word in enumerate(words) if word in _last_name(path)), len(words))
 
     return sorted(paths, key=rank)
 
 
+@lru_cache(maxsize=4096)
 def _last_name(path: str) -> str:
     return plain_name(re.findall(r"\w+", path)[-1]) if re.search(r"\w", path) else ""
 
@@ -99,9 +131,20 @@ def _changes(history: Sequence[Values], path: str) -> list[Any]:
     return [value for place, value in enumerate(values) if place == 0 or value != values[place - 1]]
 
 
+def roles_in(history: Sequence[Values]) -> dict[str, list[str]]:
+    """Return the roles that each variable has named. Constants are left out."""
+    found = {}
+    for path in _by_name(history[-1], "role", "state"):
+        words = [value.name if isinstance(value, Named) else value for value in _changes(history, path)]
+        roles = [word for word in words if isinstance(word, str) and plain_name(word) in _ROLES]
+        if roles and not any(role in _last_name(path) for role in _ROLES):
+            found[path] = [*dict.fromkeys(roles)]
+    return found
+
+
 def guess_role(history: Sequence[Values]) -> Guess:
     """Return the value that names a leader now, or else one that has had three values."""
-    paths = _by_name(history[-1], "role", "state", "status", "mode")
+    paths = _by_name([path for path in history[-1] if path in history[0]], "role", "state", "status", "mode")
     for path in paths:
         values = _changes(history, path)
         words = [one.name if isinstance(one, Named) else one for one in values]
@@ -136,32 +179,44 @@ def _guess_term(seen: Observation) -> Guess:
     return Guess(None, "the current term")
 
 
-def _guess_vote(seen: Observation) -> Guess:
+def _guess_vote(seen: Observation, *, has_fixed_size: bool) -> Guess:
     for path in _by_name((path for path in seen.end[0] if "vote" in _last_name(path)), "votedfor"):
         nobody, *later = _changes(seen.history, path)
         vote = later[0] if later else None  # a leader may clear its own
-        is_shared = any(one.get(path) == vote for one in seen.elected[1:])
+        is_shared = any(values.get(path) == vote for values in seen.elected[1:])
         is_likely = path in seen.start[0] and (is_shared or _last_name(path) == "votedfor")  # a voter may forget it
-        if is_likely and isinstance(vote, int | str) and (code := _as_name(seen, path, vote)):
-            code = code if code == path and nobody in (None, "") else f"None if {path} == {literal(nobody)} else {code}"
-            return Guess(code.replace(" == None ", " is None "), f"it was {literal(vote)} after the election of s1")
+        if not is_likely or type(vote) not in (int, str):
+            continue
+        if code := _as_name(_identifiers(seen, vote), path, has_fixed_size=has_fixed_size):
+            if code != path or nobody not in (None, ""):
+                code = f"None if {path} in {literal(tuple(dict.fromkeys((None, nobody, '', -1))))} else {code}"
+            return Guess(code, f"it was {literal(vote)} after the election of s1")
     return Guess("None", "no attribute showed the vote, so the rules about votes check less")
 
 
-def _as_name(seen: Observation, path: str, first: int | str) -> str | None:
-    """Return the Python that turns the identifier at *path* into a name. *first* is the identifier of s1."""
+def _identifiers(seen: Observation, first: object) -> list[str]:
+    """Return the identifier of each server, or only *first*, that of s1, if no variable has them."""
+    for path in _by_name(seen.start[0], "id", "name"):
+        texts = [str(values.get(path)) for values in seen.start]
+        if texts[0] == str(first) and len({*texts}) == len(texts):
+            return texts
+    return [str(first)]
+
+
+def _as_name(identifiers: Sequence[str], path: str, *, has_fixed_size: bool) -> str | None:
+    """Return the Python that turns the identifier at *path* into a name."""
+    first = identifiers[0]
     if first == "s1":
         return path
-    if isinstance(first, int):
-        return f'f"s{{{_quoted(path)}{_plus(1 - first)}}}"'
-    others = (seen.start[1].get(own) for own, value in seen.start[0].items() if value == first)
-    second = next((other for other in others if isinstance(other, str) and other != first), None)
-    if second is None:
+    if first.isdecimal() and all(text == str(int(first) + place) for place, text in enumerate(identifiers)):
+        return f'f"s{{int({_quoted(path)}){_plus(1 - int(first))}}}"'
+    if len(identifiers) == 1:
         return None
-    start = next((place for place, letter in enumerate(first) if second[place : place + 1] != letter), 0)
-    if not (first[start : start + 1].isdigit() and second[start : start + 1] == str(int(first[start]) + 1)):
-        return None
-    return f'f"s{{int(str({_quoted(path)})[{start}]){_plus(1 - int(first[start]))}}}"'
+    for start, digit in enumerate(first):
+        if digit.isdecimal() and all(text[start:][:1] == str(int(digit) + n) for n, text in enumerate(identifiers)):
+            return f'f"s{{int(str({_quoted(path)})[{start}]){_plus(1 - int(digit))}}}"'
+    table = {text: f"s{number}" for number, text in enumerate(identifiers, 1)}
+    return f"{literal(table)}[str({path})]" if has_fixed_size else None
 
 
 def _quoted(path: str) -> str:
@@ -176,7 +231,20 @@ def grown_lists(before: Values, after: Values, least: int) -> list[str]:
     """Return the lists that have grown by *least* items or more, the likeliest log first."""
     paths = [path for path in after if _length(after, path) >= _length(before, path) + least]
     paths = _by_name(paths, "log", "entries")
+    if hinted_path("log") in after:
+        return [path for path in paths if path == hinted_path("log")]
     return sorted(paths, key=lambda path: not any("term" in step.lower() for step in after[path].items[-1]))
+
+
+def has_replicated(before: Sequence[Values], after: Sequence[Values]) -> bool:
+    """Check whether the first server has two new, different entries, and another server has got one of them."""
+    for path in grown_lists(before[0], after[0], 2):
+        new = after[0][path].items[_length(before[0], path) :]
+        own = [{value for step, value in item.items() if not _BOOKKEEPING.search(step.lower())} for item in new]
+        copies = [{*item.values()} for other in after[1:] if _length(other, path) for item in other[path].items]
+        if any(parts != own[0] for parts in own) and any(parts <= copy for parts in own for copy in copies):
+            return True
+    return False
 
 
 def _guess_log(seen: Observation, path: str | None, led_terms: Sequence[Any], shift: int) -> Guess:
@@ -193,7 +261,7 @@ def _guess_log(seen: Observation, path: str | None, led_terms: Sequence[Any], sh
     command = _command_of(one, other, terms[0])
     skipped = _length(seen.start[0], path)
     entries = f"list({path})[{skipped}:]" if skipped else path
-    reason = "it grew with each command" + ", after a placeholder" * bool(skipped)
+    reason = "it grew with each command" + (", after a placeholder" if skipped else "")
     return Guess(f"[({_read(terms[0])}{_plus(shift)}, {command}) for e in {entries}]", reason)
 
 
@@ -205,7 +273,7 @@ def _read(step: str) -> str:
 def _command_of(one: Mapping[str, Any], other: Mapping[str, Any], term: str) -> str:
     """Return the Python for the part of an entry `e` in which two commands differ."""
     steps = [step for step in other if step != term and one.get(step) != other[step]]
-    steps = [step for step in steps if not re.search("index|idx|time|commit|applied", step.lower())] or steps
+    steps = [step for step in steps if not _BOOKKEEPING.search(step.lower())] or steps
     if "" in other:
         return "e"
     if not steps:
@@ -217,6 +285,6 @@ def _command_of(one: Mapping[str, Any], other: Mapping[str, Any], term: str) -> 
 def _guess_index(seen: Observation, field: str, word: str) -> Guess:
     paths = [path for path in seen.end[0] if word in _last_name(path) and type(seen.end[0][path]) is int]
     rising = [path for path in paths if _changes(seen.history, path)[1:]]
-    for path in _by_name(rising or paths, f"{field}index", f"last{field}")[:1]:
+    for path in _by_name(rising or paths, f"{field}index", f"last{field}", f"{field}idx", f"{field}len", field)[:1]:
         return Guess(path, f"it was {', '.join(map(str, _changes(seen.history, path)))}")
     return Guess(None, f"the index of the last {field} entry".replace("commit entry", "committed entry"))

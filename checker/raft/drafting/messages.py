@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Sequence
 from typing import Any, Final
 
@@ -10,8 +11,9 @@ from attrs import define, field
 from checker.errors import UsageError
 from checker.model.description import shorten, show
 from checker.model.step_runner import describe_error
-from checker.raft.adapter.spellings import message_fields
+from checker.raft.adapter.spellings import canonical_type, message_fields, own_fields, word_of
 from checker.raft.drafting.guesses import ServerGuess
+from checker.raft.drafting.values import literal
 from checker.raft.view import APPEND, APPENDED, PRE_VOTE, REQUEST_VOTE, VOTE
 
 _WANTED: Final = {
@@ -19,6 +21,17 @@ _WANTED: Final = {
     VOTE: ("term", "grant"),
     APPEND: ("term", "index", "log_term", "entries", "commit"),
     APPENDED: ("term", "grant"),
+}
+_LOOSE_SPELLINGS: Final = {  # a pattern for the name of a field that is not read, and its usual name
+    REQUEST_VOTE: {
+        "index": ("last.*(index|idx|ind)", "last_log_index"),
+        "log_term": ("last.*term", "last_log_term"),
+    },
+    APPEND: {
+        "index": ("pre.*(index|idx|ind)", "prev_log_index"),
+        "log_term": ("pre.*term", "prev_log_term"),
+        "commit": ("commit", "leader_commit"),
+    },
 }
 _MOST_SAMPLES: Final = 4
 
@@ -30,25 +43,64 @@ def sample_of(content: Any) -> str:
 
 @define
 class MessageDraft:
-    """The corrections to `message_fields`. `decode` is the user's function for her own format, if she has one.
+    """The corrections to `message_fields`. `decode`, `hint` and `hinted_aliases` are the user's hints.
 
     `missing` names what the user has to write, and `notes` are comments for her.
     """
 
     decode: Callable[[Any], Any] | None
+    hint: Callable[[Any], Any] | None
+    hinted_aliases: dict[str, str]
     missing: list[str] = field(factory=list)
     notes: list[str] = field(factory=list)
+    _aliases: dict[str, str] = field(factory=dict)
     _corrections: list[str] = field(factory=list)
 
     def _fields(self, content: Any) -> dict[str, Any] | None:
         try:
-            return message_fields(content, self.decode)
+            if self.hint is None:
+                return message_fields(content, self.decode, aliases=self._aliases | self.hinted_aliases)
+            fields = self.hint(content)
+            return None if fields is None else {**fields, "type": canonical_type(word_of(fields["type"]))}
         except Exception as error:
-            raise UsageError(f"decode raised {describe_error(error)} on {sample_of(content)}") from error
+            name = "message" if self.hint else "decode"
+            raise UsageError(f"{name} raised {describe_error(error)} on {sample_of(content)}") from error
 
     def known(self, contents: Sequence[Any]) -> dict[str, dict[str, Any]]:
         """Return the fields of the first message of each type."""
-        return {fields["type"]: fields for one in reversed(contents) if (fields := self._fields(one))}
+        return {fields["type"]: fields for content in reversed(contents) if (fields := self._fields(content))}
+
+    def guess_aliases(self, contents: Sequence[Any]) -> None:
+        """Guess the meaning of names that `message_fields` does not know."""
+        if self.hint is not None:
+            return
+        request = None
+        for content in contents:
+            fields = self._fields(content) or {}
+            kind = fields.get("type")
+            for names, values in own_fields(content, self.decode)[-1:]:
+                flags = [name for name, value in values.items() if type(value) is bool]
+                if kind in (VOTE, APPENDED) and fields["grant"] is None and len(flags) == 1:
+                    self._guess_grant(flags[0], is_true=values[flags[0]])
+                elif kind is None and request and not names and len(flags) == 1 and values[flags[0]]:
+                    self._guess_response(request, flags[0], has_term="term" in values)
+                for name, (pattern, usual) in _LOOSE_SPELLINGS.get(str(kind), {}).items():
+                    similar = [own for own in values if re.search(pattern, own) and type(values[own]) is int]
+                    if fields.get(name) is None and len(similar) == 1:
+                        self._aliases.setdefault(similar[0], usual)
+            request = kind if kind in (REQUEST_VOTE, APPEND) else request
+
+    def _guess_grant(self, flag: str, *, is_true: bool) -> None:
+        if is_true:  # the first answer in a run without faults is a yes
+            self._aliases.setdefault(flag, "grant")
+
+    def _guess_response(self, request: str, flag: str, *, has_term: bool) -> None:
+        """Take a message without a type, such as the body of an HTTP response, for the answer to *request*."""
+        is_vote = request == REQUEST_VOTE or "vote" in flag or "grant" in flag
+        if has_term:
+            self._aliases.setdefault(flag, "vote_granted" if is_vote else "success")
+        else:
+            self._aliases.setdefault(flag, VOTE if is_vote else APPENDED)
 
     def last_index(self, content: Any) -> int | None:
         """Return the index at which an AppendEntries ends, or None for any other message."""
@@ -65,44 +117,75 @@ class MessageDraft:
         """
         known = self.known(contents)
         if lacking := [kind for kind in _WANTED if kind not in known]:
-            self.missing.append("decode(data)")
-            self.notes.append(f"MISSING: no {' or '.join(lacking)} was recognised. Write decode(data), which returns a")
-            self.notes.append("message as a dict or an object with the paper's names, and draft again. Not understood:")
-            unknown = dict.fromkeys(sample_of(one) for one in contents if not self._fields(one))
+            self.missing.append("decode(data) or message_aliases")
+            self.notes += [
+                f"MISSING: no {' or '.join(lacking)} was recognised. For other names, write",
+                'message_aliases = {"ping": "AppendEntries"}. For another format, write decode(data), which returns',
+                "a message as a dict. Then draft again. Not understood:",
+            ]
+            unknown = dict.fromkeys(
+                sample_of(c) for c in contents if (self._fields(c) or {}).get("type") not in _WANTED
+            )
             self.notes += [f"  {text}" for text in [*unknown][:_MOST_SAMPLES]]
         for kind in [kind for kind in _WANTED if kind in known]:
             unread = [name for name in _WANTED[kind] if known[kind].get(name) is None]
             if "grant" in unread:
                 self.missing.append(f"the `grant` of {kind}")
-                self.notes.append(f"MISSING: no field of {kind} was recognised as its result. Write decode(data),")
-                self.notes.append("which returns the message with a boolean `grant`, and draft again.")
+                self.notes.append(f"MISSING: no field of {kind} was recognised as its result. Name it, as in")
+                self.notes.append('message_aliases = {"agreed": "grant"}, and draft again.')
             elif unread:
                 self.notes.append(f"{kind} shows no {', '.join(unread)}, so some rules are off; message= can add that.")
+        if self.hint is None:
+            self._count_as(server, contents, later_request)
+
+    def _count_as(self, server: ServerGuess, contents: Sequence[Any], later_request: Callable[[], Any]) -> None:
+        least = {"index": server.first_index - 1, "log_term": -1, "commit": server.first_index - 1}
+        appends = [fields for fields in map(self._fields, contents) if fields and fields["type"] == APPEND]
+        for name, limit in least.items():
+            if any((fields[name] or 0) < limit for fields in appends):
+                condition = f'f and f["type"] == "{APPEND}" and (f["{name}"] or 0) < {limit}'
+                self._correct(condition, f"a negative {name} means none", f'f["{name}"] = None')
         if server.term_shift:
             self._correct(
                 "f", "the first term is 0", 'f |= {k: f[k] + 1 for k in ("term", "log_term") if f.get(k) is not None}'
             )
             self._correct('f and type(f.get("entries")) is list', "", 'f["entries"] = [t + 1 for t in f["entries"]]')
-        if server.commits_from_zero:
-            self._correct('f and f.get("commit") == 0', "0 is taken to mean none", 'f["commit"] = -1')
-        if server.first_index == 0 and known.get(REQUEST_VOTE, {}).get("index") == 0:
-            ends = [end for end in map(self.last_index, contents) if end is not None]
-            if ends and (later_request() or {}).get("index") == max(ends) + 1:
-                reason = "a candidate sends the length of its log"
-                self._correct(f'f and f["type"] in ("{REQUEST_VOTE}", "{PRE_VOTE}")', reason, 'f["index"] -= 1')
-                return
-            self._correct('f and f.get("log_term") == 0', "an empty log has the last index 0", 'f["index"] = -1')
+        if server.commit_is_count:
+            self._correct('f and f.get("commit") is not None', "commit counts the entries", 'f["commit"] -= 1')
+        elif server.commits_from_zero:
+            self._correct('f and f.get("commit") == 0', "a commit of 0 means none", 'f["commit"] = -1')
+        index = self.known(contents).get(REQUEST_VOTE, {}).get("index")
+        if index is None or not (shift := index - least["index"]):
+            return
+        ends = [end for end in map(self.last_index, contents) if end is not None]
+        is_request = f'f and f["type"] in ("{REQUEST_VOTE}", "{PRE_VOTE}")'
+        if (later_request() or {}).get("index") == max(ends, default=server.last_index) + shift:
+            reason = "a candidate sends the length of its log" if shift == 1 else "a candidate counts differently"
+            self._correct(is_request, reason, f'f["index"] -= {shift}')
+        else:
+            reason = f"an empty log has the last index {index}"
+            self._correct('f and f.get("log_term") in (0, -1)', reason, f'f["index"] = {least["index"]}')
 
-    def ignore_acknowledged_index(self) -> None:
-        """Leave out the index of a response."""
-        self._correct(f'f and f["type"] == "{APPENDED}"', "its index is not the match index", 'f["index"] = None')
+    def ignore(self, kind: str, name: str, reason: str) -> None:
+        """Leave out the field *name* of the messages of *kind*."""
+        self._correct(f'f and f["type"] == "{kind}"', f"{reason}, so some rules are off", f'f["{name}"] = None')
+
+    def reasons(self) -> list[str]:
+        """Return each guess in words."""
+        aliases = [f"{own} means {usual}" for own, usual in self._aliases.items()]
+        return aliases + [line.partition("# guess: ")[2] for line in self._corrections if "# guess: " in line]
 
     def _correct(self, condition: str, reason: str, statement: str) -> None:
         self._corrections += [f"    if {condition}:{f'  # guess: {reason}' if reason else ''}", f"        {statement}"]
 
     def lines(self) -> list[str]:
         """Return the function `raft_message`, or no lines if the adapter needs none."""
-        if self.decode is None and not self._corrections:
+        if self.hint is not None:
+            return ["raft_message = message", "", ""]
+        tables = [literal(self._aliases)] if self._aliases else []
+        tables += ["message_aliases"] if self.hinted_aliases else []
+        if self.decode is None and not self._corrections and not tables:
             return []
-        first = f"    f = message_fields({'m' if self.decode is None else 'm, decode'})"
+        given = ("m" if self.decode is None else "m, decode") + (f", aliases={' | '.join(tables)}" if tables else "")
+        first = f"    f = message_fields({given})" + ("  # guess: by their names and order" if self._aliases else "")
         return ["def raft_message(m):", first, *self._corrections, "    return f", "", ""]

@@ -10,7 +10,8 @@ import pytest
 from checker import ObjectSystem
 from checker.model.system import Local
 from checker.raft.drafting.guesses import Observation, guess_server
-from checker.raft.drafting.watching import UnknownServers, values_of
+from checker.raft.drafting.values import values_of
+from checker.raft.drafting.watching import UnknownServers
 
 START = """from tests.unit.adapter import ordinary_rafts
 from examples.small_raft import Server, cluster
@@ -69,9 +70,9 @@ def test_a_response_without_a_grant_is_missing(draft):
 
 
 HIDDEN = """
-def hidden(name, names, node): return {1: start(name, names, node)}
-def on_message(s, sender, m): s[1].receive(sender, m)
-def tick(s): s[1].tick()
+def hidden(name, names, node): return [[start(name, names, node)]]
+def on_message(s, sender, m): s[0][0].receive(sender, m)
+def tick(s): s[0][0].tick()
 """
 
 
@@ -180,7 +181,7 @@ def test_the_end_of_an_answered_stream_fires_no_timer_of_a_follower():
     servers.take("s1", Local("ask"))
     servers.settle("timer")
 
-    assert (servers.contents(), servers.values("s2").get("s.has_timed_out")) == ([b"ping", b"ping"], None)
+    assert (servers.contents, servers.values("s2").get("s.has_timed_out")) == ([b"ping", b"ping"], False)
 
 
 @pytest.mark.extended
@@ -199,7 +200,7 @@ def test_a_state_that_recurs_is_read_once(monkeypatch):
 
     servers.take("s1", Local("beat"))
 
-    assert servers.history == [{}, {}]
+    assert servers.history == [{"s.has_timed_out": False}] * 2
 
 
 FROM_ZERO = """

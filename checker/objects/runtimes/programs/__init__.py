@@ -5,5 +5,6 @@ importing   gives each process its own copy of the project's modules
 enums       lets the processes share constant enumerations
 streams     the standard streams, as files and as transports of asyncio
 running     the main thread, from the start of the process to its exit
+inspecting  finds the objects and definitions that no variable lists
 install     leads `input`, `atexit` and the like to the running program
 """

@@ -1,0 +1,63 @@
+"""Finds the parts of a running program that `vars` of its namespace leaves out."""
+
+from __future__ import annotations
+
+import sys
+import types
+from collections.abc import Iterator
+from typing import Any
+
+from checker.errors import UsageError
+from checker.objects.ground.sources import is_copy
+from checker.objects.memory.namespaces import Namespace, locals_of, parts_of_namespace, source_of
+from checker.objects.runtimes.programs.running import RunningProgram, _frames_of_task, _is_own_function
+from checker.objects.runtimes.threads.scheduler import Scheduler
+from checker.objects.runtimes.threads.stacks import frames_from
+
+
+def running_objects(program: Any) -> dict[str, Any]:
+    """Return the objects that the gRPC servers, threads and tasks of a *program* work on, by class name.
+
+    *program* is the result of `node.run_program`, as an adapter or a handler gets it. Use this for an object that no
+    variable holds. Only the project's own classes count, and of each only the first object.
+    """
+    process = getattr(parts_of_namespace(program)[1], "__self__", None) if type(program) is Namespace else None
+    if not isinstance(process, RunningProgram):
+        raise UsageError(f"running_objects got a {type(program).__name__}; give it the result of node.run_program")
+    found: dict[str, Any] = {}
+    for value in _held_by(process._scheduler):
+        thing = value.__self__ if type(value) is types.MethodType else value
+        if is_copy(type(thing)):
+            found.setdefault(type(thing).__name__, thing)
+    return found
+
+
+def _held_by(scheduler: Scheduler) -> Iterator[Any]:
+    for server in scheduler.sockets.calls.servers.values():
+        for handlers in (server._registered, *(getattr(each, "_method_handlers", {}) for each in server._generic)):
+            yield from (handler.unary_unary for handler in handlers.values())
+    frames: list[types.FrameType] = []
+    for thread in scheduler.threads:
+        yield from (thread.thread, *(getattr(thread.thread, name, None) for name in ("_target", "function")))
+        innermost = sys._getframe() if thread is scheduler.current else getattr(thread.stack, "gr_frame", None)
+        frames += reversed([*frames_from(innermost)])
+    for loop in scheduler.loops:
+        frames += (frame for task in sorted(loop.tasks, key=hash) for frame in _frames_of_task(task))
+    for frame in filter(_is_own_function, frames):
+        yield from locals_of(frame).values()
+
+
+def definitions_in(program: Namespace) -> dict[str, Any]:
+    """Return the functions, classes and other callables of a program's modules, each by its shortest path."""
+    owner, further_names = parts_of_namespace(program)
+    found: dict[int, tuple[str, Any]] = {}
+    spaces, seen = [("", further_names() | vars(owner))], {id(owner)}
+    for path, space in spaces:
+        for name, value in space.items():
+            is_module = type(value) is types.ModuleType and (source_of(value) or value.__name__.endswith("_pb2"))
+            if is_module and id(value) not in seen:
+                seen.add(id(value))
+                spaces.append((f"{path}{name}.", vars(value)))
+            elif callable(value) and not name.startswith("__"):
+                found.setdefault(id(value), (path + name, value))
+    return dict(found.values())

@@ -1,0 +1,224 @@
+"""`raftframe draft` starts from a command line, and finds the server and its client call."""
+
+import inspect
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from checker import ObjectSystem, message_fields, running_objects
+from checker.errors import UsageError
+from checker.model.system import Local
+from checker.raft.drafting import draft
+from checker.raft.drafting.command_lines import start_function
+from checker.raft.drafting.commands import HELPERS, command_calls
+from checker.raft.drafting.messages import MessageDraft
+from checker.raft.drafting.values import values_of
+from examples.small_raft import Server
+
+NODE = f"""from __future__ import annotations
+import json, socket, sys
+from pathlib import Path
+ELECTION_TICKS, HEARTBEAT_TICKS = 3, 1
+{inspect.getsource(Server)}
+def main(port, *ports):
+    udp = socket.socket(type=socket.SOCK_DGRAM)
+    udp.bind(("127.0.0.1", int(port)))
+    udp.settimeout(0.1)
+    send = lambda peer, message: udp.sendto(json.dumps(message).encode(), ("127.0.0.1", int(peer)))
+    server = Server(port, ports or Path("ports.txt").read_text().split(), send)
+    while True:
+        try:
+            data, (_, sender) = udp.recvfrom(9999)
+            server.receive(str(sender), json.loads(data))
+        except TimeoutError:
+            server.tick()
+main(*sys.argv[1:])
+"""
+
+
+@pytest.mark.extended
+def test_the_draft_of_a_command_line_runs_the_suite(call):
+    Path("node.py").write_text(NODE)
+
+    code, output, errors = call("draft", "python node.py 800{number} {all:800{number} }")
+    Path("of_program.py").write_text(output)
+
+    assert code == 0 and '"term": s.server.term' in output and "int(s.server.vote) - 8000" in output, errors + output
+    assert "1 passed" in call("run", "portable/elections/bare_majority_of_five", "--system", "of_program.py:raft")[1]
+
+
+@pytest.mark.extended
+def test_a_configuration_file_fixes_the_size_and_a_hint_replaces_one_field(call):
+    Path("node.py").write_text(NODE.replace("self.commit", "self.stable"))
+    Path("ports.txt").write_text("8001 8002 8003 8004")
+    Path("8001.json").write_text("the state of an earlier run")
+    Path("hinted.py").write_text("def server(s): return dict(commit=s.server.stable)\n")
+
+    code, output, errors = call("draft", "node.py 800{number}", "--hints", "hinted.py")
+
+    assert code == 0 and 'files=["ports.txt"]' in output and '("s1", "s2", "s3", "s4"))' in output, errors + output
+    assert "**server(s)" in output and '"commit":' not in output
+
+
+@pytest.mark.extended
+def test_an_error_lists_the_guesses(call):
+    Path("node.py").write_text(NODE.replace("grant=True)\n\n    def is_up", "grant=1 / 0)\n\n    def is_up"))
+
+    code, output, errors = call("draft", "node.py 800{number} {all:800{number} }")
+
+    assert (code, output) == (2, "") and "ZeroDivisionError" in errors
+    assert "role: s.server.role, which was follower, candidate" in errors
+
+
+@pytest.mark.extended
+def test_draft_gives_up_on_a_program_without_a_role_or_a_message(call, monkeypatch):
+    monkeypatch.setattr(draft, "BLIND_CPU_S", -1)
+    Path("node.py").write_text("import time\nfor count in range(20):\n    time.sleep(1)\nraise ValueError('went on')")
+
+    code, _, errors = call("draft", "node.py {count}")
+
+    assert code == 2 and "it sent nothing" in errors and "role: MISSING" in errors
+
+
+@pytest.mark.parametrize(
+    ("commands", "second"),
+    [
+        (["ID={name} n.py {index} {number:02} {count}"], "ID=s2 n.py 1 02 3"),
+        (["n.py {peers:{name}=h:80{number}} {all:-p {index} }"], "n.py s1=h:801,s3=h:803 -p 0 -p 1 -p 2"),
+        (["""n.py '{"id": {number}}' {peers:{name};}"""], """n.py '{"id": 2}' s1;s3"""),
+        (["a.py", "b.py", "c.py"], "b.py"),
+    ],
+)
+def test_placeholders_are_filled_for_each_server(commands, second):
+    exec("\n".join(start_function(commands)), names := {})
+
+    assert names["raft_start"]("s2", ("s1", "s2", "s3"), SimpleNamespace(run_program=str)) == second
+
+
+@pytest.mark.parametrize(
+    ("commands", "text"),
+    [
+        (["n.py 1"], "the same for every server"),
+        (["n.py", "--id", "{name}"], "in quotes"),
+        (["n.py 1", "n.py 2"], "3 servers or more"),
+        (["n.py {nmber}"], "did you mean"),
+        (["n.py {peers}"], "needs the text"),
+    ],
+)
+def test_a_wrong_command_line_is_explained(commands, text):
+    with pytest.raises(UsageError, match=text):
+        start_function(commands)
+
+
+STORE = """
+import asyncio, json, threading, time
+class Store:
+    def __init__(self): self.log = []
+    def run(self): time.sleep(9)
+    async def serve(self): await asyncio.sleep(9)
+"""
+PUT = "    def put(self, key, value): self.log.append(value)\n"
+PROGRAMS = {
+    "singleton": (f"{PUT}Store.only = Store()\ntime.sleep(9)", "s.Store.only.log"),
+    "globals": ("log = []\ndef submit(request): log.append(request['item'])\ntime.sleep(9)", "s.log"),
+    "thread": (f"{PUT}threading.Thread(target=Store().run).start()", 'running_objects(s)["Store"].log'),
+    "task": (
+        f"{PUT}async def main(): await asyncio.gather(Store().serve())\nasyncio.run(main())",
+        'running_objects(s)["Store"].log',
+    ),
+    "typed": (
+        """    def propose(self, command: "Command"): self.log.append(command.value)
+class Command:
+    def __init__(self, key: str, value: int): self.value = value + 0
+store = Store()
+store.run()""",
+        "s.store.log",
+    ),
+    "http": (
+        """from http.server import BaseHTTPRequestHandler, HTTPServer
+log = []
+class Handler(BaseHTTPRequestHandler):
+    def do_POST(self):
+        if self.path == "/command":
+            log.append(json.loads(self.rfile.read(int(self.headers["Content-Length"])))["text"])
+        self.send_error(400)
+HTTPServer(("", 80), Handler).serve_forever()""",
+        "s.log",
+    ),
+    "flask": (
+        """from flask import Flask, request
+log, app = [], Flask(__name__)
+@app.put("/kv/<key>")
+def view(key):
+    log.append(request.json["value"])
+    return ""
+time.sleep(9)""",
+        "s.log",
+    ),
+    "grpc": (
+        """import grpc, store_pb2_grpc
+from concurrent.futures import ThreadPoolExecutor
+class Servicer(Store):
+    def SetVal(self, request, context): self.log.append(request.pair.value)
+server = grpc.server(ThreadPoolExecutor())
+store_pb2_grpc.add_DraftStoreServicer_to_server(Servicer(), server)
+server.add_insecure_port("[::]:80")
+server.start()
+server.wait_for_termination()""",
+        'running_objects(s)["Servicer"].log',
+    ),
+}
+PROTO = """syntax = "proto3";
+message DraftPair { string key = 1; bytes value = 2; }
+message DraftWrite { DraftPair pair = 1; repeated int32 tags = 2; }
+service DraftStore { rpc SetVal(DraftWrite) returns (DraftPair); }"""
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("name", PROGRAMS)
+def test_the_log_is_found_and_the_first_call_appends_to_it(name, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("RAFTFRAME_SECOND_PROCESS", "off")
+    text, log = PROGRAMS[name]
+    Path("store.py").write_text(STORE + text)
+    if name == "grpc":
+        from grpc_tools import protoc
+
+        Path("store.proto").write_text(PROTO)
+        protoc.main(["protoc", "-I.", "--python_out=.", "--grpc_python_out=.", "store.proto"])
+
+    def system_with(**events):
+        return ObjectSystem(["s1"], lambda _, node: node.run_program("store.py"), events=events, interleave="none")
+
+    plain, names = system_with(), {"running_objects": running_objects}
+    first = command_calls(lambda question: plain.read(plain.initial("s1"), question))[0]
+    exec("\n".join([*HELPERS.values(), f"command = lambda s, number: {first}"]), names)
+    system = system_with(command=names["command"])
+    step = system.step("s1", system.initial("s1"), Local("command", 70))
+
+    assert "7" in repr(system.read(step.state, values_of)[log].items)
+
+
+def test_running_objects_needs_a_program():
+    with pytest.raises(UsageError, match=r"result of node\.run_program"):
+        running_objects(object())
+
+
+def test_aliases_translate_types_and_fields():
+    aliases = {"pong": "AppendEntriesResponse", "is_fine": "grant", "epoch": "term"}
+
+    fields = message_fields({"type": "PONG", "epoch": 2, "isFine": False}, aliases=aliases)
+
+    assert fields == {"type": "AppendEntriesResponse", "term": 2, "index": None, "grant": False}
+
+
+def test_a_response_without_a_type_answers_the_request_before_it():
+    vote, append = {"type": "vote", "term": 1, "my_last_term": 4}, {"type": "append", "term": 1}
+    contents, messages = [vote, {"term": 1, "choice": True}, append, {"success": True}], MessageDraft(None, None, {})
+
+    messages.guess_aliases(contents)
+
+    known = messages.known(contents)
+    assert known["RequestVoteResponse"]["grant"] and known["AppendEntriesResponse"]["grant"]
+    assert known["RequestVote"]["log_term"] == 4
