@@ -8,6 +8,7 @@ import random
 import socket
 import sys
 import threading
+import types
 import weakref
 from collections.abc import Callable, Iterable, Mapping
 from functools import cache, partial
@@ -77,6 +78,7 @@ class ForeignObjects:
         self.is_opaque = self.has_weak_callbacks = False
         self.last_opaque: type | None = None
         self._is_hidden = False  # the walk is in an attribute that `ignore` names
+        self._generated: dict[types.CodeType, types.CodeType] = {}
         self._identities: dict[int, tuple[Any, Marker]] = {}
 
     def _each(self, things: Iterable[Any]) -> None:
@@ -99,6 +101,9 @@ class ForeignObjects:
     def _mark(self, thing: Any) -> Marker:
         """Return the word for an object. It has a number, since addresses differ from process to process."""
         known = self._identities.get(identity(thing))
+        if known is None and type(thing) is types.CodeType and _is_generated_method(thing):
+            thing = self._generated.setdefault(thing, thing)  # each copy of a dataclass compiles its methods
+            known = self._identities.get(identity(thing))
         if known is None:
             name = f"{getattr(thing, '__name__', 'object')}#{len(self._identities)}"
             known = self._identities[identity(thing)] = thing, Marker(name)
@@ -226,6 +231,11 @@ class ForeignObjects:
                 self.is_opaque, self.last_opaque = True, type(thing)
         else:
             self._each((saved,))
+
+
+def _is_generated_method(code: types.CodeType) -> bool:
+    is_method = code.co_name.startswith("__") or code.co_varnames[:1] == ("_cls",)  # as in a named tuple
+    return is_method and code.co_filename.startswith(("<string>", "<attrs"))
 
 
 def _reduce(thing: Any) -> Any:

@@ -17,7 +17,7 @@ from checker.objects.ground.values import ATOMS
 
 _OF_PYTHON: Final = frozenset(
     {"__annotations__", "__builtins__", "__dict__", "__doc__", "__loader__", "__module__", "__name__", "__spec__"}
-    | {"__annotate__", "__conditional_annotations__", "__weakref__", "_abc_impl"}
+    | {"__annotate__", "__annotate_func__", "__conditional_annotations__", "__weakref__", "_abc_impl"}
 )
 _TYPE_HINTS: Final = ("typing", "typing_extensions", "__future__")
 _NO_STATE: Final = (types.GenericAlias, types.UnionType, types.MemberDescriptorType, types.GetSetDescriptorType)

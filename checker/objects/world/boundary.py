@@ -140,12 +140,25 @@ def _read_logger(logger: logging.Logger) -> Items:
 
 
 def _write_logger(logger: logging.Logger, items: Items) -> None:
+    if logger.level != items[0]:
+        _forget_levels()
     logger.level, logger.propagate, logger.disabled, logger.filters[:], *logger.handlers[:] = items
-    logger.manager._clear_cache()  # type: ignore[attr-defined]  # private to logging
+
+
+def _write_disabled_level(manager: logging.Manager, items: Items) -> None:
+    (manager.disable,) = items
+    _forget_levels()
+
+
+def _forget_levels() -> None:
+    """Clear the caches of all loggers. Their manager would take a lock, and that ends the loan of `loans.py`."""
+    for logger in (logging.root, *logging.root.manager.loggerDict.values()):
+        if levels := getattr(logger, "_cache", None):
+            levels.clear()
 
 
 _LOGGER: Final = Holder(_read_logger, _write_logger)
-_DISABLED_LEVEL: Final = Holder(lambda manager: (manager.disable,), lambda _, items: original(logging.disable)(*items))
+_DISABLED_LEVEL: Final = Holder(lambda manager: (manager.disable,), _write_disabled_level)
 
 
 def _install_logging() -> None:

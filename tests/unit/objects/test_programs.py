@@ -18,7 +18,7 @@ from textwrap import dedent
 
 import pytest
 
-from checker import Bounds, Deliver, Local, ObjectSystem, Unbounded, UsageError, check
+from checker import Bounds, Deliver, Limits, Local, ObjectSystem, Unbounded, UsageError, check
 from checker.model.description import describe, differences
 from checker.model.exclusive import without_logs
 from checker.objects.memory.messages import pack
@@ -74,6 +74,7 @@ STORE = """
         term: int
     class Counter:
         count = 0
+        __new__ = __init__ = __repr__ = __eq__ = __setattr__ = None  # the generated methods have these names too
     Pair = collections.namedtuple("Pair", "left right")
     Log = typing.List[Entry]
     LOG, MISSING, role, mode = [Entry(1), Vote(1), Pair(1, 2)], object(), Role.OFF, Mode.FAST
@@ -213,7 +214,7 @@ def test_a_pass_warns_of_a_program_that_ends_at_once():
 def test_states_merge_although_each_replay_defines_new_classes(ignore, count):
     system = stores(ignore=ignore)
 
-    assert check(system, test_every_step=True).verdict == "pass"
+    assert check(system, test_every_step=True, limits=Limits(states=100)).verdict == "pass"
     assert len(system.states("a")) == count
 
 
