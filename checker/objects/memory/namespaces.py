@@ -137,7 +137,7 @@ def _is_part_of(inner: Any, owner: Any) -> bool:
         return inner.__module__ is owner.__name__
     if inner is owner or inner.__name__.endswith("_pb2_grpc"):
         return False
-    return (inner.__name__.rpartition(".")[0] or "__main__") == owner.__name__
+    return bool((inner.__name__.rpartition(".")[0] or "__main__") == owner.__name__)
 
 
 def parts_of_namespace(namespace: Namespace) -> tuple[Any, Any]:

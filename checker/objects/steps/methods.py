@@ -13,6 +13,7 @@ from typing import Any
 
 from checker.errors import UsageError, did_you_mean
 from checker.model.system import EventKind
+from checker.objects.ground.sources import is_copy
 
 Handler = Callable[..., Any]
 
@@ -35,8 +36,9 @@ def _is_method(function: Handler) -> bool:
 
 def _belongs_to(method: Handler, kind: type) -> bool:
     owner = method.__module__, method.__qualname__.rpartition(".")[0]
-    return any(
-        (base.__module__, base.__qualname__) == owner or any(member is method for member in vars(base).values())
+    return any(  # a program's copy of the class has a method with other globals
+        ((base.__module__, base.__qualname__) == owner and not is_copy(base))
+        or any(member is method for member in vars(base).values())
         for base in kind.__mro__
     )
 

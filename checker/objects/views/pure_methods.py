@@ -42,4 +42,6 @@ def is_pure(function: Any) -> bool:
 def _is_pure_step(step: dis.Instruction, space: dict[str, Any]) -> bool:
     if step.opname == "LOAD_GLOBAL":
         return isinstance(space[step.argval], enum.EnumMeta) if step.argval in space else step.argval in _BUILTINS
+    if step.argval == "__class__":  # its attributes belong to each node
+        return False
     return step.opname not in _IMPURE and step.argrepr not in ("|=", "&=", "-=", "^=")

@@ -21,7 +21,9 @@ import pytest
 from checker import Bounds, Deliver, Limits, Local, ObjectSystem, Unbounded, UsageError, check
 from checker.model.description import describe, differences
 from checker.model.exclusive import without_logs
+from checker.model.reachable_code import ReachableCode
 from checker.objects.memory.messages import pack
+from checker.objects.world.network.packets import Segment
 
 WAIT = "\nimport threading\nthreading.Event().wait()\n"
 
@@ -43,6 +45,13 @@ def programs(command="main.py {}", names="ab", **named):
 
 def after(system, *kinds, name="a"):
     return system.state_after(name, map(Local, kinds))
+
+
+def import_for_test(name, monkeypatch):
+    monkeypatch.syspath_prepend(Path.cwd())
+    monkeypatch.setitem(sys.modules, name, None)  # so that it is removed afterwards
+    del sys.modules[name]
+    return importlib.import_module(name)
 
 
 class Piped:
@@ -236,10 +245,7 @@ def test_a_fresh_process_agrees_with_the_search(monkeypatch):
 @pytest.mark.parametrize("is_live", [False, True])
 def test_properties_see_one_class_for_all_nodes_and_their_own_import(is_live, monkeypatch):
     system = stores()
-    monkeypatch.syspath_prepend(Path.cwd())
-    monkeypatch.setitem(sys.modules, "own_store", None)
-    del sys.modules["own_store"]
-    real = importlib.import_module("own_store")
+    real = import_for_test("own_store", monkeypatch)
 
     with closing(system.live()) as live:
         states = live.begin(0) if is_live else {name: system.initial(name) for name in "ab"}
@@ -330,6 +336,31 @@ def test_finished_runs_leave_no_classes_behind():
         assert count_after(2) >= count_after(10)
 
 
+def test_an_imported_method_runs_as_the_programs_own(monkeypatch):
+    write(
+        """
+        import sys
+        NAME = sys.argv[-1]
+        class Server:
+            def greet(self):
+                self.__class__.seen = NAME
+            def last(self):
+                return self.__class__.seen
+    """,
+        "own_server.py",
+    )
+    write("from own_server import Server\nserver = Server()" + WAIT)
+    events = {"greet": import_for_test("own_server", monkeypatch).Server.greet}
+
+    system = ObjectSystem(["a", "b"], lambda name, node: node.run_program(["main.py", name]).server, events=events)
+
+    assert [after(system, "greet", name=name).last() for name in "ab"] == ["a", "b"]
+
+
+def test_no_stored_step_outlasts_an_edit_of_the_program():
+    assert "run_program" in ReachableCode(lambda _name, node: node.run_program("main.py")).unknown
+
+
 # --- the network ------------------------------------------------------------------------------------------------------
 
 COUNTER = """
@@ -384,6 +415,15 @@ def test_a_program_may_call_its_peer_before_it_binds(call):
     assert system.step("a", started.state, Deliver("b", refusal.message)).state.is_refused
 
 
+def test_flask_in_debug_mode_serves_without_its_reloader():
+    write("import flask\nflask.Flask(__name__).run(port=7001, debug=True)")
+    system = programs(names="a")
+
+    step = system.step("a", after(system), Deliver("a", Segment("connect", 0, True, port=7001)))
+
+    assert step[0].sends[0].message.kind == "accept"
+
+
 # --- standard streams -------------------------------------------------------------------------------------------------
 
 IN_LOOP = "async def main():\n loop = asyncio.get_running_loop()\n {}\nasyncio.run(main())"
@@ -417,7 +457,10 @@ def test_a_program_echoes_its_input(text):
     say = "def say(text): print(text, end='', flush=True)"
     write(f"import asyncio, fileinput, io, os, select, selectors, sys, threading\n{say}\n{text}")
 
-    assert after(piped(), "feed", "feed").lines == ["é1", "two"] * 2
+    system = piped()
+
+    assert after(system, "feed", "feed").lines == ["é1", "two"] * 2
+    assert after(system, "feed", "restart") is after(system, "restart") or "TextIOWrapper" in text
 
 
 @pytest.mark.parametrize(("command", "lines"), [("main.py", []), ("python -u main.py", ["ready"])])

@@ -16,6 +16,7 @@ from typing import Any, Final, NamedTuple
 
 from checker.errors import CannotCheckError
 from checker.objects.ground.installation import is_user_file
+from checker.objects.ground.libraries import is_service_module
 from checker.objects.ground.redirects import outside
 from checker.objects.ground.sources import REAL_MODULES, SourceFile
 from checker.objects.runtimes.threads.stacks import passes_on
@@ -122,7 +123,7 @@ class Importer:
 
     def __init__(self, process: NodeProcess, files: ProjectFiles, package: str, step: Any) -> None:
         self._process, self._files, self._step = process, files, step
-        self._package = "" if package in sys.stdlib_module_names else package
+        self._package = package if is_service_module(package) else ""
         self._sources: frozenset[SourceFile] = frozenset()
 
     def is_own(self, name: str) -> bool:

@@ -64,6 +64,7 @@ def install() -> None:
         setattr(ThreadLoop, name, method)
     selector_loop: Any = asyncio.SelectorEventLoop
     selector_loop.__new__ = staticmethod(_new_loop)
+    LIBRARY_HOOKS.add("werkzeug", _install_werkzeug)
     LIBRARY_HOOKS.add("importlib.metadata", _install_metadata)
     LIBRARY_HOOKS.run()
     rehash_tables()
@@ -129,6 +130,15 @@ def _install_metadata(module: Any) -> None:
             return list(original(module.FastPath.search)(*given))
 
     _in_programs(module.FastPath.search, search)
+
+
+def _install_werkzeug(module: Any) -> None:
+    """Serve `app.run(debug=True)` without the process that watches the source, and without the debugger's pages."""
+
+    def serve(_program: RunningProgram, *given: Any, **named: Any) -> None:
+        original(module.run_simple)(*given, **named | {"use_reloader": False, "use_debugger": False})
+
+    _in_programs(module.run_simple, serve)
 
 
 def _control(pipe: Any, command: int, flags: int = 0) -> int:
