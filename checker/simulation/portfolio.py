@@ -30,7 +30,7 @@ def _own_strategy(guide: Guide, run: Run) -> RandomStrategy:
     return guide.strategy(run)
 
 
-_STRATEGIES: Final[dict[str, Callable[[Guide, Run], RandomStrategy]]] = {
+_STRATEGIES: Final[dict[str, Callable[[Any, Run], RandomStrategy]]] = {
     RANDOM: _own_strategy,
     TIMED: TimedStrategy,
     QUORUMS: QuorumStrategy,
@@ -65,16 +65,17 @@ class RunPortfolio:
         self.choices, self.guide, self.seed = config.choices(), guide, seed
         self._recent: deque[Variation] = deque(maxlen=RECENT_VARIANTS)
         self._variants_made = 0
+        self._shares, self._strategies = dict(SHARES), dict(_STRATEGIES)
         self._spent = dict.fromkeys(SHARES if len(config.space.system.actors) > 1 else [RANDOM], 0.0)
 
     def next(self, number: int, *, is_audited: bool) -> Recipe:
         """Return the recipe of run *number*. The first run and the audited ones have the system as it was given."""
         name = RANDOM if number < FIRST_RANDOM_RUNS or is_audited else min(self._spent, key=self._spent.__getitem__)
-        self._spent[name] += USUAL_EVENTS / SHARES[name]
+        self._spent[name] += USUAL_EVENTS / self._shares[name]
         if number == 0 or is_audited:
             return Recipe(name, Variation())
         random = Random(f"{self.seed} {number}")
-        return Recipe(name, self.recent_or(self.choices.draw(random), random), _STRATEGIES[name])
+        return Recipe(name, self.recent_or(self.choices.draw(random), random), self._strategies[name])
 
     def recent_or(
         self, new: Variation, random: Random, fits: Callable[[Variation], bool] = lambda _: True
@@ -92,7 +93,7 @@ class RunPortfolio:
 
     def on_end(self, recipe: Recipe, events: int, *, has_failed: bool) -> None:
         """Note that a run has ended after so many *events*, and whether it has violated a safety property."""
-        self._spent[recipe.strategy] += (max(USUAL_EVENTS // 4, events) - USUAL_EVENTS) / SHARES[recipe.strategy]
+        self._spent[recipe.strategy] += (max(USUAL_EVENTS // 4, events) - USUAL_EVENTS) / self._shares[recipe.strategy]
 
 
 def portfolio_of(config: SimulationConfig, guide: Guide, seed: int) -> RunPortfolio:

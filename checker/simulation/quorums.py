@@ -31,12 +31,14 @@ MOST_SILENT_TIMERS: Final = 30  # until a node sends something
 
 
 @define(eq=False)
-class _Operation:
+class Exchange:
     """The `waiting` messages of an operation, and its `nodes` so far. Its first broadcast sets `excluded`."""
 
     waiting: list[Packet] = Factory(list)
     nodes: list[int] = Factory(list)
     excluded: Sequence[int] | None = None
+    held_type: str | None = None  # such messages wait too
+    is_answered: bool = False
 
 
 class QuorumStrategy(RandomStrategy):
@@ -49,7 +51,7 @@ class QuorumStrategy(RandomStrategy):
         self._requests, choice = guide.strategy(run), self.random.choice
         self._timers, self._prompt = [*sorted(guide.deadline_kinds), *guide.ticks], guide.prompt_kinds(run)
         self._resume_rate, self._timeout_rate = choice(RESUME_RATES), choice(TIMEOUT_RATES)
-        self._suspended: list[_Operation] = []
+        self._suspended: list[Exchange] = []
         self._coordinator = self._missed = -1  # of the last broadcast
 
     def sample_fault_phases(self) -> Sequence[int]:
@@ -58,18 +60,22 @@ class QuorumStrategy(RandomStrategy):
 
     def take_phases(self, count: int) -> None:
         """Start *count* operations. If no node takes a request, one times out."""
-        for node in self.actors:
-            self.work(node)
-        self.flow((), MOST_MESSAGES * len(self.actors), is_sure=True)
+        self.start_nodes()
         for _ in range(count):
             self.run.take_sent()
             if not self.chance(SAME_QUORUM_RATE):
                 self._missed = -1
             if not self.chance(self._timeout_rate) and self._requests.request(self._timers):
                 self.work(self.run.moves[-1].actor)
-                self._continue(_Operation(), may_stop=self.chance(SUSPEND_RATE), retries=MOST_RETRIES)
+                self._continue(Exchange(), may_stop=self.chance(SUSPEND_RATE), retries=MOST_RETRIES)
             elif not self._take_over():
                 self._resume(self._suspended)
+
+    def start_nodes(self) -> None:
+        """Do the first background work, and deliver its messages."""
+        for node in self.actors:
+            self.work(node)
+        self.flow((), MOST_MESSAGES * len(self.actors), is_sure=True)
 
     def finish(self) -> None:
         """Let the open requests end."""
@@ -89,7 +95,7 @@ class QuorumStrategy(RandomStrategy):
         for attempt in range(self.random.randint(1, 3)):
             if not self._time_out(node):
                 return attempt > 0
-            self._continue(_Operation())
+            self._continue(Exchange())
         return True
 
     def _time_out(self, node: int) -> bool:
@@ -102,19 +108,19 @@ class QuorumStrategy(RandomStrategy):
                 break
         return True
 
-    def _rivals_of(self, sent: Sequence[Packet]) -> list[_Operation]:
+    def _rivals_of(self, sent: Sequence[Packet]) -> list[Exchange]:
         """Return the suspended operations that have only messages like *sent*, to the same nodes."""
         label, targets = self.run.rules.label, {packet.target for packet in sent}
         rivals = (rival for rival in self._suspended if targets == {packet.target for packet in rival.waiting})
         return [rival for rival in rivals if label(rival.waiting[0]) == label(sent[0])]
 
-    def _resume(self, operations: Sequence[_Operation]) -> None:
+    def _resume(self, operations: Sequence[Exchange]) -> None:
         if operations:
             self._suspended.remove(operation := self.random.choice(operations))
             operation.excluded = operation.excluded if self.chance(SAME_QUORUM_RATE) else None
             self._continue(operation)
 
-    def _continue(self, operation: _Operation, *, may_stop: bool = False, retries: int = 0) -> None:
+    def _continue(self, operation: Exchange, *, may_stop: bool = False, retries: int = 0) -> None:
         run, left = self.run, MOST_MESSAGES * len(self.actors)
         while left > 0:
             sent = self.shuffled(run.take_sent())
@@ -123,6 +129,7 @@ class QuorumStrategy(RandomStrategy):
                 left = self.random.randrange(len(sent))
             if sum(run.deliver_in_turn(reply) for reply in sent if reply.target not in self.actors):
                 left, retries = 0 if self.chance(WITHHOLD_RATE) else left, 0
+                operation.is_answered = True
             if self.chance(self._resume_rate):
                 self._resume(self._suspended)
             elif self._resume_rate and self.chance(RACE_RATE):
@@ -136,20 +143,23 @@ class QuorumStrategy(RandomStrategy):
         if operation.waiting:
             self._suspended.append(operation)
 
-    def _note(self, operation: _Operation, sent: Sequence[Packet]) -> bool:
+    def _note(self, operation: Exchange, sent: Sequence[Packet]) -> bool:
         """Add the messages *sent*, and check whether they are a broadcast. The first one excludes a minority."""
         operation.waiting += sent
         operation.nodes += {packet.source for packet in sent if packet.source in self.actors} - {*operation.nodes}
         targets = [*dict.fromkeys(packet.target for packet in sent if packet.target in self.actors)]
-        if len(targets) > 1 and operation.excluded is None:
+        if len(targets) > 1 and not operation.excluded:
             self._coordinator = sent[0].source
+        if len(targets) > 1 and operation.excluded is None:
             others = sorted((node for node in targets if node != self._coordinator), key=self._missed.__ne__)
             operation.excluded = () if self.chance(ALL_REACHED_RATE) else others[: len(others) // 2]
             self._missed = others[0]
         return len(targets) > 1
 
-    def _deliver_one(self, operation: _Operation) -> bool:
+    def _deliver_one(self, operation: Exchange) -> bool:
         for packet in operation.waiting:
+            if operation.held_type is not None and self.run.rules.label(packet) == operation.held_type:
+                continue
             if packet.target not in (operation.excluded or ()) and self.run.deliver_in_turn(packet):
                 operation.waiting.remove(packet)
                 self.work(packet.target)

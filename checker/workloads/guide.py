@@ -18,7 +18,7 @@ from checker.simulation.recovery import FaultEnding
 from checker.simulation.strategy import MOST_MESSAGES, RandomStrategy
 from checker.workloads.clients import FAILED, WAITING, ClientReply, OperationRequest
 from checker.workloads.history import CallHistory
-from checker.workloads.operations import OLD
+from checker.workloads.operations import OLD, Operation
 from checker.workloads.recovery import ServiceRecovery
 from checker.workloads.service import CALLS, RETRIES, RETRY, Service
 from checker.workloads.waiting import due_ticks
@@ -37,6 +37,7 @@ class ServiceGuide(Guide):
     """Knows the clients, the faults and the timers of *service*."""
 
     measures_times = False
+    portfolio = "checker.workloads.duels:ServicePortfolio"
 
     def __init__(self, service: Service) -> None:
         super().__init__(service)
@@ -184,12 +185,16 @@ class ServiceStrategy(RandomStrategy):
                     self._spread(MOST_MESSAGES * len(self.actors))
 
     def request(self, timers: Collection[str]) -> bool:
-        """Mostly call an operation, at one node after the other while they refuse it at once, as a client would."""
+        """Mostly call an operation."""
         if CALLS not in self.names or not self.chance(CALL_RATE):
             return super().request(timers)
+        return self.call(self._service.client_events[self.random.choice(self.budgets[CALLS]).name][0])
+
+    def call(self, template: Operation, first_node: int | None = None) -> bool:
+        """Call *template* at one node after the other while they refuse it at once, as a client would."""
         run, events = self.run, self._service.client_events
-        template = events[self.random.choice(self.budgets[CALLS]).name][0]
-        for kind in self.shuffled(kind for kind in self.budgets[CALLS] if events[kind.name][0] == template):
+        kinds = self.shuffled(kind for kind in self.guide.budgets[CALLS] if events[kind.name][0] == template)
+        for kind in sorted(kinds, key=lambda kind: run.rules.indexes[events[kind.name][1]] != first_node):
             count = len(run.sent)
             if not any(self.begin_at(client, kind) for client in self.places_for(kind)):
                 return False

@@ -57,6 +57,10 @@ class Workload:
             if probe not in known or OLD in probe:
                 raise UsageError(f"the probe `{operation_text(probe)}` must be one of the operations, without {OLD}")
 
+    def _is_read(self, operation: Operation) -> bool:
+        """Guess whether *operation* changes nothing. This only steers a search."""
+        return operation[0] in ("read", "get", "query")
+
     def _other_operations(self) -> Mapping[str, Sequence[Operation]]:
         """Return the templates of each operation that recovery demands beside the probes."""
         others: dict[str, list[Operation]] = {}

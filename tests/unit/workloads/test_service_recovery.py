@@ -432,7 +432,8 @@ class Pool:
 
 
 @pytest.mark.parametrize("seed", [5, 8])
-def test_a_hang_after_earlier_message_loss_is_shrunk(seed):
+def test_a_hang_after_earlier_message_loss_is_shrunk(seed, monkeypatch):
+    monkeypatch.setattr("checker.workloads.guide.ServiceGuide.portfolio", None)  # these seeds then have such a loss
     service = service_of(Pool, UniqueIds(), names=["a", "b"], nodes=["a"], recovery_rounds=8)
 
     (violation,) = check(service, strategy=Unbounded(seed=seed, runs=300)).violations
