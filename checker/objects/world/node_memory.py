@@ -74,7 +74,7 @@ class NodeMemory:
 
     @property
     def is_in_make(self) -> bool:
-        """Whether the code cannot wait for another node yet. A program can do so from its first line."""
+        """Check whether the code cannot wait for another node yet. A program can do so from its first line."""
         return self.object is None and self.process is None
 
     def disarm(self) -> bool:
