@@ -23,6 +23,7 @@ nav:
       - Your Raft: docs/your_raft.md
       - Classes and asyncio: docs/your_code.md
       - Testing a service: docs/services.md
+      - Maelstrom nodes: docs/maelstrom.md
       - Bugs in public Rafts: docs/bugs.md
   - Guides:
       - Debugging: docs/debugging.md

@@ -221,6 +221,8 @@ def _solve(problem: SearchProblem, strategy: Strategy, *, reuse_steps: bool, tes
     reductions, space = problem.reductions_for(strategy), problem.space
     if not space.initial().channels:  # else the messages in flight are events enough
         expect_events(space.system, space.bounds, lambda budget: f'bounds=Bounds({{"{budget}": 2}})')
+    if hook(space.system, "_fault_model") and not isinstance(strategy, Unbounded):
+        raise UsageError("this system has a timed network, which only random simulation models: leave the bounds out")
     with relaxed_gc():  # else each pause between two searches ends in a collection
         if isinstance(strategy, Unbounded):
             sample = partial(explore_unbounded, problem, strategy, _explore_reduced, tests_every_step=test_every_step)

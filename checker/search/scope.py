@@ -102,7 +102,9 @@ def _may_pass(report: Report, problem: SearchProblem) -> bool:
 
 
 def _missed_events(report: Report, space: StateSpace) -> Iterator[Missed]:
-    """Yield each local event and each fault that never happened."""
+    """Yield each local event and each fault that never happened, unless the system has its own fault model."""
+    if hook(space.system, "_fault_model"):
+        return
     offered = [
         (kind, any(space.allow.allows(kind.name, actor) for actor in space.system.actors))
         for kind in space.system.local_kinds

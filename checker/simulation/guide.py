@@ -60,6 +60,7 @@ class Guide(Hints):
     portfolio: names a subclass of `RunPortfolio` as `module:Class`, if the system has several strategies.
     shrinker: names a subclass of `Shrinker` in the same way, if single moves must not be left out.
     has_exhaustive_part: every order of events is legal, so exhaustive searches take turns with the runs.
+    moot_gaps: the beginnings of those warnings of the nodes that do not apply to these runs.
     least_runs: the runs that a pass needs.
     shows_earlier_states: the state before a step can be read after it, also on live nodes.
     """
@@ -70,6 +71,7 @@ class Guide(Hints):
     looking_ahead: Collection[str] = ()
     portfolio = shrinker = ""
     has_exhaustive_part = True
+    moot_gaps: tuple[str, ...] = ()
     least_runs = LEAST_RUNS
 
     def strategy(self, run: Run) -> RandomStrategy:

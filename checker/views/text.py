@@ -34,13 +34,14 @@ from checker.traces.blame import blamed_step, is_hang, looping_steps, source_exc
 from checker.traces.fitting import PRINTED_WIDTH, wrap_line
 from checker.traces.hangs import hang_lines, idle_ranges, stretches
 from checker.traces.lines import first_departure, fold_text, loop_text, message_line, one_line
-from checker.traces.trace import FieldChange, SentMessage, StepKind, Trace, TraceStep, Violation
+from checker.traces.trace import SCRIPT, FieldChange, SentMessage, StepKind, Trace, TraceStep, Violation
 from checker.views.calls import call_bars
 from checker.views.columns import LONGEST, Fields
 from checker.views.diagram import Condition, Diagram, DrawnStep, build_diagram
 
 _MOST_CHANGES = 8  # of one step, in a brief table
-_BRIEF_LABELS = ("settings", "members", "script")  # of `Trace.about`
+_BRIEF_LABELS = ("settings", "members", SCRIPT)  # of `Trace.about`
+_MOST_SCRIPTED_STEPS, _LAST_SCRIPTED_STEPS = 40, 10
 _CONNECTION = re.compile(r"(?:[Oo]ther )?(?:connect to port \d+|accept|end|reset)$")
 _PRIMITIVE = re.compile(r"<asyncio\.locks\.\w+ object \[([^]]*)\]>")
 _MIN_EVENT_WIDTH = 40
@@ -195,6 +196,9 @@ class _Table:
         folds = {steps: fold_text(trace, steps, "") for steps in idle_ranges(trace)}
         if self.is_brief:
             kept = {self.cause, trace.faults_end, trace.loop, *(violation.step for violation in trace.violations)}
+            if SCRIPT in trace.about:
+                routine = (number for number in self.routine_steps() if number not in kept)
+                folds = {steps: fold_text(trace, steps, "") for steps in stretches(routine)}
             kept.update(*folds)
             quiet = [moment.number for moment in self.diagram.steps if self.is_about_connection(moment)]
             for steps in stretches(number for number in quiet if number not in kept):
@@ -204,6 +208,13 @@ class _Table:
                 if is_environment(event) and numbers[0] not in kept:
                     folds[range(numbers[0], numbers[-1] + 1)] = f"{event} at all nodes"
         return folds
+
+    def routine_steps(self) -> Iterator[int]:
+        """Yield the steps of a script that send and receive nothing. Of many, only the calls and the end remain."""
+        steps = dict(enumerate(self.diagram.trace.steps, 1))
+        active = [number for number, step in steps.items() if step.sent or step.message is not None]
+        shown = {*(active if len(active) <= _MOST_SCRIPTED_STEPS else active[-_LAST_SCRIPTED_STEPS:])}
+        return (number for number, step in steps.items() if number not in shown and step.actor not in self.clients)
 
     def is_about_connection(self, moment: DrawnStep) -> bool:
         """Check whether a step only opens or closes a connection, and changes no field but to hold that."""

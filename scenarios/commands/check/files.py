@@ -19,10 +19,11 @@ from checker.model.debugging import DEBUGGING
 from checker.model.temporal import TemporalProperty
 from checker.search.report import Counterexample
 from checker.simulation import RECOVERS
+from checker.simulation.shrink import confirming
 from checker.traces.files import write_file
 from checker.traces.pytest_file import render_scenario_test
 from checker.traces.replay import Properties, replay_in_space
-from checker.traces.trace import FOUND_BY, Trace
+from checker.traces.trace import FOUND_BY, SCRIPT, Trace
 from checker.traces.variants import TraceVariant
 from checker.views.index_page import LONGEST_NAME, IndexEntry, file_names, render_index
 from scenarios.commands.check.flags import FLAGS, CheckOptions, Source
@@ -35,6 +36,7 @@ from scenarios.runner.user_code import importable_name, load_name
 from scenarios.saved_reports import REPORTS, is_saved_report, write_report
 
 OUTPUT_SHARE, REPLAYING_SHARE, WRITING_SHARE = 0.5, 0.75, 0.85  # of the time after Ctrl-C, by which each must be done
+MOST_STEPS_WITH_OUTPUT: Final = 200  # of a script, whose idle timers no shrinking removes
 _FILES_OF_A_FINDING: Final = ("scenario_file", "html_file", "trace_file")
 
 
@@ -180,10 +182,13 @@ def _write_failure(
 
 def _with_output(trace: Trace, failure: Counterexample) -> Trace:
     """Return *trace* with what each step of *failure* prints and logs, unless its steps cannot be taken again."""
+    if SCRIPT in trace.about and len(trace.steps) > MOST_STEPS_WITH_OUTPUT:  # `replay` shows it
+        return trace
     with (
         suppress(CheckerError, KeyboardInterrupt),
         interrupted_at(OUTPUT_SHARE),
         DEBUGGING.session(is_interactive=False),
+        confirming(failure.property),  # or each step of a node with threads would replay its history
     ):
         again = replay_in_space(failure.space, Properties(), failure.schedule, stop_at_first=False).trace("")
         return trace.with_output_of(again)

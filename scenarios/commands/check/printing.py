@@ -17,7 +17,7 @@ from checker.search.known import is_known
 from checker.search.wording import brief_notes
 from checker.traces.fitting import PRINTED_WIDTH, cut_line, report_width, wrap_line
 from checker.traces.lines import one_line
-from checker.traces.trace import FAILING_RUNS
+from checker.traces.trace import FAILING_RUNS, SCRIPT
 from checker.views.text import render_text
 from scenarios.commands.check.flags import CheckOptions, Source
 from scenarios.commands.common import counted
@@ -211,6 +211,8 @@ def _print_exclusions(report: Report, options: CheckOptions) -> None:
     """Print how to rule out the events of a random run."""
     from scenarios.runner.unbounded import budgets_spent
 
+    if SCRIPT in report.violations[0].trace.about:  # only the faults that the user has asked for
+        return
     spent = budgets_spent(report.violations[0]) if options.source is not Source.BUILT_IN else []
     for budget in (one for one in spent if one in NETWORK_BUDGETS.values()):
         click.echo(f"  this run has {budget}; if your network has none, add --without {budget}")

@@ -162,7 +162,7 @@ def test_every_kind_of_object_is_met(tmp_path: Path) -> None:
 
 def test_every_command_is_on_the_page() -> None:
     """Each command has a section, but for those that print source code or answer a browser or an editor."""
-    assert set(COMMANDS) - {"completion", "draft", "explore", "lab", "lsp"} <= set(OBJECTS)
+    assert set(COMMANDS) - {"completion", "draft", "explore", "lab", "lsp", "maelstrom"} <= set(OBJECTS)
 
 
 def test_a_key_that_is_missing_would_be_noticed() -> None:

@@ -1,0 +1,177 @@
+"""Samples the scripts of a `MaelstromTest`. Each run is a short test, with the faults that Maelstrom could inject."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
+from itertools import combinations
+from random import Random
+from typing import Any, Final
+
+from checker.maelstrom.recovery import FinalReads
+from checker.maelstrom.script import BeginStep, CallStep, PartitionStep, ScriptPlayer, WaitStep
+from checker.maelstrom.system import MaelstromTest
+from checker.model.state_space import StateSpace
+from checker.objects.world.clocks import WALL_GAP
+from checker.objects.world.time_jumps import CLOCK_GAP, CLOCK_RESET_WARNING, PLAIN_TIME_GAP
+from checker.runs.run import Run
+from checker.simulation.guide import Guide, Inconclusive, Stuck
+from checker.simulation.portfolio import Recipe, RunPortfolio
+from checker.simulation.recovery import FaultEnding
+from checker.simulation.strategy import RandomStrategy
+from checker.simulation.variants import Variation
+from checker.workloads.clients import OK, WAITING
+from checker.workloads.guide import ServiceGuide
+from checker.workloads.service import CALLS
+
+SEEDS: Final = 100_000
+LEAST_CALLS, MOST_CALLS = 8, 1_024
+DOUBLING_RATE: Final = 0.45  # of the calls of a run, again and again; below a half, short runs get most of the time
+FIRST_STEPS_PER_NODE, MOST_STEPS_PER_NODE = 600, 6_000
+"""The limit for the calls of a run. It grows with the search, so that a slow node gets several runs too."""
+# Each run samples one of each.
+BURST_RATES: Final = (0.0, 0.3, 0.6)  # a call follows the last one at once
+NEMESIS_RATES: Final = (0.1, 0.3)  # a partition begins or ends before a call
+PAUSE_RATES: Final = (0.0, 0.0, 0.1, 0.3)  # after a call in a partition, so that the timeouts of the nodes expire
+RETRY_MS: Final = 500  # between the calls to a service that is still starting
+
+
+class MaelstromGuide(ServiceGuide):
+    """Keeps all searches of *test* within Maelstrom's fault model."""
+
+    portfolio = "checker.maelstrom.guide:ScriptPortfolio"
+    shrinker = "checker.maelstrom.shrink:ScriptShrinker"
+    has_exhaustive_part = False
+    # All runs are timed, and the fault model says that no thread is preempted.
+    moot_gaps = (CLOCK_GAP, WALL_GAP, PLAIN_TIME_GAP, CLOCK_RESET_WARNING, "threads were switched")
+    least_runs = 5  # together they have about as many calls as a short test of Maelstrom
+
+    def __init__(self, test: MaelstromTest) -> None:
+        super().__init__(test)
+        self.tests_recovery = test.workload.converges
+
+    def strategy(self, run: Run) -> RandomStrategy:
+        """Sample the rates of *run*."""
+        return ScriptStrategy(self, run)
+
+    def needed_to_recover(self) -> Collection[str]:
+        """Return the budget of the final reads."""
+        return [CALLS]
+
+    def unchecked(self, space: StateSpace) -> Mapping[str, str]:
+        """Return nothing for a workload without final reads."""
+        return super().unchecked(space) if self.tests_recovery else {}
+
+    def draw_ending(self, random: Random, *, is_last: bool) -> FaultEnding:
+        """Return an end of the faults that loses no message."""
+        return FaultEnding(loses_messages=False, gone=None, seed=random.randrange(SEEDS))
+
+    def recovery_problem(self, run: Run, ending: Any, *, is_hasty: bool = False) -> Stuck | None:
+        """Return what is wrong with the final reads after *run*, or None."""
+        return FinalReads(run, ending).problem()
+
+
+class ScriptPortfolio(RunPortfolio):
+    """Gives all runs to the guide's strategy, since the others delay and lose messages at will."""
+
+    def next(self, number: int, *, is_audited: bool) -> Recipe:
+        """Return the only recipe."""
+        return Recipe("", Variation())
+
+    def on_end(self, recipe: Recipe, events: int, *, has_failed: bool) -> None:
+        """Keep no shares."""
+
+
+class ScriptStrategy(RandomStrategy):
+    """Chooses the steps of one script. A phase is a call, and the time until the next one."""
+
+    is_brief = True  # so each run has final reads
+
+    def __init__(self, guide: Guide, run: Run) -> None:
+        super().__init__(guide, run)
+        run.choice_rate, choice = 0.0, self.random.choice
+        self._seed = self.random.randrange(1, SEEDS)
+        self._player = ScriptPlayer(run, self._seed)
+        self._test = test = self._player.test
+        self._burst_rate, self._pause_rate = choice(BURST_RATES), choice(PAUSE_RATES)
+        self._nemesis_rate = choice(NEMESIS_RATES) if test.has_partitions else 0.0
+        templates, key_of = test.workload.templates, test.workload.key_of
+        keys = {key_of(template) for template in self.random.choices(templates, k=2)}
+        self._templates = [template for template in templates if key_of(template) in keys]
+        self._heal_ms = self._end_ms = 0
+
+    def sample_fault_phases(self) -> Sequence[int]:
+        """Return the number of calls."""
+        # A history without final reads needs more calls to show a mistake.
+        count = LEAST_CALLS if self._test.workload.converges else 4 * LEAST_CALLS
+        while count < MOST_CALLS and self.chance(DOUBLING_RATE):
+            count *= 2
+        return (self.random.randint(count // 2, count),)
+
+    def take_phases(self, count: int) -> None:
+        """Make *count* calls, and let them end."""
+        player = self._player
+        with suppress(Inconclusive):  # the recovery check raises it again
+            if self.run.rules.start is None:
+                player.play(BeginStep(self._seed))
+            self._end_ms = player.clock.now_ms + self._test.time_limit_ms
+            while not self._test.workload.converges and not self._clients_with(OK) and self._has_time():
+                self._call()
+                self._wait(0 if self._clients_with(OK) else RETRY_MS)
+            last_step = self.run.step_count + max(FIRST_STEPS_PER_NODE * len(self.actors), self.run.counts.moves // 4)
+            for _ in range(count):
+                if self._has_time() and self.run.step_count < last_step:
+                    self.phase()
+            wait_ms = 1
+            while self._clients_with(WAITING) and wait_ms < 2 * self._test.client_timeout_ms:
+                self._wait(wait_ms)
+                wait_ms *= 2
+
+    def _has_time(self) -> bool:
+        return self._player.clock.now_ms < self._end_ms and self.run.step_count < MOST_STEPS_PER_NODE * len(self.actors)
+
+    def _clients_with(self, outcome: str) -> list[int]:
+        return [client for client in self._player.clients if self._player.state_of(client).outcome == outcome]
+
+    def phase(self) -> None:
+        """Let the nemesis act sometimes, call an operation, and wait."""
+        player, test, random = self._player, self._test, self.random
+        if self.chance(self._nemesis_rate):
+            self._heal_ms = player.clock.now_ms + round(2 * test.nemesis_interval_ms)
+            player.play(PartitionStep() if self.run.cut else self._draw_partition())
+        self._call()
+        if self.run.cut and self.chance(self._pause_rate):
+            wait_ms = 2 * test.nemesis_interval_ms * random.random() ** 3
+        else:
+            wait_ms = (
+                0 if self.chance(self._burst_rate) else random.uniform(0, 2000 / test.rate) / (1 - self._burst_rate)
+            )
+        self._wait(min(round(wait_ms), self._end_ms - player.clock.now_ms))
+
+    def _call(self) -> None:
+        """Let a client call its own node. All operations are equally frequent."""
+        clients, nodes, choice = self._player.clients, self._test.servers, self.random.choice
+        busy, name = self._clients_with(WAITING), choice(list(self._test.workload.rpcs))
+        client = choice([client for client in clients if client not in busy] or busy)
+        template = choice([template for template in self._templates if template[0] == name])
+        self._player.play(CallStep(client, template, str(nodes[clients.index(client) % len(nodes)])))
+
+    def _wait(self, duration_ms: int) -> None:
+        """Let time pass. No partition lasts longer than two intervals of the nemesis."""
+        left_ms = max(0, self._heal_ms - self._player.clock.now_ms)
+        if self.run.cut and duration_ms > left_ms:
+            self._wait(left_ms)
+            self._player.play(PartitionStep())
+            duration_ms -= left_ms
+        if duration_ms > 0:
+            self._player.play(WaitStep(duration_ms))
+
+    def _draw_partition(self) -> PartitionStep:
+        """Cut off a minority, or form a ring in which each node sees another majority."""
+        nodes, count = self.shuffled(self.actors), len(self.actors)
+        size = self.random.choice((1, max(1, count // 3), count // 2, 0 if count > 3 else 1))
+        if size:
+            return PartitionStep(((tuple(sorted(nodes[:size])), tuple(sorted(nodes[size:]))),))
+        reach = (count // 2 + 1) // 2
+        far = [(left, right) for left, right in combinations(range(count), 2) if reach < right - left < count - reach]
+        return PartitionStep(tuple(((nodes[left],), (nodes[right],)) for left, right in far))

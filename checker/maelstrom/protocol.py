@@ -1,0 +1,140 @@
+"""Connects the standard streams of a program to the network. Each line is a JSON message."""
+
+from __future__ import annotations
+
+import json
+import zlib
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any, Final, NoReturn
+
+from attrs import frozen
+
+from checker.model.description import shorten
+from checker.objects.ground.redirects import RUNNING
+from checker.objects.world.node import Node
+
+SETUP_CLIENT: Final = "c0"
+INIT, TOPOLOGY = SETUP_REQUESTS = "init", "topology"  # their `msg_id`s are 1 and 2
+KEY_DOES_NOT_EXIST, PRECONDITION_FAILED = 20, 22
+DEFINITE_ERRORS: Final = (1, 10, 11, 12, 14, 20, 21, 22, 30)  # after any other code, the operation may take effect
+MOST_NODES: Final = 100
+MOST_QUOTED: Final = 200  # characters
+
+
+class MaelstromProtocolError(Exception):
+    """A node has exited, or has printed a line that Maelstrom rejects."""
+
+
+@frozen(repr=False)
+class JsonMessage:
+    """A message with the JSON `text` of its body. A node that forwards one may keep its `src`."""
+
+    src: str
+    text: str
+
+    @property
+    def body(self) -> dict[str, Any]:
+        """A new copy of the body."""
+        body: dict[str, Any] = json.loads(self.text)
+        return body
+
+    def line_for(self, dest: str) -> str:
+        """Return the line that *dest* reads. Its `id` is a digest, because no actor counts all messages."""
+        fields = f'"src":"{self.src}","dest":"{dest}","body":{self.text}'
+        return f'{{"id":{zlib.crc32(fields.encode())},{fields}}}\n'
+
+    def __repr__(self) -> str:
+        body = self.body
+        return " ".join([str(body.pop("type", "message")), *(f"{key}={compact(value)}" for key, value in body.items())])
+
+
+compact: Final = json.JSONEncoder(separators=(",", ":")).encode
+
+
+def start_node(command: Sequence[str], actors: Sequence[str], name: str, node: Node) -> Any:
+    """Start the program *command* as the node *name*, and return its namespace."""
+    # Real processes share neither their random numbers nor the microsecond of their start.
+    node.memory.stream, node.survives_errors = (0, 0), True
+    node.advance(actors.index(name) / 1e6)
+    return node.run_program(list(command), on_stdout=_Output(tuple(actors)), on_exit=_report_exit)
+
+
+def receive(_program: object, _sender: str, line: str) -> None:
+    """Give *line* to the running node."""
+    RUNNING.node.write_stdin(line)
+
+
+def receive_later(program: object, sender: str, line: str) -> None:
+    """Do `receive` after a fraction of a millisecond, at a time that no other node's clock ever shows."""
+    node, step_s = RUNNING.node, MOST_NODES / 1e6
+    node.now, node.memory.jumped_s = round(node.now + step_s, 6), round(node.memory.jumped_s + step_s, 6)
+    receive(program, sender, line)
+
+
+def request_setup(kind: str, fields: Mapping[str, Any], _program: object) -> None:
+    """Give the request `init` or `topology` to the running node."""
+    node = RUNNING.node
+    own = {"node_id": node.name} if kind == INIT else {}
+    body = {"type": kind, **own, **fields, "msg_id": SETUP_REQUESTS.index(kind) + 1}
+    node.write_stdin(JsonMessage(SETUP_CLIENT, compact(body)).line_for(node.name))
+
+
+def setup_output(kind: str, node: object) -> str:
+    """Return the output of the step in which *node* acknowledges the request *kind*."""
+    return f"{kind}_ok from {node}"
+
+
+@frozen
+class _Output:
+    """Sends the lines that a node prints to the *actors*."""
+
+    IS_DATA = True  # a snapshot compares it by its fields
+
+    actors: tuple[str, ...]
+
+    def __call__(self, line: str) -> None:
+        node = RUNNING.node
+        try:
+            src, dest, body = _parse(line, self.actors)
+            if dest != SETUP_CLIENT:
+                node.send(dest, f"{src} {compact(body)}")
+            elif (kind := _acknowledged(body)) is not None:
+                node.reply(setup_output(kind, node.name))
+        except ValueError as error:
+            raise MaelstromProtocolError(f"{node.name} printed `{shorten(line, MOST_QUOTED)}`, {error}") from None
+
+
+def _refuse_constant(name: str) -> NoReturn:
+    raise ValueError(name)
+
+
+_decode: Final = json.JSONDecoder(parse_constant=_refuse_constant).decode
+
+
+def _parse(line: str, actors: Collection[str]) -> tuple[str, str, dict[str, Any]]:
+    try:
+        message = _decode(line)
+    except ValueError:
+        raise ValueError("which is not JSON; print logs to stderr") from None
+    if not isinstance(message, dict) or message.keys() - {"id"} != {"src", "dest", "body"}:
+        raise ValueError("which is no message; a message has exactly the keys src, dest and body")
+    if not isinstance(message["body"], dict | None):
+        raise ValueError("whose body is no JSON object")
+    for end in ("src", "dest"):
+        if message[end] != SETUP_CLIENT and message[end] not in actors:
+            raise ValueError(f"whose {end} is no node, client or service")
+    return message["src"], message["dest"], message["body"] or {}
+
+
+def _acknowledged(body: Mapping[str, Any]) -> str | None:
+    for number, kind in enumerate(SETUP_REQUESTS, 1):
+        if body.get("in_reply_to") == number:
+            if body.get("type") != f"{kind}_ok":
+                raise ValueError(f"but the reply to {kind} has the type {kind}_ok")
+            return kind
+    return None
+
+
+def _report_exit(code: object, stderr: str) -> NoReturn:
+    quote = f"; its stderr ends with:\n{stderr.rstrip()}" if stderr.strip() else ""
+    raise MaelstromProtocolError(f"{RUNNING.node.name} exited with code {code}, but a node must keep running{quote}")

@@ -1,0 +1,98 @@
+"""The end of a test of an eventually consistent workload: the network heals, ten seconds pass, and clients read."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Any, Final
+
+from checker.maelstrom.script import CallStep, FinalStep, ScriptPlayer
+from checker.model.tracebacks import with_condition
+from checker.runs.run import Run
+from checker.simulation.guide import Inconclusive, Stuck
+from checker.simulation.recovery import Demand, FaultEnding, NotRecovered, Recovery
+from checker.workloads.clients import OK, ClientState, outcome_text
+from checker.workloads.recovery import CONVERGENCE, history_of
+
+QUIET_MS: Final = 10_000
+EARLY_READS_MS: Final = (200, 1_000, 2_000)  # the waits before each
+PATIENT_EVERY: Final = 4
+"""Seeds, with which nobody reads early. An early read saves time, but may repair a node, or precede a late mistake."""
+READ_ATTEMPTS: Final = 3
+MOST_SHOWN_MOVES, SHOWN_OF_MANY = 200, 24
+
+
+class FinalReads(Recovery):
+    """The recovery check of a `MaelstromTest`."""
+
+    def __init__(self, run: Run, ending: FaultEnding) -> None:
+        super().__init__(run, ending)
+        self._player = ScriptPlayer(run, ending.seed)
+        self._first, self._known_problems = len(run.moves), len(history_of(run).problems)
+
+    def end_faults(self) -> None:
+        """Also record the check as a step of the script."""
+        self._run.record_act(0, FinalStep(self._ending.seed))
+        super().end_faults()
+
+    def restart(self, node: int) -> None:
+        """Do nothing, since no node crashes."""
+
+    def conditions(self) -> Iterable[Demand]:
+        """Return none."""
+        return ()
+
+    def probes(self) -> Iterable[Demand]:
+        """Return the demand that the final reads are right."""
+        return () if self._ending.skipped else (self._converge,)
+
+    def _converge(self) -> None:
+        if self._ending.seed % PATIENT_EVERY and self._converges_early():
+            return
+        self._player.advance(QUIET_MS)
+        reads = self._read_all()
+        if (problem := self._problem_with(reads)) is not None:
+            first, last = self._first, len(self._run.moves)
+            shown = last if last - first <= MOST_SHOWN_MOVES else first + SHOWN_OF_MANY
+            text = f"after {QUIET_MS // 1000} s without faults or requests, {problem[1]}"
+            reason = with_condition(text, f"waits for {problem[0]}")
+            raise NotRecovered(lambda: Stuck(problem[0], reason, (first, shown), is_endless=False))
+        if all(read.outcome != OK for read in reads.values()):
+            raise Inconclusive
+
+    def _converges_early(self) -> bool:
+        for wait_ms in EARLY_READS_MS:
+            self._player.advance(wait_ms)
+            reads = self._read_all()
+            if any(read.outcome != OK for read in reads.values()):
+                return False
+            if self._problem_with(reads) is None:
+                return True
+        return False
+
+    def _read_all(self) -> dict[str, ClientState]:
+        """Return the state of a client after its read, for each node."""
+        player, reads = self._player, {}
+        for index, node in enumerate(map(str, player.test.servers)):
+            client = player.clients[index % len(player.clients)]
+            for _ in range(1 if player.test.demands_availability else READ_ATTEMPTS):
+                player.call(CallStep(client, ("read",), node))
+                player.await_call(client)
+                reads[node] = player.state_of(client)
+                if reads[node].outcome == OK:
+                    break
+        return reads
+
+    def _problem_with(self, reads: dict[str, ClientState]) -> tuple[str, str] | None:
+        """Return the unmet demand and the reason. A node may reply with an error, but must not hang."""
+        test, history = self._player.test, history_of(self._run)
+        assert test.keeper is not None, "it has a workload"
+        calls: list[Any] = test.keeper.calls(history)
+        if problems := history.problems[self._known_problems :]:  # a repeated check has muted the property
+            return "results", str(problems[0])
+        has_write = any(call.operation[0] != "read" for call in calls)
+        for node, read in reads.items():
+            if read.outcome != OK and (test.demands_availability or (has_write and read.result == "timeout")):
+                return "read", f"the final read at {node} ends with `{outcome_text(read.outcome, read.result)}`"
+        results = {node: read.result for node, read in reads.items() if read.outcome == OK}
+        reason = test.workload.disagreement(calls, results)
+        return None if reason is None else (CONVERGENCE, reason)

@@ -1,0 +1,195 @@
+"""A Maelstrom test as a `Service`. Its actors are the nodes, then the clients, and then Maelstrom's services."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Collection, Sequence
+from functools import cached_property, partial
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any, Final
+
+from attrs import evolve
+
+from checker.errors import UsageError, did_you_mean
+from checker.maelstrom import protocol
+from checker.maelstrom.protocol import INIT, MOST_NODES, TOPOLOGY, JsonMessage
+from checker.maelstrom.services import SERVICES, StoreState, serve
+from checker.maelstrom.workloads import TOPOLOGIES, WORKLOADS, MaelstromClient, MaelstromWorkload, neighbours_in
+from checker.model.description import Description
+from checker.model.network import DROPS
+from checker.model.properties import StepRule
+from checker.model.system import ActorId, Bounds, Deliver, Event, EventKind, Local, Message, Send, State, Step
+from checker.objects.memory.messages import unpack
+from checker.objects.system import ObjectSystem
+from checker.workloads.clients import OK, CallOutcome, OperationRequest
+from checker.workloads.service import Service
+
+CLIENT_TIMEOUT: Final = "client_timeout"
+LATENCY_DISTRIBUTIONS: Final = ("constant", "uniform", "exponential")
+MOST_CLIENTS: Final = 1_000
+_LANGUAGES: Final = {
+    "Ruby": (".rb", "ruby"),
+    "JavaScript": (".js", ".mjs", ".ts", "node", "deno", "bun"),
+    "Go": (".go",),
+    "Rust": (".rs",),
+    "Java": (".java", ".jar", "java"),
+    "Clojure": (".clj", "bb"),
+    "shell": (".sh", "sh", "bash", "zsh"),
+    "Perl": (".pl", "perl"),
+}
+
+
+class MaelstromTest(Service):
+    """The Python *program* with its *args* under a *workload*. The other arguments are Maelstrom's flags."""
+
+    GUIDE = "checker.maelstrom.guide:MaelstromGuide"
+    workload: MaelstromWorkload
+    clients: dict[ActorId, Any]  # Any: a `MaelstromClient`
+
+    def __init__(
+        self,
+        program: str | Path,
+        workload: str,
+        *,
+        args: Sequence[str] = (),
+        node_count: int = 5,
+        concurrency: int | None = None,
+        rate: float = 5,
+        time_limit_s: float = 60,
+        latency_ms: int = 0,
+        latency_dist: str = "constant",
+        partitions: bool = False,
+        nemesis_interval_s: float = 10,
+        topology: str = "grid",
+        total_availability: bool = False,
+    ) -> None:
+        _expect_choice("workload", workload, WORKLOADS)
+        _expect_choice("topology", topology, TOPOLOGIES)
+        _expect_choice("latency distribution", latency_dist, LATENCY_DISTRIBUTIONS)
+        if concurrency is None:
+            concurrency = 2 * node_count if workload == "lin-kv" else node_count
+        _expect_positive("node count", node_count, MOST_NODES)
+        _expect_positive("concurrency", concurrency, MOST_CLIENTS)
+        for name, number in (("rate", rate), ("time limit", time_limit_s), ("nemesis interval", nemesis_interval_s)):
+            _expect_positive(name, number)
+        _expect_python(Path(program))
+        self.rate, self.time_limit_ms = rate, math.ceil(1000 * time_limit_s)
+        self.latency_ms, self.latency_dist = latency_ms, latency_dist
+        self.has_partitions, self.nemesis_interval_ms = partitions and node_count > 1, 1000 * nemesis_interval_s
+        self.client_timeout_ms = max(1_000, 10 * latency_ms) if workload == "lin-kv" else 5_000
+        self.demands_availability = total_availability or workload == "echo"
+        # Calls never share a clock reading. Ids are often made of milliseconds, so there they may share that much.
+        self.call_ms = 0 if workload == "unique-ids" else 1
+        nodes = [f"n{number}" for number in range(node_count)]
+        actors = (*nodes, *(f"c{number + 1}" for number in range(concurrency)), *SERVICES)
+        self.setup_requests: dict[str, dict[str, Any]] = {INIT: {"node_ids": nodes}}
+        if workload == "broadcast":
+            self.setup_requests[TOPOLOGY] = {"topology": neighbours_in(topology, nodes)}
+        system = ObjectSystem(
+            nodes,
+            partial(protocol.start_node, (str(Path(program).resolve()), *args), actors),
+            protocol.receive if self.call_ms else protocol.receive_later,
+            events={kind: partial(protocol.request_setup, kind, body) for kind, body in self.setup_requests.items()},
+            interleave="none",
+        )
+        system.owner = self
+        super().__init__(system, WORKLOADS[workload](), clients=concurrency, faults_at=())
+        self.clients = {
+            name: MaelstromClient(client.name, client.first_id, client.stride, self.workload)
+            for name, client in self.clients.items()
+        }
+        self._outsiders |= dict.fromkeys(SERVICES, StoreState())
+        self.actors, self._client_names = actors, tuple(self._outsiders)
+        if self.demands_availability:
+            self.properties += (StepRule("availability", _failed_call),)
+
+    @cached_property
+    def local_kinds(self) -> tuple[EventKind, ...]:
+        """The events of the nodes and the clients."""
+        return (*super().local_kinds, EventKind(CLIENT_TIMEOUT, is_expected=False))
+
+    def client_step(self, name: ActorId, state: Any, event: Event) -> Step | None:
+        """Return the reaction of a client or a service."""
+        if name in self.clients:
+            client: MaelstromClient = self.clients[name]
+            return client.time_out(state) if event == Local(CLIENT_TIMEOUT) else super().client_step(name, state, event)
+        if isinstance(event, Deliver) and isinstance(event.message, JsonMessage):
+            return self.with_replies(serve(str(name), state, event.message))
+        return None
+
+    def node_event(self, node: ActorId, event: Event) -> Event | None:
+        """Return *event* with its message as a line of input."""
+        if not isinstance(event, Deliver):
+            return None if event == Local(CLIENT_TIMEOUT) else super().node_event(node, event)
+        message: Any = event.message
+        if isinstance(message, OperationRequest):
+            message = self.clients[message.client].message_for(message)
+        return Deliver(event.source, message.line_for(str(node)))
+
+    def with_replies(self, step: Step) -> Step:
+        """Return *step* with a `JsonMessage` or a reply for each line of output."""
+        return evolve(step, sends=tuple(map(self._read_send, step.sends))) if step.sends else step
+
+    def _read_send(self, send: Send) -> Send:
+        message, client = send.message, self.clients.get(send.target)
+        if not isinstance(message, JsonMessage):
+            message = JsonMessage(*unpack(message).split(" ", 1))
+        return Send(send.target, message if client is None else client.reply_in(message))
+
+    def describe_message(self, message: Message) -> str:
+        """Return one line, the message's type first."""
+        return str(message)
+
+    def validate_network(self, network: str, bounds: Bounds) -> None:
+        """Raise UsageError for a change to the network."""
+        if network != "unordered" or (self.has_partitions and bounds.budgets.get(DROPS) == 0):
+            raise UsageError("a Maelstrom test has its own network: choose no other one, and rule out no drops")
+
+    def _read_description(self, state: State, describe: Callable[[Any], Any]) -> Any:
+        """Leave out the variables that only hold the latest message, which a trace shows anyway."""
+        if isinstance(state, StoreState):
+            return describe(SimpleNamespace(data=state.data))
+        whole: Description = super()._read_description(state, describe)
+        return evolve(whole, parts={name: part for name, part in whole.parts.items() if not _is_message(part)})
+
+    def _fault_model(self) -> str:
+        faults = "partitions between nodes" if self.has_partitions else "no message is lost"
+        return f"{faults}; {self.latency_dist} latency of {self.latency_ms} ms; no crashes; threads are not preempted"
+
+
+def _is_message(value: Description) -> bool:
+    keys = {name.strip(".[]'") for name in value.parts}
+    return '{"id":' in value.text[:9] or "type" in keys or {"src", "body"} <= keys
+
+
+def _failed_call(actor: ActorId, _before: State, _event: Event, step: Step) -> str | None:
+    for output in step.outputs:
+        if isinstance(output, CallOutcome) and output.outcome != OK:
+            return f"{actor} gets `{output}`, but every request must succeed"
+    return None
+
+
+def _expect_choice(kind: str, name: str, choices: Collection[str]) -> None:
+    if name not in choices:
+        raise UsageError(f"the {kind} {name} is not supported; {did_you_mean(name, choices)}")
+
+
+def _expect_positive(name: str, number: float, most: int = 1_000_000) -> None:
+    if not 0 < number <= most:
+        raise UsageError(f"the {name} is {number}; write a number above 0, and at most {most:,}")
+
+
+def _expect_python(program: Path) -> None:
+    """Raise UsageError, which names the language, unless *program* may be a Python script."""
+    try:
+        with program.open("rb") as file:
+            head = file.read(256)
+    except OSError as error:
+        raise UsageError(f"cannot read the node's program {program}: {error.strerror}") from None
+    shebang = head.partition(b"\n")[0].decode(errors="replace") if head.startswith(b"#!") else ""
+    signs = {program.suffix, *(Path(word).name for word in shebang.split())}
+    languages = (name for name, own in _LANGUAGES.items() if signs.intersection(own))
+    language = next(languages, "compiled" if b"\0" in head else None)
+    if language is not None and "python" not in shebang:
+        raise UsageError(f"{program} is a {language} program, and only Python nodes are supported: name the script")

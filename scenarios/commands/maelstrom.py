@@ -1,0 +1,143 @@
+"""`raftframe maelstrom test`: takes Maelstrom's command line, and runs `check` on a Python node."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import re
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Any, Final
+
+import click
+
+from checker.errors import UsageError
+from checker.traces.files import write_file
+from scenarios.commands import check
+from scenarios.saved_reports import REPORTS
+
+_SYSTEM: Final = '''"""A Maelstrom test, for scenarios and --system. `raftframe maelstrom test` writes this file."""
+
+from pathlib import Path
+
+from checker.maelstrom import MaelstromTest
+
+test = MaelstromTest(
+    Path(__file__).parent / {program!r},
+{arguments})
+'''
+_IGNORED: Final = {
+    "`raftframe replay` shows the messages and logs of a failure": "log-stderr log-net-send log-net-recv logging-json",
+    "no supported workload uses it": "consistency-models= key-count= max-txn-length= max-writes-per-key=",
+    "each run of the search is a test; see --runs": "test-count=",
+    "the nodes are simulated": (
+        "no-ssh strict-host-key-checking leave-db-running username= password= ssh-private-key="
+    ),
+}
+"""The flags that have no meaning here, by the reason. Those with `=` take a value."""
+
+
+def _with_ignored_flags(function: Callable[..., None]) -> Callable[..., None]:
+    for reason, flags in _IGNORED.items():
+
+        def note(_context: click.Context, option: click.Parameter, value: object, reason: str = reason) -> None:
+            if value:
+                click.echo(f"note: {option.opts[0]} has no effect: {reason}", err=True)
+
+        for flag in flags.split():
+            kind: dict[str, Any] = {} if flag.endswith("=") else {"is_flag": True}
+            option = click.option(f"--{flag.rstrip('=')}", hidden=True, expose_value=False, callback=note, **kind)
+            function = option(function)
+    return function
+
+
+@click.command("maelstrom")
+@click.argument("action", metavar="test")
+@click.argument("args", nargs=-1, metavar="[-- ARGUMENTS]")
+@click.option("--bin", "program", type=click.Path(path_type=Path), metavar="FILE", help="The Python script of a node.")
+@click.option(
+    "-w",
+    "--workload",
+    default="lin-kv",
+    metavar="NAME",
+    help="echo, unique-ids, broadcast, g-set, g-counter, pn-counter or lin-kv (the default).",
+)
+@click.option("--node-count", type=int, metavar="N", help="Number of nodes (default 5).")
+@click.option("-n", "--node", "--nodes", "nodes", multiple=True, hidden=True)
+@click.option("--nodes-file", type=click.File(), hidden=True)
+@click.option("--concurrency", metavar="N", help="Number of clients; 2n means two for each node.")
+@click.option("--rate", type=float, metavar="N", help="Requests per simulated second (default 5).")
+@click.option(
+    "--time-limit", "time_limit_s", type=float, metavar="S", help="Most simulated seconds of a run (default 60)."
+)
+@click.option("--latency", "latency_ms", type=click.IntRange(0, 10**6), metavar="MS", help="Mean latency (default 0).")
+@click.option("--latency-dist", metavar="NAME", help="constant (the default), uniform or exponential.")
+@click.option("--nemesis", metavar="partition", help="Partition the nodes.")
+@click.option(
+    "--nemesis-interval", "nemesis_interval_s", type=float, metavar="S", help="Half the longest partition (default 10)."
+)
+@click.option("--topology", metavar="NAME", help="grid (the default), line, total, tree2, tree3 or tree4.")
+@click.option("--availability", metavar="total", help="Demand that every request succeeds.")
+@_with_ignored_flags
+@click.option("--limit", metavar="time=S", help="Seconds of the search (default 30).")
+@click.option("--runs", metavar="N", help="Stop after N runs.")
+@click.option("--seed", metavar="N", help="Seed of the search.")
+@click.option("--workers", metavar="N", help="Number of processes (default one per core).")
+def command(action: str, program: Path | None, **flags: Any) -> None:
+    """Test an unchanged Python node of Maelstrom in simulation. A failure is shrunk, and saved in reports/.
+
+    \b
+    raftframe maelstrom test -w broadcast --bin node.py --node-count 3 --nemesis partition
+    raftframe maelstrom test -w lin-kv --bin raft.py --node-count 3 --concurrency 2n --rate 20
+    """
+    from checker.maelstrom import MaelstromTest  # slow to import, and help is not
+
+    if action != "test":
+        raise UsageError(f"`maelstrom {action}` is not supported; write `maelstrom test`")
+    if program is None:
+        raise UsageError("name the Python script of a node: --bin node.py")
+    search = {name: flags.pop(name) for name in ("limit", "runs", "seed", "workers")}
+    arguments = _arguments_of(flags)
+    MaelstromTest(program, **arguments)  # it rejects wrong flags before any file is written
+    words = [f"--{name}={value}" for name, value in search.items() if value is not None]
+    words += ["--system", f"{_write_system(program, arguments)}:test"]
+    raise click.exceptions.Exit(check.command.main(words, "raftframe check", standalone_mode=False) or 0)
+
+
+def _arguments_of(flags: dict[str, Any]) -> dict[str, Any]:
+    """Return the arguments of `MaelstromTest` for the *flags* that were given."""
+    file, nemesis = flags.pop("nodes_file"), flags.pop("nemesis")
+    names = " ".join([*flags.pop("nodes"), *(file or ())]).replace(",", " ").split()
+    if names and flags["node_count"] is None:
+        click.echo(f"note: the {len(names)} nodes are named n0, n1 and so on", err=True)
+        flags["node_count"] = len(names)
+    if (clients := flags["concurrency"]) is not None:
+        if (match := re.fullmatch(r"([0-9]{1,9})(n?)", clients)) is None:
+            raise UsageError(f"--concurrency {clients}: write a number, or a multiple of the nodes, such as 2n")
+        flags["concurrency"] = int(match[1]) * ((flags["node_count"] or 5) if match[2] else 1)
+    for fault in (nemesis or "").replace(",", " ").split():
+        if fault != "partition":
+            raise UsageError(f"the nemesis {fault} is not supported; write --nemesis partition")
+        flags["partitions"] = True
+    if _is_total(flags.pop("availability")):
+        flags["total_availability"] = True
+    return {name: value for name, value in sorted(flags.items()) if value not in (None, ())}
+
+
+def _is_total(availability: str | None) -> bool:
+    if availability is None or re.fullmatch(r"total|1(\.0*)?", availability):
+        return availability is not None
+    if not re.fullmatch(r"0|0?\.[0-9]+", availability):
+        raise UsageError(f"--availability {availability}: write total, or a number from 0 to 1")
+    click.echo(f"note: --availability {availability} is not checked: runs are too short for a fraction", err=True)
+    return False
+
+
+def _write_system(program: Path, arguments: Mapping[str, Any]) -> Path:
+    """Write the file that saved scenarios name. Other flags get another file, so that old scenarios stay valid."""
+    lines = "".join(f"    {name}={value!r},\n" for name, value in arguments.items())
+    text = _SYSTEM.format(program=os.path.relpath(program.resolve(), REPORTS.resolve()), arguments=lines)
+    stem = re.sub(r"\W", "_", program.stem, flags=re.ASCII)
+    path = REPORTS / f"maelstrom_{stem}_{hashlib.sha256(text.encode()).hexdigest()[:6]}.py"
+    write_file(path, text)
+    return path

@@ -1,0 +1,81 @@
+"""A node for every workload of Maelstrom. Its arguments are the workload, and the names of bugs and variants."""
+
+import json
+import random
+import sys
+import time
+
+WORKLOAD, *FLAGS = sys.argv[1:] or [""]
+STORE = next((flag for flag in FLAGS if flag.endswith("-kv")), "lin-kv")
+PREFIX = random.random()
+waiting, peers, values = [], [], set()
+
+
+def send(source, target, body):
+    print(json.dumps({"src": source, "dest": target, "body": body}), flush=True)
+
+
+def call(name, service, **body):
+    send(name, service, body)
+    while (message := json.loads(input()))["src"] != service:
+        waiting.append(message)
+    return message["body"]
+
+
+def echo(_name, body):
+    if "exits" in FLAGS:
+        print("out of luck", file=sys.stderr)
+        sys.exit(3)
+    if "logs" in FLAGS:
+        print("got a request", flush=True)
+    return None if "silent" in FLAGS else {"echo": body["echo"].upper() if "shouts" in FLAGS else body["echo"]}
+
+
+def unique_ids(name, body):
+    if "oracle" in FLAGS:
+        return {"id": call(name, "lin-tso", type="ts")["ts"]}
+    ids = {"ms": [name, int(1000 * time.time())], "ns": time.time_ns(), "random": [PREFIX, body["msg_id"]]}
+    return {"id": ids.get(FLAGS[0], body["msg_id"])}
+
+
+def growing_set(name, body):
+    if body["type"] == "read":
+        return {"value": [*map(str if "texts" in FLAGS else int, values)]}
+    values.add(body["element"])
+    if body["type"] == "gossip":
+        return None
+    for peer in peers:
+        send(name, peer, {"type": "gossip", "element": body["element"]})
+    return {}
+
+
+def counter(name, body):
+    while True:
+        value = call(name, STORE, type="read", key="sum").get("value", 0)
+        if body["type"] == "read":
+            return None if "silent" in FLAGS else {"value": value}
+        change = {"from": value, "to": value + body["delta"], "create_if_not_exists": True}
+        if call(name, STORE, type="cas", key="sum", **change)["type"] == "cas_ok" or "gives_up" in FLAGS:
+            return {}
+
+
+def proxy(name, body):
+    reply = call(name, STORE, **body)
+    if body["type"] == "write" and name == "n0" and FLAGS[-1].isdigit():
+        return {"type": "error", "code": int(FLAGS[-1])}
+    return reply
+
+
+def main():
+    handle = {"echo": echo, "unique-ids": unique_ids, "g-set": growing_set, "lin-kv": proxy}.get(WORKLOAD, counter)
+    while True:
+        message = waiting.pop(0) if waiting else json.loads(input())
+        name, body = message["dest"], message["body"]
+        peers.extend(peer for peer in body.get("node_ids", ()) if peer != name)
+        reply = {} if body["type"] == "init" else handle(name, body)
+        if reply is not None and "mute" not in FLAGS:
+            send(name, message["src"], {"type": f"{body['type']}_ok", **reply, "in_reply_to": body["msg_id"]})
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,110 @@
+"""`raftframe maelstrom test` gives the right verdicts, and saves failures that replay."""
+
+import shutil
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from checker.errors import UsageError
+from scenarios.cli import raftframe
+
+NODE = Path(__file__).with_name("node.py")
+EXAMPLE = Path(__file__).parents[3] / "examples" / "maelstrom_broadcast.py"
+
+
+@pytest.fixture(autouse=True)
+def _in_empty_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def invoke(*words):
+    result = CliRunner().invoke(raftframe, [*map(str, words)], catch_exceptions=False)
+    return result.exit_code, " ".join(result.output.split())
+
+
+def run_node(arguments, flags="", runs=100):
+    words = f"-w {arguments.split()[0]} --node-count 2 --runs {runs} {flags} -- {arguments}"
+    return invoke("maelstrom", "test", "--bin", NODE, *words.split())
+
+
+@pytest.mark.parametrize(
+    ("arguments", "flags"),
+    [
+        ("echo", ""),
+        ("unique-ids ns", "--rate 1000"),
+        ("unique-ids random", ""),
+        ("unique-ids oracle", "--nemesis partition --availability total"),
+        ("g-set", "--latency 100 --latency-dist exponential"),
+        ("pn-counter", "--nemesis partition"),
+        ("lin-kv 13", "--nemesis partition"),
+    ],
+)
+def test_a_correct_node_passes(arguments, flags):
+    code, output = run_node(arguments, flags, runs=2)
+
+    assert code == 0, output
+
+
+@pytest.mark.parametrize(
+    ("arguments", "flags", "sentence"),
+    [
+        ("echo shouts", "", 'but it has sent "Please echo'),
+        ("echo silent", "", "every request must succeed"),
+        ("echo exits", "", "out of luck"),
+        ("echo logs", "", "printed `got a request`, which is not JSON"),
+        ("unique-ids msg_id", "", "the same id"),
+        ("unique-ids ms", "", "the same id"),
+        ("g-set", "--nemesis partition", "which was acknowledged"),
+        ("g-set texts", "", "which no call has added"),
+        ("g-counter seq-kv", "", "the acknowledged adds sum to"),
+        ("g-counter silent", "", "the final read at n0 ends with `unknown timeout`"),
+        ("pn-counter gives_up", "--latency 20 --latency-dist uniform", "the acknowledged adds sum to"),
+        ("lin-kv lww-kv", "", "no order of the calls"),
+        ("lin-kv 11", "--concurrency 1", "no order of the calls"),
+    ],
+)
+def test_a_bug_is_found_and_its_scenario_fails_alike(arguments, flags, sentence):
+    results = run_node(arguments, flags), invoke("run", *Path("reports").glob("*.scenario"))
+
+    for code, output in results:
+        assert (code, sentence in output) == (1, True), output
+
+
+def test_the_scenario_of_the_example_is_short_and_passes_after_the_fix():
+    shutil.copy(EXAMPLE, "node.py")
+    flags = "-w broadcast --bin node.py --node-count 3 --nemesis partition --runs 200"
+    scenario = Path("reports/recovers.scenario")
+
+    codes = [invoke("maelstrom", "test", *flags.split())[0], invoke("run", scenario)[0]]
+    shutil.copytree("reports", "fixed/reports")
+    Path("fixed/node.py").write_text(EXAMPLE.read_text().replace('"--fixed" in', '"--fixed" not in'))
+
+    assert [*codes, invoke("run", "fixed" / scenario)[0]] == [1, 1, 0]
+    assert scenario.read_text().count("\nclient ") == 2
+    assert scenario.with_suffix(".html").is_file()
+
+
+@pytest.mark.parametrize(
+    ("arguments", "flags", "sentence"),
+    [
+        ("kafka", "", "the workload kafka is not supported"),
+        ("echo", "--nemesis kill", "the nemesis kill is not supported"),
+        ("echo", "--concurrency many", "such as 2n"),
+        ("echo", "--rate 0", "the rate is 0"),
+        ("echo", "--bin node.rb", "is a Ruby program"),
+        ("echo", "--bin missing.py", "cannot read"),
+        ("echo mute", "", "n0 did not reply to init"),
+    ],
+)
+def test_wrong_usage_is_named(arguments, flags, sentence):
+    Path("node.rb").touch()
+
+    with pytest.raises(UsageError, match=sentence):
+        run_node(arguments, flags)
+
+
+def test_a_flag_without_a_meaning_gets_a_note():
+    code, output = run_node("echo", "--log-stderr --key-count 3", runs=1)
+
+    assert (code, output.count("has no effect")) == (0, 2)
