@@ -99,6 +99,12 @@ class ScriptStrategy(RandomStrategy):
         keys = {key_of(template) for template in self.random.choices(templates, k=2)}
         self._templates = [template for template in templates if key_of(template) in keys]
         self._heal_ms = self._end_ms = 0
+        # The first run has a single write. If its messages multiply, no longer run would ever end.
+        self._is_first = test.workload.converges and not run.counts.moves
+
+    def adjust_ending(self, ending: Any) -> Any:
+        """Let the first run have the whole quiet period."""
+        return ending._replace(seed=0) if self._is_first else ending
 
     def sample_fault_phases(self) -> Sequence[int]:
         """Return the number of calls."""
@@ -114,6 +120,10 @@ class ScriptStrategy(RandomStrategy):
         with suppress(Inconclusive):  # the recovery check raises it again
             if self.run.rules.start is None:
                 player.play(BeginStep(self._seed))
+            if self._is_first:
+                write = [template for template in self._templates if template[0] != "read"][-1]
+                player.play(CallStep(player.clients[0], write, str(self._test.servers[0])))
+                return
             self._end_ms = player.clock.now_ms + self._test.time_limit_ms
             while not self._test.workload.converges and not self._clients_with(OK) and self._has_time():
                 self._call()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Any, Final
+from typing import Any, Final, NoReturn
 
 from checker.maelstrom.script import CallStep, FinalStep, ScriptPlayer
 from checker.model.tracebacks import with_condition
@@ -18,6 +18,7 @@ EARLY_READS_MS: Final = (200, 1_000, 2_000)  # the waits before each
 PATIENT_EVERY: Final = 4
 """Seeds, with which nobody reads early. An early read saves time, but may repair a node, or precede a late mistake."""
 READ_ATTEMPTS: Final = 3
+MOST_PER_LINK: Final = 20  # messages in flight for each call, and one more for each millisecond of latency
 MOST_SHOWN_MOVES, SHOWN_OF_MANY = 200, 24
 
 
@@ -48,20 +49,29 @@ class FinalReads(Recovery):
     def _converge(self) -> None:
         if self._ending.seed % PATIENT_EVERY and self._converges_early():
             return
-        self._player.advance(QUIET_MS)
+        self._wait(QUIET_MS)
         reads = self._read_all()
         if (problem := self._problem_with(reads)) is not None:
-            first, last = self._first, len(self._run.moves)
-            shown = last if last - first <= MOST_SHOWN_MOVES else first + SHOWN_OF_MANY
-            text = f"after {QUIET_MS // 1000} s without faults or requests, {problem[1]}"
-            reason = with_condition(text, f"waits for {problem[0]}")
-            raise NotRecovered(lambda: Stuck(problem[0], reason, (first, shown), is_endless=False))
+            self._fail(problem[0], f"after {QUIET_MS // 1000} s without faults or requests, {problem[1]}")
         if all(read.outcome != OK for read in reads.values()):
             raise Inconclusive
 
+    def _fail(self, demand: str, text: str) -> NoReturn:
+        first, last = self._first, len(self._run.moves)
+        shown = last if last - first <= MOST_SHOWN_MOVES else first + SHOWN_OF_MANY
+        reason = with_condition(text, f"waits for {demand}")
+        raise NotRecovered(lambda: Stuck(demand, reason, (first, shown), is_endless=False))
+
+    def _wait(self, duration_ms: int) -> None:
+        """Let time pass. Fail if messages multiply, since no final read would then get its turn."""
+        test, calls = self._player.test, self._player.call_count
+        most = (MOST_PER_LINK + test.latency_ms) * len(test.servers) ** 2 * (calls + 1)
+        if self._player.advance(duration_ms, lambda: len(self._run.flight) > most):
+            self._fail("quiescence", f"messages multiply without faults or requests: over {most:,} are in flight")
+
     def _converges_early(self) -> bool:
         for wait_ms in EARLY_READS_MS:
-            self._player.advance(wait_ms)
+            self._wait(wait_ms)
             reads = self._read_all()
             if any(read.outcome != OK for read in reads.values()):
                 return False

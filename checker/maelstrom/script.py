@@ -22,11 +22,14 @@ from checker.runs.run import Packet, Run
 from checker.simulation.guide import Inconclusive
 from checker.workloads.clients import WAITING, ClientState
 from checker.workloads.operations import Operation
+from checker.workloads.recovery import history_of
 
 JITTERS_MS: Final = (0, 2, 5)  # one for each seed: the most that a busy receiver adds to the latency
 SETUP_TIMEOUT_MS: Final = 10_000
 WARM_UP_MS: Final = 100  # Maelstrom needs about as long between the setup and the first call
 MOST_PER_MS: Final = 20  # messages to one actor, so that time also passes in an endless exchange
+HOPS_PER_CALL, ENDLESS_HOP_MS = 20, 50
+"""A chain of messages that is longer than all calls so far can explain is endless. Its further hops are slow."""
 MOST_IDLE_POLLS: Final = 6  # timers in a row without a message, before each longer doze
 DOZES_MS: Final = (32, 128)
 MOST_STEPS_PER_NODE, MOST_IN_FLIGHT_PER_NODE = 20_000, 1_000
@@ -89,6 +92,7 @@ class ScriptPlayer:
         self._arrivals: Counter[tuple[int, int]] = Counter()  # by receiver and time
         self._idle_polls: Counter[int] = Counter()
         self._seen_steps = run.step_count
+        self._hops = 0  # of the chain of messages that has caused the latest step
 
     def fire(self, actor: int, kind: str) -> None:
         """Let a local event happen, if it is possible."""
@@ -138,6 +142,11 @@ class ScriptPlayer:
                     )
         self.advance(WARM_UP_MS)
 
+    @property
+    def call_count(self) -> int:
+        """The calls so far, without those that have failed."""
+        return len(history_of(self.run).records)
+
     def state_of(self, client: int) -> ClientState:
         """Return the state of the actor with the index *client*."""
         return cast(ClientState, self.run.states[client])
@@ -172,7 +181,8 @@ class ScriptPlayer:
             self._seen_steps = run.step_count
             self._slow_idle_polling(run.moves[-1])
         for packet in run.take_sent():
-            self.clock.after(self._delay_ms(packet), partial(self._arrive, packet))
+            self.clock.after(self._delay_ms(packet), partial(self._arrive, packet, self._hops + 1))
+        self._hops = 0
 
     def _slow_idle_polling(self, last: Move) -> None:
         """Let a node oversleep if it keeps waking up for nothing, or a simulated second would take thousands of steps.
@@ -210,6 +220,8 @@ class ScriptPlayer:
             due_ms += self._latency_ms()
             if self.test.latency_dist == "constant" or not self.test.latency_ms:  # a receiver has one queue
                 due_ms = max(due_ms, self._last_due_ms[packet.target])
+        if self._hops > HOPS_PER_CALL and self._hops > HOPS_PER_CALL * (self.call_count + len(self.test.servers)):
+            due_ms = max(due_ms, self.clock.now_ms + ENDLESS_HOP_MS)
         while self._arrivals[packet.target, due_ms] >= MOST_PER_MS:
             due_ms += 1
         self._arrivals[packet.target, due_ms] += 1
@@ -222,10 +234,11 @@ class ScriptPlayer:
             return mean_ms
         return int(mean_ms * (self._random.uniform(0, 2) if distribution == "uniform" else self._random.expovariate(1)))
 
-    def _arrive(self, packet: Packet) -> None:
+    def _arrive(self, packet: Packet, hops: int) -> None:
         link, cut = (packet.source, packet.target), self.run.cut
         if packet not in self.run.flight:  # a line of a scenario has moved it
             return
+        self._hops = hops
         self._wake(packet.target)
         if link in cut and (self._source_of(packet), packet.target) not in cut:
             self.set_cut(cut - {link})

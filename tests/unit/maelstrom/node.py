@@ -42,11 +42,11 @@ def growing_set(name, body):
     if body["type"] == "read":
         return {"value": [*map(str if "texts" in FLAGS else int, values)]}
     values.add(body["element"])
-    if body["type"] == "gossip":
-        return None
-    for peer in peers:
-        send(name, peer, {"type": "gossip", "element": body["element"]})
-    return {}
+    is_gossip = body["type"] == "gossip"
+    if not is_gossip or "floods" in FLAGS:
+        for peer in peers:
+            send(name, peer, {"type": "gossip", "element": body["element"]})
+    return None if is_gossip else {}
 
 
 def counter(name, body):
