@@ -6,6 +6,7 @@ import inspect
 import os
 import re
 import time
+from bisect import bisect_left
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from functools import partial
@@ -52,6 +53,7 @@ from checker.raft.view import APPEND, REQUEST_VOTE
 BLIND_CPU_S: Final = 4.0  # for an election in which no role and no message is recognised
 _MOST_ROUNDS: Final = 40  # timers that send, until an election or a commit
 LARGEST_CLUSTER: Final = 9  # of the conformance suite
+_MANY_POLLS: Final = 10  # timers before an election
 _FEW_ROUNDS: Final = 3
 _METHODS: Final = {
     "on_message": r"(on|handle|process)?(receive|recv|deliver|dispatch|step)?(message|msg|rpc)?(received)?",
@@ -154,6 +156,7 @@ class _Watcher:
         if all(guess.code for guess in source.fields.values()):
             self._guess_habits(cluster, server.log_path)
             self._guess_disk(cluster, start[-1], (server.term_path, server.log_path))
+            self._guess_timer_work(cluster)
 
     # --- starting -----------------------------------------------------------------------------------------------------
 
@@ -331,6 +334,25 @@ class _Watcher:
         with suppress(UsageError):  # the suite reports an exception
             cluster.run_until(self.timeout, lambda: request() is not None, _MOST_ROUNDS, polls=False)
         return request()
+
+    def _guess_timer_work(self, cluster: UnknownServers) -> None:
+        """Tell the adapter when a polling server has work. Otherwise it polls up to an election after each message."""
+        history, fields = cluster.history, self.source.fields
+        victory = bisect_left(range(len(history)), True, key=lambda n: bool(guess_role(history[: n + 1]).code))
+        polls = sum(cluster.by_timer[:victory])
+        sleeping_starts = self.source.size - 1 if "events" in self.source.options else 0  # these never recur
+        if (
+            cluster.late_answers > sleeping_starts
+            or polls < _MANY_POLLS
+            or victory == len(history)
+            or self.source.hint("server")
+        ):
+            return
+        role = f"repr({fields['role'].code}).lower()"
+        code = f'"follower" not in {role}' if cluster.by_timer[victory] else f'"leader" in {role}'
+        if "applied" in fields:
+            code += f" or ({fields['applied'].code}) < ({fields['commit'].code})"
+        self.source.options["has_timer_work"] = Guess(f"lambda s: {code}", "the servers poll, but answer at once")
 
     # --- limits, which make the suite skip scenarios ------------------------------------------------------------------
 

@@ -145,7 +145,10 @@ def roles_in(history: Sequence[Values]) -> dict[str, list[str]]:
 def guess_role(history: Sequence[Values]) -> Guess:
     """Return the value that names a leader now, or else one that has had three values."""
     paths = _by_name([path for path in history[-1] if path in history[0]], "role", "state", "status", "mode")
-    for path in paths:
+    changed = [
+        path for path in paths if history[0][path] != history[-1][path] and type(history[0][path]) is not Entries
+    ]
+    for path in changed:
         values = _changes(history, path)
         words = [one.name if isinstance(one, Named) else one for one in values]
         names = [plain_name(word) if isinstance(word, str) else "" for word in words]
@@ -154,9 +157,9 @@ def guess_role(history: Sequence[Values]) -> Guess:
             if all(name.removeprefix("state").removesuffix("state") in (*_ROLES, "precandidate") for name in names):
                 return Guess(path, reason)
             return Guess(f"next(r for r in {literal(_ROLES)} if r in repr({path}).lower())", reason)
-    for path in paths:
+    for path in [path for path in changed if re.search("role|state|status|mode", _last_name(path))]:
         values = _changes(history, path)
-        if re.search("role|state|status|mode", _last_name(path)) and len(values) >= 3 == len(set(map(repr, values))):
+        if len(values) >= 3 == len(set(map(repr, values))):
             first = dict.fromkeys(one.name if isinstance(one, Named) else one for one in values)
             table = literal(dict(zip(first, _ROLES, strict=True)))
             name = ".name" if isinstance(values[0], Named) else ""

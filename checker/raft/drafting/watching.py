@@ -59,6 +59,8 @@ class UnknownServers:
         self.sent_by_first: list[tuple[Any, Values]] = []  # each content, with the values after its step
         self.contents: list[Any] = []  # the messages as the `message=` of an adapter gets them
         self.reached = {self.first}  # the first server has sent to these
+        self.by_timer: list[bool] = [False]  # for each item of `history`, whether a timer has led to it
+        self.late_answers = 0  # messages that a server has left to its next timer
         self.gives_up: Callable[[], bool] = bool
         self._owing: set[ActorId] = set()  # these have sent nothing since they got a message with content
         kinds = [kind.name for kind in system.local_kinds if kind.budget is None]
@@ -101,7 +103,7 @@ class UnknownServers:
         self._run.fire_event(self._run.rules.indexes[actor], event)
         return len(self.messages) > known
 
-    def _observe(self, index: int, _before: State, _event: Event, step: Step) -> None:
+    def _observe(self, index: int, _before: State, event: Event, step: Step) -> None:
         actor, messages = self.system.actors[index], [send.message for send in step.sends]
         self.messages += messages
         self.contents += _contents(messages)
@@ -109,6 +111,7 @@ class UnknownServers:
             self._owing.discard(actor)
         if actor == self.first:
             self.reached |= {send.target for send in step.sends}
+            self.by_timer.append(event == Local(TIMER))
             self.history.append(self.values(actor))
             self.sent_by_first += [(content, self.history[-1]) for content in _contents(messages)]
 
@@ -130,6 +133,7 @@ class UnknownServers:
         self._run.deliver(packet)
         for _ in range(_MOST_POLLS if target in self._owing and _has_queued(before, self, target) else 0):
             if self.take(target, Local(str(poll))):
+                self.late_answers += 1
                 break
         return True
 
