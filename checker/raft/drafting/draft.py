@@ -23,6 +23,7 @@ from checker.model.second_process import SWITCH
 from checker.model.step_runner import describe_error
 from checker.model.system import Local
 from checker.model.tracebacks import explanation_of
+from checker.objects.ground.redirects import RUNNING
 from checker.objects.runtimes.base import TIMER
 from checker.objects.steps.driver import RESTART
 from checker.objects.system import ObjectSystem
@@ -31,7 +32,7 @@ from checker.objects.world.output import OUTPUT
 from checker.raft.adapter import AdapterError
 from checker.raft.adapter.events import find_events
 from checker.raft.adapter.spellings import plain_name
-from checker.raft.drafting.command_lines import LEAST_SERVERS, START, names_the_cluster, start_function
+from checker.raft.drafting.command_lines import LEAST_SERVERS, START, names_the_cluster, start_function, with_wait
 from checker.raft.drafting.commands import command_calls, methods_of, required_parameters
 from checker.raft.drafting.guesses import (
     Guess,
@@ -50,10 +51,11 @@ from checker.raft.drafting.values import Values, hinted_path, literal, values_of
 from checker.raft.drafting.watching import UnknownServers
 from checker.raft.view import APPEND, REQUEST_VOTE
 
-BLIND_CPU_S: Final = 4.0  # for an election in which no role and no message is recognised
+BLIND_CPU_S: Final = 3.0  # for an election in which no role and no message is recognised
 _MOST_ROUNDS: Final = 40  # timers that send, until an election or a commit
 LARGEST_CLUSTER: Final = 9  # of the conformance suite
 _MANY_POLLS: Final = 10  # timers before an election
+_MOST_SLEEPS: Final = 4  # in the start of a program
 _FEW_ROUNDS: Final = 3
 _METHODS: Final = {
     "on_message": r"(on|handle|process)?(receive|recv|deliver|dispatch|step)?(message|msg|rpc)?(received)?",
@@ -188,13 +190,29 @@ class _Watcher:
                 wanted = self._wanted_files("")
                 if not self._add_files([name for name in wanted if _CONFIGURATION.search(Path(name).name.lower())]):
                     break
+        if source.start_lines:
+            system = self._await_program(system)
         if self.counts_servers:
-            source.size_reason = "the command line names no peers, and no further server starts"
+            source.size_reason = "the command line names no peers, so the program decides"
             if self._starts(LARGEST_CLUSTER):
                 source.size = LARGEST_CLUSTER
             while source.size < LARGEST_CLUSTER and self._starts(source.size + 1):
                 source.size += 1
         return system
+
+    def _await_program(self, first: ObjectSystem) -> ObjectSystem:
+        """Let the start include the sleeps before the program listens and has a server, if a few suffice."""
+        system, source, wait_ms = first, self.source, 0
+        with suppress(UsageError):  # the election will show it
+            for _ in range(_MOST_SLEEPS):
+                state = system.initial(system.actors[0])
+                if system.read(state, _is_ready):
+                    self.source.start_lines = source.start_lines
+                    return system
+                wait_ms += 1 + min((timer.left_ms for timer in system._pending_timers(state)), default=0)
+                source = evolve(source, start_lines=with_wait(self.source.start_lines, wait_ms))
+                system = self._system(source, source.size)
+        return first
 
     def _starts(self, size: int) -> bool:
         try:
@@ -375,6 +393,12 @@ class _Watcher:
         after = cluster.values_after(-1, Local(RESTART))
         if after and all(after.get(path) == start.get(path) for path in paths):
             self.source.options["events"] = Guess('{"restart": None}', "a restart lost the term and the log")
+
+
+def _is_ready(program: Any) -> bool:
+    sockets, values = RUNNING.node.memory.sockets, values_of(program)
+    listens = sockets.endpoints or sockets.servers or ("calls" in vars(sockets) and sockets.calls.servers)
+    return bool(listens and (roles_in([values]) or any(path.rstrip('"]').lower().endswith("term") for path in values)))
 
 
 def _parameters_of_methods(server: Any) -> dict[str, list[str]]:

@@ -62,6 +62,17 @@ def test_a_configuration_file_fixes_the_size_and_a_hint_replaces_one_field(call)
 
 
 @pytest.mark.extended
+def test_a_program_may_sleep_at_its_start_and_poll(call):
+    late = NODE.replace("    udp = ", "    import time; time.sleep(2)\n    udp = ")
+    Path("node.py").write_text(late.replace("TICKS = 3", "TICKS = 12"))
+
+    code, output, errors = call("draft", *(f"node.py {port} 81 85 82" for port in (81, 85, 82)))
+
+    assert code == 0 and "time.sleep(2.001)" in output and "has_timer_work=" in output, errors + output
+    assert '{"81": "s1", "85": "s2", "82": "s3"}[' in output
+
+
+@pytest.mark.extended
 def test_an_error_lists_the_guesses(call):
     Path("node.py").write_text(NODE.replace("grant=True)\n\n    def is_up", "grant=1 / 0)\n\n    def is_up"))
 

@@ -33,7 +33,8 @@ def running_objects(program: Any) -> dict[str, Any]:
 
 
 def _held_by(scheduler: Scheduler) -> Iterator[Any]:
-    for server in scheduler.sockets.calls.servers.values():
+    calls = vars(scheduler.sockets).get("calls")  # the property would add them to the state
+    for server in getattr(calls, "servers", {}).values():
         for handlers in (server._registered, *(getattr(each, "_method_handlers", {}) for each in server._generic)):
             yield from (handler.unary_unary for handler in handlers.values())
     frames: list[types.FrameType] = []
