@@ -17,6 +17,7 @@ OWN = {
     "_events",
     "with_commands",
     "_takes_messages",
+    "_fault_model",
     "system",
     "complete_properties",
     "recovered",
