@@ -17,7 +17,7 @@ from typing import Any, Final
 
 _LOCK: Final[Any] = threading.RLock()
 acquire_process, release_process, owns_process = _LOCK.acquire, _LOCK.release, _LOCK._is_owned
-_EXCEPTIONS: Final[list[None]] = []  # an item for each open `with_error_logs`
+LOG_MUTE: Final = {"is_lifted": False}  # while a program runs: its logs reach nothing real
 _MUTES: Final[list[None]] = []  # an item for each open `without_logs`
 
 
@@ -43,14 +43,9 @@ def without_logs() -> Iterator[None]:
             _MUTES.pop()
 
 
-@contextmanager
-def with_error_logs() -> Iterator[None]:
-    """Let errors through `without_logs` until the context ends."""
-    _EXCEPTIONS.append(None)
-    try:
-        yield
-    finally:
-        _EXCEPTIONS.pop()
+def are_logs_muted() -> bool:
+    """Check whether the calling thread is within `without_logs`."""
+    return bool(_MUTES and owns_process())
 
 
 @cache
@@ -58,7 +53,7 @@ def _install_mute() -> None:
     is_enabled, mutes, owns = logging.Logger.isEnabledFor, _MUTES, owns_process  # Python's exit clears the globals
 
     def is_enabled_here(self: logging.Logger, level: int) -> bool:
-        is_muted = mutes and owns() and not (_EXCEPTIONS and level >= logging.ERROR)
+        is_muted = mutes and owns() and not LOG_MUTE["is_lifted"]
         return not is_muted and is_enabled(self, level)
 
     logging.Logger.isEnabledFor = is_enabled_here  # type: ignore[method-assign]  # for all loggers

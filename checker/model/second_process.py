@@ -23,7 +23,7 @@ import sys
 import threading
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from pathlib import Path
 from typing import Any, Final
 
@@ -31,6 +31,7 @@ from attrs import frozen
 
 from checker.machine import end_with_parent
 from checker.model.description import Description
+from checker.model.exclusive import are_logs_muted, without_logs
 from checker.model.identity import is_same
 from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.step_differences import describe_result
@@ -105,7 +106,7 @@ class SecondProcess:
         overdue.start()
         try:
             assert self._process.stdout is not None  # it is a pipe
-            self._send(packed)
+            self._send([packed, are_logs_muted()])
             answer = pickle.load(self._process.stdout)
         except (Exception, SystemExit) as error:  # it has ended, or what it returned cannot be unpickled
             self.end()
@@ -266,7 +267,9 @@ def serve() -> None:
                 with suppress(Exception, SystemExit):  # it shows when a system is unpickled
                     _import_main(main) if module == "__main__" else __import__(module)
                 continue
-            pickle.dump(_answer(request, main), answers, pickle.HIGHEST_PROTOCOL)
+            packed, is_muted = request
+            with without_logs() if is_muted else nullcontext():  # a node's log file is part of its state
+                pickle.dump(_answer(packed, main), answers, pickle.HIGHEST_PROTOCOL)
             answers.flush()
 
 

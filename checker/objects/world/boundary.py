@@ -19,6 +19,7 @@ import types
 import zlib
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import suppress
 from functools import cache, partial
 from typing import Any, Final
 
@@ -48,6 +49,7 @@ _SUBMIT_GAP: Final = (
     "each function that was submitted to a thread pool ran immediately and atomically, so no other event was "
     'interleaved: ObjectSystem(..., interleave="locks") gives it a thread'
 )
+_LOG_FILE_GAP: Final = "the files of `logging` stayed empty: if a program reads one back, write it with open()"
 _SUBMIT_ADVICE: Final = '; the function of a pool ran at once: ObjectSystem(..., interleave="locks") gives it a thread'
 
 
@@ -194,10 +196,25 @@ def _make_handler(handler: logging.Handler, level: int = logging.NOTSET) -> None
 
 
 def _handle(handler: logging.Handler, record: logging.LogRecord) -> Any:
+    if RUNNING.node.memory.process is not None:
+        return _handle_in_program(handler, record)
     is_real = isinstance(handler, logging.FileHandler) or type(handler).__module__ == "logging.handlers"
     if (is_real or DEBUGGING.is_on) and not hasattr(handler, OF_NODE):
         return False
     return original(logging.Handler.handle)(handler, record)
+
+
+def _handle_in_program(handler: logging.Handler, record: logging.LogRecord) -> Any:
+    """Let the program's own handlers work. Lines in a log file would make every state new, and use up disk faults."""
+    if not hasattr(handler, OF_NODE) and handler is not logging.lastResort:
+        return False
+    if not isinstance(handler, logging.FileHandler):
+        return original(logging.Handler.handle)(handler, record)
+    RUNNING.node.gaps.add(_LOG_FILE_GAP)
+    if DEBUGGING.is_on:
+        with suppress(Exception):  # `logging` survives a wrong format
+            shown_step.show_output(f"{handler.format(record)}\n".encode())
+    return True
 
 
 # --- modules that may be imported later -------------------------------------------------------------------------------

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any, Final
 
+from checker.model.exclusive import LOG_MUTE
 from checker.objects.ground.sources import REAL_MODULES
 
 _STREAMS: Final = ("stdin", "stdout", "stderr", "__stdin__", "__stdout__", "__stderr__")
@@ -18,6 +19,7 @@ _VARIABLES: Final = (
     *((vars(sys), name) for name in ("argv", "path", "excepthook", *_STREAMS)),
     (vars(builtins), "print"),
     (vars(fileinput), "_state"),
+    (LOG_MUTE, "is_lifted"),
     *((space, "_data") for space in _ENVIRONMENTS),
 )
 HIDDEN: Final = None  # in place of a real module that the program has not imported yet
@@ -32,7 +34,17 @@ class NodeProcess:
         self.streams = streams  # by descriptor
         self.modules: dict[str, Any] = {}
         self.exit_hooks: list[tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]] = []
-        self._others = [argv, path, sys.__excepthook__, *streams, *streams, print, None, *(data for _ in _ENVIRONMENTS)]
+        self._others = [
+            argv,
+            path,
+            sys.__excepthook__,
+            *streams,
+            *streams,
+            print,
+            None,
+            True,
+            *(data for _ in _ENVIRONMENTS),
+        ]
         self._real_modules: dict[str, Any] = {}
 
     @property

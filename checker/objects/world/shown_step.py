@@ -48,7 +48,7 @@ class ShownStep:
         if not is_program:  # its own streams call `show_output`
             own = dict(RUNNING.node.memory.streams) if self._is_on_a_node else {}
             sys.stdout, sys.stderr = own.get("stdout", self._text), own.get("stderr", self._text)
-        logger.isEnabledFor, logger.callHandlers = _is_enabled_for, lambda one, record: self._log(one, record)
+            logger.isEnabledFor, logger.callHandlers = _is_enabled_for, lambda one, record: self._log(one, record)
         _SHOWN.append(self)
         if self._stops:
             self.stop_in(sys._getframe(1))

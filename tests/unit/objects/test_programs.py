@@ -12,7 +12,7 @@ import runpy
 import sys
 import threading
 import typing
-from contextlib import closing
+from contextlib import closing, nullcontext
 from pathlib import Path
 from textwrap import dedent
 
@@ -468,6 +468,21 @@ def test_output_arrives_only_when_it_is_flushed(command, lines):
     write("print('ready')" + WAIT)
 
     assert after(piped(command)).lines == lines
+
+
+@pytest.mark.parametrize("mute", [nullcontext, without_logs])
+def test_logging_has_the_same_effects_in_every_command(mute):
+    write("""
+        import logging, sys
+        logging.basicConfig(level="INFO", handlers=[logging.FileHandler("log"), logging.StreamHandler(sys.stdout)])
+        logging.info(input())
+        stored = open("log").read()
+    """)
+
+    with mute():
+        state = after(piped(), "feed")
+
+        assert (state.lines, state.program.stored) == (["INFO:root:é1"], "")
 
 
 def test_a_program_cannot_catch_the_error_of_on_stdout():

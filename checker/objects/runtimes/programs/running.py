@@ -13,7 +13,6 @@ from itertools import islice
 from typing import Any, Final
 
 from checker.errors import CannotCheckError
-from checker.model.exclusive import with_error_logs
 from checker.objects.ground.redirects import referrers
 from checker.objects.ground.sources import source_named
 from checker.objects.memory.awaitables import read_only_attributes
@@ -81,8 +80,7 @@ class RunningProgram(NodeProcess):
         if logging.root.level != logging.WARNING:
             logging.root.setLevel(logging.WARNING)
         if self._scheduler.current is self._scheduler.step.maker:
-            with with_error_logs():  # they say why it exits
-                self._scheduler.wait_for_program()
+            self._scheduler.wait_for_program()
         self._is_first = False
         return Namespace(self._main, self._further_names)
 
