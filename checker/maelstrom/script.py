@@ -14,8 +14,8 @@ from attrs import frozen
 from checker.errors import UsageError
 from checker.maelstrom.protocol import setup_output
 from checker.maelstrom.system import CLIENT_TIMEOUT, MaelstromTest
-from checker.model.environment import seed_kind
-from checker.objects.runtimes.base import TIMER
+from checker.model.environment import is_environment, seed_kind
+from checker.objects.runtimes.base import LOOP_TURN, TIMER
 from checker.runs.clock import Condition, NodeTimers, VirtualClock
 from checker.runs.moves import Move
 from checker.runs.run import Packet, Run
@@ -30,6 +30,7 @@ WARM_UP_MS: Final = 100  # Maelstrom needs about as long between the setup and t
 MOST_PER_MS: Final = 20  # messages to one actor, so that time also passes in an endless exchange
 HOPS_PER_CALL, ENDLESS_HOP_MS = 20, 50
 """A chain of messages that is longer than all calls so far can explain is endless. Its further hops are slow."""
+BUSY_TURN_MS: Final = 50
 MOST_IDLE_POLLS: Final = 6  # timers in a row without a message, before each longer doze
 DOZES_MS: Final = (32, 128)
 MOST_STEPS_PER_NODE, MOST_IN_FLIGHT_PER_NODE = 20_000, 1_000
@@ -91,12 +92,12 @@ class ScriptPlayer:
         self._last_due_ms: Counter[int] = Counter()
         self._arrivals: Counter[tuple[int, int]] = Counter()  # by receiver and time
         self._idle_polls: Counter[int] = Counter()
-        self._seen_steps = run.step_count
+        self._seen_moves, self._busy = len(run.moves), set[int]()
         self._hops = 0  # of the chain of messages that has caused the latest step
 
-    def fire(self, actor: int, kind: str) -> None:
-        """Let a local event happen, if it is possible."""
-        self.run.fire(actor, kind)
+    def fire(self, actor: int, kind: str) -> bool:
+        """Let a local event happen, or return False."""
+        return self.run.fire(actor, kind)
 
     def deliver(self, packet: Packet) -> None:
         """Deliver *packet*, or lose it on a cut link."""
@@ -177,18 +178,30 @@ class ScriptPlayer:
         run, nodes = self.run, len(self.test.servers)
         if run.step_count > MOST_STEPS_PER_NODE * nodes or len(run.flight) > MOST_IN_FLIGHT_PER_NODE * nodes:
             raise Inconclusive
-        if self._seen_steps < run.step_count and not (self.test.workload.converges or self.test.demands_availability):
-            self._seen_steps = run.step_count
-            self._slow_idle_polling(run.moves[-1])
+        latest, self._seen_moves = run.moves[self._seen_moves :], len(run.moves)
+        for move in latest:
+            if move.is_step and move.actor < nodes and not is_environment(move.kind):
+                self._slow_idle_polling(move)
+                if move.actor not in self._busy:
+                    self._resume(move.actor)
         for packet in run.take_sent():
             self.clock.after(self._delay_ms(packet), partial(self._arrive, packet, self._hops + 1))
         self._hops = 0
+
+    def _resume(self, node: int) -> None:
+        """Give further turns to a thread or task that has not come to wait in its step."""
+        self._busy.discard(node)
+        if self.fire(node, LOOP_TURN):
+            self._busy.add(node)
+            self.clock.after(BUSY_TURN_MS, partial(self._resume, node))
 
     def _slow_idle_polling(self, last: Move) -> None:
         """Let a node oversleep if it keeps waking up for nothing, or a simulated second would take thousands of steps.
 
         That slows a node which counts its sleeps. So it applies only where no verdict depends on a deadline.
         """
+        if self.test.workload.converges or self.test.demands_availability:
+            return
         node, timers = last.actor, self._timers
         if last.kind == TIMER and not self.run.sent:
             self._idle_polls[node] += 1

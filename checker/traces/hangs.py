@@ -14,7 +14,7 @@ from typing import Final
 from checker.model.message_text import kind_of
 from checker.traces.blame import MOST_LINES, looping_steps, source_excerpts, waiting_lines
 from checker.traces.lines import event_line, message_line, one_line
-from checker.traces.trace import SentMessage, StepKind, Trace, TraceStep
+from checker.traces.trace import SCRIPT, SentMessage, StepKind, Trace, TraceStep
 
 MOST_FAULTS: Final = 4
 _LONGEST_WHOLE_LOOP: Final = 12  # steps
@@ -43,7 +43,7 @@ def hang_lines(trace: Trace) -> list[str]:
     if faults := _faults(trace):
         earlier = [f"{len(faults) - MOST_FAULTS} earlier"] if len(faults) > MOST_FAULTS else []
         lines.append(f"Faults: {'; '.join([*earlier, *faults[-MOST_FAULTS:]])}")
-    if lost := _undelivered(trace):
+    if SCRIPT not in trace.about and (lost := _undelivered(trace)):  # there, each loss is a step
         lines.append(f"Lost earlier: {lost}")
     return [*map(one_line, lines)]
 

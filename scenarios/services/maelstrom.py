@@ -67,9 +67,9 @@ class _ClusterPlayer(ScriptPlayer):
         self._cluster, self._cluster_timers = cluster, ClusterTimers(cluster, cluster.system._deadline_kinds, ())
         super().__init__(cluster.run, cluster.setup.seed, self._cluster_timers)
 
-    def fire(self, actor: int, kind: str) -> None:
-        if kind in self.run.rules.kinds and not self._cluster.violations:
-            self._cluster_timers.try_event(actor, kind)
+    def fire(self, actor: int, kind: str) -> bool:
+        is_known = kind in self.run.rules.kinds
+        return is_known and not self._cluster.violations and self._cluster_timers.try_event(actor, kind)
 
     def deliver(self, packet: Packet) -> None:
         envelope = self._cluster.messages.envelope_of(packet)

@@ -3,11 +3,12 @@
 import json
 import random
 import sys
+import threading
 import time
 
 WORKLOAD, *FLAGS = sys.argv[1:] or [""]
 STORE = next((flag for flag in FLAGS if flag.endswith("-kv")), "lin-kv")
-PREFIX = random.random()
+PREFIX, LOCK = random.random(), threading.Lock()
 waiting, peers, values = [], [], set()
 
 
@@ -23,6 +24,10 @@ def call(name, service, **body):
 
 
 def echo(_name, body):
+    if "counts" in FLAGS:  # the runtime ends a step before so many turns of a lock
+        for _number in range(6_000):
+            with LOCK:
+                pass
     if "exits" in FLAGS:
         print("out of luck", file=sys.stderr)
         sys.exit(3)

@@ -32,6 +32,7 @@ def run_node(arguments, flags="", runs=100):
     ("arguments", "flags"),
     [
         ("echo", ""),
+        ("echo counts", "--time-limit 0.001"),
         ("unique-ids ns", "--rate 1000"),
         ("unique-ids random", ""),
         ("unique-ids oracle", "--nemesis partition --availability total"),
