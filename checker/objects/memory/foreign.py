@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import cache, partial
 from typing import Any, Final
 
+from checker.model.system import Send
 from checker.objects.ground.libraries import CARRIERS, is_service_module
 from checker.objects.ground.sources import source_named
 from checker.objects.memory.awaitables import Contents
@@ -91,7 +92,16 @@ class ForeignObjects:
         raise NotImplementedError
 
     def _foreign_handlers(self) -> dict[type, Callable[[Any], None]]:
-        return {_LOCK: self._lock, _RLOCK: self._rlock, CACHE: self._cache, object: self._sentinel}
+        return {_LOCK: self._lock, _RLOCK: self._rlock, CACHE: self._cache, object: self._sentinel, Send: self._send}
+
+    def _send(self, thing: Send) -> None:
+        """Visit a message that `make` has sent, and that waits for the first event."""
+        try:
+            hash(thing)
+        except TypeError:  # the user's own, with a message that is not packed
+            self._identity(thing)
+        else:
+            self._out.append(thing)
 
     # --- told apart by identity ---------------------------------------------------------------------------------------
 

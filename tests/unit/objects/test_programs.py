@@ -20,6 +20,7 @@ import pytest
 
 from checker import Bounds, Deliver, Limits, Local, ObjectSystem, Unbounded, UsageError, check
 from checker.model.description import describe, differences
+from checker.model.environment import SEED_PREFIX
 from checker.model.exclusive import without_logs
 from checker.model.reachable_code import ReachableCode
 from checker.objects.memory.messages import pack
@@ -413,6 +414,15 @@ def test_a_program_may_call_its_peer_before_it_binds(call):
     refusal = system.step("b", after(system, "start", name="b"), Deliver("a", started.sends[0].message)).sends[0]
 
     assert system.step("a", started.state, Deliver("b", refusal.message)).state.is_refused
+
+
+def test_a_message_that_waits_for_the_start_is_the_same_in_each_replay():
+    write("import socket\nsocket.create_connection(('b', 7001))")
+    system = programs()
+
+    first, second = (system.step("a", after(system), Local(f"{SEED_PREFIX}2")) for _ in range(2))
+
+    assert first.state is second.state
 
 
 def test_flask_in_debug_mode_serves_without_its_reloader():
