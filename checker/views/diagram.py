@@ -149,7 +149,10 @@ def _moments(trace: Trace, flights: Mapping[int, Flight]) -> Iterator[DrawnStep]
             changed = dict.fromkeys(step.after, ())
         for change in step.changes:
             if change.actor in changed:
-                changed[change.actor] = tuple(dict.fromkeys((*changed[change.actor], change.name)))
+                fields = step.after[change.actor]  # those of a program can have points in their names
+                owners = (name for name in fields if f"{change.field}.".startswith((f"{name}.", f"{name}[")))
+                name = change.name if change.name in fields else next(owners, change.name)
+                changed[change.actor] = tuple(dict.fromkeys((*changed[change.actor], name)))
         really = {actor: names for actor, names in changed.items() if names}
         changes = step.changes or tuple(_changes(before, step.after, really))
         yield DrawnStep(number, step, text, dict(states), dict(conditions), really, changes)
