@@ -6,8 +6,11 @@ import builtins
 import fileinput
 import os
 import sys
+import threading
+import warnings
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
+from itertools import islice
 from typing import Any, Final
 
 from checker.model.exclusive import LOG_MUTE
@@ -20,8 +23,14 @@ _VARIABLES: Final = (
     (vars(builtins), "print"),
     (vars(fileinput), "_state"),
     (LOG_MUTE, "is_lifted"),
+    (vars(warnings), "filters"),
+    (vars(threading.main_thread()), "_name"),
     *((space, "_data") for space in _ENVIRONMENTS),
 )
+_FILTERS: Final = [
+    ("ignore", None, category, None, 0)
+    for category in (DeprecationWarning, PendingDeprecationWarning, ImportWarning, ResourceWarning)
+]
 HIDDEN: Final = None  # in place of a real module that the program has not imported yet
 
 
@@ -34,32 +43,33 @@ class NodeProcess:
         self.streams = streams  # by descriptor
         self.modules: dict[str, Any] = {}
         self.exit_hooks: list[tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]] = []
-        self._others = [
-            argv,
-            path,
-            sys.__excepthook__,
-            *streams,
-            *streams,
-            print,
-            None,
-            True,
+        self._others = [  # in the order of `_VARIABLES`
+            *(argv, path, sys.__excepthook__, *streams, *streams),
+            *(print, None, True, [*_FILTERS], "MainThread"),
             *(data for _ in _ENVIRONMENTS),
         ]
+        self._builtins: dict[str, Any] = {}  # that the program has added
+        self._real_builtins = 0  # their number; the added ones follow them
         self._real_modules: dict[str, Any] = {}
 
     @property
     def variables(self) -> tuple[Any, ...]:
         """Return `sys.argv` and the like, while the process is entered."""
-        return tuple([space[name] for space, name in _VARIABLES])
+        return *(space[name] for space, name in _VARIABLES), *self._added_builtins().items()
 
     def enter(self) -> None:
         """Make the interpreter look like this process."""
         REAL_MODULES.refresh()
+        self._real_builtins = len(vars(builtins))
+        vars(builtins).update(self._builtins)
         self._exchange()
         self._real_modules = {name: _put_module(name, module) for name, module in self.modules.items()}
 
     def leave(self) -> None:
         """Bring back the real process."""
+        self._builtins = self._added_builtins()
+        for name in self._builtins:
+            delattr(builtins, name)
         for name, module in self._real_modules.items():
             self.modules[name] = _put_module(name, module)
         self._exchange()
@@ -77,6 +87,9 @@ class NodeProcess:
         """Put a module into `sys.modules` for this process alone."""
         self.modules[name] = module
         self._real_modules.setdefault(name, _put_module(name, module))
+
+    def _added_builtins(self) -> dict[str, Any]:
+        return dict(islice(vars(builtins).items(), self._real_builtins, None))
 
     def _exchange(self) -> None:
         others = self._others

@@ -143,6 +143,23 @@ def test_a_program_leaves_the_real_process_alone():
     assert not Path("log").exists()
 
 
+def test_a_program_sees_no_settings_of_another_process():
+    write("""
+        import builtins, threading, warnings
+        def look():
+            return hasattr(builtins, "CFG"), threading.current_thread().name, warnings.filters[0][0]
+        first = look()
+        builtins.CFG, threading.current_thread().name = 1, "own"
+        warnings.simplefilter("error")
+        input()
+    """)
+
+    with closing(programs().live()) as live:
+        state = live.begin(0)["b"]
+
+        assert (state.first, state.look()) == ((False, "MainThread", "ignore"), (True, "own", "error"))
+
+
 def test_a_restart_imports_afresh_and_keeps_the_files():
     write("starts = []", "own_helper.py")
     write("from own_helper import starts\nstarts.append(1)\nopen('f', 'a').write('x')\nkept = open('f').read()" + WAIT)
