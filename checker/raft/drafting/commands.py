@@ -59,7 +59,8 @@ _RANKS: Final = (
 )
 _OTHER_WORDS: Final = re.compile(
     "get|read|delete|remove|vote|votes|election|heartbeats?|timer|timeout|apply|load|save|persist|snapshot|role|state|term|"
-    "peers?|partition|status|response|reply|connection|truncate|commit|committed|print|dump|follower|servicer|index"
+    "peers?|partition|status|response|reply|connection|truncate|commit|committed|print|dump|follower|servicer|index|"
+    "encode|decode|parse|serialize"
 )
 _SHAPES: Final = ("text", "dict", "lower", "bytes")  # of a command whose type is unknown
 _KEY: Final = re.compile(r"""(?:\.get\(|[\w)]\[)["'](\w+)["']""")
@@ -205,6 +206,8 @@ class _CallFinder:
         if len(names) == 2 and plain_name(names[1]) in ("context", "ctx", ""):
             request = self._grpc_request(function.__name__)
             return f"{request}, RaftContext()" if "number" in request else ""
+        if "now" in names:  # its caller owns the clock, and usually sends the messages that it returns
+            return ""
         given = []
         for parameter in parameters:
             keys = re.findall(rf"""\b{parameter.name}(?:\.get\(|\[)["'](\w+)["']""", text)

@@ -65,7 +65,7 @@ _METHODS: Final = {
 }
 _WANTED_FILE: Final = re.compile(r"files=\['([^']+)'\]")
 _CONFIGURATION: Final = re.compile(r"conf|setting|cluster|peers|nodes|servers|hosts|\.(ini|cfg|toml|ya?ml|env)$")
-_SILENT: Final = "it sent nothing. Check that it is given the addresses on which the other servers listen"
+_SILENT: Final = "it sent nothing. Check the addresses of its peers. If it has no timer of its own, write tick(s)"
 _NO_COMMAND: Final = "lambda s, number: ..., which proposes a command"
 
 
