@@ -245,6 +245,13 @@ def test_states_merge_although_each_replay_defines_new_classes(ignore, count):
     assert len(system.states("a")) == count
 
 
+def test_a_step_without_an_effect_keeps_the_state_after_a_seed():
+    write("input()")
+    system, seed = programs(events={"idle": lambda _main: None}), f"{SEED_PREFIX}2"
+
+    assert after(system, seed, "idle") is after(system, seed)
+
+
 def test_a_fresh_process_agrees_with_the_search(monkeypatch):
     monkeypatch.delenv("RAFTFRAME_SECOND_PROCESS")
 
