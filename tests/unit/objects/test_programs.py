@@ -206,6 +206,14 @@ def test_a_failed_start_quotes_the_log_although_logs_are_muted():
         check(programs())
 
 
+def test_a_failed_start_names_the_real_file_that_the_program_missed():
+    write("[node]", "node.ini")
+    write("import configparser\nconfig = configparser.ConfigParser()\nconfig.read('node.ini')\nconfig['node']")
+
+    with pytest.raises(UsageError, match=r"files=\['node.ini'\]"):
+        check(programs())
+
+
 def test_an_exit_waits_for_threads_runs_hooks_and_stops_daemons():
     write("""
         import atexit, threading, time
@@ -346,6 +354,12 @@ def test_handlers_run_in_the_loop_of_the_program():
 
     assert system.pending_timers(after(system, "direct", "task")) == ("sleep in work",) * 2
     assert after(system, "direct", "task", "timer").done == [True, True]
+
+
+def test_a_timer_is_no_reading_of_the_clock():
+    write("import asyncio\nloop = asyncio.new_event_loop()\nloop.call_later(1, print)\nloop.run_forever()")
+
+    assert "reads the clock" not in check(programs(names="a")).not_explored
 
 
 def test_finished_runs_leave_no_classes_behind():

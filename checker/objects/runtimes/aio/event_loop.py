@@ -432,12 +432,12 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
 
     def call_later(self, delay: float, callback: Any, *args: Any, context: Any = None) -> asyncio.TimerHandle:
         """Call *callback* after *delay* seconds."""
-        return self.call_at(self.time() + delay, callback, *args, context=context)
+        return self.call_at(self._now() + delay, callback, *args, context=context)
 
     def call_at(self, when: float, callback: Any, *args: Any, context: Any = None) -> asyncio.TimerHandle:
         """Call *callback* when the search fires the timer, or in this step if it is due."""
         timer = asyncio.TimerHandle(Instant(when), callback, args, self, context)
-        now = float(self.time())
+        now = float(self._now())
         if when <= now:
             self._due.append(timer)
         elif when < now + NEVER_S:  # else it means "for ever", or is a time of the wall clock
@@ -450,6 +450,10 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
     def time(self) -> float:
         """Return the time of the node's monotonic clock."""
         return self.node.monotonic()
+
+    def _now(self) -> float:
+        """Return the time for a timer. A program that only sets timers does not read the clock."""
+        return self.time() if self.node.memory.process is None else self.node.monotonic_now()
 
     def run_in_executor(self, executor: Any, func: Any, *args: Any) -> Any:
         """Return the future of func(*args), which runs in this step or in a later one."""
