@@ -93,6 +93,8 @@ def draft_adapter(
         counts_servers = len(start) == 1 and not names_the_cluster(start[0]) and not source.hint("files")
         if len(start) > 1:
             source.size, source.size_reason = len(start), "one server for each command line"
+    for note in source.unused_hints():
+        progress(note)
     try:
         with OUTPUT.discarded(), FORWARD, PREEMPTION.only_if(False), _without_second_process():
             _Watcher(source, progress, counts_servers=counts_servers).watch()
@@ -174,6 +176,7 @@ class _Watcher:
             raise
         except Exception as error:
             name = "the program" if source.start_lines else source.name
+            name += " or the hint files(names)" if source.hint("files") else ""
             raise UsageError(f"{name} raised {describe_error(error)}{explanation_of(error)}") from error
         return system
 

@@ -253,7 +253,7 @@ def has_replicated(before: Sequence[Values], after: Sequence[Values]) -> bool:
 def _guess_log(seen: Observation, path: str | None, led_terms: Sequence[Any], shift: int) -> Guess:
     missing = Guess(None, "all entries, as pairs (term, command)")
     if path is None:
-        return missing
+        return Guess(None, f"{missing.reason}; no list grew with the commands")
     added = seen.end[0][path].items[_length(seen.elected[0], path) :]
     repeated = [item for item in added if added.count(item) > 1]  # no-ops
     one, other = ([item for item in added if item not in repeated] + [*added] * 2)[:2]

@@ -41,6 +41,14 @@ def sample_of(content: Any) -> str:
     return shorten(" ".join(show(content).split()), 200)
 
 
+def _checked(fields: dict[str, Any]) -> dict[str, Any]:
+    """Return the result of the user's `message` with the paper's type. Raise TypeError for a wrong value."""
+    for name, kinds in ("index", (int,)), ("entries", (int, list, tuple)):
+        if not isinstance(fields.get(name) or 0, kinds):
+            raise TypeError(f"{name} is {show(fields[name])}, and must be a number")
+    return {**fields, "type": canonical_type(word_of(fields["type"]))}
+
+
 @define
 class MessageDraft:
     """The corrections to `message_fields`. `decode`, `hint` and `hinted_aliases` are the user's hints.
@@ -61,7 +69,7 @@ class MessageDraft:
             if self.hint is None:
                 return message_fields(content, self.decode, aliases=self._aliases | self.hinted_aliases)
             fields = self.hint(content)
-            return None if fields is None else {**fields, "type": canonical_type(word_of(fields["type"]))}
+            return None if fields is None else _checked(fields)
         except Exception as error:
             name = "message" if self.hint else "decode"
             raise UsageError(f"{name} raised {describe_error(error)} on {sample_of(content)}") from error

@@ -16,6 +16,7 @@ from checker.raft.drafting.messages import MessageDraft
 from checker.raft.drafting.values import literal
 
 _IMPORTED: Final = ("ObjectSystem", "RaftAdapter", "message_fields", "running_objects")
+_PARAMETERS: Final = {"server": "s", "message": "m", "files": "names"}
 _OPTIONS: Final = [*inspect.signature(RaftAdapter).parameters.keys() - {"system", "server", "message"}]
 
 
@@ -47,6 +48,10 @@ class AdapterSource:
 
     def __attrs_post_init__(self) -> None:
         self.messages = MessageDraft(self.hint("decode"), self.hint("message"), self._table("message_aliases"))
+        if not all(isinstance(text, str) for pair in self.messages.hinted_aliases.items() for text in pair):
+            raise UsageError('message_aliases must map names to names, as in {"ping": "AppendEntries"}')
+        if self.hinted_options.get("first_index", 1) not in (0, 1):
+            raise UsageError(f"adapter_options has first_index={self.hinted_options['first_index']!r}; write 0 or 1")
         for name in self.hinted_options:
             if name not in _OPTIONS:
                 raise UsageError(
@@ -54,11 +59,20 @@ class AdapterSource:
                 )
 
     def hint(self, name: str) -> Callable[[Any], Any] | None:
-        """Return the user's function *name* if it takes one argument, or None."""
+        """Return the user's function *name*, or None. Beside her own `start`, its parameter tells if it is a hint."""
         function = self.namespace.get(name)
-        if name == self.name or not inspect.isfunction(function) or len(required_parameters(function)) != 1:
+        if name == self.name or not inspect.isfunction(function):
             return None
-        return function if name == "decode" or function.__globals__ is self.namespace else None
+        parameters = [parameter.name for parameter in required_parameters(function)]
+        return function if self.start_lines or name == "decode" or parameters == [_PARAMETERS[name]] else None
+
+    def unused_hints(self) -> list[str]:
+        """Return a note for each function that has only the name of a hint."""
+        return [
+            f"{name} is not used as a hint; for that, define it as {name}({parameter})"
+            for name, parameter in _PARAMETERS.items()
+            if name != self.name and inspect.isfunction(self.namespace.get(name)) and not self.hint(name)
+        ]
 
     def _table(self, name: str) -> dict[str, Any]:
         table = self.namespace.get(name, {})

@@ -27,7 +27,8 @@ def validate(source: AdapterSource) -> str:
         if text in problem and source.messages.hint is None:
             source.messages.ignore(*field)
             problem = _problem_of(source)
-    if problem and "in a restart" not in problem and source.options.pop("has_timer_work", None):
+    if problem and "in a restart" not in problem and "has_timer_work" in source.options:
+        del source.options["has_timer_work"]
         problem = _problem_of(source)
     if "in a restart" in problem:
         source.options["opt_out"] = Guess('["power_failures"]', "the servers do not fsync")
