@@ -26,6 +26,8 @@ LATENCIES: Final = (0.0, 0.01, 0.03, 0.1)  # in timeouts; one for each run
 JITTER: Final = (1, 1, 1, 2, 2, 5)  # times that latency
 STRAGGLER_RATES: Final = (0.0, 0.02, 0.2)  # a message takes as long as a fault lasts
 UNKNOWN_TIMEOUT_MS: Final = (100, 100_000)
+POLLED_RATE: Final = 0.5  # of the runs on code that reads the clock: faults and gaps have the scale of such a deadline
+POLLED_TIMEOUT_MS: Final = (10_000, 10_000_000)  # no pending timer tells its length
 FAULT_RATES: Final = (0.2, 0.5)  # a phase starts a fault
 FAULT_KINDS: Final = 3  # that a run samples
 SAME_VICTIM_RATE: Final = 0.5  # faults that overlap at one node show more than those at several
@@ -49,6 +51,8 @@ class TimedStrategy(RandomStrategy):
         rules = run.rules
         moves_clocks = "clock" not in rules.named_environment or "clock" in edition_of(rules.system).opt_ins
         self._timers = NodeTimers(self.run, self.guide.deadline_kinds, moves_clocks=moves_clocks)
+        is_polled = moves_clocks and "clock" in rules.named_environment and self.chance(POLLED_RATE)
+        self._polled_ms = self._log_uniform(*POLLED_TIMEOUT_MS) if is_polled else 0.0
         self.clock = VirtualClock(self._schedule_effects, timers=self._timers)
         self._ends_ms: Counter[tuple[int, Hashable]] = Counter()  # of each fault, at a node or on a link
         self._working: set[tuple[int, str]] = set()
@@ -59,6 +63,9 @@ class TimedStrategy(RandomStrategy):
 
     def _duration_ms(self, timeouts: tuple[float, float]) -> int:
         return math.ceil(self.timeout_ms * self._log_uniform(*timeouts))
+
+    def _phase_ms(self, timeouts: tuple[float, float]) -> int:
+        return math.ceil(max(self.timeout_ms, self._polled_ms) * self._log_uniform(*timeouts))
 
     def _delay_ms(self, latency: float) -> int:
         return round(self.timeout_ms * latency) * self.random.choice(JITTER)
@@ -88,11 +95,14 @@ class TimedStrategy(RandomStrategy):
         run = self.run
         if self.chance(self._fault_rate) or not self.requests.request(self.clocked):
             self._victim = self._victim if self.chance(SAME_VICTIM_RATE) else self.requests.pick_victim()
-            self._start_fault(self.random.choice(self._faults), self._victim, self._duration_ms(FAULT_TIMEOUTS))
+            self._start_fault(self.random.choice(self._faults), self._victim, self._phase_ms(FAULT_TIMEOUTS))
         if lengths_ms := [left for left in self._timers.remaining_ms() if left]:
             self.timeout_ms = max(self.random.choices(lengths_ms, k=2))
         last = run.step_count + 2 * MOST_MESSAGES * len(self.actors)
-        self.clock.advance(self._duration_ms(GAP_TIMEOUTS), lambda: run.step_count > last or run.checks.is_pruned)
+        end_ms = self.clock.now_ms + self._phase_ms(GAP_TIMEOUTS)
+        self.clock.advance(end_ms - self.clock.now_ms, lambda: run.step_count > last or run.checks.is_pruned)
+        if self._polled_ms and not run.checks.is_pruned:  # frequent timers would take too many steps to get there
+            self.clock.jump(end_ms - self.clock.now_ms)
 
     def finish(self) -> None:
         """Let the open requests end."""

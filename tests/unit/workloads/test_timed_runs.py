@@ -1,5 +1,6 @@
 """Timed runs and contested quorums find their bugs, and their counterexamples replay."""
 
+import asyncio
 import random
 import time
 from pathlib import Path
@@ -8,7 +9,7 @@ import pytest
 
 from checker import ObjectSystem, Unbounded, check
 from checker.simulation.portfolio import QUORUMS, TIMED
-from checker.workloads import Linearizable, Service
+from checker.workloads import Linearizable, Service, UniqueIds
 from tests.unit.workloads.test_service_recovery import Front, front_service, gossip
 
 pytestmark = pytest.mark.extended
@@ -176,3 +177,37 @@ def test_a_scenario_lets_time_pass(call, tmp_path, system, lines):
     code, out, errors = call("run", str(path))
 
     assert code == 0, out + errors
+
+
+class Breaker:
+    """A circuit breaker. It stays open if the trial call after its pause of a minute times out too."""
+
+    def __init__(self, _name, node):
+        self.send, self.requests, self.closes_at, self.is_trying = node.send, {}, None, False
+
+    def start(self, request):
+        if self.closes_at is not None and (self.is_trying or time.monotonic() < self.closes_at):
+            return request.fail()
+        self.is_trying, self.requests[request.id] = self.closes_at is not None, request
+        asyncio.get_running_loop().call_later(0.01, self.time_out, request.id)
+        return self.send("b", request.id)
+
+    def time_out(self, number):
+        if self.requests.pop(number, None):
+            self.closes_at = time.monotonic() + 60
+
+    def receive(self, sender, number):
+        if sender == "a":
+            self.send("a", number)
+        elif request := self.requests.pop(number, None):
+            self.closes_at, self.is_trying = None, False
+            request.ok(number)
+
+
+def test_a_fault_outlasts_a_polled_deadline_that_is_far_longer_than_any_timer():
+    system = ObjectSystem(["a", "b"], Breaker, Breaker.receive)
+    service = Service(system, UniqueIds(), start=Breaker.start, nodes=["a"], faults_at=[], edition="0.6")
+
+    report = check(service, strategy=Unbounded(runs=300))
+
+    assert [violation.property for violation in report.violations] == ["recovers"]
