@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from itertools import combinations
 from random import Random
 from typing import Any, Final
@@ -25,8 +26,9 @@ from checker.workloads.guide import ServiceGuide
 from checker.workloads.service import CALLS
 
 SEEDS: Final = 100_000
-LEAST_CALLS, MOST_CALLS = 8, 1_024
-DOUBLING_RATE: Final = 0.45  # of the calls of a run, again and again; below a half, short runs get most of the time
+LEAST_CALLS: Final = 8
+FIRST_LONG_RUN, LONG_RUN_EVERY = 8, 100  # it has the most calls, for counters that wrap and buffers that fill
+DOUBLING_RATE: Final = 0.4  # of the calls of a run, again and again; below a half, short runs get most of the time
 FIRST_STEPS_PER_NODE, MOST_STEPS_PER_NODE = 600, 6_000
 """The limit for the calls of a run. It grows with the search, so that a slow node gets several runs too."""
 # Each run samples one of each.
@@ -76,18 +78,18 @@ class ScriptPortfolio(RunPortfolio):
 
     def next(self, number: int, *, is_audited: bool) -> Recipe:
         """Return the only recipe."""
-        return Recipe("", Variation())
+        return Recipe("", Variation(), partial(ScriptStrategy, number=number))
 
     def on_end(self, recipe: Recipe, events: int, *, has_failed: bool) -> None:
         """Keep no shares."""
 
 
 class ScriptStrategy(RandomStrategy):
-    """Chooses the steps of one script. A phase is a call, and the time until the next one."""
+    """Chooses the script of the run with this *number*. A phase is a call, and the time until the next one."""
 
     is_brief = True  # so each run has final reads
 
-    def __init__(self, guide: Guide, run: Run) -> None:
+    def __init__(self, guide: Guide, run: Run, number: int = 1) -> None:
         super().__init__(guide, run)
         run.choice_rate, choice = 0.0, self.random.choice
         self._seed = self.random.randrange(1, SEEDS)
@@ -100,7 +102,11 @@ class ScriptStrategy(RandomStrategy):
         self._templates = [template for template in templates if key_of(template) in keys]
         self._heal_ms = self._end_ms = 0
         # The first run has a single write. If its messages multiply, no longer run would ever end.
-        self._is_first = test.workload.converges and not run.counts.moves
+        self._is_first = test.workload.converges and number == 0
+        self._is_long = number % LONG_RUN_EVERY == FIRST_LONG_RUN
+        if self._is_long:
+            self._burst_rate, self._pause_rate = max(BURST_RATES), 0.0
+            self._nemesis_rate *= LEAST_CALLS / max(LEAST_CALLS, test.most_calls // 4)
 
     def adjust_ending(self, ending: Any) -> Any:
         """Let the first run have the whole quiet period."""
@@ -110,9 +116,10 @@ class ScriptStrategy(RandomStrategy):
         """Return the number of calls."""
         # A history without final reads needs more calls to show a mistake.
         count = LEAST_CALLS if self._test.workload.converges else 4 * LEAST_CALLS
-        while count < MOST_CALLS and self.chance(DOUBLING_RATE):
+        while count < self._test.most_calls and self.chance(DOUBLING_RATE):
             count *= 2
-        return (self.random.randint(count // 2, count),)
+        most = self._test.most_calls
+        return (most if self._is_long else min(most, self.random.randint(count // 2, count)),)
 
     def take_phases(self, count: int) -> None:
         """Make *count* calls, and let them end."""
@@ -130,7 +137,7 @@ class ScriptStrategy(RandomStrategy):
                 self._wait(0 if self._clients_with(OK) else RETRY_MS)
             last_step = self.run.step_count + max(FIRST_STEPS_PER_NODE * len(self.actors), self.run.counts.moves // 4)
             for _ in range(count):
-                if self._has_time() and self.run.step_count < last_step:
+                if self._has_time() and (self._is_long or self.run.step_count < last_step):
                     self.phase()
             wait_ms = 1
             while self._clients_with(WAITING) and wait_ms < 2 * self._test.client_timeout_ms:

@@ -19,6 +19,7 @@ KEY_DOES_NOT_EXIST, PRECONDITION_FAILED = 20, 22
 DEFINITE_ERRORS: Final = (1, 10, 11, 12, 14, 20, 21, 22, 30)  # after any other code, the operation may take effect
 MOST_NODES: Final = 100
 MOST_QUOTED: Final = 200  # characters
+MOST_LOGGED: Final = 5  # lines
 
 
 class MaelstromProtocolError(Exception):
@@ -101,7 +102,7 @@ class _Output:
             elif (kind := _acknowledged(body)) is not None:
                 node.reply(setup_output(kind, node.name))
         except ValueError as error:
-            raise MaelstromProtocolError(f"{node.name} printed `{shorten(line, MOST_QUOTED)}`, {error}") from None
+            raise MaelstromProtocolError(f"{error}, but {node.name} printed `{shorten(line, MOST_QUOTED)}`") from None
 
 
 def _refuse_constant(name: str) -> NoReturn:
@@ -115,14 +116,14 @@ def _parse(line: str, actors: Collection[str]) -> tuple[str, str, dict[str, Any]
     try:
         message = _decode(line)
     except ValueError:
-        raise ValueError("which is not JSON; print logs to stderr") from None
+        raise ValueError("stdout takes only JSON (logs go to stderr)") from None
     if not isinstance(message, dict) or message.keys() - {"id"} != {"src", "dest", "body"}:
-        raise ValueError("which is no message; a message has exactly the keys src, dest and body")
+        raise ValueError("a message has exactly the keys src, dest and body")
     if not isinstance(message["body"], dict | None):
-        raise ValueError("whose body is no JSON object")
+        raise ValueError("a body is a JSON object")
     for end in ("src", "dest"):
         if message[end] != SETUP_CLIENT and message[end] not in actors:
-            raise ValueError(f"whose {end} is no node, client or service")
+            raise ValueError(f"{end} must be a node, client or service")
     return message["src"], message["dest"], message["body"] or {}
 
 
@@ -130,11 +131,13 @@ def _acknowledged(body: Mapping[str, Any]) -> str | None:
     for number, kind in enumerate(SETUP_REQUESTS, 1):
         if body.get("in_reply_to") == number:
             if body.get("type") != f"{kind}_ok":
-                raise ValueError(f"but the reply to {kind} has the type {kind}_ok")
+                raise ValueError(f"the reply to {kind} has the type {kind}_ok")
             return kind
+        if body.get("type") == f"{kind}_ok":
+            raise ValueError(f"the reply to {kind} has the msg_id of its request as in_reply_to")
     return None
 
 
 def _report_exit(code: object, stderr: str) -> NoReturn:
-    quote = f"; its stderr ends with:\n{stderr.rstrip()}" if stderr.strip() else ""
-    raise MaelstromProtocolError(f"{RUNNING.node.name} exited with code {code}, but a node must keep running{quote}")
+    quote = f" after logging `{' | '.join(stderr.strip().splitlines()[-MOST_LOGGED:])}`" if stderr.strip() else ""
+    raise MaelstromProtocolError(f"a node must keep running, but {RUNNING.node.name} exited with code {code}{quote}")

@@ -19,7 +19,7 @@ PATIENT_EVERY: Final = 4
 """Seeds, with which nobody reads early. An early read saves time, but may repair a node, or precede a late mistake."""
 READ_ATTEMPTS: Final = 3
 MOST_PER_LINK: Final = 20  # messages in flight for each call, and one more for each millisecond of latency
-MOST_SHOWN_MOVES, SHOWN_OF_MANY = 200, 24
+MOST_SHOWN_MOVES, SHOWN_OF_MANY = 400, 100
 
 
 class FinalReads(Recovery):
@@ -59,6 +59,7 @@ class FinalReads(Recovery):
     def _fail(self, demand: str, text: str) -> NoReturn:
         first, last = self._first, len(self._run.moves)
         shown = last if last - first <= MOST_SHOWN_MOVES else first + SHOWN_OF_MANY
+        text += "" if shown == last else f" (the trace omits the last {last - shown:,} events)"
         reason = with_condition(text, f"waits for {demand}")
         raise NotRecovered(lambda: Stuck(demand, reason, (first, shown), is_endless=False))
 

@@ -138,10 +138,13 @@ class ScriptPlayer:
             for name in self.test.servers:
                 if not self.advance(SETUP_TIMEOUT_MS, partial(self.run.outputs.__contains__, setup_output(kind, name))):
                     raise UsageError(
-                        f"{name} did not reply to {kind} within {SETUP_TIMEOUT_MS // 1000} s: a node must print a line "
-                        f"with the type {kind}_ok and in_reply_to, and flush stdout"
+                        f"{name} did not reply to {kind} within {SETUP_TIMEOUT_MS // 1000} s: print {kind}_ok to the "
+                        f"sender, end the line with a newline, and flush stdout{self._background_errors()}"
                     )
         self.advance(WARM_UP_MS)
+
+    def _background_errors(self) -> str:
+        return "".join(f"; {gap}" for gap in (self.test.not_explored() or "").splitlines() if " raised " in gap)
 
     @property
     def call_count(self) -> int:

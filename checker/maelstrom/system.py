@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Callable, Collection, Sequence
 from functools import cached_property, partial
 from pathlib import Path
@@ -27,7 +28,9 @@ from checker.workloads.service import Service
 
 CLIENT_TIMEOUT: Final = "client_timeout"
 LATENCY_DISTRIBUTIONS: Final = ("constant", "uniform", "exponential")
+MOST_CALLS, MOST_IDS = 500, 3_000  # of one run; the time to check and to shrink it grows with the square
 MOST_CLIENTS: Final = 1_000
+_MACHINERY: Final = re.compile(r"<?(\w*Loop|ThreadPoolExecutor|Stream(Reader|Writer)(Protocol)?|FlowControlMixin)\b")
 _LANGUAGES: Final = {
     "Ruby": (".rb", "ruby"),
     "JavaScript": (".js", ".mjs", ".ts", "node", "deno", "bun"),
@@ -81,6 +84,7 @@ class MaelstromTest(Service):
         self.demands_availability = total_availability or workload == "echo"
         # Calls never share a clock reading. Ids are often made of milliseconds, so there they may share that much.
         self.call_ms = 0 if workload == "unique-ids" else 1
+        self.most_calls = min(math.ceil(rate * time_limit_s), MOST_IDS if workload == "unique-ids" else MOST_CALLS)
         nodes = [f"n{number}" for number in range(node_count)]
         actors = (*nodes, *(f"c{number + 1}" for number in range(concurrency)), *SERVICES)
         self.setup_requests: dict[str, dict[str, Any]] = {INIT: {"node_ids": nodes}}
@@ -148,14 +152,25 @@ class MaelstromTest(Service):
 
     def _read_description(self, state: State, describe: Callable[[Any], Any]) -> Any:
         """Leave out the variables that only hold the latest message, which a trace shows anyway."""
-        if isinstance(state, StoreState):
+        if type(state) is StoreState:
             return describe(SimpleNamespace(data=state.data))
         whole: Description = super()._read_description(state, describe)
-        return evolve(whole, parts={name: part for name, part in whole.parts.items() if not _is_message(part)})
+        parts: dict[str, Description] = {}
+        for name, part in _without_machinery(whole).parts.items():
+            is_alias = part.text[:1].isupper() and part.parts and part in parts.values()  # such as `node` and `self`
+            if not is_alias and not _is_message(part):
+                parts[name] = part
+        return evolve(whole, parts=parts)
 
     def _fault_model(self) -> str:
         faults = "partitions between nodes" if self.has_partitions else "no message is lost"
-        return f"{faults}; {self.latency_dist} latency of {self.latency_ms} ms; no crashes; threads are not preempted"
+        limits = f"no crashes; threads are not preempted; up to {self.most_calls:,} calls in a run"
+        return f"{faults}; {self.latency_dist} latency of {self.latency_ms} ms; {limits}"
+
+
+def _without_machinery(value: Description) -> Description:
+    parts = {name: _without_machinery(part) for name, part in value.parts.items() if not _MACHINERY.match(part.text)}
+    return evolve(value, parts=parts) if value.parts else value
 
 
 def _is_message(value: Description) -> bool:

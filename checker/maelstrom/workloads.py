@@ -222,9 +222,7 @@ class MaelstromClient(WorkloadClient):
             outcome, value = self.workload.outcome_of(request.operation, message.body)
         except ValueError as error:
             quote = shorten(message.text, MOST_QUOTED)
-            raise MaelstromProtocolError(
-                f"{message.src} replied to {request.name} with `{quote}`, but {error}"
-            ) from None
+            raise MaelstromProtocolError(f"{message.src} sent the malformed reply `{quote}` ({error})") from None
         return super().receive(state, ClientReply(reply.id, outcome, value))
 
     def time_out(self, state: ClientState) -> Step | None:
@@ -234,12 +232,15 @@ class MaelstromClient(WorkloadClient):
         return super().receive(state, ClientReply(state.request.id, UNKNOWN, "timeout"))
 
 
-@frozen
+@frozen(repr=False)
 class JsonReply(ClientReply):
     """A reply whose `value` is a `JsonMessage`. Only the client knows its outcome, which depends on the request."""
 
     def __str__(self) -> str:
         return f"reply {self.value} id={self.id}"
+
+    def __repr__(self) -> str:
+        return "a reply"
 
 
 def _grid(node: int, count: int) -> list[int]:

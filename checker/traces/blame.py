@@ -16,7 +16,7 @@ from typing import Final
 
 from checker.model.source_lines import PythonLine, StepSource
 from checker.model.step_runner import NO_HANDLER_ERROR
-from checker.traces.trace import StepKind, Trace, TraceStep, Violation
+from checker.traces.trace import SCRIPT, StepKind, Trace, TraceStep, Violation
 
 MOST_LINES: Final = 3
 _HANDLER_LINES: Final = 4
@@ -225,6 +225,8 @@ def looping_steps(trace: Trace) -> range:
     end = len(trace.steps) + 1
     if trace.loop is not None:
         return range(trace.loop + 1, end)
+    if SCRIPT in trace.about:  # it ends with the final reads, or is cut short
+        return range(end, end)
     if trace.logs or trace.faults_end is None or trace.violation is None or not is_hang(trace, trace.violation):
         return range(end, end)
     texts = {sent.number: (sent.source, sent.text) for step in trace.steps for sent in step.sent}

@@ -213,8 +213,9 @@ class _Table:
         """Yield the steps of a script that send and receive nothing. Of many, only the calls and the end remain."""
         steps = dict(enumerate(self.diagram.trace.steps, 1))
         active = [number for number, step in steps.items() if step.sent or step.message is not None]
+        calls = [number for number, step in steps.items() if step.actor in self.clients][-_MOST_SCRIPTED_STEPS:]
         shown = {*(active if len(active) <= _MOST_SCRIPTED_STEPS else active[-_LAST_SCRIPTED_STEPS:])}
-        return (number for number, step in steps.items() if number not in shown and step.actor not in self.clients)
+        return (number for number, step in steps.items() if number not in shown and number not in calls)
 
     def is_about_connection(self, moment: DrawnStep) -> bool:
         """Check whether a step only opens or closes a connection, and changes no field but to hold that."""
@@ -414,7 +415,9 @@ def _opening(trace: Trace, blamed: Trace, width: int | None, *, is_brief: bool) 
     for name, text in trace.about.items():
         if is_brief and name not in _BRIEF_LABELS:
             continue
-        if width is not None and "/" in text:  # a path stays whole
+        if name == SCRIPT and text.count(";") > _MOST_SCRIPTED_STEPS:
+            yield from styled([f"{name}: {text.count(';'):,} lines"], "dim")
+        elif width is not None and "/" in text:  # a path stays whole
             yield from ((_Span(part, "dim"),) for part in wrap_line(one_line(f"{name}: {text}"), width))
         else:
             yield from styled([f"{name}: {text}"], "dim")

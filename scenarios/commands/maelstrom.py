@@ -83,6 +83,7 @@ def _with_ignored_flags(function: Callable[..., None]) -> Callable[..., None]:
 @click.option("--runs", metavar="N", help="Stop after N runs.")
 @click.option("--seed", metavar="N", help="Seed of the search.")
 @click.option("--workers", metavar="N", help="Number of processes (default one per core).")
+@click.option("--shrink-time", metavar="S", help="CPU seconds for shrinking a failure (default 10).")
 def command(action: str, program: Path | None, **flags: Any) -> None:
     """Test an unchanged Python node of Maelstrom in simulation. A failure is shrunk, and saved in reports/.
 
@@ -96,10 +97,10 @@ def command(action: str, program: Path | None, **flags: Any) -> None:
         raise UsageError(f"`maelstrom {action}` is not supported; write `maelstrom test`")
     if program is None:
         raise UsageError("name the Python script of a node: --bin node.py")
-    search = {name: flags.pop(name) for name in ("limit", "runs", "seed", "workers")}
+    search = {name: flags.pop(name) for name in ("limit", "runs", "seed", "workers", "shrink_time")}
     arguments = _arguments_of(flags)
     MaelstromTest(program, **arguments)  # it rejects wrong flags before any file is written
-    words = [f"--{name}={value}" for name, value in search.items() if value is not None]
+    words = [f"--{name.replace('_', '-')}={value}" for name, value in search.items() if value is not None]
     words += ["--system", f"{_write_system(program, arguments)}:test"]
     raise click.exceptions.Exit(check.command.main(words, "raftframe check", standalone_mode=False) or 0)
 

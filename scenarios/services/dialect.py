@@ -10,7 +10,7 @@ from attrs import evolve
 from checker.errors import UsageError
 from checker.model.properties import Property
 from checker.model.system import Message, System
-from checker.workloads.clients import UNKNOWN, WAITING, ClientReply, ClientState, OperationRequest, OutsiderState
+from checker.workloads.clients import UNKNOWN, WAITING, ClientReply, ClientState, OperationRequest, is_outsider
 from checker.workloads.operations import parse_operation, value_of, value_text
 from checker.workloads.service import CALLS, RETRY, Service
 from scenarios.language import terms, tree
@@ -113,7 +113,7 @@ class NodeResolver(Resolver):
     """Leaves the clients out of groups."""
 
     def _group(self, name: str) -> tuple[str, ...]:
-        nodes = {one: state for one, state in self.state.servers.items() if not isinstance(state, OutsiderState)}
+        nodes = {one: state for one, state in self.state.servers.items() if not is_outsider(state)}
         return Resolver._group(evolve(self, state=evolve(self.state, servers=nodes)), name)
 
 

@@ -39,6 +39,8 @@ def echo(_name, body):
 def unique_ids(name, body):
     if "oracle" in FLAGS:
         return {"id": call(name, "lin-tso", type="ts")["ts"]}
+    if "wraps" in FLAGS:
+        return {"id": body["msg_id"] % 256}
     ids = {"ms": [name, int(1000 * time.time())], "ns": time.time_ns(), "random": [PREFIX, body["msg_id"]]}
     return {"id": ids.get(FLAGS[0], body["msg_id"])}
 

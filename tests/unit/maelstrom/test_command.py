@@ -54,7 +54,7 @@ def test_a_correct_node_passes(arguments, flags):
         ("echo shouts", "", 'but it has sent "Please echo'),
         ("echo silent", "", "every request must succeed"),
         ("echo exits", "", "out of luck"),
-        ("echo logs", "", "printed `got a request`, which is not JSON"),
+        ("echo logs", "", "printed `got a request`"),
         ("unique-ids msg_id", "", "the same id"),
         ("unique-ids ms", "", "the same id"),
         ("g-set", "--nemesis partition", "which was acknowledged"),
@@ -105,6 +105,12 @@ def test_wrong_usage_is_named(arguments, flags, sentence):
 
     with pytest.raises(UsageError, match=sentence):
         run_node(arguments, flags)
+
+
+def test_a_long_run_finds_a_counter_that_wraps():
+    code, output = run_node("unique-ids wraps", "--node-count 1 --shrink-time 1", runs=9)
+
+    assert (code, "the same id" in output) == (1, True), output
 
 
 def test_a_flag_without_a_meaning_gets_a_note():
