@@ -92,7 +92,7 @@ class ScriptStrategy(RandomStrategy):
     def __init__(self, guide: Guide, run: Run, number: int = 1) -> None:
         super().__init__(guide, run)
         run.choice_rate, choice = 0.0, self.random.choice
-        self._seed = self.random.randrange(1, SEEDS)
+        self._seed = self.random.randrange(1, SEEDS) if number else 0
         self._player = ScriptPlayer(run, self._seed)
         self._test = test = self._player.test
         self._burst_rate, self._pause_rate = choice(BURST_RATES), choice(PAUSE_RATES)

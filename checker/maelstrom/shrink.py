@@ -65,7 +65,8 @@ class ScriptShrinker(Shrinker):
             script = [self._script[0], *steps]
             return tuple(self._script[1:]) if script == self._script or self._try(script) else None
 
-        self._use_plainer_ending()
+        if self._ending is not None and self._ending.seed:
+            self._use_plainer_ending()
         before = None
         while before != self._best and not self._is_over():
             before = self._best

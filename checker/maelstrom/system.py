@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import re
 from collections.abc import Callable, Collection, Sequence
 from functools import cached_property, partial
 from pathlib import Path
@@ -30,7 +29,10 @@ CLIENT_TIMEOUT: Final = "client_timeout"
 LATENCY_DISTRIBUTIONS: Final = ("constant", "uniform", "exponential")
 MOST_CALLS, MOST_IDS = 500, 3_000  # of one run; the time to check and to shrink it grows with the square
 MOST_CLIENTS: Final = 1_000
-_MACHINERY: Final = re.compile(r"<?(\w*Loop|ThreadPoolExecutor|Stream(Reader|Writer)(Protocol)?|FlowControlMixin)\b")
+_OF_MACHINERY: Final = ("_scheduler", "_drain_waiters", "_work_queue")  # attributes of loops, streams and pools
+_HASH_GAP: Final = (
+    "the code calls hash(), which agreed at all nodes, but real processes hash strings differently: use zlib.crc32"
+)
 _LANGUAGES: Final = {
     "Ruby": (".rb", "ruby"),
     "JavaScript": (".js", ".mjs", ".ts", "node", "deno", "bun"),
@@ -151,16 +153,16 @@ class MaelstromTest(Service):
             raise UsageError("a Maelstrom test has its own network: choose no other one, and rule out no drops")
 
     def _read_description(self, state: State, describe: Callable[[Any], Any]) -> Any:
-        """Leave out the variables that only hold the latest message, which a trace shows anyway."""
+        """Leave out the variables that hold the latest message, an event loop, or an object that has another name."""
         if type(state) is StoreState:
             return describe(SimpleNamespace(data=state.data))
         whole: Description = super()._read_description(state, describe)
-        parts: dict[str, Description] = {}
-        for name, part in _without_machinery(whole).parts.items():
-            is_alias = part.text[:1].isupper() and part.parts and part in parts.values()  # such as `node` and `self`
-            if not is_alias and not _is_message(part):
-                parts[name] = part
-        return evolve(whole, parts=parts)
+        return _without_noise(whole)
+
+    def not_explored(self) -> str | None:
+        """Return the gaps of the nodes, and a warning if their code may hash a string."""
+        calls_hash = any("hash" in source.names for source in self.system.runner.control._sources)
+        return "\n".join(filter(None, [super().not_explored(), _HASH_GAP if calls_hash else None])) or None
 
     def _fault_model(self) -> str:
         faults = "partitions between nodes" if self.has_partitions else "no message is lost"
@@ -168,14 +170,20 @@ class MaelstromTest(Service):
         return f"{faults}; {self.latency_dist} latency of {self.latency_ms} ms; {limits}"
 
 
-def _without_machinery(value: Description) -> Description:
-    parts = {name: _without_machinery(part) for name, part in value.parts.items() if not _MACHINERY.match(part.text)}
-    return evolve(value, parts=parts) if value.parts else value
-
-
-def _is_message(value: Description) -> bool:
-    keys = {name.strip(".[]'") for name in value.parts}
-    return '{"id":' in value.text[:9] or "type" in keys or {"src", "body"} <= keys
+def _without_noise(program: Description) -> Description:
+    variables: dict[str, dict[str, Description]] = {}  # an object is listed by its attributes, as in `.node.peers`
+    for path, part in program.parts.items():
+        name, dot, attribute = path[1:].partition(".")
+        variables.setdefault(path[0] + name, {})[dot + attribute] = part
+    kept: dict[str, dict[str, Description]] = {}
+    for name, parts in variables.items():
+        value = parts.get("", Description("", parts))
+        keys = {key.strip(".[]'") for key in value.parts}
+        is_message = '{"id":' in value.text[:9] or "['type']" in value.parts or {"src", "body"} <= keys
+        is_alias = "" not in parts and parts in kept.values()  # such as `node` and `self`
+        if not (is_message or is_alias) and keys.isdisjoint(_OF_MACHINERY):
+            kept[name] = parts
+    return evolve(program, parts={name + way: part for name, parts in kept.items() for way, part in parts.items()})
 
 
 def _failed_call(actor: ActorId, _before: State, _event: Event, step: Step) -> str | None:

@@ -9,6 +9,7 @@ from functools import partial
 from typing import Any, Final
 
 from checker.errors import UsageError
+from checker.model.environment import is_environment
 from checker.model.forward import FORWARD
 from checker.model.system import ActorId, Local
 from checker.objects.audit import fresh
@@ -53,6 +54,8 @@ class Judge:
         if self._process is None:
             return None
         bare = without_options(event)
+        if isinstance(bare, Local) and is_environment(bare.kind):  # it runs no code, and each duration is a new kind
+            return None
         actor = None if FORWARD.is_on else history.actor  # there, all actors are replicas that run the same code
         if not self._process.is_due((actor, bare.kind if isinstance(bare, Local) else type(bare))):
             return None

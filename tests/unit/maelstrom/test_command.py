@@ -113,6 +113,12 @@ def test_a_long_run_finds_a_counter_that_wraps():
     assert (code, "the same id" in output) == (1, True), output
 
 
+def test_a_node_that_calls_hash_gets_a_warning():
+    Path("node.py").write_text(f"hash('key')\n{NODE.read_text()}")
+
+    assert "the code calls hash()" in run_node("echo", "--bin node.py", runs=1)[1]
+
+
 def test_a_flag_without_a_meaning_gets_a_note():
     code, output = run_node("echo", "--log-stderr --key-count 3", runs=1)
 
