@@ -34,9 +34,13 @@ WIDTH: Final = 116
 LOST_FINDING: Final = "found "  # begins the warning about a violation whose replay was interrupted
 _UNTRIED: Final = re.compile(
     r"\b(?:try|tries|tried|explored|preempted|overtake|in pieces|never duplicated|POSIX|untested|lets time pass"
-    r"|of a step can fail|no fault reached|not modelled|never had to wait|only went forward|no time jump is)\b"
+    r"|no fault reached|not modelled|never had to wait|only went forward|no time jump is)\b"
 )
 _NAME_NOISE: Final = re.compile(r"^(?:property|feature) |(?<=write) \d+$")
+_PLAIN_NAMES: Final = {
+    "event restart": "restarts that keep unsynced writes",
+    "event power_failure": "power failures",
+}
 _LESS_MEMORY: Final = "lower a --bound, or keep the states on disk with --spill FOLDER"
 _NEXT_STEPS: Final = {
     "max_time_s": "raise --limit time, add --workers, or lower a --bound; without --bound, deep runs are sampled",
@@ -198,6 +202,8 @@ def brief_notes(report: ReportFacts, details: str) -> Iterator[str]:
     if report.violations:
         lines = (report.not_explored or "").splitlines()
         clues = (line for line in lines if line.startswith(LOST_FINDING) or not _UNTRIED.search(line))
+        if _is_found_on_live_nodes(report):  # their clocks never go back
+            clues = (line for line in clues if "sets its clock back" not in line)
         yield from _last_notes(report, [*report.not_resumed, *clues])
         return
     sampling, checked = report.sampling, _checked(report)
@@ -210,6 +216,11 @@ def brief_notes(report: ReportFacts, details: str) -> Iterator[str]:
     yield from _last_notes(report, warnings(report))
 
 
+def _is_found_on_live_nodes(report: ReportFacts) -> bool:
+    sampling = report.sampling
+    return sampling is not None and not sampling.no_live_nodes and all(found.found_by for found in report.violations)
+
+
 def _omissions(report: ReportFacts) -> Iterator[str]:
     """Yield the names of what was off, and the counts of what is too much to name."""
     sampling = report.sampling
@@ -220,12 +231,13 @@ def _omissions(report: ReportFacts) -> Iterator[str]:
         names.append(f"recovery ({', '.join(sampling.unchecked)})")
     if names:
         names.sort(key=lambda name: not name.startswith("property "))
-        yield ", ".join(dict.fromkeys(_NAME_NOISE.sub("", name) for name in names))
+        yield ", ".join(dict.fromkeys(_PLAIN_NAMES.get(name) or _NAME_NOISE.sub("", name) for name in names))
     if options:
         yield _counted(len(options), "disabled option")
     if unseen:
-        events = ", ".join(missed.name for missed in unseen)
-        yield f"{events if len(unseen) <= MOST_NAMES else f'{len(unseen)} events'} never occurred"
+        events = ", ".join(f"`{missed.name}`" for missed in unseen)
+        named = f"{events} events"
+        yield f"{named if len(unseen) <= MOST_NAMES else f'{len(unseen)} kinds of event'}, which no run had"
 
 
 def _checked(report: ReportFacts) -> list[str]:
@@ -248,9 +260,9 @@ def _last_notes(report: ReportFacts, doubts: Iterable[str]) -> Iterator[str]:
             size = _counted(run.sampled_size, "server")
             yield f"this run of {run.property} has {size}, but other sizes may fail too: {_fixed_size(report)}"
     if any(run.is_cut_short for run in report.violations):
-        yield "shrinking ran out of time or was interrupted; to continue, raise --shrink-time and any time limit"
+        yield "shrinking ran out of time or was interrupted; to go on, raise --shrink-time (and --limit time, if set)"
     elif any(run.is_over_budget for run in report.violations):
-        yield "shrinking ran out of time; to continue, raise --shrink-time and any time limit"
+        yield "shrinking ran out of time; to continue, raise --shrink-time (and --limit time, if set)"
     if any(known.counterexample.signature().names_statement for known in report.known):
         yield f"note: {SHARED_SIGNATURE}"
     if report.not_reused is not None:

@@ -10,17 +10,22 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from itertools import islice
+from itertools import groupby, islice, takewhile
 from pathlib import Path
 from typing import Final
 
+from attrs import evolve, frozen
+
+from checker.model.message_text import kind_of
 from checker.model.source_lines import PythonLine, StepSource
 from checker.model.step_runner import NO_HANDLER_ERROR
-from checker.traces.trace import SCRIPT, StepKind, Trace, TraceStep, Violation
+from checker.model.write_faults import CRASHED_IN_WRITE
+from checker.traces.trace import SCRIPT, FieldChange, SentMessage, StepKind, Trace, TraceStep, Violation
 
 MOST_LINES: Final = 3
 _HANDLER_LINES: Final = 4
 _MOST_REPEATED_STEPS: Final = 8  # in a search for earlier changes; each can cost a replay of its node
+_MOST_SUSPECTS: Final = 2  # of each kind: lost fields, earlier replies, and the conditions of one step
 _LOG: Final = "log|entries"
 _ROLE: Final = "role|state|status"
 # The usual names of the variables that a rule or a property is about. None stands for the line that sends a message.
@@ -44,6 +49,16 @@ _VARIABLES: Final = {
 _STORES: Final = re.compile(r"\b(?:write(?:lines|_text|_bytes)?|dump|f(?:data)?sync)\(|\bprint\(.*\bfile=(?!sys)")
 _ASSIGNMENT: Final = re.compile(r"(\w+(?:, \w+)*)(?:: [^=]+)? = ")  # to local variables
 _IDLE: Final = re.compile(r"\b(?:sleep|serve_forever|run_forever|accept|wait_for_termination)\(")
+_DISPATCH: Final = re.compile(r"""(?:el)?if (?:\S+ == ["']\w+["']|isinstance\([\w, .]+\)):|(?:await )?getattr\(""")
+
+
+@frozen
+class Excerpt:
+    """Source lines that ran in one step. The `heading` says why a report shows them."""
+
+    step: int
+    heading: str
+    lines: Sequence[PythonLine]
 
 
 def blamed_step(trace: Trace, violation: Violation | None = None) -> int:
@@ -82,40 +97,154 @@ def blamed_lines(trace: Trace, violation: Violation | None = None) -> list[Pytho
     if violation is None or violation.property == NO_HANDLER_ERROR:
         return []
     if number != violation.step:
-        values = [line for line in _results(step) if line.text.startswith("return ")]
-        return [*values[-2:], *lines_of_step(step, with_sends=True)]
+        return _lines_of_reply(step)
     details = " ".join(getattr(violation.reason, "details", ()))
     return lines_of_step(step, violation.property, f"{violation.reason} {details}")
 
 
-def source_excerpts(trace: Trace) -> dict[int, list[PythonLine]]:
-    """Return the source lines of a report by their steps, in the order of the run.
+def _lines_of_reply(step: TraceStep) -> list[PythonLine]:
+    """Return the last line of *step* that sends, after the lines that made its value."""
+    effects, results = step.source().effects, _results(step)
+    sender = next((line for line in reversed(effects) if line.sends), None)
+    if sender is None:
+        values = [line for line in results if line.text.startswith("return ")]
+        return [*values[-2:], *lines_of_step(step, with_sends=True)]
+    before = [*takewhile(lambda line: line.function != sender.function, results)]
+    lines = [line for line in before[-1:] if line.text.startswith("return ")]
+    lines += [line for line in (sender.caller, sender) if line and not _DISPATCH.match(line.text)]
+    names = {word for line in lines for part in _with_inputs(step, line) for word in _words(part)}
+    return [*dict.fromkeys([*(line for line in effects if names & {*line.sets}), *lines])][-_HANDLER_LINES:]
 
-    Beside the `blamed_lines`, these are the earlier changes that the violation is about, or the last messages of a
-    hang's loop. Each line follows the `if` that has let it run and the assignments to its local variables, since a bug
-    is often there.
+
+def source_excerpts(trace: Trace) -> dict[int, list[PythonLine]]:
+    """Return the lines of the `explained_excerpts` by their steps."""
+    steps: dict[int, list[PythonLine]] = {}
+    for excerpt in explained_excerpts(trace):
+        steps.setdefault(excerpt.step, []).extend(excerpt.lines)
+    return steps
+
+
+def explained_excerpts(trace: Trace) -> list[Excerpt]:
+    """Return the source lines of a report, in the order of the run.
+
+    Each line follows the `if` that has let it run and the assignments to its local variables, since a bug is often
+    there. An excerpt without a new line is left out.
     """
-    blamed, violation = blamed_step(trace), trace.violation
-    steps = {blamed: blamed_lines(trace)}
-    if violation is not None and not trace.departures:
-        if violation.property == NO_HANDLER_ERROR:
-            steps |= _lines_before_exception(trace, violation)
-        elif is_hang(trace, violation):
-            steps |= _lines_of_hang(trace)
-        elif blamed != violation.step:
-            steps |= islice(_earlier_changes(trace, blamed, steps[blamed]), 2)
-        elif violation.property == "one_vote_per_term":
-            steps |= _lines_of_first_vote(trace, blamed)
+    excerpts, shown = [], set[str]()
+    for excerpt in _suspects(trace):
+        step = trace.steps[excerpt.step - 1]
+        parts = {str(part): part for line in excerpt.lines for part in _with_inputs(step, line)}
+        if parts.keys() - shown:
+            excerpts.append(evolve(excerpt, lines=[*parts.values()]))
+            shown.update(parts)
+    return sorted(excerpts, key=lambda excerpt: excerpt.step)
+
+
+def _suspects(trace: Trace) -> list[Excerpt]:
+    """Return the `blamed_lines`, and the earlier lines that the violation may come from."""
+    blamed, violation, lines = blamed_step(trace), trace.violation, blamed_lines(trace)
+    if violation is None or trace.departures:
+        action = "broke the rule here" if blamed in trace.departures else "made the check fail here"
+        found = _explain(trace, action, {blamed: lines})
+    elif violation.property == NO_HANDLER_ERROR:
+        action = "last changed a variable of the line that raises"
+        found = _explain(trace, action, {blamed: [], **_lines_before_exception(trace, violation)})
+    elif is_hang(trace, violation):
+        return _suspects_of_hang(trace)
+    elif blamed != violation.step:
+        return _suspects_of_result(trace, blamed, lines)
+    elif violation.property == "one_vote_per_term":
+        found = _explain(trace, "voted again", {blamed: lines})
+        found += _explain(trace, "cast its first vote", _lines_of_first_vote(trace, blamed))
+    else:
+        found = _explain(trace, "made the check fail here", {blamed: _with_resumed_wait(trace, blamed, lines)})
+        found += _explain(trace, "made its last change before the failure", _lines_of_other_node(trace, violation))
+        return [*_with_storing_lines(trace, found), *_losses(trace, blamed - 1)]
+    return [*_with_storing_lines(trace, found)]
+
+
+def _explain(trace: Trace, action: str, steps: Mapping[int, Sequence[PythonLine]]) -> list[Excerpt]:
+    return [
+        Excerpt(number, f"In step {number}, {trace.steps[number - 1].actor} {action}", lines)
+        for number, lines in steps.items()
+        if number
+    ]
+
+
+def _suspects_of_result(trace: Trace, blamed: int, lines: list[PythonLine]) -> list[Excerpt]:
+    """Explain a wrong result. Its own call is often innocent: a shrunk run needs its restarts and its other calls."""
+    found = _explain(trace, "sent the result that fails the check", {blamed: lines})
+    if losses := _losses(trace, blamed):
+        return [*losses, *found]
+    changes = dict(islice(_earlier_changes(trace, blamed, [line for line in lines if not line.sets] or lines[:-1]), 1))
+    found += _explain(trace, f"changed a variable that step {blamed} reads for its reply", changes)
+    senders = {sent.number: number for number, step in enumerate(trace.steps[: blamed - 1], 1) for sent in step.sent}
+    ends = [step for step in trace.steps if step.message in senders and {"client_ok", "client_failed"} & {*step.marks}]
+    for end in ends[-_MOST_SUSPECTS:]:
+        number = senders[end.message or 0]
+        conditions = _conditions(trace.steps[number - 1])[-_MOST_SUSPECTS:]
+        found += _explain(trace, f"answered an earlier call of {end.actor} after testing", {number: conditions})
+    return found
+
+
+def _conditions(step: TraceStep) -> list[PythonLine]:
+    """Return the conditions that *step* tested before its last send. Prefer those that do not just pick a handler."""
+    source = step.source()
+    last_send = [line.place for line in source.effects if line.sends][-1:]
+    lines = takewhile(lambda line: line.place not in last_send, source.executed)
+    conditions = [line for line in lines if _is_condition(line)]
+    return [line for line in conditions if not _DISPATCH.match(line.text)] or conditions
+
+
+def _is_restart(step: TraceStep) -> bool:
+    return step.name.startswith(("restart", "power_failure")) or CRASHED_IN_WRITE in step.marks
+
+
+def _losses(trace: Trace, last: int) -> list[Excerpt]:
+    """Return the lines that set a field which a restart up to step *last* has lost, and the lines that reset it."""
+    found = []
+    for (restart, number), group in groupby(islice(_lost_changes(trace, last), _MOST_SUSPECTS), lambda lost: lost[:2]):
+        step, changes = trace.steps[restart - 1], [change for _, _, change in group]
+        if not (lines := [line for change in changes for line in _writers_of(trace.steps[number - 1], change)]):
+            continue
+        fields = " and ".join(change.field for change in changes)
+        heading = f"The restart in step {restart} lost {step.actor}'s {fields}, which step {number} set at"
+        found.append(Excerpt(number, heading, sorted(lines, key=lambda line: (line.path, line.number))))
+        if CRASHED_IN_WRITE in step.marks and (stores := _storing_lines(step.source())):
+            found += _explain(trace, "went down while it saved data", {restart: stores})
         else:
-            steps[blamed] = _with_resumed_wait(trace, blamed, steps[blamed])
-            steps |= _lines_of_other_node(trace, violation)
-    for number in _steps_with_lost_data(trace, steps):
-        steps[number] = [*_storing_lines(trace.steps[number - 1].source()), *steps.get(number, ())]
-    excerpts: dict[tuple[str, ...], tuple[int, list[PythonLine]]] = {}
-    for number, lines in steps.items():
-        if parts := {str(part): part for line in lines for part in _with_inputs(trace.steps[number - 1], line)}:
-            excerpts.setdefault(tuple(parts), (number, [*parts.values()]))
-    return dict(sorted(excerpts.values()))
+            resets = [line for change in changes for line in _writers_of(step, change)]
+            found += _explain(trace, f"restarted and initialised {fields}", {restart: resets})
+    return found
+
+
+def _lost_changes(trace: Trace, last: int) -> Iterator[tuple[int, int, FieldChange]]:
+    """Yield each restart, the latest first, with a step whose change it has undone.
+
+    A variable that has partly survived comes first, since it is meant to be durable.
+    """
+    for restart in range(last, 0, -1):
+        step = trace.steps[restart - 1]
+        if not _is_restart(step) or trace.logs:  # Raft has the rule `persistence`
+            continue
+        earlier = [*takewhile(lambda pair: not _is_restart(pair[1]), _changes_before(trace, restart))]
+        for lost in sorted(step.changes, key=lambda change: change.field == change.name or change.after == "absent"):
+            setters = (number for number, other in earlier if any(_overlaps(lost, made) for made in other.changes))
+            if number := next(setters, 0):
+                yield restart, number, lost
+
+
+def _overlaps(first: FieldChange, second: FieldChange) -> bool:
+    outer, inner = sorted((first.field, second.field), key=len)
+    return inner == outer or inner.startswith((f"{outer}.", f"{outer}["))
+
+
+def _writers_of(step: TraceStep, change: FieldChange) -> list[PythonLine]:
+    """Return the last line of *step* that set the field of *change*. The tracer knows only whole variables."""
+    source, names = step.source(), re.findall(r"\w+", change.field) or [""]
+    item = re.compile(rf"""\[["']{names[-1]}["']\](?: \S?= |\.(?:append|add|extend|update|pop|remove)\()""")
+    writers = [line for line in source.executed if item.search(line.text)]
+    return (writers or [line for line in source.effects if {*names} & {*line.sets}])[-1:]
 
 
 def _with_inputs(step: TraceStep, line: PythonLine) -> list[PythonLine]:
@@ -126,7 +255,12 @@ def _with_inputs(step: TraceStep, line: PythonLine) -> list[PythonLine]:
         for other in step.source().executed
         if _precedes(other, line) and (match := _ASSIGNMENT.match(other.text)) and names & {*match[1].split(", ")}
     ]
-    return sorted(filter(None, (*assignments[-1:], line.condition(), line)), key=lambda part: part.number)
+    condition = None if _is_condition(line) else line.condition()
+    return sorted(filter(None, (*assignments[-1:], condition, line)), key=lambda part: part.number)
+
+
+def _is_condition(line: PythonLine) -> bool:
+    return line.text.startswith(("if ", "elif "))
 
 
 def _precedes(first: PythonLine, second: PythonLine) -> bool:
@@ -145,15 +279,18 @@ def _with_resumed_wait(trace: Trace, number: int, lines: list[PythonLine]) -> li
     return [*lines[:at], *waits, *lines[at:]]
 
 
-def _steps_with_lost_data(trace: Trace, shown: Iterable[int]) -> Iterator[int]:
-    """Yield the steps among *shown* that break the rule `persistence`, and the last change before each crash there."""
-    for number in [*filter(None, shown)]:
-        step = trace.steps[number - 1]
-        if step.departure is not None:
-            if any(rule.name == "persistence" for rule in step.departure.differences):
-                yield number
-        elif step.name.startswith(("restart", "power_failure")):
-            yield from (earlier for earlier, _ in _changes_before(trace, number)[:1])
+def _with_storing_lines(trace: Trace, excerpts: Iterable[Excerpt]) -> Iterator[Excerpt]:
+    """Add the writes to files in a step that breaks the rule `persistence`, and in the last change before a crash."""
+    for excerpt in excerpts:
+        step = trace.steps[excerpt.step - 1]
+        if step.departure is not None and any(rule.name == "persistence" for rule in step.departure.differences):
+            yield evolve(excerpt, lines=[*_storing_lines(step.source()), *excerpt.lines])
+            continue
+        yield excerpt
+        if step.departure is None and _is_restart(step):
+            for number, earlier in _changes_before(trace, excerpt.step)[:1]:
+                action = f"last saved data before its restart in step {excerpt.step}"
+                yield from _explain(trace, action, {number: _storing_lines(earlier.source())})
 
 
 def _storing_lines(source: StepSource) -> list[PythonLine]:
@@ -239,12 +376,56 @@ def looping_steps(trace: Trace) -> range:
     return range(start + at + 2, end)
 
 
-def _lines_of_hang(trace: Trace) -> dict[int, list[PythonLine]]:
+def _suspects_of_hang(trace: Trace) -> list[Excerpt]:
     if trace.loop is not None:
-        return _lines_in_loop(trace)
+        return _suspects_in_loop(trace)
+    losses = _losses(trace, len(trace.steps))
+    found = [*(losses or _lost_answer(trace)), *_ignored_message(trace)]
     if waits := waiting_lines(trace):
-        return _lines_of_holder(trace, waits)
-    return _lines_of_unanswered_call(trace) or _lines_in_loop(trace)
+        holder = {} if losses else _lines_of_holder(trace, waits)
+        return found + _explain(trace, "last changed a variable that it now waits for", holder)
+    calls = _lines_of_unanswered_call(trace)
+    if found:  # a node that has passed the call on is then no suspect
+        calls = {number: lines for number, lines in calls.items() if not trace.steps[number - 1].sent}
+    return found + (_explain(trace, "received a call that it has not answered", calls) or _suspects_in_loop(trace))
+
+
+def _deliveries(trace: Trace) -> list[tuple[int, TraceStep, SentMessage]]:
+    """Return the steps in which a node receives a message from another node, the latest first."""
+    clients = {step.actor for step in trace.steps if "client_call" in step.marks}
+    sends = (sent for step in trace.steps for sent in step.sent)
+    messages = {sent.number: sent for sent in sends if clients.isdisjoint((sent.source, sent.target))}
+    return [
+        (number, step, messages[step.message or 0])
+        for number, step in reversed([*enumerate(trace.steps, 1)])
+        if step.kind is StepKind.DELIVER and step.message in messages
+    ]
+
+
+def _ignored_message(trace: Trace) -> list[Excerpt]:
+    """Return the branch at which a node last ignored a message of the recovery phase."""
+    for number, step, message in _deliveries(trace):
+        if number > (trace.faults_end or 0) and not (step.changes or step.sent or step.outputs):
+            action = f"ignored {_name_of(message)} from {message.source} after testing"
+            return _explain(trace, action, {number: _conditions(step)[-1:]}) if _conditions(step) else []
+    return []
+
+
+def _lost_answer(trace: Trace) -> list[Excerpt]:
+    """Return the first conditions on the way to the last lost answer. They decide whether a retry gets one too."""
+    deliveries = _deliveries(trace)
+    arrived = {(sent.source, sent.target, sent.text) for _, _, sent in deliveries}
+    for number, step, message in deliveries:
+        for answer in step.sent:
+            is_lost = number <= (trace.faults_end or 0) and (answer.source, answer.target, answer.text) not in arrived
+            if is_lost and answer.target == message.source and (lines := _conditions(step)[:_MOST_SUSPECTS]):
+                action = f"answered {_name_of(message)}, but the answer was lost; a retry faces these conditions"
+                return _explain(trace, action, {number: lines})
+    return []
+
+
+def _name_of(message: SentMessage) -> str:
+    return f"`{kind}`" if (kind := kind_of(message.text)) else "a message"
 
 
 def _lines_of_holder(trace: Trace, waits: Mapping[PythonLine, list[str]]) -> dict[int, list[PythonLine]]:
@@ -253,12 +434,14 @@ def _lines_of_holder(trace: Trace, waits: Mapping[PythonLine, list[str]]) -> dic
         names = {word for line, nodes in waits.items() if step.actor in nodes for word in _words(line)}
         if any(change.name in names for change in step.changes):
             lines = lines_of_step(step, with_sends=True)
-            if {line.place for line in lines[-1:]} - {line.place for line in waits}:  # it has not just joined the queue
+            ends = [*lines[-1:], *step.source().executed[-1:]]
+            queues = {line.place for line in waits if any(change.name in _words(line) for change in step.changes)}
+            if lines and queues.isdisjoint(line.place for line in ends):  # it has not just joined the queue
                 return {number: lines}
     return {}
 
 
-def _lines_in_loop(trace: Trace) -> dict[int, list[PythonLine]]:
+def _suspects_in_loop(trace: Trace) -> list[Excerpt]:
     """Return where the last two messages of the stuck nodes are handled, and a change that the last handler reads."""
     stuck = {*(trace.about.get("waiting", "").split() or trace.actors)}
     messages = {sent.number: sent for step in trace.steps for sent in step.sent if {sent.source, sent.target} & stuck}
@@ -267,7 +450,9 @@ def _lines_in_loop(trace: Trace) -> dict[int, list[PythonLine]]:
     lines = {number: _handler_of(step, messages[step.message or 0].text) for number, step in handled[-2:]}
     last = max(lines, default=0)
     changes = islice(_earlier_changes(trace, last, lines.get(last, [])), 1)
-    return {number: [line for line in earlier if line.sets] for number, earlier in changes} | lines
+    writers = {number: [line for line in earlier if line.sets] for number, earlier in changes if number not in lines}
+    found = _explain(trace, "handled a message that keeps repeating", lines)
+    return found + _explain(trace, f"last changed a variable that step {last} reads", writers)
 
 
 def _lines_of_unanswered_call(trace: Trace) -> dict[int, list[PythonLine]]:

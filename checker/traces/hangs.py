@@ -44,7 +44,7 @@ def hang_lines(trace: Trace) -> list[str]:
         earlier = [f"{len(faults) - MOST_FAULTS} earlier"] if len(faults) > MOST_FAULTS else []
         lines.append(f"Faults: {'; '.join([*earlier, *faults[-MOST_FAULTS:]])}")
     if SCRIPT not in trace.about and (lost := _undelivered(trace)):  # there, each loss is a step
-        lines.append(f"Lost earlier: {lost}")
+        lines.append(f"Messages that the network lost: {lost}")
     return [*map(one_line, lines)]
 
 

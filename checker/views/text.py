@@ -30,20 +30,20 @@ from checker.model.description import MAX_TEXT
 from checker.model.environment import is_environment
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.tracebacks import details_of
-from checker.traces.blame import blamed_step, is_hang, looping_steps, source_excerpts
+from checker.traces.blame import blamed_step, explained_excerpts, is_hang, looping_steps
 from checker.traces.fitting import PRINTED_WIDTH, wrap_line
 from checker.traces.hangs import hang_lines, idle_ranges, stretches
-from checker.traces.lines import first_departure, fold_text, loop_text, message_line, one_line
+from checker.traces.lines import first_departure, loop_text, message_line, one_line
 from checker.traces.trace import SCRIPT, FieldChange, SentMessage, StepKind, Trace, TraceStep, Violation
 from checker.views.calls import call_bars
 from checker.views.columns import LONGEST, Fields
 from checker.views.diagram import Condition, Diagram, DrawnStep, build_diagram
+from checker.views.plain_words import MARKS, plain_change, plain_events, plain_fold, plain_outcomes
 
 _MOST_CHANGES = 8  # of one step, in a brief table
 _BRIEF_LABELS = ("settings", "members", SCRIPT)  # of `Trace.about`
 _MOST_SCRIPTED_STEPS, _LAST_SCRIPTED_STEPS = 40, 10
 _CONNECTION = re.compile(r"(?:[Oo]ther )?(?:connect to port \d+|accept|end|reset)$")
-_PRIMITIVE = re.compile(r"<asyncio\.locks\.\w+ object \[([^]]*)\]>")
 _MIN_EVENT_WIDTH = 40
 _LONG_LINE = 160  # characters; of the table of commands, if no width is given
 _CONDITION_SIGN = {Condition.DOWN: "†", Condition.PAUSED: "‖"}
@@ -127,7 +127,7 @@ def _lines(
     trace: Trace, width: int | None, *, is_brief: bool, blamed: Trace | None = None, idle: Iterable[range] = ()
 ) -> list[_Line]:
     table = _fitting_table(build_diagram(trace), width, is_brief=is_brief)
-    folds = {steps: fold_text(trace, steps, "") for steps in idle} or table.folds()
+    folds = {steps: plain_fold(trace, steps) for steps in idle} or table.folds()
     steps = [(_Span(""),), *_steps(table, folds)] if trace.steps or table.actors or trace.loop is not None else []
     opening = _opening(trace, blamed or trace, width, is_brief=is_brief)
     return [*opening, *steps, *_commands(trace, width), *_legend(table)]
@@ -148,6 +148,8 @@ def _steps(table: _Table, folds: Mapping[range, str]) -> list[_Line]:
         lines.append(
             table.remark("∞", f"from step {loop[0]} on, the steps above repeat earlier ones and change nothing")
         )
+    elif trace.violation is not None and trace.loop is None and " rounds of delivering " in trace.violation.reason:
+        lines.append(table.remark("…", "only the first rounds are shown; the violation describes the last round"))
     return lines
 
 
@@ -193,20 +195,20 @@ class _Table:
     def folds(self) -> dict[range, str]:
         """Return the line of each stretch of steps that has only one."""
         trace = self.diagram.trace
-        folds = {steps: fold_text(trace, steps, "") for steps in idle_ranges(trace)}
+        folds = {steps: plain_fold(trace, steps) for steps in idle_ranges(trace)}
         if self.is_brief:
             kept = {self.cause, trace.faults_end, trace.loop, *(violation.step for violation in trace.violations)}
             if SCRIPT in trace.about:
                 routine = (number for number in self.routine_steps() if number not in kept)
-                folds = {steps: fold_text(trace, steps, "") for steps in stretches(routine)}
+                folds = {steps: plain_fold(trace, steps) for steps in stretches(routine)}
             kept.update(*folds)
             quiet = [moment.number for moment in self.diagram.steps if self.is_about_connection(moment)]
             for steps in stretches(number for number in quiet if number not in kept):
-                folds[steps] = fold_text(trace, steps, "connections")
+                folds[steps] = f"steps {steps[0]} to {steps[-1]}: connections open or close"
             for (event, _), group in groupby(enumerate(trace.steps, 1), lambda pair: (pair[1].name, pair[0] in kept)):
                 numbers = [number for number, _ in group]
                 if is_environment(event) and numbers[0] not in kept:
-                    folds[range(numbers[0], numbers[-1] + 1)] = f"{event} at all nodes"
+                    folds[range(numbers[0], numbers[-1] + 1)] = plain_events(f"{event} at all nodes")
         return folds
 
     def routine_steps(self) -> Iterator[int]:
@@ -232,7 +234,7 @@ class _Table:
         is_broken = any(not is_hang(trace, violation) for violation in trace.violations_at(moment.number))
         number = f"{'!' if is_broken else ' '}{moment.number:>{self.number_width - 1}} "
         start = (_Span(number, "bold red" if is_broken else "dim"), *(self.cell(moment, name) for name in self.actors))
-        event = moment.text.removeprefix("deliver ") if self.is_brief else moment.text
+        event = plain_events(moment.text.removeprefix("deliver ")) if self.is_brief else moment.text
         if (
             self.is_brief
             and step is not None
@@ -242,7 +244,7 @@ class _Table:
         ):
             event = one_line(f"{step.actor} calls {step.sent[0].text}")
         if self.is_brief and not self.clients.isdisjoint(event.split()):
-            event = re.sub(r" id=(\d+)(?=$| \()", r" (request \1)", event)
+            event = plain_outcomes(re.sub(r" id=(\d+)(?=$| \()", r" (request \1)", event))
         spans = [_Span(f" {event}", "bold red" if is_broken else "")]
         if step is None:
             return self.flow(start, spans)
@@ -260,13 +262,14 @@ class _Table:
     def effects(self, moment: DrawnStep, step: TraceStep) -> Iterator[_Span]:
         """Yield the marks and outputs of a step, the changes that no column shows, and its messages."""
         marks, outputs, sent, flights = step.marks, step.outputs, step.sent, self.diagram.flights
-        changes = [_change_text(change) for change in moment.changes if not self.shows(moment, change)]
+        changes = [plain_change(change) for change in moment.changes if not self.shows(moment, change)]
         if self.is_brief:
             if step.actor in self.clients:
                 marks, outputs, changes = (), tuple(text.split(" => ", 1)[-1] for text in outputs), []
             elif self.diagram.trace.logs:  # the cells say the same, except for disk faults
                 marks = tuple(mark for mark in marks if "write" in mark)
                 outputs = tuple(re.sub(r"^command \d+: ok$", "a client's command succeeds", text) for text in outputs)
+            marks = tuple(MARKS.get(mark, mark) for mark in marks)
             if len(changes) > _MOST_CHANGES + 1:
                 changes[_MOST_CHANGES:] = [f"and {len(changes) - _MOST_CHANGES} more changes"]
             is_news = moment.number == self.cause and not any(flights[message.number].endings for message in sent)
@@ -274,7 +277,8 @@ class _Table:
         if marks:
             yield _Span(f"  [{one_line(', '.join(marks))}]", "cyan")
         if outputs:
-            yield _Span(f"  => {one_line(', '.join(outputs))}", "magenta")
+            text = f"  => {one_line(', '.join(outputs))}"
+            yield _Span(plain_outcomes(text) if self.is_brief and step.actor in self.clients else text, "magenta")
         for at, text in enumerate(changes, 1):
             yield _Span(f"{'  ' if at == 1 else ' '}{text}{',' if at < len(changes) else ''}")
         if sent and step.kind is not StepKind.DUPLICATE:
@@ -345,10 +349,6 @@ def _rows_of(texts: Iterable[str], width: int, indent: str) -> list[str]:
         else:
             rows.append(f"{indent}{text}")
     return rows
-
-
-def _change_text(change: FieldChange) -> str:
-    return one_line(_PRIMITIVE.sub(r"<\1>", str(change)))
 
 
 def _sent_text(sent: Iterable[SentMessage]) -> str:
@@ -426,13 +426,12 @@ def _opening(trace: Trace, blamed: Trace, width: int | None, *, is_brief: bool) 
 def _cause(trace: Trace, width: int | None, *, quotes_rule: bool = False) -> Iterator[_Line]:
     styled = partial(_styled, width)
     yield from styled(cause := first_departure(trace, quotes_rule=quotes_rule), "yellow")
-    for number, excerpt in source_excerpts(trace).items():
-        if not cause or number not in trace.departures:
-            actor = trace.steps[number - 1].actor
-            yield from styled([f"In step {number}, {actor} ran, among other lines:"], "yellow")
-        yield from (_cut((_Span(one_line(f"  {line}")),), width) for line in excerpt)
+    for excerpt in explained_excerpts(trace):
+        if not cause or excerpt.step not in trace.departures:
+            yield from styled([f"{excerpt.heading}:"], "yellow")
+        yield from (_cut((_Span(one_line(f"  {line}")),), width) for line in excerpt.lines)
     if trace.violation is not None and is_hang(trace, trace.violation):
-        yield from styled(hang_lines(trace), "yellow")
+        yield from styled(map(plain_events, hang_lines(trace)), "yellow")
 
 
 def _styled(width: int | None, texts: Iterable[str], style: str = "") -> Iterator[_Line]:
@@ -443,7 +442,8 @@ def _styled(width: int | None, texts: Iterable[str], style: str = "") -> Iterato
 
 def _statement(trace: Trace, violation: Violation) -> str:
     where = f" after step {violation.step}" if violation.step else " in the initial state"
-    return f"{violation.property} violated{'' if is_hang(trace, violation) else where}: {violation.reason}"
+    reason = plain_outcomes(violation.reason) if call_bars(trace) else violation.reason
+    return f"{violation.property} violated{'' if is_hang(trace, violation) else where}: {reason}"
 
 
 def _commands(trace: Trace, width: int | None) -> list[_Line]:

@@ -34,8 +34,8 @@ CLOCK_GAP: Final = (
     "there: the budget time_jumps lets time pass (--bound time_jumps=1)"
 )
 CLOCK_RESET_WARNING: Final = (
-    "the code reads the clock, and a node has returned to an earlier state, which sets its clock back; if the absolute "
-    "time matters, store `self.started = time.time()`"
+    "if a node's fields return to earlier values, raftframe also sets its clock back to that moment; if your code "
+    "needs the clock to keep rising, prevent that with `self.started = time.time()` in its constructor"
 )
 PLAIN_TIME_GAP: Final = (
     "the code keeps a time as a date, a rounded number or a string, or in a file, so states that differ only in how "

@@ -45,7 +45,9 @@ FIRST_START_GAP: Final = (
     "a node writes in its first start, and no fault reached those writes: "
     "ObjectSystem(..., files=...) can start it on a half-written disk"
 )
-SECOND_FAILURE_GAP: Final = "a step writes again after a failed write, but only one write of a step can fail"
+SECOND_FAILURE_GAP: Final = (
+    "two failed writes in one handler were not tried: if yours retries a failed write, test that separately"
+)
 
 
 class CrashImage:

@@ -159,4 +159,7 @@ def test_a_second_vote_is_shown_with_the_first_vote_of_that_server(call, source)
 
     output = call("run", "portable/elections/candidates_refuse_each_other")[1]
 
-    assert re.findall(r"(\w+) ran, among other lines:", output) == ["s3", "s3"] and "self.term + 1, None" in output
+    assert (
+        re.findall(r"(\w+) (?:cast its first vote|voted again):", output) == ["s3", "s3"]
+        and "self.term + 1, None" in output
+    )

@@ -52,7 +52,7 @@ def test_a_failure_names_its_source_line_and_can_be_replayed(check, call):
     assert (code, output.count("is_empty is set")) == (1, 1)
     assert output.splitlines()[:4] == [
         "stocked violated after step 4: is_empty is set",
-        "In step 4, b ran, among other lines:",
+        "In step 4, b made the check fail here:",
         '  tea_shop.py:21 in receive: if not STOCK["tea"]:',
         "  tea_shop.py:22 in receive: self.is_empty = True",
     ]

@@ -70,7 +70,7 @@ def test_a_name_that_only_the_sync_of_its_file_has_kept_is_named():
         system = ObjectSystem(["a"], lambda _name, _node: [], events={"save": lambda _thing: save() and None})
         return check(system, bounds=Bounds({"save": 1, "power_failures": 1})).not_explored or ""
 
-    assert "needs an fsync of its folder" in gaps(lambda: write("vote"))
+    assert "fsynced, but not its folder" in gaps(lambda: write("vote"))
     assert gaps(lambda: (write("vote"), os.fsync(os.open(".", os.O_RDONLY)))) == ""
 
 
@@ -280,4 +280,4 @@ def test_a_move_that_only_the_sync_of_its_source_has_kept_is_named(folders, warn
 
     report = check(system, bounds=Bounds({"move": 1, "power_failures": 1}))
 
-    assert ("its old folder was synced" in (report.not_explored or "")) == warns
+    assert ("old folder was fsynced" in (report.not_explored or "")) == warns

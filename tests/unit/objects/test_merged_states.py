@@ -1,5 +1,6 @@
 """A scenario continues from the first of all states that differ only in ignored attributes, or in the clock."""
 
+import asyncio
 import time
 from pathlib import Path
 
@@ -141,3 +142,26 @@ def test_a_scenario_warns_if_it_sets_back_a_clock_that_the_code_reads(run, syste
     result = run(system, "never a.done == true")
 
     assert any("sets its clock back" in warning.message for warning in result.warnings) == warns
+
+
+class Alarm:
+    def __init__(self, reads_clock):
+        self.reads_clock = reads_clock
+        self.ring()
+
+    def ring(self):
+        asyncio.get_running_loop().call_later(1, self.ring)
+        if self.reads_clock:
+            asyncio.get_running_loop().time()
+
+
+@pytest.mark.parametrize("reads_clock", [False, True])
+def test_call_later_alone_causes_no_warning_about_the_clock(reads_clock):
+    async def make(_name, _node):
+        return Alarm(reads_clock)
+
+    system = ObjectSystem(["a"], make)
+    gaps = check(system, bounds=Bounds()).not_explored or ""
+
+    assert ("reads the clock" in gaps, "sets its clock back" in gaps) == (reads_clock, reads_clock)
+    assert system.runner.driver.has_read_clock

@@ -13,9 +13,10 @@ from attrs import evolve
 
 from checker import Bounds, ObjectSystem, Unbounded, check
 from checker.model.source_lines import LineTracer
+from checker.objects.world.time_jumps import CLOCK_RESET_WARNING
 from checker.objects.world.write_faults import FIRST_START_GAP, SECOND_FAILURE_GAP
 from checker.pipes.program import failure_text
-from checker.traces.blame import blamed_lines, blamed_step, source_excerpts, waiting_lines
+from checker.traces.blame import blamed_lines, blamed_step, explained_excerpts, source_excerpts, waiting_lines
 from checker.traces.fitting import cut_line, wrap_line
 from checker.views.page_data import sourced_steps
 from checker.views.pages import add_pages
@@ -282,3 +283,68 @@ def test_a_panic_in_a_library_names_the_users_call_first(library, tmp_path):
     text = failure_text("panic", f"{tmp_path / library}:3 in Get\n{tmp_path}/src/main.go:7 in main")
 
     assert text == "panic (main.go:7 in main; raised at log.go:3 in Get)"
+
+
+def lines_under(words, report):
+    excerpts = explained_excerpts(report.violations[0].trace)
+    return [line.text for excerpt in excerpts if words in excerpt.heading for line in excerpt.lines]
+
+
+class Tickets:
+    def __init__(self, name, node):
+        self.disk = {"last": 0, "calls": 0}
+
+    def count(self, request):
+        self.disk["last"] += 1
+        self.disk["calls"] = 1
+        request.ok(int(self.disk["last"]))
+
+    def skip(self, request):
+        is_late = self.disk["last"] > 0
+        if is_late:
+            return
+        request.ok(1)
+
+
+def tickets_report(start):
+    service = Service(ObjectSystem(["a"], Tickets), UniqueIds(), start=start)
+    return check(service, strategy=Unbounded(runs=30, workers=1))
+
+
+def test_a_wrong_result_shows_the_line_whose_change_a_restart_has_lost():
+    assert 'self.disk["last"] += 1' in lines_under("lost a's disk['last']", tickets_report(Tickets.count))
+
+
+def test_a_wrong_result_shows_the_conditions_of_an_earlier_reply():
+    lines = lines_under("answered an earlier call", tickets_report(Tickets.skip))
+
+    assert lines == ['is_late = self.disk["last"] > 0', "if is_late:"]
+
+
+class AnswersOnce(Deaf):
+    has_seen = is_done = False
+
+    def receive(self, sender, message):
+        if message == "pong":
+            self.is_done = True
+        elif not self.has_seen:
+            self.has_seen = True
+            self.node.send(sender, "pong")
+
+
+def test_a_hang_shows_the_branch_that_ignores_a_retry():
+    nodes = ObjectSystem(["a", "b"], AnswersOnce, on_message=AnswersOnce.receive, events={"tick": Deaf.tick})
+    service = Service(
+        nodes, recovered=lambda nodes: nodes["a"].is_done or nodes["b"].is_done, timers=["tick"], faults_at=[]
+    )
+
+    report = check(service, strategy=Unbounded(runs=100, workers=1))
+
+    assert lines_under("`ping`", report) == ["elif not self.has_seen:"]
+
+
+def test_a_failure_warns_of_a_reset_clock_only_without_live_nodes():
+    report = evolve(ids_report(Ids.leak), not_explored=CLOCK_RESET_WARNING)
+    stepped = evolve(report, sampling=evolve(report.sampling, no_live_nodes="it copies states"))
+
+    assert ("warning" in str(report), "warning" in str(stepped)) == (False, True)

@@ -10,6 +10,7 @@ from checker.model.pickled import describe_pickled
 from checker.traces.hangs import hang_lines, idle_ranges
 from checker.traces.trace import FAULTS_END, FieldChange, SentMessage, StepKind, Trace, TraceStep, Violation
 from checker.views import render_text
+from checker.views.plain_words import plain_change, plain_events, plain_fold, plain_outcomes
 
 from .samples import two_leaders
 
@@ -25,7 +26,10 @@ def test_a_hang_folds_no_fault_operator_event_or_step_of_its_loop():
     trace = Trace("", ("a", "b"), {}, steps, Violation("recovers", "stuck", 12), {FAULTS_END: "1"}, loop=9)
 
     assert idle_ranges(trace) == [range(2, 5), range(7, 10)]
-    assert hang_lines(trace) == ["Faults: drop Ping a -> b (step 5)", "Lost earlier: Ack a -> b (sent in step 1)"]
+    assert hang_lines(trace) == [
+        "Faults: drop Ping a -> b (step 5)",
+        "Messages that the network lost: Ack a -> b (sent in step 1)",
+    ]
 
 
 def test_connections_are_folded_unless_they_change_a_field():
@@ -34,7 +38,7 @@ def test_connections_are_folded_unless_they_change_a_field():
     steps = local("ask", "connect to port 80", "end", "reset"), *quiet, reset
 
     assert render_text(Trace("", ("a", "b"), {}, steps, described=False), brief=True).splitlines()[-2:] == [
-        " ▸  connections, steps 2 to 3: 1 connect, 1 end",
+        " ▸  steps 2 to 3: connections open or close",
         " 4  reset a -> b  owner: a -> None",
     ]
 
@@ -72,7 +76,7 @@ def test_lost_messages_are_counted_also_between_healthy_nodes_and_if_they_are_se
     steps = first, again, TraceStep(StepKind.DELIVER, "deliver", "c", 2)
     trace = Trace("", ("a", "b", "c"), {}, steps, Violation("recovers", "stuck", 3), {FAULTS_END: "1", "waiting": "b"})
 
-    assert hang_lines(trace) == ["Lost earlier: Ping a -> b (sent in step 1); and 1 more"]
+    assert hang_lines(trace) == ["Messages that the network lost: Ping a -> b (sent in step 1); and 1 more"]
 
 
 def test_a_long_recovery_shows_one_step_of_each_kind():
@@ -86,3 +90,32 @@ def test_a_long_path_stays_whole():
     path = "folder/" * 20
 
     assert path in render_text(Trace("", ("a",), {}, (), about={"scenario": path}), width=80)
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "text"),
+    [
+        ("(<asyncio.locks.Ev… object [unset, waiters:1]>)", "()", "(…<Event not set, 1 waiting>) -> ()"),
+        ("<asyncio.locks.Lock object [locked]>", "[set]", "<locked> -> [set]"),
+        ("<TimerHandle when=6.5 ring()>", "<TimerHandle when=7.0 ring()>", "<timer ring()> rescheduled"),
+    ],
+)
+def test_objects_of_asyncio_have_short_texts(before, after, text):
+    assert plain_change(FieldChange("a", "x", before, after)) == f"x: {text}"
+
+
+def test_an_outcome_is_set_apart_from_its_reason():
+    assert plain_outcomes("at no node (a: unknown no lease)") == "at no node (a: outcome unknown, reason: no lease)"
+    assert plain_outcomes("reply a -> c1 failed (request 1)") == "reply a -> c1 failed (request 1)"
+
+
+def test_a_disk_fault_says_which_write_it_hits():
+    assert plain_events("power_failure after write 1 at b") == "b will lose power after its next disk write"
+
+
+def test_a_fold_says_what_it_counts():
+    steps = local("tick", "ping"), TraceStep(StepKind.DELIVER, "deliver", "b", 1), local("elapse 5ms")
+
+    text = plain_fold(Trace("", ("a", "b"), {}, steps), range(1, 4))
+
+    assert text == "steps 1 to 3: 1 tick event, 1 message delivered (ping), time passes"

@@ -432,7 +432,10 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
 
     def call_later(self, delay: float, callback: Any, *args: Any, context: Any = None) -> asyncio.TimerHandle:
         """Call *callback* after *delay* seconds."""
-        return self.call_at(self._now() + delay, callback, *args, context=context)
+        has_seen_time = self.node.has_seen_time
+        timer = self.call_at(self._now() + delay, callback, *args, context=context)
+        self.node.has_seen_time = has_seen_time  # these readings are the loop's own
+        return timer
 
     def call_at(self, when: float, callback: Any, *args: Any, context: Any = None) -> asyncio.TimerHandle:
         """Call *callback* when the search fires the timer, or in this step if it is due."""
