@@ -38,7 +38,7 @@ _UNTRIED: Final = re.compile(
 )
 _NAME_NOISE: Final = re.compile(r"^(?:property|feature) |(?<=write) \d+$")
 _PLAIN_NAMES: Final = {
-    "event restart": "restarts that keep unsynced writes",
+    "event restart": "restart without data loss",
     "event power_failure": "power failures",
 }
 _LESS_MEMORY: Final = "lower a --bound, or keep the states on disk with --spill FOLDER"
@@ -235,9 +235,8 @@ def _omissions(report: ReportFacts) -> Iterator[str]:
     if options:
         yield _counted(len(options), "disabled option")
     if unseen:
-        events = ", ".join(f"`{missed.name}`" for missed in unseen)
-        named = f"{events} events"
-        yield f"{named if len(unseen) <= MOST_NAMES else f'{len(unseen)} kinds of event'}, which no run had"
+        events = " or ".join(f"`{missed.name}`" for missed in unseen)
+        yield f"no {events} event ran" if len(unseen) <= MOST_NAMES else f"{len(unseen)} events never ran"
 
 
 def _checked(report: ReportFacts) -> list[str]:

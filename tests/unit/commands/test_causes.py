@@ -149,7 +149,7 @@ def test_the_replay_of_a_rejection_loop_is_short_and_quotes_the_rejection(call, 
 
     output = call("replay", "a.scenario")[1]
 
-    assert re.search(r"in on_append: .*grant=False", output) and "s2 ran" not in output
+    assert re.search(r"in on_append: .*grant=False", output) and not re.search(r"In step \d+, s2 ", output)
     assert len(re.findall("s1 lacks|s1 never", output)) == 1
     assert output.count("\n") < 120 and max(map(len, output.splitlines())) <= 120
 
