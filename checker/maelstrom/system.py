@@ -161,7 +161,7 @@ class MaelstromTest(Service):
 
     def not_explored(self) -> str | None:
         """Return the gaps of the nodes, and a warning if their code may hash a string."""
-        calls_hash = any("hash" in source.names for source in self.system.runner.control._sources)
+        calls_hash = "hash" in self.system.runner.control.names
         return "\n".join(filter(None, [super().not_explored(), _HASH_GAP if calls_hash else None])) or None
 
     def _fault_model(self) -> str:
