@@ -8,6 +8,8 @@ from pathlib import Path
 import pytest
 
 from checker import ObjectSystem, Unbounded, check
+from checker.errors import NondeterminismError
+from checker.runs.run import Found, Run
 from checker.simulation.portfolio import QUORUMS, TIMED
 from checker.workloads import Linearizable, Service, UniqueIds
 from tests.unit.workloads.test_service_recovery import Front, front_service, gossip
@@ -211,3 +213,16 @@ def test_a_fault_outlasts_a_polled_deadline_that_is_far_longer_than_any_timer():
     report = check(service, strategy=Unbounded(runs=300))
 
     assert [violation.property for violation in report.violations] == ["recovers"]
+
+
+def test_a_node_that_diverges_while_it_gets_a_seed_is_a_violation(monkeypatch):
+    def diverge(*_):
+        raise NondeterminismError("its replay differs")
+
+    run = Run.of(gossip(), live=False)
+    monkeypatch.setattr(run.nodes, "step", diverge)
+
+    with pytest.raises(Found, match="deterministic_step"):
+        run.set_environment("random seed 1")
+
+    assert [action.actor for action in run.actions()] == ["a"]
