@@ -66,7 +66,8 @@ def _read_suspended(thing: Any) -> Contents:
     held = [one for one in gc.get_referents(thing) if id(one) not in outside]
     if prefix == "cr" and thing.cr_await is not None and held[-1] is None:
         held.pop()  # the handled exception: None if it has ever caught one, and else missing
-    return Contents((code, frame.f_lasti, tuple(variables), *held))
+    # The order of `f_locals` depends on when it was read before, and a replay reads it less often.
+    return Contents((code, frame.f_lasti, tuple(sorted(variables)), *held))
 
 
 def _read_future(future: Any) -> Contents:
