@@ -177,13 +177,13 @@ def _suspects_of_result(trace: Trace, blamed: int, lines: list[PythonLine]) -> l
     if losses := _losses(trace, blamed):
         return [*losses, *found]
     changes = dict(islice(_earlier_changes(trace, blamed, [line for line in lines if not line.sets] or lines[:-1]), 1))
-    found += _explain(trace, f"changed a variable that step {blamed} reads for its reply", changes)
+    found += _explain(trace, f"changed {_variables_of(changes)} before step {blamed} replied", changes)
     senders = {sent.number: number for number, step in enumerate(trace.steps[: blamed - 1], 1) for sent in step.sent}
     ends = [step for step in trace.steps if step.message in senders and {"client_ok", "client_failed"} & {*step.marks}]
     for end in ends[-_MOST_SUSPECTS:]:
         number = senders[end.message or 0]
         conditions = _conditions(trace.steps[number - 1])[-_MOST_SUSPECTS:]
-        found += _explain(trace, f"answered an earlier call of {end.actor} after testing", {number: conditions})
+        found += _explain(trace, f"sent {end.actor} an earlier result, after it evaluated", {number: conditions})
     return found
 
 
@@ -350,6 +350,11 @@ def _earlier_changes(trace: Trace, last: int, readers: Sequence[PythonLine]) -> 
             yield number, [*writers, *users[-1:]]
 
 
+def _variables_of(steps: Mapping[int, Sequence[PythonLine]]) -> str:
+    names = dict.fromkeys(name for lines in steps.values() for line in lines for name in line.sets)
+    return " and ".join(f"`{name}`" for name in names)
+
+
 def _words(line: PythonLine) -> set[str]:
     return {*re.findall(r"\w+", line.text)}
 
@@ -382,8 +387,7 @@ def _suspects_of_hang(trace: Trace) -> list[Excerpt]:
     losses = _losses(trace, len(trace.steps))
     found = [*(losses or _lost_answer(trace)), *_ignored_message(trace)]
     if waits := waiting_lines(trace):
-        holder = {} if losses else _lines_of_holder(trace, waits)
-        return found + _explain(trace, "last changed a variable that it now waits for", holder)
+        return found + ([] if losses else _holder(trace, waits))
     calls = _lines_of_unanswered_call(trace)
     if found:  # a node that has passed the call on is then no suspect
         calls = {number: lines for number, lines in calls.items() if not trace.steps[number - 1].sent}
@@ -403,10 +407,14 @@ def _deliveries(trace: Trace) -> list[tuple[int, TraceStep, SentMessage]]:
 
 
 def _ignored_message(trace: Trace) -> list[Excerpt]:
-    """Return the branch at which a node last ignored a message of the recovery phase."""
+    """Return the branch at which a node last ignored a message of the recovery phase.
+
+    It is right to ignore a late one from before that phase, and a Raft ignores most responses to heartbeats.
+    """
+    recent = set() if trace.logs else {sent.number for step in trace.steps[trace.faults_end :] for sent in step.sent}
     for number, step, message in _deliveries(trace):
-        if number > (trace.faults_end or 0) and not (step.changes or step.sent or step.outputs):
-            action = f"ignored {_name_of(message)} from {message.source} after testing"
+        if message.number in recent and not (step.changes or step.sent or step.outputs):
+            action = f"ignored {_name_of(message)} from {message.source}, after it evaluated"
             return _explain(trace, action, {number: _conditions(step)[-1:]}) if _conditions(step) else []
     return []
 
@@ -428,17 +436,18 @@ def _name_of(message: SentMessage) -> str:
     return f"`{kind}`" if (kind := kind_of(message.text)) else "a message"
 
 
-def _lines_of_holder(trace: Trace, waits: Mapping[PythonLine, list[str]]) -> dict[int, list[PythonLine]]:
+def _holder(trace: Trace, waits: Mapping[PythonLine, list[str]]) -> list[Excerpt]:
     """Return the lines of the last step that has changed a variable for which its node *waits*, such as a lock."""
     for number, step in reversed([*enumerate(trace.steps, 1)]):
         names = {word for line, nodes in waits.items() if step.actor in nodes for word in _words(line)}
-        if any(change.name in names for change in step.changes):
-            lines = lines_of_step(step, with_sends=True)
+        if awaited := [change.name for change in step.changes if change.name in names]:
+            paths = {wait.path for wait in waits}
+            lines = [line for line in lines_of_step(step, with_sends=True) if line.sets or line.path in paths]
             ends = [*lines[-1:], *step.source().executed[-1:]]
             queues = {line.place for line in waits if any(change.name in _words(line) for change in step.changes)}
             if lines and queues.isdisjoint(line.place for line in ends):  # it has not just joined the queue
-                return {number: lines}
-    return {}
+                return _explain(trace, f"changed `{awaited[0]}`, which it now waits for, and ran", {number: lines})
+    return []
 
 
 def _suspects_in_loop(trace: Trace) -> list[Excerpt]:
@@ -452,7 +461,7 @@ def _suspects_in_loop(trace: Trace) -> list[Excerpt]:
     changes = islice(_earlier_changes(trace, last, lines.get(last, [])), 1)
     writers = {number: [line for line in earlier if line.sets] for number, earlier in changes if number not in lines}
     found = _explain(trace, "handled a message that keeps repeating", lines)
-    return found + _explain(trace, f"last changed a variable that step {last} reads", writers)
+    return found + _explain(trace, f"last changed {_variables_of(writers)} before step {last}", writers)
 
 
 def _lines_of_unanswered_call(trace: Trace) -> dict[int, list[PythonLine]]:

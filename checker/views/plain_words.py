@@ -33,6 +33,7 @@ def plain_change(change: FieldChange) -> str:
 
 
 def _plain_value(text: str) -> str:
+    text = re.sub(r" _(get|put)ters\[(\d+)\]", r" (\2 waiting in \1)", text)
     return _TIMER.sub(r"<\1timer", _PRIMITIVE.sub(_primitive_text, _CUT_NAME.sub("…", text)))
 
 

@@ -149,7 +149,7 @@ def _steps(table: _Table, folds: Mapping[range, str]) -> list[_Line]:
             table.remark("∞", f"from step {loop[0]} on, the steps above repeat earlier ones and change nothing")
         )
     elif trace.violation is not None and trace.loop is None and " rounds of delivering " in trace.violation.reason:
-        lines.append(table.remark("…", "only the first rounds are shown; the violation describes the last round"))
+        lines.append(table.remark("…", "the later steps are not shown; the first line says how the run ends"))
     return lines
 
 

@@ -68,6 +68,8 @@ class NumberedFuture(asyncio.Future[Any]):
         return self._number
 
     def __repr__(self) -> str:
+        if self.cancelled():
+            return "cancelled future"
         return f"future: {self._exception or self._result!r}" if self.done() else "pending future"
 
 
