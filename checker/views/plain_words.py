@@ -51,6 +51,7 @@ def plain_events(text: str) -> str:
     """Return *text* with its disk faults and the passing of time spelled out."""
     text = text.replace("loses changes of folders", "loses unsynced file creations, renames and deletions")
     text = re.sub(r"(\(|, )starts again(?=[,)])", r"\1goes down again during its start", text)
+    text = re.sub(r"^elapse (\S+)$", r"clock tick at \1", text)
     return _ARMING.sub(_arming_text, re.sub(r"^elapse (\d+)ms", r"\1 ms pass", text))
 
 

@@ -316,7 +316,7 @@ def test_a_wrong_result_shows_the_line_whose_change_a_restart_has_lost():
 
 
 def test_a_wrong_result_shows_the_conditions_of_an_earlier_reply():
-    lines = lines_under("answered an earlier call", tickets_report(Tickets.skip))
+    lines = lines_under("an earlier result", tickets_report(Tickets.skip))
 
     assert lines == ['is_late = self.disk["last"] > 0', "if is_late:"]
 

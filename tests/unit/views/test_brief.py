@@ -110,6 +110,7 @@ def test_an_outcome_is_set_apart_from_its_reason():
 
 
 def test_a_disk_fault_says_which_write_it_hits():
+    assert plain_events("elapse s1") == "clock tick at s1"
     assert plain_events("power_failure after write 1 at b") == "b will lose power after its next disk write"
 
 
