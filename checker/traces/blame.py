@@ -461,7 +461,7 @@ def _suspects_in_loop(trace: Trace) -> list[Excerpt]:
     changes = islice(_earlier_changes(trace, last, lines.get(last, [])), 1)
     writers = {number: [line for line in earlier if line.sets] for number, earlier in changes if number not in lines}
     found = _explain(trace, "handled a message that keeps repeating", lines)
-    return found + _explain(trace, f"last changed {_variables_of(writers)} before step {last}", writers)
+    return found + _explain(trace, f"changed {_variables_of(writers)} before step {last}", writers)
 
 
 def _lines_of_unanswered_call(trace: Trace) -> dict[int, list[PythonLine]]:
