@@ -31,7 +31,7 @@ MOST_SILENT_TIMERS: Final = 30  # until a node sends something
 
 
 @define(eq=False)
-class Exchange:
+class MessageFlow:
     """The `waiting` messages of an operation, and its `nodes` so far. Its first broadcast sets `excluded`."""
 
     waiting: list[Packet] = Factory(list)
@@ -51,7 +51,7 @@ class QuorumStrategy(RandomStrategy):
         self._requests, choice = guide.strategy(run), self.random.choice
         self._timers, self._prompt = [*sorted(guide.deadline_kinds), *guide.ticks], guide.prompt_kinds(run)
         self._resume_rate, self._timeout_rate = choice(RESUME_RATES), choice(TIMEOUT_RATES)
-        self._suspended: list[Exchange] = []
+        self._suspended: list[MessageFlow] = []
         self._coordinator = self._missed = -1  # of the last broadcast
 
     def sample_fault_phases(self) -> Sequence[int]:
@@ -67,7 +67,7 @@ class QuorumStrategy(RandomStrategy):
                 self._missed = -1
             if not self.chance(self._timeout_rate) and self._requests.request(self._timers):
                 self.work(self.run.moves[-1].actor)
-                self._continue(Exchange(), may_stop=self.chance(SUSPEND_RATE), retries=MOST_RETRIES)
+                self._continue(MessageFlow(), may_stop=self.chance(SUSPEND_RATE), retries=MOST_RETRIES)
             elif not self._take_over():
                 self._resume(self._suspended)
 
@@ -95,7 +95,7 @@ class QuorumStrategy(RandomStrategy):
         for attempt in range(self.random.randint(1, 3)):
             if not self._time_out(node):
                 return attempt > 0
-            self._continue(Exchange())
+            self._continue(MessageFlow())
         return True
 
     def _time_out(self, node: int) -> bool:
@@ -108,19 +108,19 @@ class QuorumStrategy(RandomStrategy):
                 break
         return True
 
-    def _rivals_of(self, sent: Sequence[Packet]) -> list[Exchange]:
+    def _rivals_of(self, sent: Sequence[Packet]) -> list[MessageFlow]:
         """Return the suspended operations that have only messages like *sent*, to the same nodes."""
         label, targets = self.run.rules.label, {packet.target for packet in sent}
         rivals = (rival for rival in self._suspended if targets == {packet.target for packet in rival.waiting})
         return [rival for rival in rivals if label(rival.waiting[0]) == label(sent[0])]
 
-    def _resume(self, operations: Sequence[Exchange]) -> None:
+    def _resume(self, operations: Sequence[MessageFlow]) -> None:
         if operations:
             self._suspended.remove(operation := self.random.choice(operations))
             operation.excluded = operation.excluded if self.chance(SAME_QUORUM_RATE) else None
             self._continue(operation)
 
-    def _continue(self, operation: Exchange, *, may_stop: bool = False, retries: int = 0) -> None:
+    def _continue(self, operation: MessageFlow, *, may_stop: bool = False, retries: int = 0) -> None:
         run, left = self.run, MOST_MESSAGES * len(self.actors)
         while left > 0:
             sent = self.shuffled(run.take_sent())
@@ -143,7 +143,7 @@ class QuorumStrategy(RandomStrategy):
         if operation.waiting:
             self._suspended.append(operation)
 
-    def _note(self, operation: Exchange, sent: Sequence[Packet]) -> bool:
+    def _note(self, operation: MessageFlow, sent: Sequence[Packet]) -> bool:
         """Add the messages *sent*, and check whether they are a broadcast. The first one excludes a minority."""
         operation.waiting += sent
         operation.nodes += {packet.source for packet in sent if packet.source in self.actors} - {*operation.nodes}
@@ -156,7 +156,7 @@ class QuorumStrategy(RandomStrategy):
             self._missed = others[0]
         return len(targets) > 1
 
-    def _deliver_one(self, operation: Exchange) -> bool:
+    def _deliver_one(self, operation: MessageFlow) -> bool:
         for packet in operation.waiting:
             if operation.held_type is not None and self.run.rules.label(packet) == operation.held_type:
                 continue

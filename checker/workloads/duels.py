@@ -11,7 +11,7 @@ from typing import Final
 from checker.runs.run import Run
 from checker.simulation import NO_BOUND
 from checker.simulation.portfolio import QUORUMS, RunPortfolio
-from checker.simulation.quorums import MOST_RETRIES, Exchange, QuorumStrategy
+from checker.simulation.quorums import MOST_RETRIES, MessageFlow, QuorumStrategy
 from checker.simulation.variants import SimulationConfig
 from checker.workloads.clients import OK, ClientReply
 from checker.workloads.guide import ServiceGuide, ServiceStrategy
@@ -65,13 +65,13 @@ class DuelStrategy(QuorumStrategy):
             if self._write_without_faults():
                 self._duel()
 
-    def _call(self, templates: list[Operation], node: int) -> Exchange | None:
+    def _call(self, templates: list[Operation], node: int) -> MessageFlow | None:
         """Call one of *templates* at *node*, or elsewhere if it refuses."""
         self.run.take_sent()
         if not self._requests.call(self.random.choice(templates), node) or self.run.moves[-1].actor not in self.actors:
             return None
         self.work(server := self.run.moves[-1].actor)
-        return Exchange(nodes=[server])
+        return MessageFlow(nodes=[server])
 
     def _write_without_faults(self) -> bool:
         """Let a write reach all nodes, and note its messages. It may need an election first."""
@@ -87,7 +87,7 @@ class DuelStrategy(QuorumStrategy):
                     self._types = sorted({run.rules.label(move) for move in arrived if move.actor in self.actors})
                     return bool(self._types)
             if self._time_out(self.random.choice(self.actors)):
-                self._continue(Exchange(excluded=()))
+                self._continue(MessageFlow(excluded=()))
         return False
 
     def _front(self) -> int:
@@ -111,7 +111,7 @@ class DuelStrategy(QuorumStrategy):
             if has_failover:
                 self._fail_over(node, other)
             self._missed = node
-        rival = self._call(self._reads if self.chance(READING_RIVAL_RATE) else self._writes, other) or Exchange()
+        rival = self._call(self._reads if self.chance(READING_RIVAL_RATE) else self._writes, other) or MessageFlow()
         rival.held_type = choice((stop, None))
         self._continue(rival, retries=0 if rival.held_type else MOST_RETRIES)
         if self.chance(RESTART_RATE):
@@ -127,7 +127,7 @@ class DuelStrategy(QuorumStrategy):
             self._fail_over(other, choice([peer for peer in self.actors if peer != other] or [other]))
         self._read_everywhere(other)
 
-    def _deliver_in_part(self, write: Exchange) -> None:
+    def _deliver_in_part(self, write: MessageFlow) -> None:
         """Let one of the held messages arrive, if possible the one that its sender has sent to itself."""
         held = [packet for packet in write.waiting if self.run.rules.label(packet) == write.held_type]
         for packet in sorted(held, key=lambda packet: packet.source != packet.target)[:1]:
@@ -139,26 +139,26 @@ class DuelStrategy(QuorumStrategy):
         """Let *successor* time out without *absent*, after the nodes that take no calls, such as a lock server."""
         for node in (*(node for node in self.actors if node not in self._fronts), successor, successor):
             if self._time_out(node):
-                self._continue(Exchange(excluded=[absent]))
+                self._continue(MessageFlow(excluded=[absent]))
 
     def _restart(self, node: int) -> None:
         self.run.fire(node, "crash")
         if any(self.run.fire(node, kind) for kind in self.shuffled(("restart", "power_failure"))):
             self.work(node)
-            self._continue(Exchange(excluded=()))
+            self._continue(MessageFlow(excluded=()))
 
-    def _end(self, write: Exchange, node: int) -> None:
+    def _end(self, write: MessageFlow, node: int) -> None:
         """Let the stopped *write* at *node* go on, send its messages again, give up, or stay as it is."""
         match self.random.choice(("go on", "go on", "resend", "give up", "stay", "stay")):
             case "go on":
                 write.held_type = None
                 self._continue(write)
             case "resend":
-                self._continue(Exchange(nodes=[node], excluded=write.excluded), retries=MOST_RETRIES)
+                self._continue(MessageFlow(nodes=[node], excluded=write.excluded), retries=MOST_RETRIES)
             case "give up":
                 for _ in range(2 * MOST_RETRIES):
                     self._time_out(node)
-                    self._continue(Exchange(excluded=self.actors))
+                    self._continue(MessageFlow(excluded=self.actors))
 
     def _read_everywhere(self, last_writer: int) -> None:
         """Read at each node with a bare majority. The first reads do without *last_writer*, which knows the most."""

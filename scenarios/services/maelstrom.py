@@ -110,7 +110,11 @@ class MaelstromDialect(ServiceDialect):
     """A Maelstrom test with its clients and services."""
 
     cluster_class = MaelstromCluster
-    handlers = {**ServiceDialect.handlers, tree.ElapseFor: elapse, ServiceRecovers: read_finally}  # noqa: RUF012
+    handlers = {  # noqa: RUF012  # the base class says that it is a class variable
+        **ServiceDialect.handlers,
+        tree.ElapseFor: elapse,
+        ServiceRecovers: read_finally,
+    }
 
     def begin(self, run: ScenarioRun[MaelstromCluster]) -> None:
         """Initialise the nodes."""
