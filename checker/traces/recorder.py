@@ -95,7 +95,7 @@ class Recorder:
         self._changes: dict[int, tuple[State, State | None]] = {}  # by step, until its commands are described
         self._last_applied = 0
         self._describe_own = hook(system, "describe_own_state")
-        self._lazy_source = LazyWaits if _is_program(_innermost(system)) else LazySource
+        self._lazy_source = LazyWaits if _is_program(innermost_system(system)) else LazySource
 
     def step(
         self,
@@ -176,7 +176,8 @@ class Recorder:
                 self.steps[number], self._last_applied = evolve(step, applied=new), new[-1].index
 
 
-def _innermost(system: Any) -> Any:  # Any: a `System` with its optional members
+def innermost_system(system: Any) -> Any:  # Any: a `System` with its optional members
+    """Return the system inside all adapters and services around it."""
     while (wrapped := hook(system, "system")) is not None:
         system = wrapped
     return system
@@ -188,7 +189,7 @@ def _is_program(system: System) -> bool:
 
 def _source_of(system: System, actor: ActorId, before: State, event: Any, result: Step | str) -> StepSource:
     """Take a step again, and return the user's lines in it. A step that has raised may have hung, so it is spared."""
-    innermost = _innermost(system)
+    innermost = innermost_system(system)
     if isinstance(result, str):
         return StepSource()
     tracer = LineTracer()

@@ -25,6 +25,7 @@ from attrs import frozen
 
 from checker.model.abilities import hook
 from checker.model.step_runner import NOT_USER_CODE
+from checker.traces.recorder import innermost_system
 from scenarios.language import terms, tree
 from scenarios.language.loaded import Instance
 from scenarios.language.vocabulary import CONSTANTS, Vocabulary
@@ -150,8 +151,7 @@ class _KnownWords:
         places = tuple(f"{folder}/" for folder in self._folders)
         files = [getattr(module, "__dict__", {}).get("__file__") for module in list(sys.modules.values())]
         own = [one for one in files if isinstance(one, str) and one.startswith(places) and one.endswith(".py")]
-        if sources := sys.modules.get("checker.objects.ground.sources"):  # its package is slow to import
-            own += sources.program_files()
+        own += hook(innermost_system(self._cluster.system), "_program_files", set)()
         paths = [Path(one) for one in own if not one.startswith(NOT_USER_CODE) and Path(one).is_file()]
         found = [_words_in(path, path.stat().st_mtime_ns) for path in paths]
         return {is_name: frozenset().union(*(one[is_name] for one in found)) for is_name in (False, True) if found}

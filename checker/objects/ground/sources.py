@@ -68,11 +68,6 @@ def source_named(module_name: object) -> SourceFile | None:
     return _BY_NAME.get(_identity(module_name))
 
 
-def program_files() -> set[str]:
-    """Return the paths of all files that programs have executed."""
-    return {source.path for source in _BY_NAME.values()}
-
-
 def is_copy(kind: type) -> bool:
     """Check whether the process of a program has defined a class."""
     return _identity(kind.__module__) in _BY_NAME

@@ -101,7 +101,7 @@ class Control:
         self._outer: list[Any] = []
         self._process: NodeProcess | None = None  # that is entered
         self._streams: tuple[Any, Any, Any] = sys.stdin, sys.stdout, sys.stderr  # of a node that has replaced none
-        self._sources: set[SourceFile] = set()
+        self.sources: set[SourceFile] = set()
         self.loan = timed_waits()  # a runtime with threads has a larger one
 
     def use_loan(self, loan: Loan) -> None:
@@ -117,12 +117,12 @@ class Control:
     @property
     def names(self) -> set[str]:
         """Return the names in the code of the handlers and of the programs."""
-        return self.finder.names.union(*(source.names for source in self._sources))
+        return self.finder.names.union(*(source.names for source in self.sources))
 
     def named_environment(self) -> set[str]:
         """Return those of `clock` and `random` that the code may read."""
         names = self.names
-        packages = self.finder.foreign.union(*(source.packages for source in self._sources))
+        packages = self.finder.foreign.union(*(source.packages for source in self.sources))
         has_clock = not CLOCK_NAMES.isdisjoint(names) or not packages.isdisjoint(("time", "datetime"))
         has_random = "random" in names or not packages.isdisjoint(("random", "secrets"))
         return {name for name, is_named in (("clock", has_clock), ("random", has_random)) if is_named}
@@ -263,8 +263,8 @@ class Control:
 
     def add_source(self, source: SourceFile) -> None:
         """Take note of a file that the running program is about to execute."""
-        if source not in self._sources:
-            self._sources.add(source)
+        if source not in self.sources:
+            self.sources.add(source)
             with outside():
                 self._survey(name for name in source.packages if getattr(sys.modules.get(name), "__file__", None))
             for code in codes_in(source.code):

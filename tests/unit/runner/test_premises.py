@@ -1,6 +1,7 @@
 """A false `premise` makes a scenario "not exercised", in every output, and hides no violated property."""
 
 import json
+from contextlib import chdir
 
 import pytest
 from click.testing import CliRunner
@@ -239,3 +240,18 @@ def _cluster(names, term):
 
 
 with_first_terms = RaftAdapter(_cluster, server=small_raft.server, settings={"term": [0, 7]})
+
+
+def test_only_a_systems_own_programs_count_as_its_code(result_of, tmp_path):
+    (tmp_path / "lamp.py").write_text('import time\nstate, OFF = "on", "dark"\ntime.sleep(1)\n')
+    (tmp_path / "lamps.py").write_text(
+        "from checker import ObjectSystem\n"
+        'system = ObjectSystem(["a"], lambda _, node: node.run_program("python lamp.py"))\n'
+    )
+    own = result_of("system: lamps:system\nexpect a.state != darrk")
+    (tmp_path / "other").mkdir()
+    with chdir(tmp_path / "other"):
+        later = result_of(f"{DISPATCHER}expect count(Job) == 0")
+
+    assert "did you mean `dark`?" in own.warnings[0].message
+    assert ["took no step" in warning.message for warning in later.warnings] == [True]
