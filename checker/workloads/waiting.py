@@ -6,6 +6,7 @@ of any node, or until one node has had `MOST_TIMERS`. So a wait is long compared
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterable, Iterator
 from random import Random
 from typing import Final
@@ -15,7 +16,7 @@ from checker.runs.clock import PERIOD_MS, Condition, NodeTimers, VirtualClock
 from checker.runs.run import MOST_MESSAGES, Run
 from checker.simulation.guide import Inconclusive
 from checker.workloads.backlog import is_shrinking, sizes_in
-from checker.workloads.service import Service
+from checker.workloads.service import LONGEST_TICK_S, Service
 
 HASTY_ROUNDS, HASTY_STEPS = 12, 200
 MOST_TIMERS: Final = 10
@@ -48,9 +49,12 @@ class ServiceClock(VirtualClock):
     """The clock of *service*. *fire* tries a local event at a node.
 
     tick_ms: the longest round of a service with ticks, if it has one.
+    rare_ms: if its code also reads the clock, a round does not wait for a timer that is further away than this. An
+        hour between two ticks would end a timeout that each tick restarts.
     """
 
     tick_ms: int | None = None
+    rare_ms: float = math.inf
 
     def __init__(
         self,
@@ -63,7 +67,7 @@ class ServiceClock(VirtualClock):
         super().__init__(settle, timers=timers, tick=self._fire_ticks)
         self._service, self.timers, self._random, self._fire, self._fails_calls = service, timers, random, fire, False
         self.is_polled = "clock" in timers.run.rules.named_environment
-        self.has_ticks = bool({*service.timers} - {*service._deadline_kinds, FAIL_CALL})
+        self.has_ticks = service._has_ticks
 
     def _fire_ticks(self, _number: int) -> Iterator[bool]:
         def is_due(kind: str) -> bool:
@@ -85,10 +89,13 @@ class ServiceClock(VirtualClock):
         fired.clear()
         if not self.advance(0, lambda: until() or fired.total() > MOST_MOVES_PER_NODE):
             most = min(MOST_TIMERS, number + 1)
-            length_ms = max(self.timers.remaining_ms(), default=0)
+            rare_ms = self.rare_ms if self.has_ticks and self.is_polled else math.inf
+            length_ms = max((left_ms for left_ms in self.timers.remaining_ms() if left_ms <= rare_ms), default=0)
             if self.has_ticks and self.tick_ms is not None:
                 length_ms = min(length_ms, self.tick_ms)
-            elif self.has_ticks and self.is_polled and number // 10 % 2:  # or an hourly timer sets the period of ticks
+            elif (
+                self.has_ticks and self.is_polled and number // 10 % 2
+            ):  # or the longest timer sets the period of ticks
                 length_ms = min(length_ms, PERIOD_MS << number % 10)
             if length_ms:
                 self.advance(length_ms, lambda: until() or max(fired.values(), default=0) >= most)
@@ -106,6 +113,7 @@ class ServiceWaits:
     def __init__(self, service: Service, run: Run, random: Random, *, is_hasty: bool) -> None:
         self._service, self._run, self._is_hasty = service, run, is_hasty
         self.clock = ServiceClock(service, NodeTimers(run, service._deadline_kinds), random, self.settle, run.fire)
+        self.clock.rare_ms = LONGEST_TICK_S * 1000
         self.busy_since: int | None = None
         self._settled_steps, self.jumped_ms, self.has_skipped_timers = -1, 0, False
         self.late_results: set[int] = set()

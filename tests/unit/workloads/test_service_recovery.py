@@ -286,6 +286,25 @@ def test_a_jump_to_a_rare_timer_does_not_hide_a_timeout_that_a_timer_restarts():
     assert recover(service_of(make, UniqueIds(), recovery_rounds=40))[0] == "generate"
 
 
+@pytest.mark.parametrize("period_s", [45, 3600])
+@pytest.mark.parametrize(("kind", "demand"), [(RenewedLease, "generate"), (TickedLease, None)])
+def test_a_round_up_to_a_rare_timer_does_not_hide_a_timeout_that_each_tick_restarts(kind, demand, period_s):
+    def sweep():
+        asyncio.get_running_loop().call_later(period_s, sweep)
+
+    system = service_of(lambda *_: sweep() or kind(), UniqueIds(), events=["tick"]).system
+
+    assert recover(Service(system, UniqueIds(), start=kind.start, faults_at=[]))[0] == demand
+
+
+def test_a_service_with_ticks_and_timers_warns_of_the_unknown_period():
+    system = batches(sweeps=True).system
+    both, ticks = (Service(system, UniqueIds(), start=Batches.start, timers=timers) for timers in (None, ["tick"]))
+
+    assert "ticks came up to 10 s apart" in both.not_explored()
+    assert "ticks came" not in (ticks.not_explored() or "")
+
+
 class Damping:
     """Serves after 30 s in which no two ticks were 2 s apart."""
 
