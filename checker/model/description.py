@@ -24,6 +24,7 @@ from raftframe.values import fields_shown, has_generated_text
 ABSENT: Final = "absent"
 MAX_TEXT: Final = 60  # characters of one value
 _WHOLE: Final = 24  # shorter collections are shown whole, although only a part of them differs
+_LONGEST_WHOLE: Final = 1_000  # characters that a trace keeps for its report
 _DEEPEST: Final = 8
 _MOST_PARTS: Final = 10_000
 _WORD: Final = re.compile(r"[^\W\d][\w.-]*")
@@ -54,14 +55,15 @@ def show(thing: object) -> str:
 class Description:
     """A value as a text. `parts` has the fields of an object and the items of a dict, by the way to them: `.next`.
 
-    `wait_s` is the time until a moment of virtual time. A global variable is a part only while it differs from its
-    `initial` value.
+    `wait_s` is the time until a moment of virtual time, on the `clock` of this name. A global variable is a part only
+    while it differs from its `initial` value.
     """
 
     text: str
     parts: Mapping[str, Description] = field(factory=dict)
     wait_s: float | None = None
     initial: Description | None = field(default=None, eq=False)
+    clock: str = field(default="", eq=False)
 
     def fields(self, longest: int = MAX_TEXT) -> dict[str, str]:
         """Return the text of each part by its name; without parts, the single field `state`."""
@@ -160,10 +162,10 @@ def differences(before: Description, after: Description, path: str = "") -> Iter
     short = max(len(before.text), len(after.text)) <= _WHOLE
     same_parts = before.parts.keys() == after.parts.keys()
     if path and (not before.parts or not after.parts or (short and not same_parts)):
-        yield path, *_shorten_both(before.text, after.text)
+        yield path, *_value_texts(before, after)
         return
     if not before.parts and not after.parts:
-        yield "state", *_shorten_both(before.text, after.text)
+        yield "state", *_value_texts(before, after)
     for name, part in {**before.parts, **after.parts}.items():
         absent = part.initial or Description(ABSENT)
         way = path + name if path else _as_field(name)
@@ -183,7 +185,28 @@ def shorten(text: str, longest: int = MAX_TEXT) -> str:
     return f"{text[: longest - 1 - end]}…{text[-end:]}"
 
 
-def _shorten_both(one: str, other: str) -> tuple[str, str]:
+class ValueText(str):
+    """The short text of a value, as traces store it. A report abbreviates the `whole` text in its own way."""
+
+    whole: str
+
+
+def _value_texts(before: Description, after: Description) -> tuple[str, str]:
+    old, new = shorten_both(before.text, after.text)
+    if max(len(before.text), len(after.text)) > _LONGEST_WHOLE:
+        return old, new
+    return _with_whole(old, before), _with_whole(new, after)
+
+
+def _with_whole(short: str, value: Description) -> str:
+    if short == value.text and not value.clock:
+        return short
+    text = ValueText(short)
+    text.whole = f"{value.text} on the {value.clock}" if value.clock else value.text
+    return text
+
+
+def shorten_both(one: str, other: str) -> tuple[str, str]:
     """Return both texts. If one is too long, leave out the beginning that they have in common."""
     if max(len(one), len(other)) <= MAX_TEXT:
         return one, other
@@ -257,7 +280,8 @@ class _Describer:
             return Description(f"{type(thing).__name__}({text})", parts)
         if isinstance(thing, tuple | list | set | frozenset | deque):
             return self._collection(thing, [self.describe(one, inner, False) for one in thing])
-        return Description(_text_of_atom(thing), wait_s=_wait_of(thing))
+        wait_s = _wait_of(thing)
+        return Description(_text_of_atom(thing), wait_s=wait_s, clock="" if wait_s is None else thing.clock_name)
 
     def _collection(self, thing: Any, items: list[Description]) -> Description:
         """Describe a collection. It has parts only if its items have."""

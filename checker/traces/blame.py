@@ -23,6 +23,7 @@ from checker.model.write_faults import CRASHED_IN_WRITE
 from checker.traces.trace import SCRIPT, FieldChange, SentMessage, StepKind, Trace, TraceStep, Violation
 
 MOST_LINES: Final = 3
+SHORT_RUN: Final = 40  # steps; reports and pages repeat each step of such a run, to name its lines
 _HANDLER_LINES: Final = 4
 _MOST_REPEATED_STEPS: Final = 8  # in a search for earlier changes; each can cost a replay of its node
 _MOST_SUSPECTS: Final = 2  # of each kind: lost fields, earlier replies, and the conditions of one step
@@ -158,7 +159,7 @@ def _suspects(trace: Trace) -> list[Excerpt]:
         found += _explain(trace, "cast its first vote", _lines_of_first_vote(trace, blamed))
     else:
         found = _explain(trace, "made the check fail here", {blamed: _with_resumed_wait(trace, blamed, lines)})
-        found += _explain(trace, "made its last change before the failure", _lines_of_other_node(trace, violation))
+        found += _explain(trace, "last changed its own state", _lines_of_other_node(trace, violation))
         return [*_with_storing_lines(trace, found), *_losses(trace, blamed - 1)]
     return [*_with_storing_lines(trace, found)]
 
@@ -177,13 +178,13 @@ def _suspects_of_result(trace: Trace, blamed: int, lines: list[PythonLine]) -> l
     if losses := _losses(trace, blamed):
         return [*losses, *found]
     changes = dict(islice(_earlier_changes(trace, blamed, [line for line in lines if not line.sets] or lines[:-1]), 1))
-    found += _explain(trace, f"changed {_variables_of(changes)} before step {blamed} replied", changes)
+    found += _explain(trace, f"set {_variables_of(changes)}, which the reply in step {blamed} uses", changes)
     senders = {sent.number: number for number, step in enumerate(trace.steps[: blamed - 1], 1) for sent in step.sent}
     ends = [step for step in trace.steps if step.message in senders and {"client_ok", "client_failed"} & {*step.marks}]
     for end in ends[-_MOST_SUSPECTS:]:
         number = senders[end.message or 0]
         conditions = _conditions(trace.steps[number - 1])[-_MOST_SUSPECTS:]
-        found += _explain(trace, f"sent {end.actor} an earlier result, after it evaluated", {number: conditions})
+        found += _explain(trace, f"answered an earlier call of {end.actor}, after these checks", {number: conditions})
     return found
 
 
@@ -247,16 +248,32 @@ def _writers_of(step: TraceStep, change: FieldChange) -> list[PythonLine]:
     return (writers or [line for line in source.effects if {*names} & {*line.sets}])[-1:]
 
 
+def line_of_change(step: TraceStep, change: FieldChange) -> PythonLine | None:
+    """Return the line of *step* that made *change*, unless other items of the same variable have changed too."""
+    variable = _variable_of(change)
+    if sum(_variable_of(other) == variable for other in step.changes) > 1:
+        return None
+    return next((line for line in step.source().effects if variable in line.sets), None)
+
+
+def _variable_of(change: FieldChange) -> str:
+    return re.sub(r"\[.*\]", "", change.field).rpartition(".")[2]
+
+
 def _with_inputs(step: TraceStep, line: PythonLine) -> list[PythonLine]:
-    """Return *line* after its `if`, and after the nearest assignment in *step* to a local variable that it reads."""
+    """Return *line* after its `if`, each after the nearest assignment in *step* to a local variable that it reads."""
+    condition = None if _is_condition(line) else line.condition()
+    parts = [part for reader in (condition, line) if reader for part in (*_assignments_for(step, reader)[-1:], reader)]
+    return sorted(dict.fromkeys(parts), key=lambda part: part.number)
+
+
+def _assignments_for(step: TraceStep, line: PythonLine) -> list[PythonLine]:
     names = {*re.findall(r"(?<![\w.\"'])\w+\b(?![.(=])", line.text)}
-    assignments = [
+    return [
         other
         for other in step.source().executed
         if _precedes(other, line) and (match := _ASSIGNMENT.match(other.text)) and names & {*match[1].split(", ")}
     ]
-    condition = None if _is_condition(line) else line.condition()
-    return sorted(filter(None, (*assignments[-1:], condition, line)), key=lambda part: part.number)
 
 
 def _is_condition(line: PythonLine) -> bool:
@@ -347,7 +364,8 @@ def _earlier_changes(trace: Trace, last: int, readers: Sequence[PythonLine]) -> 
         if writers := [line for line in source.effects if names & {*line.sets} and line.place not in places][-2:]:
             changed = names & {name for line in writers for name in line.sets}
             users = [line for line in source.executed if changed & _words(line) and line.place not in places]
-            yield number, [*writers, *users[-1:]]
+            used = [evolve(line, sets=tuple(name for name in line.sets if name in names)) for line in writers]
+            yield number, [*used, *users[-1:]]
 
 
 def _variables_of(steps: Mapping[int, Sequence[PythonLine]]) -> str:
@@ -414,7 +432,7 @@ def _ignored_message(trace: Trace) -> list[Excerpt]:
     recent = set() if trace.logs else {sent.number for step in trace.steps[trace.faults_end :] for sent in step.sent}
     for number, step, message in _deliveries(trace):
         if message.number in recent and not (step.changes or step.sent or step.outputs):
-            action = f"ignored {_name_of(message)} from {message.source}, after it evaluated"
+            action = f"received {_name_of(message)} from {message.source}, and did nothing after this check"
             return _explain(trace, action, {number: _conditions(step)[-1:]}) if _conditions(step) else []
     return []
 
@@ -427,7 +445,7 @@ def _lost_answer(trace: Trace) -> list[Excerpt]:
         for answer in step.sent:
             is_lost = number <= (trace.faults_end or 0) and (answer.source, answer.target, answer.text) not in arrived
             if is_lost and answer.target == message.source and (lines := _conditions(step)[:_MOST_SUSPECTS]):
-                action = f"answered {_name_of(message)}, but the answer was lost; a retry faces these conditions"
+                action = f"answered {_name_of(message)}, but the network lost the answer. The handler checks"
                 return _explain(trace, action, {number: lines})
     return []
 
@@ -446,7 +464,9 @@ def _holder(trace: Trace, waits: Mapping[PythonLine, list[str]]) -> list[Excerpt
             ends = [*lines[-1:], *step.source().executed[-1:]]
             queues = {line.place for line in waits if any(change.name in _words(line) for change in step.changes)}
             if lines and queues.isdisjoint(line.place for line in ends):  # it has not just joined the queue
-                return _explain(trace, f"changed `{awaited[0]}`, which it now waits for, and ran", {number: lines})
+                return _explain(
+                    trace, f"changed `{awaited[0]}`, on which it blocks later. That step ran", {number: lines}
+                )
     return []
 
 
@@ -461,7 +481,7 @@ def _suspects_in_loop(trace: Trace) -> list[Excerpt]:
     changes = islice(_earlier_changes(trace, last, lines.get(last, [])), 1)
     writers = {number: [line for line in earlier if line.sets] for number, earlier in changes if number not in lines}
     found = _explain(trace, "handled a message that keeps repeating", lines)
-    return found + _explain(trace, f"changed {_variables_of(writers)} before step {last}", writers)
+    return found + _explain(trace, f"set {_variables_of(writers)}, which step {last} uses", writers)
 
 
 def _lines_of_unanswered_call(trace: Trace) -> dict[int, list[PythonLine]]:

@@ -61,7 +61,8 @@ def first_departure(trace: Trace, *, quotes_rule: bool = False) -> tuple[str, ..
                 f"  rule: {rule.reference}",
             )
             return tuple(map(one_line, texts))
-        return () if is_stated else (one_line(f"{start} {rule.here} [broken rule: {rule.name}]"),)
+        text, count = re.subn(r" \((§[\d.]+)\)$", r" (Raft \1, ", rule.here)
+        return () if is_stated else (one_line(f"{start} {text}{'' if count else ' ('}checked as `{rule.name}`)"),)
     (here, there), actor = contrast(departure), trace.steps[number - 1].actor
     lines = f"{start} {actor} differs from {name}", f"  {'here:':{len(name) + 1}} {here}", f"  {name}: {there}"
     return tuple(map(one_line, lines))

@@ -48,7 +48,7 @@ from attrs import define, field
 from checker.model.message_text import kind_of
 from checker.model.pickled import describe_pickled
 from checker.model.tracebacks import details_of
-from checker.traces.blame import looping_steps, source_excerpts
+from checker.traces.blame import SHORT_RUN, looping_steps, source_excerpts
 from checker.traces.hangs import idle_ranges
 from checker.traces.lines import message_line, one_line
 from checker.traces.log_changes import LogChange
@@ -58,7 +58,6 @@ from checker.views.columns import Fields
 from checker.views.diagram import Diagram, DrawnStep
 
 _BYTES: Final = re.compile(r"\bb'(?:\\.|[^'\\])*'")
-_SHORT_RUN: Final = 40  # steps
 _MOST_SOURCE_LINES: Final = 10
 _NOTHING: Final = ActorLog()
 
@@ -80,7 +79,7 @@ def sourced_steps(trace: Trace) -> dict[int, list[tuple[str, str]]]:
         return {}
     excerpts, last, lines = source_excerpts(trace.stuck or trace), trace.violation.step, {}
     for number, step in enumerate(trace.steps, 1):
-        if number in (*excerpts, last) or len(trace.steps) <= _SHORT_RUN:
+        if number in (*excerpts, last) or len(trace.steps) <= SHORT_RUN:
             source = step.source()
             chosen = [part for line in source.effects or source.returns[-1:] for part in (line.caller, line) if part]
             parts = (part for line in chosen[:_MOST_SOURCE_LINES] for part in (line.condition(), line) if part)

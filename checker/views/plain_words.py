@@ -6,9 +6,12 @@ The trace itself keeps its texts, since files store them and scenarios match the
 from __future__ import annotations
 
 import re
+import sys
 from collections import Counter
+from functools import partial
 from typing import Final
 
+from checker.model.description import shorten_both
 from checker.model.message_text import kind_of
 from checker.model.write_faults import CRASHED_IN_WRITE, WRITE_FAILED
 from checker.traces.hangs import messages_of
@@ -21,24 +24,68 @@ _CUT_NAME: Final = re.compile(r"<(?:asyncio[\w. ]*|[\w.]*(?=…[\w.]* object \[)
 _TIMER: Final = re.compile(r"<TimerHandle (cancelled )?when=[\d.]+")
 _ARMING: Final = re.compile(r"\b(?:(crash|power_failure) after write (\d+)|fail write(?: (\d+))?) at ([^\s;]+)")
 _OUTCOME: Final = re.compile(r"(=> |^reply \S+ -> \S+ |(?:no node \(|; )[^\s:]+: )(unknown|failed) (?!\(request|id=)")
+_LONGEST_VALUE: Final = 80  # characters
+_STRING: Final = r""" '(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*" """.strip()
+_VALUE_TEXTS: Final = (  # the groups of a pattern count from 2
+    (r"<bound method OperationRequest\.\w+ of <[^<>]* id=(\d+)>>", r"<callback of request \2>"),
+    (r"<function [\w.]+\.<locals>\.<?(\w+)>?>", r"<function \2>"),
+    (r"Queue maxsize=0\b", "Queue"),
+    (r" _queue=(?=\[)", " "),
+    (r" _(get|put)ters\[(\d+)\]", r" (\3 waiting in \2)"),
+    (r" tasks=(\d+)>", r" unfinished_tasks=\2>"),
+    (r"\bnow\+(\d[\d.e+]*) s\b", r"\2 s from now"),
+    (r"\bnow-(\d[\d.e+]*) s\b", r"\2 s ago"),
+)
 MARKS: Final = {CRASHED_IN_WRITE: "went down at that disk write, and restarted", WRITE_FAILED: "a disk write failed"}
 
 
 def plain_change(change: FieldChange) -> str:
-    """Return *change* with short texts for asyncio's locks, events and timers."""
-    before, after = _plain_value(change.before), _plain_value(change.after)
+    """Return *change* with short texts for moments, callbacks and asyncio's objects."""
+    before, after = (_plain_value(getattr(text, "whole", text)) for text in (change.before, change.after))
     if before == after and _TIMER.search(change.after):
         return one_line(f"{change.field}: {after} rescheduled")
+    if before == after:  # a part that is left out has changed
+        return one_line(str(change))
+    if hasattr(change.before, "whole") or hasattr(change.after, "whole"):
+        before, after = _abbreviate(before, after)
     return one_line(f"{change.field}: {before} -> {after}")
 
 
+def _abbreviate(before: str, after: str) -> tuple[str, str]:
+    """Leave out the innermost collections until both texts are short. If the difference is there, cut the texts."""
+    for depth in (sys.maxsize, 3, 2, 1):
+        old, new = _outline(before, depth), _outline(after, depth)
+        if old != new and max(len(old), len(new)) <= _LONGEST_VALUE:
+            return old, new
+    return shorten_both(before, after)
+
+
+def _outline(text: str, most_depth: int) -> str:
+    """Return *text* with `…` for the contents of all brackets that are nested deeper than *most_depth*."""
+    kept, depth = [], 0
+    for token in re.findall(rf"{_STRING}|.", text, re.DOTALL):
+        depth -= token in ")]}"
+        if depth <= most_depth:
+            kept.append(token)
+        elif kept[-1] != "…":
+            kept.append("…")
+        depth += token in "([{"
+    return "".join(kept)
+
+
 def _plain_value(text: str) -> str:
-    text = re.sub(r" _(get|put)ters\[(\d+)\]", r" (\2 waiting in \1)", text)
+    for pattern, replacement in _VALUE_TEXTS:
+        text = re.sub(f"{_STRING}|({pattern})", partial(_outside_of_strings, replacement), text)
     return _TIMER.sub(r"<\1timer", _PRIMITIVE.sub(_primitive_text, _CUT_NAME.sub("…", text)))
+
+
+def _outside_of_strings(replacement: str, match: re.Match[str]) -> str:
+    return match[0] if match[1] is None else match.expand(replacement)
 
 
 def _primitive_text(match: re.Match[str]) -> str:
     state = re.sub(r"^set", "Event set", match[1]).replace("unset", "Event not set")
+    state = re.sub(r"^unlocked, value:(\d+)", r"Semaphore, \1 free", state)
     return re.sub(r"waiters:(\d+)", r"\1 waiting", f"<{state}>")
 
 

@@ -30,7 +30,7 @@ from checker.model.description import MAX_TEXT
 from checker.model.environment import is_environment
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.tracebacks import details_of
-from checker.traces.blame import blamed_step, explained_excerpts, is_hang, looping_steps
+from checker.traces.blame import SHORT_RUN, blamed_step, explained_excerpts, is_hang, line_of_change, looping_steps
 from checker.traces.fitting import PRINTED_WIDTH, wrap_line
 from checker.traces.hangs import hang_lines, idle_ranges, stretches
 from checker.traces.lines import first_departure, loop_text, message_line, one_line
@@ -142,15 +142,23 @@ def _steps(table: _Table, folds: Mapping[range, str]) -> list[_Line]:
         elif moment.number == steps[-1]:
             lines += table.fold(steps, folds[steps])
         if moment.number == trace.faults_end and moment.number < len(trace.steps):
-            lines.append(table.remark("-", "from here on, the system must make progress"))
+            lines.append(table.remark("-", _demand_text(trace)))
     lines += [table.remark("∞", text) for text in loop_text(trace)]
     if trace.loop is None and (loop := looping_steps(trace)):
         lines.append(
             table.remark("∞", f"from step {loop[0]} on, the steps above repeat earlier ones and change nothing")
         )
     elif trace.violation is not None and trace.loop is None and " rounds of delivering " in trace.violation.reason:
-        lines.append(table.remark("…", "the later steps are not shown; the first line says how the run ends"))
+        lines.append(table.remark("…", "the run goes on without progress; its later steps are not shown"))
     return lines
+
+
+def _demand_text(trace: Trace) -> str:
+    """Return the line before the recovery phase. A Raft must also make progress under some faults."""
+    reason = "" if trace.violation is None else trace.violation.reason
+    if trace.logs and not reason.startswith("even after message loss has stopped"):
+        return "from here on, the system must make progress"
+    return "no faults from here on, so the system must make progress"
 
 
 @frozen
@@ -168,8 +176,10 @@ class _Table:
     def header(self) -> list[_Line]:
         actors = "".join(f"{' ' * self.signs}{one_line(actor)}".ljust(self.cell_width(actor)) for actor in self.actors)
         start = (_Span(f"{'#':>{self.number_width}} {actors}", "bold"),)
-        legend = _legend_of_columns(self.fields) if self.is_brief else []
-        return self.flow(start, [_Span(" event", "bold"), *(_Span(f"  ({text})", "dim") for text in legend)])
+        legend = [f"{text}; `.` is unchanged" for text in _legend_of_columns(self.fields) if self.is_brief]
+        if self.diagram.trace.logs:
+            legend = [text.replace("commit, log;", "commit index, [term of each entry];") for text in legend]
+        return [*_styled(self.width, legend, "dim"), *self.flow(start, [_Span(" event", "bold")])]
 
     def remark(self, sign: str, text: str) -> _Line:
         return _cut((_Span(f"{sign:>{self.number_width}}  {text}", "bold"),), self.width)
@@ -262,7 +272,7 @@ class _Table:
     def effects(self, moment: DrawnStep, step: TraceStep) -> Iterator[_Span]:
         """Yield the marks and outputs of a step, the changes that no column shows, and its messages."""
         marks, outputs, sent, flights = step.marks, step.outputs, step.sent, self.diagram.flights
-        changes = [plain_change(change) for change in moment.changes if not self.shows(moment, change)]
+        changes = [self.change_text(step, change) for change in moment.changes if not self.shows(moment, change)]
         if self.is_brief:
             if step.actor in self.clients:
                 marks, outputs, changes = (), tuple(text.split(" => ", 1)[-1] for text in outputs), []
@@ -285,6 +295,14 @@ class _Table:
             yield _Span(f"  {'sends' if self.is_brief else '>'} {_sent_text(sent)}", "dim")
         if lost := [message_line(flights[number].message) for number in step.lost if number in flights]:
             yield _Span(f"  {'loses' if self.is_brief else '×'} {one_line(', '.join(lost))}", "red")
+
+    def change_text(self, step: TraceStep, change: FieldChange) -> str:
+        """Return *change*. The report of a short run adds the user's line that made it."""
+        trace = self.diagram.trace
+        is_reported = self.is_brief and trace.violation is not None and len(trace.steps) <= SHORT_RUN
+        is_own = not trace.logs and step.actor not in self.clients  # an adapter has its own names for variables
+        line = line_of_change(step, change) if is_reported and is_own else None
+        return plain_change(change) + ("" if line is None else one_line(f" ({line.place})"))
 
     def flow(self, start: _Line, spans: Iterable[_Span]) -> list[_Line]:
         """Return *spans* after the cells in *start*. Those for which the line has no room continue below."""
@@ -443,7 +461,7 @@ def _styled(width: int | None, texts: Iterable[str], style: str = "") -> Iterato
 def _statement(trace: Trace, violation: Violation) -> str:
     where = f" after step {violation.step}" if violation.step else " in the initial state"
     reason = plain_outcomes(violation.reason) if call_bars(trace) else violation.reason
-    return f"{violation.property} violated{'' if is_hang(trace, violation) else where}: {reason}"
+    return f"{violation.property} violated{' (a liveness check)' if is_hang(trace, violation) else where}: {reason}"
 
 
 def _commands(trace: Trace, width: int | None) -> list[_Line]:

@@ -74,7 +74,11 @@ def test_a_library_is_no_program():
         ("TestPanic", 1, ["panic: in the invariant, at ", "main_test.go"]),
         ("TestNoVerdict", 1, ["unknown: "]),
         ("TestTime", 1, ["below_two violated", "main_test.go:18 in", 'return errors.New("it has reached 2")']),
-        ("TestRecovered", 1, ["recovers violated: below_two does not hold", "replay: raftframe replay"]),
+        (
+            "TestRecovered",
+            1,
+            ["recovers violated (a liveness check): below_two does not hold", "replay: raftframe replay"],
+        ),
         ("TestFaultsAt/nil", 1, ["b has restarted"]),
         ("TestFaultsAt/named", 1, ["b has restarted"]),
         ("TestFaultsAt/other", 0, ["PASS: TestFaultsAt/other"]),

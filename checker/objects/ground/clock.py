@@ -49,6 +49,13 @@ class Instant(float):
         """Return how many seconds it is until this moment. Traces show that, since states are told apart by it."""
         return min(float(self) - Instant.now, float(self) - Instant.monotonic_now, key=abs)
 
+    @property
+    def clock_name(self) -> str:
+        """Return the clock that this moment comes from. A comparison of moments from both is a bug."""
+        if Instant.now == Instant.monotonic_now:
+            return ""
+        return "wall clock" if self.distance_from_now == float(self) - Instant.now else "monotonic clock"
+
     def __reduce__(self) -> Any:
         return Instant, (float(self),)
 

@@ -175,7 +175,7 @@ class TimeCheck:
 
     def _add(self, demand: str, text: str, servers: Sequence[int], *, is_warning: bool = False) -> None:
         end, waiting = len(self._run.moves), {"waiting": self._names[servers[0]]} if servers else {}
-        reason = f"while all clocks advance together, {text}"
+        reason = f"with all clocks at the same speed, {text}"
         self._problems.append(
             Stuck(demand, reason, (end, end), {"demand": demand, **waiting}, is_warning, is_endless=False)
         )
@@ -201,7 +201,7 @@ class TimeCheck:
                 return None
             if not self._wait(STABLE_TIMEOUTS, self._deposal(leader)):
                 return leader
-        text = f"{subject} loses two leaders in a row, each within {STABLE_TIMEOUTS} election timeouts"
+        text = f"{subject} keeps no leader: two in a row lasted less than {STABLE_TIMEOUTS} times the election timeout"
         self._add(STABLE_LEADER, text, (), is_warning=is_warning)
         return None
 

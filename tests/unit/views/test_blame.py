@@ -315,8 +315,21 @@ def test_a_wrong_result_shows_the_line_whose_change_a_restart_has_lost():
     assert 'self.disk["last"] += 1' in lines_under("lost a's disk['last']", tickets_report(Tickets.count))
 
 
+def test_each_change_in_a_report_names_its_line():
+    system = ObjectSystem(["a"], Shop, events={"sell": Shop.sell})
+    report = check(system, bounds=Bounds({"sell": 2}), properties=[lambda nodes: bool(nodes["a"].stock["tea"])])
+    first = Shop.sell.__code__.co_firstlineno
+
+    assert f"visits: 0 -> 2 (test_blame.py:{first + 4})" in str(report)
+    assert f"stock['tea']: [1] -> [] (test_blame.py:{first + 3})" in str(report)
+
+
+def test_two_changed_items_of_one_variable_name_no_line():
+    assert "disk['last']: 0 -> 1, disk['calls']: 0 -> 1\n" in str(tickets_report(Tickets.count))
+
+
 def test_a_wrong_result_shows_the_conditions_of_an_earlier_reply():
-    lines = lines_under("an earlier result", tickets_report(Tickets.skip))
+    lines = lines_under("an earlier call", tickets_report(Tickets.skip))
 
     assert lines == ['is_late = self.disk["last"] > 0', "if is_late:"]
 

@@ -6,7 +6,9 @@ from types import SimpleNamespace
 
 import pytest
 
+from checker.model.description import describe, differences
 from checker.model.pickled import describe_pickled
+from checker.objects.ground.clock import Instant
 from checker.traces.hangs import hang_lines, idle_ranges
 from checker.traces.trace import FAULTS_END, FieldChange, SentMessage, StepKind, Trace, TraceStep, Violation
 from checker.views import render_text
@@ -102,6 +104,34 @@ def test_a_long_path_stays_whole():
 )
 def test_objects_of_asyncio_have_short_texts(before, after, text):
     assert plain_change(FieldChange("a", "x", before, after)) == f"x: {text}"
+
+
+def changes_between(before, after):
+    return [plain_change(FieldChange("a", *parts)) for parts in differences(describe(before), describe(after))]
+
+
+def test_a_long_value_loses_its_innermost_collections_first():
+    after = {"x": [("a ) b", [*range(50)]), 7]}
+
+    assert changes_between({"x": []}, after) == ["x: [] -> [('a ) b', […]), 7]"]
+
+
+def test_a_long_value_keeps_the_part_that_differs():
+    (text,) = changes_between({"x": [[*range(50)]]}, {"x": [[*range(50), "new"]]})
+
+    assert text.endswith("49, new]]")
+
+
+def test_a_moment_names_its_clock_and_a_string_stays_as_it_is(monkeypatch):
+    monkeypatch.setattr(Instant, "now", 9e8)
+    monkeypatch.setattr(Instant, "monotonic_now", 6e8)
+    after = {"x": Instant(9e8 + 3), "y": Instant(6e8 - 1), "z": "now+3 s"}
+
+    assert changes_between(dict.fromkeys("xyz", 0), after) == [
+        "x: 0 -> 3 s from now on the wall clock",
+        "y: 0 -> 1 s ago on the monotonic clock",
+        "z: 0 -> 'now+3 s'",
+    ]
 
 
 def test_an_outcome_is_set_apart_from_its_reason():
