@@ -13,7 +13,7 @@ import re
 from collections.abc import Mapping
 from contextlib import suppress
 from fnmatch import fnmatchcase
-from functools import cache, cached_property
+from functools import cache, cached_property, partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -24,7 +24,7 @@ from checker.model.properties import AllOf, Invariant, Predicate, Property, Reas
 from checker.model.sentences import condition_for
 from checker.model.source_lines import PythonLine
 from checker.model.system import ActorId, State, System
-from checker.model.tracebacks import with_condition, with_details
+from checker.model.tracebacks import details_of, with_condition, with_details
 from checker.pipes.build import build_go_tests
 from checker.pipes.program import Program, ProgramError, own_line
 from checker.pipes.protocol import encode_quickly
@@ -148,17 +148,24 @@ def _service(
         is_raft = is_on_raft(system)
     checks = [_GoCheck(judge, at, name) for at, name in enumerate(names, len(described["invariants"] or []))]
     parts = tuple(Predicate(_label(check, checks), check.holds, _fields_text) for check in checks)
+    all_of = AllOf(parts, partial(_explain, checks))
     return (RaftService if is_raft else Service)(
         system,
         clients and _workload(clients["name"], clients["operations"]),
         retries=bool(clients and clients["retries"]),
         faults_at=described["faults_at"],
-        recovered=Predicate(" and ".join(names), AllOf(parts), _fields_text) if names else None,
+        recovered=Predicate(" and ".join(names), all_of, _fields_text) if names else None,
         timers=TIMERS if is_raft and described["timers"] is None else described["timers"],
         background=[kind.name for kind in system.local_kinds if kind.budget is None],
         network=described["network"] or None,
         **edition,
     )
+
+
+def _explain(checks: list[_GoCheck], index: int, views: Mapping[ActorId, str | None]) -> tuple[str, ...]:
+    """Return the error of a condition of `Recovered`, and its line."""
+    reason = checks[index](views, None)
+    return (*f"last error: {reason}".splitlines(), *details_of(reason)) if reason else ()
 
 
 def _label(check: _GoCheck, checks: list[_GoCheck]) -> str:
@@ -222,10 +229,12 @@ class _GoCheck:
 def _line_of_error(start: PythonLine, text: str) -> PythonLine:
     """Return the only line of the function at *start* whose format fits an error's *text*, or else *start*.
 
-    A Go error has no stack.
+    A Go error has no stack. If the function also returns errors from elsewhere, those may have any text.
     """
     fitting, depth = [], 0
     for number, line in enumerate(linecache.getlines(start.path)[start.number - 1 :], start.number):
+        if re.search(r'(?:^|[{:;])\s*return\b(?! (?:nil\b|\w+\.(?:New|Errorf)\("(?:[^"\\]|\\.)*"[,)]))', line):
+            return start
         for literal in re.findall(r'(?:New|Errorf)\("((?:[^"\\]|\\.)*)"', line):
             if fnmatchcase(text, re.sub(r"%[^a-zA-Z%]*.|\\.|\[", "*", literal)):
                 fitting.append(number)

@@ -189,9 +189,13 @@ class Predicate:
 
 @frozen
 class AllOf:
-    """The function of a predicate whose *parts*, which have its view, must hold together. Each is a bug of its own."""
+    """The function of a predicate whose *parts*, which have its view, must hold together. Each is a bug of its own.
+
+    explain(index, views) returns the lines of a report that say why the part with this index is false.
+    """
 
     parts: tuple[Predicate, ...]
+    explain: Callable[[int, Mapping[ActorId, Any]], tuple[str, ...]]
 
     def __call__(self, views: Mapping[ActorId, Any], history: object) -> bool:
         """Check whether all parts hold."""

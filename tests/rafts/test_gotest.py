@@ -11,7 +11,9 @@ from pathlib import Path
 import pytest
 
 from checker import PipeSystem, UsageError, build_program
+from checker.model.source_lines import PythonLine
 from checker.pipes.build import build_go_tests
+from scenarios.gotest import _line_of_error
 from tests.rafts.tools import BIN, run
 from tests.tidy.repository import ROOT
 
@@ -46,6 +48,14 @@ def test_each_error_and_each_condition_has_its_own_signature(test, signatures):
     assert sorted(found["signature"] for found in json.loads(done.stdout)["violations"]) == signatures
 
 
+@pytest.mark.parametrize(("other", "number"), [("nil", 3), ('errors.New("none")', 3), ("helper()", 1), ("err", 1)])
+def test_an_error_has_its_line_only_if_no_other_return_can_give_it(tmp_path, other, number):
+    file = tmp_path / "main_test.go"
+    file.write_text(f'func f() error {{\nif bad {{\nreturn fmt.Errorf("%s lags", name)\n}}\nreturn {other}\n}}\n')
+
+    assert _line_of_error(PythonLine(str(file), 1, "f"), "the log lags").number == number
+
+
 def test_a_library_is_no_program():
     with pytest.raises(UsageError, match="name the folder of a package main"):
         build_program(ROOT / "sdk" / "go" / "internal" / "shared")
@@ -77,7 +87,11 @@ def test_a_library_is_no_program():
         (
             "TestRecovered",
             1,
-            ["recovers violated (a liveness check): below_two does not hold", "replay: raftframe replay"],
+            [
+                "recovers violated (a liveness check): below_two does not hold",
+                "error: it has reached 2 main_test.go:18 in",
+                "replay: raftframe replay",
+            ],
         ),
         ("TestFaultsAt/nil", 1, ["b has restarted"]),
         ("TestFaultsAt/named", 1, ["b has restarted"]),
