@@ -64,8 +64,13 @@ pub fn fail_later(failure: Failure) {
 /// Returns the user's calls of the function `entrance`. Without debug information, they have only names.
 #[cfg(feature = "tokio")]
 pub fn current_stack(entrance: &str) -> String {
-    let trace = Backtrace::force_capture().to_string();
-    let own = own_frames(frames(&trace).into_iter().skip_while(|(name, _)| !name.contains(entrance)).skip(1));
+    callers(&Backtrace::force_capture().to_string(), entrance)
+}
+
+/// Is [`current_stack`] for the text of a backtrace.
+#[cfg(feature = "tokio")]
+pub fn callers(trace: &str, entrance: &str) -> String {
+    let own = own_frames(frames(trace).into_iter().skip_while(|(name, _)| !name.contains(entrance)).skip(1));
     let lines = lines_of(&own);
     if lines.is_empty() {
         return own.iter().map(|(name, _)| *name).collect::<Vec<_>>().join("\n");

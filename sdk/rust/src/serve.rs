@@ -21,15 +21,23 @@ thread_local! {
     pub static RACES: Cell<Option<&'static str>> = const { Cell::new(None) };
 }
 
+/// Ends a node, and returns the stacks of its waiting tasks.
+type Waits<N> = fn(N) -> Vec<String>;
+
+/// Returns standard output, and sends what others print there to standard error.
+pub fn take_stdout() -> io::Result<File> {
+    let answers = File::from(io::stdout().as_fd().try_clone_to_owned()?);
+    // SAFETY: both descriptors stay open, and `dup2` touches no memory.
+    if unsafe { dup2(2, 1) } < 0 {
+        return Err(io::Error::last_os_error());
+    }
+    Ok(answers)
+}
+
 impl Program {
     /// Serves standard input and output until the input ends. What the nodes print goes to standard error.
     pub fn run<N: Node>(&self, new: impl FnMut(&Start) -> N) -> io::Result<()> {
-        let answers = File::from(io::stdout().as_fd().try_clone_to_owned()?);
-        // SAFETY: both descriptors stay open, and `dup2` touches no memory.
-        if unsafe { dup2(2, 1) } < 0 {
-            return Err(io::Error::last_os_error());
-        }
-        self.serve(io::stdin().lock(), answers, new)
+        self.serve(io::stdin().lock(), take_stdout()?, new)
     }
 
     /// Prints the announcement, and then a line of answers for each line of requests.
@@ -39,17 +47,31 @@ impl Program {
         mut answers: impl Write,
         mut new: impl FnMut(&Start) -> N,
     ) -> io::Result<()> {
+        self.serve_nodes(requests, &mut answers, &mut new, None)
+    }
+
+    pub(crate) fn serve_nodes<N: Node>(
+        &self,
+        requests: impl BufRead,
+        mut answers: impl Write,
+        mut new: impl FnMut(&Start) -> N,
+        waits: Option<Waits<N>>,
+    ) -> io::Result<()> {
         let mut print = |value: Value| {
             let mut line = serde_json::to_vec(&value)?;
             line.push(b'\n');
             answers.write_all(&line).and_then(|()| answers.flush())
         };
-        print(self.announcement())?;
+        let mut announcement = self.announcement();
+        if waits.is_some() {
+            announcement["waits"] = true.into();
+        }
+        print(announcement)?;
         let mut nodes = HashMap::new();
         for line in requests.lines() {
             let batch: Vec<Value> = serde_json::from_str(&line?)?;
             let answer = |request| {
-                let answer = panics::catch(|| answer(request, &mut nodes, &mut new));
+                let answer = panics::catch(|| answer(request, &mut nodes, &mut new, waits));
                 answer.unwrap_or_else(|failure| json!({"error": failure.error, "stack": failure.stack}))
             };
             print(batch.iter().map(answer).collect())?;
@@ -90,7 +112,12 @@ struct LiveNode<N> {
     shown: Value,
 }
 
-fn answer<N: Node>(request: &Value, nodes: &mut HashMap<u64, LiveNode<N>>, new: impl FnOnce(&Start) -> N) -> Value {
+fn answer<N: Node>(
+    request: &Value,
+    nodes: &mut HashMap<u64, LiveNode<N>>,
+    new: impl FnOnce(&Start) -> N,
+    waits: Option<Waits<N>>,
+) -> Value {
     let (id, fields) = (request["id"].as_u64().expect("a request has an id"), &request["event"]);
     let known = nodes.remove(&id); // a node that panics is not put back
     if request["drop"] == true {
@@ -102,6 +129,9 @@ fn answer<N: Node>(request: &Value, nodes: &mut HashMap<u64, LiveNode<N>>, new: 
         Some(live) => live,
         None => return json!({"error": format!("no node has the id {id}")}),
     };
+    if let Some(waits) = waits.filter(|_| request["waits"] == true) {
+        return json!({"waits": waits(live.node)});
+    }
     let (mut step, mut answer) = (Step { is_quiet: request["quiet"] == true, ..Step::default() }, Map::new());
     if !live.node.handle(&event, &mut step) {
         answer.insert("impossible".into(), true.into());

@@ -32,6 +32,7 @@ mod host;
 mod life;
 mod scheduler;
 mod system;
+mod waits;
 
 use std::cell::Cell;
 use std::io::{self, BufRead, Write};
@@ -41,11 +42,12 @@ use std::thread::{self, JoinHandle};
 
 use serde_json::{json, Value};
 
-use crate::serve::{CRASH_EFFECT, RACES};
+use crate::serve::{take_stdout, CRASH_EFFECT, RACES};
 use crate::{Event, EventKind, Node, Program, Start, Step};
 pub use disk::Disk;
 use host::Identity;
 pub use host::{Call, CallError, Host};
+use life::Request;
 
 const FAIL_WRITE: &str = "fail write";
 const UNSYNCED_WRITES: &str = "unsynced_writes";
@@ -78,12 +80,12 @@ pub trait Service: Sized + 'static {
 impl Program {
     /// Is [`Program::run`] for a service.
     pub fn run_tasks<S: Service>(self) -> io::Result<()> {
-        self.for_tasks().run(NodeThread::new::<S>)
+        self.serve_tasks::<S>(io::stdin().lock(), take_stdout()?)
     }
 
     /// Is [`Program::serve`] for a service.
     pub fn serve_tasks<S: Service>(self, requests: impl BufRead, answers: impl Write) -> io::Result<()> {
-        self.for_tasks().serve(requests, answers, NodeThread::new::<S>)
+        self.for_tasks().serve_nodes(requests, answers, NodeThread::new::<S>, Some(NodeThread::into_waits))
     }
 
     /// Lets writes fail, and lets unfinished writes survive a crash.
@@ -142,11 +144,11 @@ impl Program {
 /// A node in a thread of its own, because `rand` and `HashMap` keep their random numbers in thread-local variables.
 /// Only one thread runs at a time.
 struct NodeThread {
-    events: Sender<Value>,
+    requests: Sender<Request>,
     outcomes: Receiver<life::Outcome>,
     /// The state after the last step, until the loop of the pipe takes it.
     state: Cell<Value>,
-    /// Is dropped after `events`, whose end lets the thread end.
+    /// Is dropped after `requests`, whose end lets the thread end.
     _thread: Joined,
 }
 
@@ -154,10 +156,17 @@ struct Joined(Option<JoinHandle<()>>);
 
 impl NodeThread {
     fn new<S: Service>(start: &Start) -> NodeThread {
-        let (identity, (events, inbox), (outbox, outcomes)) = (Identity::new(start), mpsc::channel(), mpsc::channel());
+        let (identity, (requests, inbox), (outbox, outcomes)) =
+            (Identity::new(start), mpsc::channel(), mpsc::channel());
         let thread = thread::Builder::new().stack_size(STACK_BYTES).spawn(|| life::run::<S>(identity, inbox, outbox));
         let thread = thread.expect("each node needs a thread; raise the limit on processes (ulimit -u)");
-        NodeThread { events, outcomes, state: Cell::default(), _thread: Joined(Some(thread)) }
+        NodeThread { requests, outcomes, state: Cell::default(), _thread: Joined(Some(thread)) }
+    }
+
+    fn into_waits(self) -> Vec<String> {
+        let (reply, stacks) = mpsc::channel();
+        let _ = self.requests.send(Request::Waits(reply));
+        stacks.recv().unwrap_or_default()
     }
 }
 
@@ -167,7 +176,7 @@ impl Node for NodeThread {
         if name != "start" {
             let mut fields = json!({"name": name, "number": number, "from": from, "client": client, "text": text});
             fields["message"] = message.clone();
-            let _ = self.events.send(fields);
+            let _ = self.requests.send(Request::Event(fields));
         }
         let outcome = self.outcomes.recv().expect("the thread of a node answers each event");
         let Some((own, state)) = outcome.unwrap_or_else(|failure| resume_unwind(Box::new(failure))) else {

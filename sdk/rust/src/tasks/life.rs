@@ -22,28 +22,46 @@ use crate::{Event, Step};
 /// Parts of the texts of panics that nobody raises on purpose.
 const RUNTIME_ERRORS: [&str; 4] = ["out of bounds", "out of range", "panic: attempt to ", "on a `None` value"];
 
+/// A request to the thread of a node.
+pub enum Request {
+    Event(Value),
+    /// Asks for the stacks of the waiting tasks, and ends the node.
+    Waits(Sender<Vec<String>>),
+}
+
+/// The reason why a life ends without a failure.
+enum Ending {
+    Restart,
+    Dropped,
+    Waits(Sender<Vec<String>>),
+}
+
 /// What an event has done and the state after it, or `None` if it is impossible.
 pub type Outcome = Result<Option<(Step, Value)>, Failure>;
 
 /// Sends the outcome of the start, and then of each event, until the events end or the service fails.
-pub fn run<S: Service>(identity: Arc<Identity>, events: Receiver<Value>, outcomes: Sender<Outcome>) {
+pub fn run<S: Service>(identity: Arc<Identity>, requests: Receiver<Request>, outcomes: Sender<Outcome>) {
     system::simulate(identity.seed);
     let (mut stored, mut step) = (Arc::default(), Step::default());
     for number in 0.. {
         let (host, disk) = (Host::new(identity.clone(), number, std::mem::take(&mut step)), Disk::new(stored));
         let scheduler = Scheduler::new(host.seed(), host.is_order_drawn());
         let mut life = Life::<S> { host, disk, service: None, is_paused: false, is_failing_write: false };
-        let mut restarts = panics::catch(|| scheduler.block_on(life.live(number > 0, &events, &outcomes)));
-        if restarts.as_ref().is_err_and(|failure| life.is_fail_stop(failure)) {
+        let mut ending = panics::catch(|| scheduler.block_on(life.live(number > 0, &requests, &outcomes)));
+        if ending.as_ref().is_err_and(|failure| life.is_fail_stop(failure)) {
             life.host.mark("crashed_in_write");
-            (step, restarts) = (life.host.take_step(), Ok(true));
+            (step, ending) = (life.host.take_step(), Ok(Ending::Restart));
+        }
+        // Paused tasks would run on, to lines that they have not reached in the trace.
+        if let (Ok(Ending::Waits(reply)), false) = (&ending, life.is_paused) {
+            let _ = reply.send(panics::catch(|| scheduler.waits()).unwrap_or_default());
         }
         // The destructors reach only the host of this life, and its own copy of the disk.
         let durable = life.disk.after_crash(identity.settings[UNSYNCED_WRITES].as_str());
         let _ = panics::catch(|| scheduler.drop_with(life));
-        match restarts {
-            Ok(true) => stored = durable,
-            Ok(false) => return,
+        match ending {
+            Ok(Ending::Restart) => stored = durable,
+            Ok(_) => return,
             Err(failure) => return drop(outcomes.send(Err(failure))),
         }
     }
@@ -59,8 +77,8 @@ struct Life<S: Service> {
 }
 
 impl<S: Service> Life<S> {
-    /// Returns true at a restart, and false when the events end.
-    async fn live(&mut self, is_restart: bool, events: &Receiver<Value>, outcomes: &Sender<Outcome>) -> bool {
+    /// Starts the service, and handles events until a request ends this life.
+    async fn live(&mut self, is_restart: bool, requests: &Receiver<Request>, outcomes: &Sender<Outcome>) -> Ending {
         let service = Rc::new(scheduler::start(S::start(self.host.clone(), self.disk.clone())).await);
         self.service = Some(service.clone()); // it must outlive this future
         self.disk.set_slow(self.host.settings()["slow_disk"] == true);
@@ -69,11 +87,13 @@ impl<S: Service> Life<S> {
         loop {
             let step = || Step { disconnects, warnings: guard::take_warnings(), ..self.host.take_step() };
             let _ = outcomes.send(Ok(is_possible.then(|| self.state(&service)).map(|state| (step(), state))));
-            match events.recv() {
-                Ok(fields) if fields["name"] != "restart" => {
+            match requests.recv() {
+                Ok(Request::Event(fields)) if fields["name"] == "restart" => return Ending::Restart,
+                Ok(Request::Event(fields)) => {
                     (is_possible, disconnects) = (self.step(&service, &event_of(&fields)).await, false);
                 }
-                last => return last.is_ok(),
+                Ok(Request::Waits(reply)) => return Ending::Waits(reply),
+                Err(_) => return Ending::Dropped,
             }
         }
     }
@@ -84,7 +104,7 @@ impl<S: Service> Life<S> {
         self.is_failing_write = event.name == FAIL_WRITE && !self.host.settings()[UNSYNCED_WRITES].is_null();
         let is_possible = if self.is_paused {
             // Impossible events must not use up the budget. A handler that has waited for paused tasks had an effect.
-            unconstrained(self.handle(service, event)).await || scheduler::has_polled()
+            unconstrained(self.handle(service, event)).await || scheduler::polls() > 0
         } else {
             self.handle(service, event).await
         };

@@ -16,7 +16,7 @@ use tokio::runtime::{Builder, Handle, LocalOptions, LocalRuntime, RngSeed};
 use tokio::task::coop;
 use tokio::time::{timeout, timeout_at, Instant};
 
-use super::{guard, system};
+use super::{guard, system, waits};
 use crate::panics;
 
 const FULL_BUDGET: u64 = 128; // tokio gives it to a task before each poll
@@ -86,6 +86,12 @@ impl Scheduler {
         }))
     }
 
+    /// Returns the stacks of the tasks, which must all wait.
+    pub fn waits(&self) -> Vec<String> {
+        SHARED.with(|shared| shared.is_drawn.set(false)); // a task without budget would yield before its wait
+        waits::stacks(&self.0)
+    }
+
     /// Drops `service`, whose destructor may spawn a task, and then all tasks.
     pub fn drop_with<T>(self, service: T) {
         let entered = self.0.enter();
@@ -140,9 +146,9 @@ pub fn runnable_tasks() -> usize {
     Handle::current().metrics().worker_local_queue_depth(0)
 }
 
-/// Returns true if a task has run in this step.
-pub fn has_polled() -> bool {
-    SHARED.with(|shared| shared.polls.get() > 0)
+/// Returns the number of polls of tasks since the step began or the clock moved.
+pub fn polls() -> u64 {
+    SHARED.with(|shared| shared.polls.get())
 }
 
 /// Awaits the start of a service, and lets time pass for it.
@@ -171,7 +177,6 @@ pub async fn pass_until(duration: Duration, mut is_enough: impl FnMut() -> bool)
 
 /// Returns when all tasks wait. Tokio fires the timers that are due only after its hook, so look once more.
 pub async fn rest() {
-    let polls = || SHARED.with(|shared| shared.polls.get());
     let mut before = None;
     while before.replace(polls()) != Some(polls()) {
         wait_for(Wait::Rest).await;

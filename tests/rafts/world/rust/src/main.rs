@@ -115,6 +115,7 @@ impl Shop {
             "real_sleep" => std::thread::sleep(Duration::from_nanos(1)),
             "real_thread" => std::thread::spawn(|| ()).join().unwrap(),
             "blocking_task" => drop(tokio::task::spawn_blocking(|| ())),
+            "deadlock" => drop(self.sold.lock().await),
             "fail_stop" => self.save(ticket).await.unwrap(),
             _ => self.save(ticket).await?,
         }
