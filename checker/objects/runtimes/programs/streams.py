@@ -223,6 +223,11 @@ class BinaryPipeFile(_PipeFile):
         """Return an unbuffered file on the same pipe."""
         return RawPipeFile(self.pipe, is_buffered=False)
 
+    @property
+    def unflushed(self) -> bytes:
+        """The contents of the buffer."""
+        return self._unflushed
+
     def _input(self) -> InputPipe:
         if not isinstance(self.pipe, InputPipe):
             raise io.UnsupportedOperation("not readable")

@@ -91,7 +91,7 @@ class ThreadRuntime:
         shown: Callable[[Any], object] | None,
     ) -> None:
         self._finder, self._timers_in_order, self._free_kinds = finder, timers_in_order, free_kinds
-        follower = Follower(finder.is_tracked if interleave == "lines" else None)
+        follower = Follower(finder.is_tracked)
         gap = _SWITCH_GAPS.get(interleave, _LOCK_GAP if shown is None else _ADAPTER_GAP)
         usage = ThreadUsage(finder.code.initial)
         self._settings = SchedulerSettings(gap, fingerprint, follower, shown, usage, finder.statics)
@@ -196,7 +196,7 @@ class ThreadRuntime:
         scheduler.begin_step()
         try:
             with STAND_INS:
-                if self._settings.follower.traces_lines:
+                if scheduler.step.traces_lines:
                     with self._settings.follower.tracing_lines():
                         result = act()
                 else:

@@ -72,7 +72,8 @@ class _Step:
         self.is_open = False  # else the node is read, or its process is over
         self.is_over = self.is_stopped = False
         self.could_race = False  # a thread has come to a point beside another one, as behind a call of `start`
-        self.may_hold = False
+        self.may_hold = self.traces_lines = False
+        self.chooses_line: Callable[[types.FrameType], bool] | None = None  # see `Node.line_chooser`
         self.skips_library = False  # the first thread that wakes is not held if it runs only a library
         self.maker: NodeThread | None = None  # the thread of `make`, until the object exists
         self.awaits_program = False  # the maker goes on when all other threads wait
@@ -89,6 +90,7 @@ class Scheduler:
     """
 
     next_hash = 0  # see `hashes.py`
+    has_started_thread = False  # only noted for a `line_chooser`, since it tells states apart
 
     def __init__(self, node: Node, settings: SchedulerSettings) -> None:
         self.node, self.step, self.sockets = node, _Step(settings), node.memory.sockets
@@ -109,8 +111,12 @@ class Scheduler:
         step.is_open, step.is_stopped, step.skips_library = True, False, False
         step.may_hold = node.interleave != "none" and node.choices.can_hold
         step.watches_shown = step.shown is not None and step.may_hold and not node.choices.is_plain
+        step.chooses_line = None if node.line_chooser is None else node.line_chooser(node)
+        step.traces_lines = node.interleave == "lines" or step.chooses_line is not None
         for thread in self.threads:
             thread.polls, thread.poll_watch = 0, None
+            if thread.is_held:  # chosen preemptions must not add up to a timeout
+                step.chooses_line = None
 
     def end_step(self) -> None:
         """Hold the threads that could go on."""
@@ -133,6 +139,8 @@ class Scheduler:
         """Return a new thread, which is ready."""
         if thread is not None:
             self.become_threaded()
+            if self.node.line_chooser is not None:
+                self.has_started_thread = True
         new = NodeThread(function, self.free_number(0 if thread is None else 1), thread)
         if not new.number:
             new.locals = self.main_locals
@@ -241,6 +249,8 @@ class Scheduler:
         thread.is_held = False
         if self.step.watches_shown and self.step.may_hold:
             self.step.whole, self.step.was_whole = self._shown(), True
+        if self.step.chooses_line is not None:
+            self.step.follower.adopt(thread.own_frames())
         self._enter(thread, thread.stack.switch)
         if thread.stack.dead:
             self._remove(thread)
@@ -396,6 +406,19 @@ class Scheduler:
         thread.is_marked, thread.mark = False, None
         return self._holds(thread, sys._getframe(1), word)
 
+    def is_held_before_line(self, frame: types.FrameType) -> bool:
+        """Do the same before the next line of *frame*. If the node chooses its lines, the other threads go on."""
+        thread, step = self.current, self.step
+        if step.chooses_line is None:
+            return step.may_hold and self.is_held_here()
+        if thread is None or thread.inner_locks or not step.is_open:
+            return False
+        if step.chooses_line(frame) and is_preemptible(frame, is_direct=True):
+            thread.is_held, step.chooses_line = True, None
+            self.node.choices.texts += (_text_of_hold(thread, frame, "at"),)
+            return True
+        return False
+
     def is_held_before_lock(self) -> bool:
         """Do the same before the service takes a lock, unless the last point is as good."""
         thread = self.current
@@ -523,7 +546,7 @@ class Scheduler:
         finally:
             if task is not None:
                 asyncio.tasks._enter_task(loop, task)
-        if self.step.follower.traces_lines:
+        if self.step.traces_lines:
             self.step.follower.resume()
         is_in_time = not thread.is_due
         thread.is_ready, thread.deadline, thread.awaited, thread.handled = always, None, None, None

@@ -20,11 +20,10 @@ from checker.objects.world.guard import GUARD
 
 
 class Follower:
-    """Keeps trace functions working across switches. With *is_own*, each line of the modules it passes is a point."""
+    """Keeps trace functions working across switches. The lines of a module that *is_own* can be points."""
 
-    def __init__(self, is_own: Callable[[str, str], bool] | None) -> None:
-        self.traces_lines = is_own is not None
-        self._is_own = is_own and cache(is_own)
+    def __init__(self, is_own: Callable[[str, str], bool]) -> None:
+        self._is_own = cache(is_own)
         self._coverage: Any = None  # its tracer, while that of the lines has its place
 
     @contextmanager
@@ -37,6 +36,7 @@ class Follower:
         try:
             yield
         finally:
+            self._coverage = None
             if GUARD.interruption is None:
                 sys.settrace(outer)
             else:
@@ -48,8 +48,14 @@ class Follower:
             sys.settrace(None)
             sys.settrace(self._on_call)
 
+    def adopt(self, frames: list[types.FrameType]) -> None:
+        """Trace the lines of *frames*, which may have begun in a step without tracing."""
+        if sys.gettrace() == self._on_call:
+            for frame in frames:
+                if self._is_own(str(frame.f_globals.get("__name__")), frame.f_code.co_filename):
+                    frame.f_trace, frame.f_trace_lines = self.on_line, True
+
     def _on_call(self, frame: types.FrameType, event: str, argument: Any) -> Any:
-        assert self._is_own is not None, "lines are traced"
         module = str(frame.f_globals.get("__name__"))
         if module.startswith("namedtuple_") or not self._is_own(module, frame.f_code.co_filename):
             return None  # the generated code of a named tuple has no file, and the scheduler's own ones run it too
@@ -63,7 +69,7 @@ class Follower:
         """Let the thread be held before a line."""
         if event == "line" and RUNNING.is_here:
             scheduler = RUNNING.node.memory.runtime
-            if scheduler is not None and scheduler.step.may_hold and scheduler.is_held_here():
+            if scheduler is not None and scheduler.is_held_before_line(frame):
                 sys.call_tracing(scheduler.suspend, ())  # or no thread is traced while this one is held
                 if frame.f_code.co_flags & (inspect.CO_GENERATOR | inspect.CO_COROUTINE):
                     _ = frame.f_locals  # a snapshot has read these, so Python 3.11 writes them back: make them fresh
