@@ -112,6 +112,14 @@ class Guide(Hints):
         """Return the calls of each operation that is frequent among the *events*, but has never *succeeded*."""
         return {}
 
+    def call_count(self, run: Run) -> int:
+        """Return the number of calls in *run*, if `unreached` needs it."""
+        return 0
+
+    def unreached(self, most_calls: int) -> Sequence[str]:
+        """Return the warnings for a search without a finding, whose longest run had *most_calls*."""
+        return ()
+
     def expected_marks(self) -> Collection[str]:
         """Return the marks that the system can make. The report names those that no step has made."""
         return ()

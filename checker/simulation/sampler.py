@@ -85,6 +85,7 @@ class Tally:
     runs: int = 0
     moves: int = 0
     longest: int = 0
+    most_calls: int = 0
     progressed: int = 0
     pending_failures: int = 0
     recoveries: int = 0
@@ -105,7 +106,8 @@ class Tally:
 
     def __add__(self, other: Tally) -> Tally:
         sums = {name: getattr(self, name) + getattr(other, name) for name in self.__match_args__}
-        return Tally(**sums | {"longest": max(self.longest, other.longest)})
+        maxima = {name: max(getattr(self, name), getattr(other, name)) for name in ("longest", "most_calls")}
+        return Tally(**sums | maxima)
 
 
 class Sampler:
@@ -305,6 +307,7 @@ class Sampler:
         self._portfolio.on_end(recipe, run.step_count, has_failed=has_failed or bool(run.checks.violations))
         own.strategy_runs[recipe.strategy] += 1
         own.strategy_moves[recipe.strategy] += run.step_count
+        own.most_calls = max(own.most_calls, variant.guide.call_count(run))
         own.progressed += variant.guide.has_progress(run)
         own.succeeded.update(variant.guide.succeeded_operations(run))
         own.sizes[len(run.states)] += 1
