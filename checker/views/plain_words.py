@@ -12,6 +12,7 @@ from functools import partial
 from typing import Final
 
 from checker.model.description import shorten_both
+from checker.model.environment import SEED_PREFIX
 from checker.model.message_text import kind_of
 from checker.model.write_faults import CRASHED_IN_WRITE, WRITE_FAILED
 from checker.traces.hangs import messages_of
@@ -124,6 +125,8 @@ def plain_fold(trace: Trace, steps: range) -> str:
     texts = {name: f"{count} {name}{'' if count == 1 else 's'}" for name, count in counts.items()}
     if kinds:
         texts["message"] += f" delivered ({', '.join(kinds)})"
+    if any(step.name.startswith(SEED_PREFIX) for step in trace.steps[steps.start - 1 : steps.stop - 1]):
+        texts["random event"] = "nodes are seeded"
     if "elapse event" in texts:
         texts["elapse event"] = "time passes"
     return one_line(f"steps {steps[0]} to {steps[-1]}: {', '.join(texts.values())}")
