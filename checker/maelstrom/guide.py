@@ -9,8 +9,9 @@ from itertools import combinations
 from random import Random
 from typing import Any, Final
 
+from checker.engine.garbage import FREEZER
 from checker.maelstrom.recovery import FinalReads
-from checker.maelstrom.script import BeginStep, CallStep, PartitionStep, ScriptPlayer, WaitStep
+from checker.maelstrom.script import BeginStep, CallStep, PartitionStep, ScriptPlayer, WaitStep, call_count
 from checker.maelstrom.system import MaelstromTest
 from checker.model.state_space import StateSpace
 from checker.objects.world.clocks import WALL_GAP
@@ -21,20 +22,24 @@ from checker.simulation.portfolio import Recipe, RunPortfolio
 from checker.simulation.recovery import FaultEnding
 from checker.simulation.strategy import RandomStrategy
 from checker.simulation.variants import Variation
-from checker.workloads.clients import OK, WAITING
+from checker.workloads.clients import OK, WAITING, CallOutcome
 from checker.workloads.guide import ServiceGuide
 from checker.workloads.service import CALLS
 
 SEEDS: Final = 100_000
 LEAST_CALLS: Final = 8
-FIRST_LONG_RUN, LONG_RUN_EVERY = 8, 100  # it has the most calls, for counters that wrap and buffers that fill
+FIRST_LONG_RUN, LONG_RUN_EVERY = 8, 100
+"""Long runs are for ids that collide, counters that wrap and buffers that fill. See `ScriptPortfolio`."""
+FIRST_LONG_STEPS, FIRST_LONG_CALLS, GROWTH = 10_000, 500, 3
 DOUBLING_RATE: Final = 0.4  # of the calls of a run, again and again; below a half, short runs get most of the time
-FIRST_STEPS_PER_NODE, MOST_STEPS_PER_NODE = 600, 6_000
-"""The limit for the calls of a run. It grows with the search, so that a slow node gets several runs too."""
+FIRST_STEPS, MOST_STEPS_PER_NODE = 1_800, 6_000
+"""The limit for the calls of a short run. It grows with the search, so that a slow node gets several runs too."""
+GARBAGE_FACTOR: Final = 6  # a step leaves so many times more garbage than one of plain objects
 # Each run samples one of each.
 BURST_RATES: Final = (0.0, 0.3, 0.6)  # a call follows the last one at once
 NEMESIS_RATES: Final = (0.1, 0.3)  # a partition begins or ends before a call
 PAUSE_RATES: Final = (0.0, 0.0, 0.1, 0.3)  # after a call in a partition, so that the timeouts of the nodes expire
+RIVAL_RATE: Final = 0.5  # a call goes to a node that is still busy with another one, if a client is free for that
 RETRY_MS: Final = 500  # between the calls to a service that is still starting
 
 
@@ -44,13 +49,29 @@ class MaelstromGuide(ServiceGuide):
     portfolio = "checker.maelstrom.guide:ScriptPortfolio"
     shrinker = "checker.maelstrom.shrink:ScriptShrinker"
     has_exhaustive_part = False
-    # All runs are timed, and the fault model says that no thread is preempted.
+    # All runs are timed, and the fault model says where threads are preempted.
     moot_gaps = (CLOCK_GAP, WALL_GAP, PLAIN_TIME_GAP, CLOCK_RESET_WARNING, "threads were switched")
     least_runs = 5  # together they have about as many calls as a short test of Maelstrom
 
     def __init__(self, test: MaelstromTest) -> None:
         super().__init__(test)
-        self.tests_recovery = test.workload.converges
+        self.tests_recovery, self._most_calls = test.workload.converges, test.most_calls
+
+    def call_count(self, run: Run) -> int:
+        """Return the number of calls in *run*."""
+        return call_count(run)
+
+    def succeeded_operations(self, run: Run) -> Collection[str]:
+        """Return the operations with a result in *run*."""
+        return {end.request.name for end in run.outputs if isinstance(end, CallOutcome) and end.outcome == OK}
+
+    def unreached(self, most_calls: int) -> Sequence[str]:
+        """Return a warning unless a run was as long as a test of Maelstrom."""
+        warning = (
+            f"the longest run had {most_calls:,} of the {self._most_calls:,} calls that --rate and --time-limit ask "
+            "for, so a bug that needs more was out of reach: runs get longer with --limit time=S and --runs"
+        )
+        return [warning] if most_calls < self._most_calls else []
 
     def strategy(self, run: Run) -> RandomStrategy:
         """Sample the rates of *run*."""
@@ -74,22 +95,35 @@ class MaelstromGuide(ServiceGuide):
 
 
 class ScriptPortfolio(RunPortfolio):
-    """Gives all runs to the guide's strategy, since the others delay and lose messages at will."""
+    """Gives all runs to the guide's strategy, since the others delay and lose messages at will.
+
+    The runs 8, 24, 72 ... are long. Each may cost three times as much as the last, so their share stays the same.
+    Each hundredth run is as long as the first of them.
+    """
 
     def next(self, number: int, *, is_audited: bool) -> Recipe:
-        """Return the only recipe."""
-        return Recipe("", Variation(), partial(ScriptStrategy, number=number))
+        """Return the recipe of a short or a long run."""
+        scale = 1
+        while scale * FIRST_LONG_RUN < number:
+            scale *= GROWTH
+        if scale * FIRST_LONG_RUN != number:
+            scale = 1 if number % LONG_RUN_EVERY == FIRST_LONG_RUN else 0
+        return Recipe("", Variation(), partial(ScriptStrategy, number=number, scale=scale))
 
     def on_end(self, recipe: Recipe, events: int, *, has_failed: bool) -> None:
-        """Keep no shares."""
+        """Bring the next garbage collection nearer. A finished run is cyclic garbage, with all its modules."""
+        FREEZER.count_steps(GARBAGE_FACTOR * events)
 
 
 class ScriptStrategy(RandomStrategy):
-    """Chooses the script of the run with this *number*. A phase is a call, and the time until the next one."""
+    """Chooses the script of the run with this *number*. A phase is a call, and the time until the next one.
+
+    With a *scale*, the run is long, and may cost so many times as much as the first long one.
+    """
 
     is_brief = True  # so each run has final reads
 
-    def __init__(self, guide: Guide, run: Run, number: int = 1) -> None:
+    def __init__(self, guide: Guide, run: Run, number: int = 1, scale: int = 0) -> None:
         super().__init__(guide, run)
         run.choice_rate, choice = 0.0, self.random.choice
         self._seed = self.random.randrange(1, SEEDS) if number else 0
@@ -103,10 +137,12 @@ class ScriptStrategy(RandomStrategy):
         self._heal_ms = self._end_ms = 0
         # The first run has a single write. If its messages multiply, no longer run would ever end.
         self._is_first = test.workload.converges and number == 0
-        self._is_long = number % LONG_RUN_EVERY == FIRST_LONG_RUN
-        if self._is_long:
+        self._scale, self._most_calls = scale, test.most_calls
+        if not (scale and test.workload.is_unordered):  # checking a history takes quadratic time
+            self._most_calls = min(test.most_calls, round(FIRST_LONG_CALLS * max(1, scale) ** 0.5))
+        if scale:
             self._burst_rate, self._pause_rate = max(BURST_RATES), 0.0
-            self._nemesis_rate *= LEAST_CALLS / max(LEAST_CALLS, test.most_calls // 4)
+            self._nemesis_rate *= LEAST_CALLS / max(LEAST_CALLS, self._most_calls // 4)
 
     def adjust_ending(self, ending: Any) -> Any:
         """Let the first run have the whole quiet period."""
@@ -116,10 +152,10 @@ class ScriptStrategy(RandomStrategy):
         """Return the number of calls."""
         # A history without final reads needs more calls to show a mistake.
         count = LEAST_CALLS if self._test.workload.converges else 4 * LEAST_CALLS
-        while count < self._test.most_calls and self.chance(DOUBLING_RATE):
+        while count < self._most_calls and self.chance(DOUBLING_RATE):
             count *= 2
-        most = self._test.most_calls
-        return (most if self._is_long else min(most, self.random.randint(count // 2, count)),)
+        most = self._most_calls
+        return (most if self._scale else min(most, self.random.randint(count // 2, count)),)
 
     def take_phases(self, count: int) -> None:
         """Make *count* calls, and let them end."""
@@ -135,10 +171,12 @@ class ScriptStrategy(RandomStrategy):
             while not self._test.workload.converges and not self._clients_with(OK) and self._has_time():
                 self._call()
                 self._wait(0 if self._clients_with(OK) else RETRY_MS)
-            last_step = self.run.step_count + max(FIRST_STEPS_PER_NODE * len(self.actors), self.run.counts.moves // 4)
+            steps = self._scale * FIRST_LONG_STEPS or max(FIRST_STEPS, self.run.counts.moves // 4)
+            last_step = self.run.step_count + steps
             for _ in range(count):
-                if self._has_time() and (self._is_long or self.run.step_count < last_step):
-                    self.phase()
+                if self.run.step_count >= last_step or not (self._scale or self._has_time()):
+                    break
+                self.phase()
             wait_ms = 1
             while self._clients_with(WAITING) and wait_ms < 2 * self._test.client_timeout_ms:
                 self._wait(wait_ms)
@@ -163,13 +201,16 @@ class ScriptStrategy(RandomStrategy):
             wait_ms = (
                 0 if self.chance(self._burst_rate) else random.uniform(0, 2000 / test.rate) / (1 - self._burst_rate)
             )
-        self._wait(min(round(wait_ms), self._end_ms - player.clock.now_ms))
+        self._wait(round(wait_ms if self._scale else min(wait_ms, self._end_ms - player.clock.now_ms)))
 
     def _call(self) -> None:
         """Let a client call its own node. All operations are equally frequent."""
         clients, nodes, choice = self._player.clients, self._test.servers, self.random.choice
         busy, name = self._clients_with(WAITING), choice(list(self._test.workload.rpcs))
-        client = choice([client for client in clients if client not in busy] or busy)
+        idle = [client for client in clients if client not in busy]
+        busy_nodes = {client % len(nodes) for client in busy}
+        rivals = [client for client in idle if client % len(nodes) in busy_nodes]
+        client = choice(rivals if rivals and self.chance(RIVAL_RATE) else idle or busy)
         template = choice([template for template in self._templates if template[0] == name])
         self._player.play(CallStep(client, template, str(nodes[clients.index(client) % len(nodes)])))
 

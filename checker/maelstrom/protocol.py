@@ -9,12 +9,14 @@ from typing import Any, Final, NoReturn
 
 from attrs import frozen
 
+from checker.maelstrom.preemption import line_chooser
 from checker.model.description import shorten
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.world.node import Node
 
 SETUP_CLIENT: Final = "c0"
 INIT, TOPOLOGY = SETUP_REQUESTS = "init", "topology"  # their `msg_id`s are 1 and 2
+SETUP_TIMEOUT: Final = "setup_timeout"
 KEY_DOES_NOT_EXIST, PRECONDITION_FAILED = 20, 22
 DEFINITE_ERRORS: Final = (1, 10, 11, 12, 14, 20, 21, 22, 30)  # after any other code, the operation may take effect
 MOST_NODES: Final = 100
@@ -55,14 +57,36 @@ compact: Final = json.JSONEncoder(separators=(",", ":")).encode
 def start_node(command: Sequence[str], actors: Sequence[str], name: str, node: Node) -> Any:
     """Start the program *command* as the node *name*, and return its namespace."""
     # Real processes share neither their random numbers nor the microsecond of their start.
-    node.memory.stream, node.survives_errors = (0, 0), True
+    node.memory.stream, node.survives_errors, node.line_chooser = (0, 0), True, line_chooser
     node.advance(actors.index(name) / 1e6)
     return node.run_program(list(command), on_stdout=_Output(tuple(actors)), on_exit=_report_exit)
 
 
 def receive(_program: object, _sender: str, line: str) -> None:
-    """Give *line* to the running node."""
-    RUNNING.node.write_stdin(line)
+    """Give *line* to the running node. For `SETUP_TIMEOUT`, output the likely reason instead."""
+    if line == SETUP_TIMEOUT:
+        RUNNING.node.reply(_explain_silence(RUNNING.node.memory.process))
+    else:
+        RUNNING.node.write_stdin(line)
+
+
+def _explain_silence(process: Any) -> str:
+    stdin, stdout, stderr = process.pipes
+    if unflushed := process.streams[1].buffer.unflushed:
+        reason = f"`{_last_line(unflushed)}` is still in the buffer of stdout; write print(..., flush=True)"
+    elif stdout.tail.data and not stdout.tail.data.endswith(b"\n"):
+        reason = f"it printed `{_last_line(stdout.tail.data)}` without a newline"
+    elif stdin.data:
+        reason = "it has not read the request; read stdin line by line, since it never ends"
+    elif stdout.tail.data:
+        reason = f"it read the request, and its last message was `{_last_line(stdout.tail.data)}`"
+    else:
+        reason = "it read the request, and flushed nothing to stdout"
+    return reason + (f"; its last log line is `{_last_line(stderr.tail.data)}`" if stderr.tail.data.strip() else "")
+
+
+def _last_line(output: bytes) -> str:
+    return shorten(output.decode(errors="replace").strip().rpartition("\n")[2], MOST_QUOTED)
 
 
 def receive_later(program: object, sender: str, line: str) -> None:
@@ -131,10 +155,10 @@ def _acknowledged(body: Mapping[str, Any]) -> str | None:
     for number, kind in enumerate(SETUP_REQUESTS, 1):
         if body.get("in_reply_to") == number:
             if body.get("type") != f"{kind}_ok":
-                raise ValueError(f"the reply to {kind} has the type {kind}_ok")
+                raise ValueError(f"the reply to {kind} must have the type {kind}_ok")
             return kind
         if body.get("type") == f"{kind}_ok":
-            raise ValueError(f"the reply to {kind} has the msg_id of its request as in_reply_to")
+            raise ValueError(f"the reply to {kind} must have the msg_id of its request as in_reply_to")
     return None
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from functools import partial
 from typing import Any, Final, NoReturn
 
 from checker.maelstrom.script import CallStep, FinalStep, ScriptPlayer
@@ -19,7 +20,9 @@ PATIENT_EVERY: Final = 4
 """Seeds, with which nobody reads early. An early read saves time, but may repair a node, or precede a late mistake."""
 READ_ATTEMPTS: Final = 3
 MOST_PER_LINK: Final = 20  # messages in flight for each call, and one more for each millisecond of latency
-MOST_SHOWN_MOVES, SHOWN_OF_MANY = 400, 100
+CIRCLING_SHARE: Final = 1 / 8  # of that limit; a loop of RPCs without a pause keeps fewer in flight
+MOST_SHOWN_MOVES, SHOWN_OF_MANY, SHOWN_OF_STORM = 400, 100, 30
+QUIESCENCE: Final = "quiescence"
 
 
 class FinalReads(Recovery):
@@ -34,6 +37,8 @@ class FinalReads(Recovery):
         """Also record the check as a step of the script."""
         self._run.record_act(0, FinalStep(self._ending.seed))
         super().end_faults()
+        for node in self._run.rules.nodes:
+            self._player.resume(node)
 
     def restart(self, node: int) -> None:
         """Do nothing, since no node crashes."""
@@ -59,6 +64,8 @@ class FinalReads(Recovery):
     def _fail(self, demand: str, text: str) -> NoReturn:
         first, last = self._first, len(self._run.moves)
         shown = last if last - first <= MOST_SHOWN_MOVES else first + SHOWN_OF_MANY
+        if demand == QUIESCENCE:
+            shown = min(last, first + SHOWN_OF_STORM)
         text += "" if shown == last else f" (the trace omits the last {last - shown:,} events)"
         reason = with_condition(text, f"waits for {demand}")
         raise NotRecovered(lambda: Stuck(demand, reason, (first, shown), is_endless=False))
@@ -67,8 +74,16 @@ class FinalReads(Recovery):
         """Let time pass. Fail if messages multiply, since no final read would then get its turn."""
         test, calls = self._player.test, self._player.call_count
         most = (MOST_PER_LINK + test.latency_ms) * len(test.servers) ** 2 * (calls + 1)
-        if self._player.advance(duration_ms, lambda: len(self._run.flight) > most):
-            self._fail("quiescence", f"messages multiply without faults or requests: over {most:,} are in flight")
+        if self._player.advance(duration_ms, partial(self._is_storm, most)):
+            where = "are in flight" if len(self._run.flight) > most else "timeouts are pending"
+            self._fail(QUIESCENCE, f"messages multiply without faults or requests: over {most:,} {where}")
+
+    def _is_storm(self, most: int) -> bool:
+        """Count timeouts too, once messages circle. RPCs that wait for each other pile up faster than messages."""
+        player, count = self._player, len(self._run.flight)
+        return count > most or (
+            player.has_endless_chain and count > CIRCLING_SHARE * most and player.timer_count > most
+        )
 
     def _converges_early(self) -> bool:
         for wait_ms in EARLY_READS_MS:

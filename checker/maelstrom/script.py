@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from functools import partial
 from itertools import product
 from random import Random
@@ -12,9 +12,12 @@ from typing import Any, Final, TypeAlias, cast
 from attrs import frozen
 
 from checker.errors import UsageError
-from checker.maelstrom.protocol import setup_output
+from checker.maelstrom.preemption import PREEMPTED_MS, WARM_UP_MS
+from checker.maelstrom.protocol import SETUP_TIMEOUT, setup_output
 from checker.maelstrom.system import CLIENT_TIMEOUT, MaelstromTest
-from checker.model.environment import is_environment, seed_kind
+from checker.model.environment import Timeout, is_environment, seed_kind
+from checker.model.preemption import holds_thread
+from checker.model.system import Local
 from checker.objects.runtimes.base import LOOP_TURN, TIMER
 from checker.runs.clock import Condition, NodeTimers, VirtualClock
 from checker.runs.moves import Move
@@ -22,11 +25,9 @@ from checker.runs.run import Packet, Run
 from checker.simulation.guide import Inconclusive
 from checker.workloads.clients import WAITING, ClientState
 from checker.workloads.operations import Operation
-from checker.workloads.recovery import history_of
 
 JITTERS_MS: Final = (0, 2, 5)  # one for each seed: the most that a busy receiver adds to the latency
 SETUP_TIMEOUT_MS: Final = 10_000
-WARM_UP_MS: Final = 100  # Maelstrom needs about as long between the setup and the first call
 MOST_PER_MS: Final = 20  # messages to one actor, so that time also passes in an endless exchange
 HOPS_PER_CALL, ENDLESS_HOP_MS = 20, 50
 """A chain of messages that is longer than all calls so far can explain is endless. Its further hops are slow."""
@@ -34,11 +35,17 @@ BUSY_TURN_MS: Final = 50
 MOST_IDLE_POLLS: Final = 6  # timers in a row without a message, before each longer doze
 DOZES_MS: Final = (32, 128)
 MOST_STEPS_PER_NODE, MOST_IN_FLIGHT_PER_NODE = 20_000, 1_000
+STORM_PER_NODE: Final = 100
+_STORM_GAP: Final = (
+    f"over {STORM_PER_NODE} messages for each node were in flight, which slows the runs: to see whether they multiply "
+    "without end, try --node-count 3 --latency 0"
+)
+MOST_STEPS_PER_CALL: Final = 40  # of each node, in a long run
 
 
 @frozen
 class BeginStep:
-    """Initialises the nodes. The `seed` decides their random numbers, and all latencies."""
+    """Initialises the nodes. The `seed` decides their random numbers and preemptions, and all latencies."""
 
     seed: int
 
@@ -76,6 +83,29 @@ class FinalStep:
 ScriptStep: TypeAlias = BeginStep | CallStep | WaitStep | PartitionStep
 
 
+def call_count(run: Run) -> int:
+    """Return the number of calls in *run*."""
+    requests = [state.request for state in run.states if isinstance(state, ClientState)]
+    return sum((request.id - 1) // len(requests) + 1 for request in requests if request is not None)
+
+
+class CachedTimers(NodeTimers):
+    """Lists the timers of each state once. The clock asks all nodes after every step of one of them."""
+
+    def __init__(self, run: Run, kinds: Collection[str]) -> None:
+        super().__init__(run, kinds)
+        self._known: dict[int, tuple[object, list[Timeout]]] = {}
+
+    def of(self, node: int) -> list[Timeout]:
+        """Return the timers of *node* that can fire, the next one first."""
+        state = self.run.states[node]
+        if node in self.paused or self._refused.get(node) is state:
+            return []
+        if node not in self._known or self._known[node][0] is not state:
+            self._known[node] = state, super().of(node)
+        return self._known[node][1]
+
+
 class ScriptPlayer:
     """Moves *run* as Maelstrom's network and clients would. Raises Inconclusive if the nodes never stop sending.
 
@@ -85,14 +115,16 @@ class ScriptPlayer:
     def __init__(self, run: Run, seed: int, timers: NodeTimers | None = None) -> None:
         self.run, self.test, self._seed = run, cast(MaelstromTest, run.rules.system), seed
         self._random, self._jitter_ms = Random(seed), JITTERS_MS[seed % len(JITTERS_MS)]
-        self._timers = timers or NodeTimers(run, self.test._deadline_kinds)
+        self._timers = timers or CachedTimers(run, self.test._deadline_kinds)
         self.clock = VirtualClock(self._schedule_messages, timers=self._timers)
         self.clients = range(len(self.test.servers), len(self.test.servers) + len(self.test.clients))
         self._events = {call: name for name, call in self.test.client_events.items()}
         self._last_due_ms: Counter[int] = Counter()
         self._arrivals: Counter[tuple[int, int]] = Counter()  # by receiver and time
         self._idle_polls: Counter[int] = Counter()
-        self._seen_moves, self._busy = len(run.moves), set[int]()
+        self._next_turn_ms: Counter[int] = Counter()
+        self._seen_moves = len(run.moves)
+        self.has_endless_chain = False
         self._hops = 0  # of the chain of messages that has caused the latest step
 
     def fire(self, actor: int, kind: str) -> bool:
@@ -137,9 +169,10 @@ class ScriptPlayer:
                 self.fire(node, event)
             for name in self.test.servers:
                 if not self.advance(SETUP_TIMEOUT_MS, partial(self.run.outputs.__contains__, setup_output(kind, name))):
+                    self.run.fire_event(self.run.rules.indexes[name], Local(SETUP_TIMEOUT))
                     raise UsageError(
-                        f"{name} did not reply to {kind} within {SETUP_TIMEOUT_MS // 1000} s: print {kind}_ok to the "
-                        f"sender, end the line with a newline, and flush stdout{self._background_errors()}"
+                        f"{name} did not reply to {kind} with {kind}_ok within {SETUP_TIMEOUT_MS // 1000} s: "
+                        f"{self.run.outputs[-1]}{self._background_errors()}"
                     )
         self.advance(WARM_UP_MS)
 
@@ -148,8 +181,13 @@ class ScriptPlayer:
 
     @property
     def call_count(self) -> int:
-        """The calls so far, without those that have failed."""
-        return len(history_of(self.run).records)
+        """The calls so far."""
+        return call_count(self.run)
+
+    @property
+    def timer_count(self) -> int:
+        """The pending timers of all nodes."""
+        return sum(len(self._timers.of(node)) for node in self.run.rules.nodes)
 
     def state_of(self, client: int) -> ClientState:
         """Return the state of the actor with the index *client*."""
@@ -179,24 +217,32 @@ class ScriptPlayer:
 
     def _schedule_messages(self, _until: Condition) -> None:
         run, nodes = self.run, len(self.test.servers)
-        if run.step_count > MOST_STEPS_PER_NODE * nodes or len(run.flight) > MOST_IN_FLIGHT_PER_NODE * nodes:
+        excess = run.step_count // nodes - MOST_STEPS_PER_NODE
+        is_endless = excess > 0 and excess > MOST_STEPS_PER_CALL * self.call_count
+        if len(run.flight) > STORM_PER_NODE * nodes:
+            self.test.system.runner.driver.gaps.add(_STORM_GAP)
+        if is_endless or len(run.flight) > MOST_IN_FLIGHT_PER_NODE * nodes:
             raise Inconclusive
         latest, self._seen_moves = run.moves[self._seen_moves :], len(run.moves)
         for move in latest:
             if move.is_step and move.actor < nodes and not is_environment(move.kind):
                 self._slow_idle_polling(move)
-                if move.actor not in self._busy:
-                    self._resume(move.actor)
+                if holds_thread(move.choice):
+                    self._resume_after(PREEMPTED_MS, move.actor)
+                else:
+                    self.resume(move.actor)
         for packet in run.take_sent():
             self.clock.after(self._delay_ms(packet), partial(self._arrive, packet, self._hops + 1))
         self._hops = 0
 
-    def _resume(self, node: int) -> None:
+    def resume(self, node: int) -> None:
         """Give further turns to a thread or task that has not come to wait in its step."""
-        self._busy.discard(node)
-        if self.fire(node, LOOP_TURN):
-            self._busy.add(node)
-            self.clock.after(BUSY_TURN_MS, partial(self._resume, node))
+        if self.clock.now_ms >= self._next_turn_ms[node] and self.fire(node, LOOP_TURN):
+            self._resume_after(BUSY_TURN_MS, node)
+
+    def _resume_after(self, delay_ms: int, node: int) -> None:
+        self._next_turn_ms[node] = self.clock.now_ms + delay_ms
+        self.clock.after(delay_ms, partial(self.resume, node))
 
     def _slow_idle_polling(self, last: Move) -> None:
         """Let a node oversleep if it keeps waking up for nothing, or a simulated second would take thousands of steps.
@@ -237,6 +283,7 @@ class ScriptPlayer:
             if self.test.latency_dist == "constant" or not self.test.latency_ms:  # a receiver has one queue
                 due_ms = max(due_ms, self._last_due_ms[packet.target])
         if self._hops > HOPS_PER_CALL and self._hops > HOPS_PER_CALL * (self.call_count + len(self.test.servers)):
+            self.has_endless_chain = True
             due_ms = max(due_ms, self.clock.now_ms + ENDLESS_HOP_MS)
         while self._arrivals[packet.target, due_ms] >= MOST_PER_MS:
             due_ms += 1

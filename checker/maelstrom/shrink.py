@@ -19,6 +19,7 @@ from checker.workloads.clients import OperationRequest
 from checker.workloads.operations import operation_text
 
 BUDGET_FACTOR: Final = 10  # each attempt also has the moves that the bug does not need
+LONG_SCRIPT: Final = 100  # steps
 ROUND_WAITS_MS: Final = (1, 10, 100, 500, 1_000, 2_000, 5_000, 10_000)
 
 
@@ -67,6 +68,7 @@ class ScriptShrinker(Shrinker):
 
         if self._ending is not None and self._ending.seed:
             self._use_plainer_ending()
+        self._remove_groups()
         before = None
         while before != self._best and not self._is_over():
             before = self._best
@@ -77,6 +79,14 @@ class ScriptShrinker(Shrinker):
             for index in reversed(range(len(self._best))):
                 self._shorten_wait(index)
         self._is_cut_short = self._is_over()
+
+    def _remove_groups(self) -> None:
+        """Leave out all waits, and all calls to a node. If a bug needs hundreds of calls, no chunk can go."""
+        if len(self._best) <= LONG_SCRIPT:
+            return
+        self._try([step for step in self._script if not isinstance(step, WaitStep | PartitionStep)])
+        for node in sorted({step.node for step in self._script if isinstance(step, CallStep)}):
+            self._try([step for step in self._script if not isinstance(step, CallStep) or step.node != node])
 
     def _remove_calls(self) -> None:
         """Leave out calls while the waits stay, since elections and timeouts need their time."""

@@ -13,7 +13,9 @@ from attrs import evolve
 
 from checker.errors import UsageError, did_you_mean
 from checker.maelstrom import protocol
-from checker.maelstrom.protocol import INIT, MOST_NODES, TOPOLOGY, JsonMessage
+from checker.maelstrom.history import IndexedKeeper
+from checker.maelstrom.preemption import PREEMPTED_MS
+from checker.maelstrom.protocol import INIT, MOST_NODES, SETUP_TIMEOUT, TOPOLOGY, JsonMessage
 from checker.maelstrom.services import SERVICES, StoreState, serve
 from checker.maelstrom.workloads import TOPOLOGIES, WORKLOADS, MaelstromClient, MaelstromWorkload, neighbours_in
 from checker.model.description import Description
@@ -27,9 +29,11 @@ from checker.workloads.service import Service
 
 CLIENT_TIMEOUT: Final = "client_timeout"
 LATENCY_DISTRIBUTIONS: Final = ("constant", "uniform", "exponential")
-MOST_CALLS, MOST_IDS = 500, 3_000  # of one run; the time to check and to shrink it grows with the square
 MOST_CLIENTS: Final = 1_000
 _OF_MACHINERY: Final = ("_scheduler", "_drain_waiters", "_work_queue")  # attributes of loops, streams and pools
+_THREAD_NAMES: Final = frozenset(
+    {"threading", "_thread", "Pool", "ThreadPool", "ThreadPoolExecutor", "to_thread", "run_in_executor"}
+)
 _HASH_GAP: Final = (
     "the code calls hash(), which agreed at all nodes, but real processes hash strings differently: use zlib.crc32"
 )
@@ -49,6 +53,7 @@ class MaelstromTest(Service):
     """The Python *program* with its *args* under a *workload*. The other arguments are Maelstrom's flags."""
 
     GUIDE = "checker.maelstrom.guide:MaelstromGuide"
+    _start_of = "{} did not start: before init, its program"  # for errors
     workload: MaelstromWorkload
     clients: dict[ActorId, Any]  # Any: a `MaelstromClient`
 
@@ -86,7 +91,7 @@ class MaelstromTest(Service):
         self.demands_availability = total_availability or workload == "echo"
         # Calls never share a clock reading. Ids are often made of milliseconds, so there they may share that much.
         self.call_ms = 0 if workload == "unique-ids" else 1
-        self.most_calls = min(math.ceil(rate * time_limit_s), MOST_IDS if workload == "unique-ids" else MOST_CALLS)
+        self.most_calls = math.ceil(rate * time_limit_s)
         nodes = [f"n{number}" for number in range(node_count)]
         actors = (*nodes, *(f"c{number + 1}" for number in range(concurrency)), *SERVICES)
         self.setup_requests: dict[str, dict[str, Any]] = {INIT: {"node_ids": nodes}}
@@ -107,6 +112,8 @@ class MaelstromTest(Service):
         }
         self._outsiders |= dict.fromkeys(SERVICES, StoreState())
         self.actors, self._client_names = actors, tuple(self._outsiders)
+        if self.keeper is not None and self.workload.is_unordered:
+            self.properties = (IndexedKeeper(self.keeper).as_monitor(),)
         if self.demands_availability:
             self.properties += (StepRule("availability", _failed_call),)
 
@@ -126,8 +133,10 @@ class MaelstromTest(Service):
 
     def node_event(self, node: ActorId, event: Event) -> Event | None:
         """Return *event* with its message as a line of input."""
+        if isinstance(event, Local) and event.kind in (SETUP_TIMEOUT, CLIENT_TIMEOUT):
+            return Deliver(node, SETUP_TIMEOUT) if event.kind == SETUP_TIMEOUT else None
         if not isinstance(event, Deliver):
-            return None if event == Local(CLIENT_TIMEOUT) else super().node_event(node, event)
+            return super().node_event(node, event)
         message: Any = event.message
         if isinstance(message, OperationRequest):
             message = self.clients[message.client].message_for(message)
@@ -164,9 +173,14 @@ class MaelstromTest(Service):
         calls_hash = "hash" in self.system.runner.control.names
         return "\n".join(filter(None, [super().not_explored(), _HASH_GAP if calls_hash else None])) or None
 
+    def _named_environment(self) -> Collection[str]:
+        """Give the seed and the time also to code with threads, since they decide its preemptions."""
+        named: Collection[str] = self.system._named_environment()
+        return named if _THREAD_NAMES.isdisjoint(self.system.runner.control.names) else {*named, "clock", "random"}
+
     def _fault_model(self) -> str:
         faults = "partitions between nodes" if self.has_partitions else "no message is lost"
-        limits = f"no crashes; threads are not preempted; up to {self.most_calls:,} calls in a run"
+        limits = f"no crashes; threads are preempted between lines, for {PREEMPTED_MS} ms"
         return f"{faults}; {self.latency_dist} latency of {self.latency_ms} ms; {limits}"
 
 

@@ -52,6 +52,7 @@ class MaelstromWorkload(Workload):
     """A workload with the schema of each operation in `rpcs`. If it `converges`, a test ends with final reads."""
 
     rpcs: Mapping[str, RpcSchema]
+    is_unordered = False  # the verdict on a call depends only on the calls with the same result
 
     def request_body(self, operation: Operation) -> dict[str, Any]:
         """Return the body of the request for *operation*."""
@@ -83,6 +84,7 @@ class EchoWorkload(MaelstromWorkload):
     """`echo N` returns the text of its request."""
 
     name = "echo"
+    is_unordered = True
 
     def __init__(self) -> None:
         super().__init__([f"echo {NEW}"])
@@ -101,6 +103,8 @@ class EchoWorkload(MaelstromWorkload):
 
 class IdWorkload(MaelstromWorkload, UniqueIds):
     """`generate` returns a JSON value that no other call returns."""
+
+    is_unordered = True
 
     def __init__(self) -> None:
         UniqueIds.__init__(self)

@@ -68,7 +68,7 @@ def _with_ignored_flags(function: Callable[..., None]) -> Callable[..., None]:
 @click.option("--concurrency", metavar="N", help="Number of clients; 2n means two for each node.")
 @click.option("--rate", type=float, metavar="N", help="Requests per simulated second (default 5).")
 @click.option(
-    "--time-limit", "time_limit_s", type=float, metavar="S", help="Most simulated seconds of a run (default 60)."
+    "--time-limit", "time_limit_s", type=float, metavar="S", help="Simulated seconds of a full run (default 60)."
 )
 @click.option("--latency", "latency_ms", type=click.IntRange(0, 10**6), metavar="MS", help="Mean latency (default 0).")
 @click.option("--latency-dist", metavar="NAME", help="constant (the default), uniform or exponential.")

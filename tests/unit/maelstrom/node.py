@@ -1,5 +1,6 @@
 """A node for every workload of Maelstrom. Its arguments are the workload, and the names of bugs and variants."""
 
+import contextlib
 import json
 import random
 import sys
@@ -13,7 +14,8 @@ waiting, peers, values = [], [], set()
 
 
 def send(source, target, body):
-    print(json.dumps({"src": source, "dest": target, "body": body}), flush=True)
+    line = json.dumps({"src": source, "dest": target, "body": body})
+    print(line, end="" if "no_newline" in FLAGS else "\n", flush="no_flush" not in FLAGS)
 
 
 def call(name, service, **body):
@@ -39,6 +41,11 @@ def echo(_name, body):
 def unique_ids(name, body):
     if "oracle" in FLAGS:
         return {"id": call(name, "lin-tso", type="ts")["ts"]}
+    if "counter" in FLAGS:
+        with LOCK if "locks" in FLAGS else contextlib.nullcontext():
+            number = len(values)
+            values.add(number)
+        return {"id": [name, number]}
     if "wraps" in FLAGS:
         return {"id": body["msg_id"] % 256}
     ids = {"ms": [name, int(1000 * time.time())], "ns": time.time_ns(), "random": [PREFIX, body["msg_id"]]}
@@ -52,7 +59,10 @@ def growing_set(name, body):
     is_gossip = body["type"] == "gossip"
     if not is_gossip or "floods" in FLAGS:
         for peer in peers:
-            send(name, peer, {"type": "gossip", "element": body["element"]})
+            message = name, peer, {"type": "gossip", "element": body["element"]}
+            send(*message)
+            if "retries" in FLAGS:
+                threading.Timer(1, send, message).start()
     return None if is_gossip else {}
 
 
@@ -73,15 +83,22 @@ def proxy(name, body):
     return reply
 
 
-def main():
+def serve(message):
     handle = {"echo": echo, "unique-ids": unique_ids, "g-set": growing_set, "lin-kv": proxy}.get(WORKLOAD, counter)
+    name, body = message["dest"], message["body"]
+    peers.extend(peer for peer in body.get("node_ids", ()) if peer != name)
+    reply = {} if body["type"] == "init" else handle(name, body)
+    if reply is not None and "mute" not in FLAGS:
+        send(name, message["src"], {"type": f"{body['type']}_ok", **reply, "in_reply_to": body["msg_id"]})
+
+
+def main():
     while True:
-        message = waiting.pop(0) if waiting else json.loads(input())
-        name, body = message["dest"], message["body"]
-        peers.extend(peer for peer in body.get("node_ids", ()) if peer != name)
-        reply = {} if body["type"] == "init" else handle(name, body)
-        if reply is not None and "mute" not in FLAGS:
-            send(name, message["src"], {"type": f"{body['type']}_ok", **reply, "in_reply_to": body["msg_id"]})
+        message = waiting.pop(0) if waiting else json.loads(sys.stdin.read() if "slurps" in FLAGS else next(sys.stdin))
+        if "threads" in FLAGS:
+            threading.Thread(target=serve, args=(message,)).start()
+        else:
+            serve(message)
 
 
 if __name__ == "__main__":

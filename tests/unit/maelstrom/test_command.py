@@ -24,7 +24,7 @@ def invoke(*words):
 
 
 def run_node(arguments, flags="", runs=100):
-    words = f"-w {arguments.split()[0]} --node-count 2 --runs {runs} {flags} -- {arguments}"
+    words = f"-w {arguments.split()[0]} --node-count 2 --workers 1 --runs {runs} {flags} -- {arguments}"
     return invoke("maelstrom", "test", "--bin", NODE, *words.split())
 
 
@@ -57,6 +57,7 @@ def test_a_correct_node_passes(arguments, flags):
         ("echo logs", "", "printed `got a request`"),
         ("unique-ids msg_id", "", "the same id"),
         ("unique-ids ms", "", "the same id"),
+        ("unique-ids counter threads", "--concurrency 2n", "the same id"),
         ("g-set", "--nemesis partition", "which was acknowledged"),
         ("g-set floods", "--node-count 3", "messages multiply"),
         ("g-set texts", "", "which no call has added"),
@@ -97,11 +98,16 @@ def test_the_scenario_of_the_example_is_short_and_passes_after_the_fix():
         ("echo", "--rate 0", "the rate is 0"),
         ("echo", "--bin node.rb", "is a Ruby program"),
         ("echo", "--bin missing.py", "cannot read"),
-        ("echo mute", "", "n0 did not reply to init"),
+        ("echo mute", "", "n0 did not reply to init .* flushed nothing"),
+        ("echo", "--bin broken.py", "n0 did not start: .* SyntaxError"),
+        ("echo no_flush", "", "init_ok.* is still in the buffer"),
+        ("echo no_newline", "", "init_ok.* without a newline"),
+        ("echo slurps", "", "has not read the request"),
     ],
 )
 def test_wrong_usage_is_named(arguments, flags, sentence):
     Path("node.rb").touch()
+    Path("broken.py").write_text("def")
 
     with pytest.raises(UsageError, match=sentence):
         run_node(arguments, flags)
@@ -111,6 +117,24 @@ def test_a_long_run_finds_a_counter_that_wraps():
     code, output = run_node("unique-ids wraps", "--node-count 1 --shrink-time 1", runs=9)
 
     assert (code, "the same id" in output) == (1, True), output
+
+
+def test_preemption_under_a_lock_fails_no_call_and_the_long_run_has_all_calls():
+    flags = "--concurrency 2n --rate 1000 --time-limit 0.03 --availability total"
+
+    code, output = run_node("unique-ids counter threads locks", flags, runs=9)
+
+    assert (code, "the longest run had" in output) == (0, False), output
+
+
+def test_a_pass_says_how_many_calls_it_has_not_reached():
+    assert "of the 30,000 calls" in run_node("echo", "--rate 1000 --time-limit 30", runs=1)[1]
+
+
+def test_calls_that_circle_and_are_retried_are_a_storm():
+    code, output = run_node("g-set floods retries", runs=1)
+
+    assert (code, "timeouts are pending" in output) == (1, True), output
 
 
 def test_a_node_that_calls_hash_gets_a_warning():
