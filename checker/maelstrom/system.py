@@ -34,9 +34,6 @@ _OF_MACHINERY: Final = ("_scheduler", "_drain_waiters", "_work_queue")  # attrib
 _THREAD_NAMES: Final = frozenset(
     {"threading", "_thread", "Pool", "ThreadPool", "ThreadPoolExecutor", "to_thread", "run_in_executor"}
 )
-_HASH_GAP: Final = (
-    "the code calls hash(), which agreed at all nodes, but real processes hash strings differently: use zlib.crc32"
-)
 _LANGUAGES: Final = {
     "Ruby": (".rb", "ruby"),
     "JavaScript": (".js", ".mjs", ".ts", "node", "deno", "bun"),
@@ -50,7 +47,10 @@ _LANGUAGES: Final = {
 
 
 class MaelstromTest(Service):
-    """The Python *program* with its *args* under a *workload*. The other arguments are Maelstrom's flags."""
+    """The Python *program* with its *args* under a *workload*. The other arguments are Maelstrom's flags.
+
+    *hash_seed* is the PYTHONHASHSEED of the nodes.
+    """
 
     GUIDE = "checker.maelstrom.guide:MaelstromGuide"
     _start_of = "{} did not start: before init, its program"  # for errors
@@ -73,6 +73,7 @@ class MaelstromTest(Service):
         nemesis_interval_s: float = 10,
         topology: str = "grid",
         total_availability: bool = False,
+        hash_seed: int | None = None,
     ) -> None:
         _expect_choice("workload", workload, WORKLOADS)
         _expect_choice("topology", topology, TOPOLOGIES)
@@ -97,9 +98,10 @@ class MaelstromTest(Service):
         self.setup_requests: dict[str, dict[str, Any]] = {INIT: {"node_ids": nodes}}
         if workload == "broadcast":
             self.setup_requests[TOPOLOGY] = {"topology": neighbours_in(topology, nodes)}
+        env = [] if hash_seed is None else [f"PYTHONHASHSEED={hash_seed}"]
         system = ObjectSystem(
             nodes,
-            partial(protocol.start_node, (str(Path(program).resolve()), *args), actors),
+            partial(protocol.start_node, (*env, str(Path(program).resolve()), *args), actors),
             protocol.receive if self.call_ms else protocol.receive_later,
             events={kind: partial(protocol.request_setup, kind, body) for kind, body in self.setup_requests.items()},
             interleave="none",
@@ -167,11 +169,6 @@ class MaelstromTest(Service):
             return describe(SimpleNamespace(data=state.data))
         whole: Description = super()._read_description(state, describe)
         return _without_noise(whole)
-
-    def not_explored(self) -> str | None:
-        """Return the gaps of the nodes, and a warning if their code may hash a string."""
-        calls_hash = "hash" in self.system.runner.control.names
-        return "\n".join(filter(None, [super().not_explored(), _HASH_GAP if calls_hash else None])) or None
 
     def _named_environment(self) -> Collection[str]:
         """Give the seed and the time also to code with threads, since they decide its preemptions."""

@@ -99,6 +99,8 @@ def command(action: str, program: Path | None, **flags: Any) -> None:
         raise UsageError("name the Python script of a node: --bin node.py")
     search = {name: flags.pop(name) for name in ("limit", "runs", "seed", "workers", "shrink_time")}
     arguments = _arguments_of(flags)
+    if (hash_seed := os.environ.get("PYTHONHASHSEED", "")).isdecimal():  # Maelstrom's nodes would inherit it
+        arguments["hash_seed"] = int(hash_seed)
     MaelstromTest(program, **arguments)  # it rejects wrong flags before any file is written
     words = [f"--{name.replace('_', '-')}={value}" for name, value in search.items() if value is not None]
     words += ["--system", f"{_write_system(program, arguments)}:test"]

@@ -36,6 +36,7 @@ class SourceFile:
         self.name, self.path = name.swapcase().swapcase(), path  # a new string, even for a single letter
         codes = list(codes_in(self.code))
         self.names = {name for code in codes for name in code.co_names}
+        self.may_call_hash = any("hash" in code.co_names for code in codes if code.co_name != "__hash__")
         importing = [code for code in codes if dis.opmap["IMPORT_NAME"] in code.co_code[::2]]
         steps = [step for code in importing for step in dis.get_instructions(code)]
         self.imports: list[str] = sorted({step.argval for step in steps if step.opname == "IMPORT_NAME"} - {""})

@@ -125,6 +125,7 @@ class Control:
         packages = self.finder.foreign.union(*(source.packages for source in self.sources))
         has_clock = not CLOCK_NAMES.isdisjoint(names) or not packages.isdisjoint(("time", "datetime"))
         has_random = "random" in names or not packages.isdisjoint(("random", "secrets"))
+        has_random |= any(source.may_call_hash for source in self.sources)
         return {name for name, is_named in (("clock", has_clock), ("random", has_random)) if is_named}
 
     @property

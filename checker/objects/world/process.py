@@ -21,6 +21,7 @@ _ENVIRONMENTS: Final = [vars(getattr(os, name)) for name in ("environ", "environ
 _VARIABLES: Final = (
     *((vars(sys), name) for name in ("argv", "path", "excepthook", *_STREAMS)),
     (vars(builtins), "print"),
+    (vars(builtins), "hash"),
     (vars(fileinput), "_state"),
     (LOG_MUTE, "is_lifted"),
     (vars(warnings), "filters"),
@@ -31,6 +32,7 @@ _FILTERS: Final = [
     ("ignore", None, category, None, 0)
     for category in (DeprecationWarning, PendingDeprecationWarning, ImportWarning, ResourceWarning)
 ]
+REAL_HASH: Final = hash
 HIDDEN: Final = None  # in place of a real module that the program has not imported yet
 
 
@@ -41,11 +43,12 @@ class NodeProcess:
         environ: Any = os.environ
         data = environ._data | {environ.encodekey(name): environ.encodevalue(text) for name, text in env.items()}
         self.streams = streams  # by descriptor
+        self.hash_seed = env.get("PYTHONHASHSEED", "")  # not the inherited one, on which no result may depend
         self.modules: dict[str, Any] = {}
         self.exit_hooks: list[tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]] = []
         self._others = [  # in the order of `_VARIABLES`
             *(argv, path, sys.__excepthook__, *streams, *streams),
-            *(print, None, True, [*_FILTERS], "MainThread"),
+            *(print, REAL_HASH, None, True, [*_FILTERS], "MainThread"),
             *(data for _ in _ENVIRONMENTS),
         ]
         self._builtins: dict[str, Any] = {}  # that the program has added

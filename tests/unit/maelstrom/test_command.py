@@ -16,6 +16,7 @@ EXAMPLE = Path(__file__).parents[3] / "examples" / "maelstrom_broadcast.py"
 @pytest.fixture(autouse=True)
 def _in_empty_folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
+    monkeypatch.delenv("PYTHONHASHSEED", raising=False)
 
 
 def invoke(*words):
@@ -137,10 +138,12 @@ def test_calls_that_circle_and_are_retried_are_a_storm():
     assert (code, "timeouts are pending" in output) == (1, True), output
 
 
-def test_a_node_that_calls_hash_gets_a_warning():
+@pytest.mark.parametrize("seed", ["random", "0"])
+def test_nodes_hash_differently_unless_they_inherit_a_seed(seed, monkeypatch):
+    monkeypatch.setenv("PYTHONHASHSEED", seed)
     Path("node.py").write_text(f"hash('key')\n{NODE.read_text()}")
 
-    assert "the code calls hash()" in run_node("echo", "--bin node.py", runs=1)[1]
+    assert ("differs between processes" in run_node("echo", "--bin node.py", runs=1)[1]) == (seed == "random")
 
 
 def test_a_flag_without_a_meaning_gets_a_note():

@@ -5,6 +5,7 @@ Python's own machinery would read the real disk for each process, and hold a rea
 
 from __future__ import annotations
 
+import builtins
 import importlib
 import os
 import sys
@@ -19,10 +20,11 @@ from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.ground.redirects import outside
 from checker.objects.ground.sources import REAL_MODULES, SourceFile
+from checker.objects.runtimes.programs.hashing import ProcessHash
 from checker.objects.runtimes.threads.stacks import passes_on
 from checker.objects.runtimes.threads.usage import ThreadUsage
 from checker.objects.world.guard import GUARD
-from checker.objects.world.process import HIDDEN, NodeProcess
+from checker.objects.world.process import HIDDEN, REAL_HASH, NodeProcess
 from checker.own_code import PACKAGES
 
 _BOOTSTRAP: Final[Any] = vars(importlib)["_bootstrap"]
@@ -202,6 +204,8 @@ class Importer:
         self._sources |= {source}
         self._step.usage = self._files.usage(self._sources)
         self._files.on_source(source)
+        if source.may_call_hash and builtins.hash is REAL_HASH:  # a salt makes the state after each restart a new one
+            builtins.hash = ProcessHash(self._process.hash_seed)
         for top in source.packages:  # an `import` statement takes what `sys.modules` has, and asks nobody
             if top in sys.modules and (self.is_own(top) or _is_of_user(sys.modules[top])):
                 self._hide(top)
