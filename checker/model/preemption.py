@@ -10,6 +10,7 @@ from contextlib import contextmanager
 from typing import Final
 
 HELD: Final = " is held "  # in the `choice` of such an outcome, behind the name of the thread
+HELD_DATA: Final = f"the data{HELD}back"  # as a hold, it costs a scenario no replay for each message
 
 
 class Preemption:
@@ -50,3 +51,8 @@ LOOP_PAUSES: Final = Preemption()
 def holds_thread(choice: str | None) -> bool:
     """Check whether the outcome with *choice* holds a thread."""
     return choice is not None and HELD in choice
+
+
+def preempts_thread(choice: str | None) -> bool:
+    """Do the same, but leave out the outcomes that only delay data."""
+    return choice is not None and HELD in choice.replace(HELD_DATA, "")

@@ -13,6 +13,7 @@ from typing import Final
 
 from attrs import Factory, define
 
+from checker.model.preemption import preempts_thread
 from checker.runs.run import MOST_MESSAGES, Packet, Run
 from checker.simulation.guide import Guide
 from checker.simulation.strategy import BACKLOG, RandomStrategy
@@ -25,6 +26,8 @@ RACE_RATE: Final = 0.5  # in those runs, it does so if both have a message of th
 SAME_QUORUM_RATE: Final = 0.5  # an operation misses the node that the last one has missed
 FAILOVER_RATE: Final = 0.7  # a timeout misses the last coordinator
 WITHHOLD_RATE: Final = 0.7  # the rest of an operation's messages waits once its client has the result
+RIVAL_REQUEST_RATE: Final = 0.75  # a whole request overtakes a preempted thread
+MOST_BLOCKED_RIVALS: Final = 2  # of a run; each open call can double the time to check its history
 ALL_REACHED_RATE: Final = 0.15
 MOST_RETRIES: Final = 4  # timeouts among the nodes of a request that has no result
 MOST_SILENT_TIMERS: Final = 30  # until a node sends something
@@ -53,6 +56,8 @@ class QuorumStrategy(RandomStrategy):
         self._resume_rate, self._timeout_rate = choice(RESUME_RATES), choice(TIMEOUT_RATES)
         self._suspended: list[MessageFlow] = []
         self._coordinator = self._missed = -1  # of the last broadcast
+        self._preempted = -1  # the node whose thread a request is overtaking
+        self._blocked_rivals = 0
 
     def sample_fault_phases(self) -> Sequence[int]:
         """Return a short length: in many protocols, only the first operations compete."""
@@ -82,10 +87,30 @@ class QuorumStrategy(RandomStrategy):
         self._requests.finish()
 
     def work(self, actor: int) -> None:
-        """Do all background work of *actor*."""
+        """Do all background work of *actor*. Another request may come before a preempted thread continues."""
+        if actor == self._preempted:
+            return
         for _ in range(BACKLOG):
+            if self._can_overtake(actor) and self.chance(RIVAL_REQUEST_RATE):
+                self._overtake(actor)
             if not sum(self.run.fire(actor, kind) for kind in self._prompt):
                 return
+
+    def _can_overtake(self, actor: int) -> bool:
+        moves = self.run.moves
+        is_preempted = bool(moves) and preempts_thread(moves[-1].choice) and moves[-1].actor == actor
+        return is_preempted and self._blocked_rivals < MOST_BLOCKED_RIVALS
+
+    def _overtake(self, actor: int) -> None:
+        """Run a request to its end while *actor* does no background work. It may need many messages to get there."""
+        run, requests = self.run, self._requests
+        waiting, saved = run.take_sent(), (self._preempted, run.choice_rate, requests.hanging)
+        self._preempted, run.choice_rate, requests.hanging = actor, 0.0, {(actor, kind) for kind in self._prompt}
+        if requests.request(self._timers):
+            self._continue(rival := MessageFlow(excluded=()))
+            self._blocked_rivals += not rival.is_answered
+        self._preempted, run.choice_rate, requests.hanging = saved
+        run.schedule(waiting)
 
     def _take_over(self) -> bool:
         """Let another node than the last coordinator time out. Its first attempts may only teach it a later ballot."""

@@ -9,7 +9,7 @@ import errno
 import os
 from typing import Any, Final
 
-from checker.model.preemption import HELD
+from checker.model.preemption import HELD_DATA
 from checker.model.system import ActorId
 from checker.objects.world.network.addresses import Address
 from checker.objects.world.network.packets import Datagram, Segment
@@ -17,7 +17,6 @@ from checker.objects.world.network.sockets import Sockets, StreamEnd
 
 READABLE, WRITABLE, FAILED, HUNG_UP = 0x1, 0x4, 0x8, 0x10  # POLLIN, POLLOUT, POLLERR and POLLHUP
 _FIRST_NUMBER: Final = 1_000_001  # no real file has it
-_HELD_BACK: Final = f"the data{HELD}back"  # as a hold, it costs a scenario no replay for each message
 
 
 def os_error(number: int) -> OSError:
@@ -190,7 +189,7 @@ class TcpConnection(StreamBuffer, StreamEnd):
     def read_or_delay(self, *, may_delay: bool) -> None:
         """Let the search decide whether the segment that has just arrived reaches the buffer in this step."""
         may_join_later_data = self.backlog[-1].kind == "data" and not self.is_framed and not self.data
-        if not ((may_delay or may_join_later_data) and self.sockets.node.choices.decide(_HELD_BACK)):
+        if not ((may_delay or may_join_later_data) and self.sockets.node.choices.decide(HELD_DATA)):
             self.read_delayed()
 
     def read_delayed(self) -> None:
