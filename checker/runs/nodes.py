@@ -132,7 +132,9 @@ class CheckedNodes(LiveNodes):
         alike = sort, tuple(outcomes[0].step.marks)
         if len(self._recorded) < RECORDED_STEPS and self._sorts[alike] < RECORDED_ALIKE and given not in self._recorded:
             self._sorts[alike] += 1
-            self._recorded[given] = (*given, as_result(tuple(outcome.step for outcome in outcomes)))
+            # Each preemption would cost the other process a replay, and runs only a part of the same code.
+            steps = tuple(outcome.step for outcome in outcomes if not holds_thread(outcome.step.choice))
+            self._recorded[given] = (*given, as_result(steps))
 
     def take_recorded(self) -> list[RecordedStep]:
         """Return the recorded steps with their results, and begin to record others."""

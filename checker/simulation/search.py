@@ -329,12 +329,13 @@ class _UnboundedSearch:
             self._differing = self._run_to(rule) or self._differing
 
     def _run_to(self, rule: StepRule) -> list[Finding]:
-        """Take the same runs again, until one violates *rule*."""
+        """Take the same runs again, until one violates *rule*. Leave time to replay it and to write its files."""
         properties = evolve(self._config.properties, step_rules=(*self._config.properties.step_rules, rule))
         task = evolve(self._task, config=evolve(self._config, properties=properties), is_stepped=True)
         task = evolve(task, runs=self._sampler.tally().runs)
         with closing(Sampler(task, self._strategy.seed, self._clock)) as again:
-            again.budget.end_s = self._end_s
+            now_s, share = self._clock.wall(), MOST_WRITING_SHARE if self._strategy.writes_files else 0.0
+            again.budget.end_s = now_s + (1 - share) * (self._end_s - now_s)
             while again.should_shrink or not (again.is_done or again.is_spent or self._is_interrupted()):
                 again.sample(self._is_interrupted)
                 again.sort_failures()
