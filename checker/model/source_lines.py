@@ -32,6 +32,7 @@ _ATOMS: Final = (int, float, str, bytes, bool, type(None))
 _LIBRARIES: Final = CARRIERS | {"attr", "attrs", "loguru", "msgpack", "numpy", "pydantic", "structlog", "_pytest"}
 _MANGLING: Final = re.compile(r"^_[A-Z][A-Za-z0-9]*(?=__)")  # of a private attribute
 _UNSET: Final = object()
+SURVIVED_ERROR: Final = "a thread or task raised "  # begins a mark, which ends with the `place` of the line
 
 
 @frozen

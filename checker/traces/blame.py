@@ -17,7 +17,7 @@ from typing import Final
 from attrs import evolve, frozen
 
 from checker.model.message_text import kind_of
-from checker.model.source_lines import PythonLine, StepSource
+from checker.model.source_lines import SURVIVED_ERROR, PythonLine, StepSource
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.write_faults import CRASHED_IN_WRITE
 from checker.traces.trace import SCRIPT, FieldChange, SentMessage, StepKind, Trace, TraceStep, Violation
@@ -132,13 +132,28 @@ def explained_excerpts(trace: Trace) -> list[Excerpt]:
     there. An excerpt without a new line is left out.
     """
     excerpts, shown = [], set[str]()
-    for excerpt in _suspects(trace):
+    for excerpt in (*_survived_errors(trace), *_suspects(trace)):
         step = trace.steps[excerpt.step - 1]
         parts = {str(part): part for line in excerpt.lines for part in _with_inputs(step, line)}
         if parts.keys() - shown:
             excerpts.append(evolve(excerpt, lines=[*parts.values()]))
             shown.update(parts)
     return sorted(excerpts, key=lambda excerpt: excerpt.step)
+
+
+def _survived_errors(trace: Trace) -> list[Excerpt]:
+    """Return the lines of the first distinct exceptions that ended a thread or task, but not its process."""
+    first: dict[str, int] = {}
+    for number, step in enumerate(trace.steps, 1):
+        for mark in step.marks:
+            if mark.startswith(SURVIVED_ERROR):
+                first.setdefault(mark, number)
+    found = []
+    for mark, number in islice(first.items(), _MOST_SUSPECTS):
+        error, _, place = mark.partition(" at ")
+        lines = [line for line in trace.steps[number - 1].source().executed if line.place == place]
+        found += _explain(trace, f"went on after {error}", {number: lines[-1:]})
+    return found
 
 
 def _suspects(trace: Trace) -> list[Excerpt]:
@@ -405,7 +420,7 @@ def _suspects_of_hang(trace: Trace) -> list[Excerpt]:
     losses = _losses(trace, len(trace.steps))
     found = [*(losses or _lost_answer(trace)), *_ignored_message(trace)]
     if waits := waiting_lines(trace):
-        return found + ([] if losses else _holder(trace, waits))
+        return found + ([] if losses or _survived_errors(trace) else _holder(trace, waits))
     calls = _lines_of_unanswered_call(trace)
     if found:  # a node that has passed the call on is then no suspect
         calls = {number: lines for number, lines in calls.items() if not trace.steps[number - 1].sent}

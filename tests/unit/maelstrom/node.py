@@ -33,6 +33,8 @@ def echo(_name, body):
     if "exits" in FLAGS:
         print("out of luck", file=sys.stderr)
         sys.exit(3)
+    if "raises" in FLAGS:
+        threading.Thread(target=lambda: json.dumps(values)).start()
     if "logs" in FLAGS:
         print("got a request", flush=True)
     return None if "silent" in FLAGS else {"echo": body["echo"].upper() if "shouts" in FLAGS else body["echo"]}

@@ -146,6 +146,13 @@ def test_nodes_hash_differently_unless_they_inherit_a_seed(seed, monkeypatch):
     assert ("differs between processes" in run_node("echo", "--bin node.py", runs=1)[1]) == (seed == "random")
 
 
+def test_a_report_shows_the_exception_of_a_thread_before_the_trace():
+    _, output = run_node("echo raises silent", "--node-count 1", runs=1)
+
+    assert output.index("n0 went on after a thread or task raised TypeError") < output.index("# event")
+    assert "json.dumps(values)" in output and "set is not JSON serializable" in output
+
+
 def test_a_flag_without_a_meaning_gets_a_note():
     code, output = run_node("echo", "--log-stderr --key-count 3", runs=1)
 
