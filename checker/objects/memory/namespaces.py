@@ -103,7 +103,9 @@ class Namespace:
         if value is _ABSENT:
             value = self.__further_names().get(name, _ABSENT)
         if value is _ABSENT:
-            raise AttributeError(f"{self!r} has no variable {name!r}; it has {', '.join(vars(self)) or 'none'}")
+            program = getattr(self.__further_names, "__self__", None)
+            advice = "" if program is None else program.advice_for_missing(name)
+            raise AttributeError(f"{self!r} has no variable {name!r}; it has {', '.join(vars(self)) or 'none'}{advice}")
         return Namespace(value) if type(value) is types.ModuleType and source_of(value) else value
 
     def __setattr__(self, name: str, value: Any) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import builtins
 import fileinput
+import logging
 import os
 import sys
 import threading
@@ -18,6 +19,13 @@ from checker.objects.ground.sources import REAL_MODULES
 
 _STREAMS: Final = ("stdin", "stdout", "stderr", "__stdin__", "__stdout__", "__stderr__")
 _ENVIRONMENTS: Final = [vars(getattr(os, name)) for name in ("environ", "environb") if hasattr(os, name)]
+_HOOKS: Final = (  # a process begins with the real ones
+    (vars(sys), "unraisablehook"),
+    (vars(threading), "excepthook"),
+    (vars(warnings), "showwarning"),
+    (vars(warnings), "formatwarning"),
+    (vars(logging), "_warnings_showwarning"),
+)
 _VARIABLES: Final = (
     *((vars(sys), name) for name in ("argv", "path", "excepthook", *_STREAMS)),
     (vars(builtins), "print"),
@@ -27,6 +35,7 @@ _VARIABLES: Final = (
     (vars(warnings), "filters"),
     (vars(threading.main_thread()), "_name"),
     *((space, "_data") for space in _ENVIRONMENTS),
+    *_HOOKS,
 )
 _FILTERS: Final = [
     ("ignore", None, category, None, 0)
@@ -50,6 +59,7 @@ class NodeProcess:
             *(argv, path, sys.__excepthook__, *streams, *streams),
             *(print, REAL_HASH, None, True, [*_FILTERS], "MainThread"),
             *(data for _ in _ENVIRONMENTS),
+            *(space[name] for space, name in _HOOKS),
         ]
         self._builtins: dict[str, Any] = {}  # that the program has added
         self._real_builtins = 0  # their number; the added ones follow them
@@ -58,7 +68,8 @@ class NodeProcess:
     @property
     def variables(self) -> tuple[Any, ...]:
         """Return `sys.argv` and the like, while the process is entered."""
-        return *(space[name] for space, name in _VARIABLES), *self._added_builtins().items()
+        own = (space[name] for space, name in _VARIABLES[: -len(_HOOKS)])  # the hooks may hold a test runner's data
+        return *own, *self._added_builtins().items()
 
     def enter(self) -> None:
         """Make the interpreter look like this process."""

@@ -160,6 +160,49 @@ def test_a_program_sees_no_settings_of_another_process():
         assert (state.first, state.look()) == ((False, "MainThread", "ignore"), (True, "own", "error"))
 
 
+SETTINGS = """
+    import csv, gc, logging, sys, threading, urllib.request, warnings
+    def look():
+        limits = sys.getrecursionlimit(), sys.get_int_max_str_digits(), csv.field_size_limit()
+        hooks = logging.getLogRecordFactory(), sys.unraisablehook, warnings.showwarning, threading.excepthook
+        own = *limits, urllib.request._opener is None, *("change" in repr(hook) for hook in hooks)
+        return own, (gc.get_threshold(), sys.getswitchinterval())
+    first = look()
+    def change():
+        sys.setrecursionlimit(5555), sys.set_int_max_str_digits(5555), csv.field_size_limit(5555)
+        sys.unraisablehook = warnings.showwarning = threading.excepthook = lambda *given: None
+        logging.setLogRecordFactory(lambda *given: None), urllib.request.install_opener("own")
+        gc.set_threshold(5), sys.setswitchinterval(5)
+"""
+
+
+def test_settings_of_the_interpreter_last_until_a_restart_and_stay_in_their_node():
+    write(dedent(SETTINGS) + WAIT)
+    exec(dedent(SETTINGS), real := {})
+    system = programs(events={"change": lambda main: main.change()})
+
+    changed, _ = after(system, "change").look()
+
+    assert changed == (5555, 5555, 5555, False, True, True, True, True)
+    assert after(system, "change", "restart").first[0] == after(system, name="b").look()[0] == real["first"][0]
+    assert real["look"]() == real["first"]
+
+
+def test_a_low_recursion_limit_is_reported():
+    write("import sys\nsys.setrecursionlimit(20)" + WAIT)
+
+    assert "recursion limit below" in check(programs(names="a")).not_explored
+
+
+def test_a_missing_variable_names_the_wait_before_its_assignment():
+    write("import time\ntime.sleep(2)\nserver = 1" + WAIT)
+
+    with pytest.raises(AttributeError, match=r"waits at main\.py:2.*time\.sleep"):
+        _ = after(programs()).server
+    with pytest.raises(AttributeError, match=r"it has none$"):
+        _ = after(programs()).other
+
+
 def test_a_restart_imports_afresh_and_keeps_the_files():
     write("starts = []", "own_helper.py")
     write("from own_helper import starts\nstarts.append(1)\nopen('f', 'a').write('x')\nkept = open('f').read()" + WAIT)

@@ -22,6 +22,7 @@ from checker.objects.ground.redirects import (
     replacement_of,
 )
 from checker.objects.runtimes.blocking.waiting import need_scheduler
+from checker.objects.runtimes.programs import settings
 from checker.objects.runtimes.programs.enums import NEW_ENUM, new_enum
 from checker.objects.runtimes.programs.running import RunningProgram
 from checker.objects.runtimes.programs.streams import InputPipe, PipeTransport, open_pipe
@@ -46,6 +47,8 @@ def install() -> None:
     _in_programs(atexit.unregister, _unregister)
     _in_programs(os._exit, RunningProgram.exit)
     _in_programs(signal.pause, lambda _program: need_scheduler().wait())
+    for function, replacement in settings.replacements():
+        _in_programs(function, replacement)
     _on_pipes(io.open, lambda pipe, mode="r", buffering=-1, *_given, **_named: open_pipe(pipe, mode, buffering))
     _on_pipes(os.read, lambda pipe, count: open_pipe(pipe, "rb", 0).read1(count))
     _on_pipes(os.write, lambda pipe, data: open_pipe(pipe, "wb", 0).write(data))
@@ -64,6 +67,7 @@ def install() -> None:
         setattr(ThreadLoop, name, method)
     selector_loop: Any = asyncio.SelectorEventLoop
     selector_loop.__new__ = staticmethod(_new_loop)
+    LIBRARY_HOOKS.add("urllib.request", _install_urllib)
     LIBRARY_HOOKS.add("werkzeug", _install_werkzeug)
     LIBRARY_HOOKS.add("importlib.metadata", _install_metadata)
     LIBRARY_HOOKS.run()
@@ -130,6 +134,10 @@ def _install_metadata(module: Any) -> None:
             return list(original(module.FastPath.search)(*given))
 
     _in_programs(module.FastPath.search, search)
+
+
+def _install_urllib(module: Any) -> None:
+    _in_programs(module.install_opener, settings.private_setter(module.install_opener, lambda: module._opener))
 
 
 def _install_werkzeug(module: Any) -> None:

@@ -23,7 +23,7 @@ from checker.objects.runtimes.programs.importing import Importer, ProjectFiles
 from checker.objects.runtimes.programs.streams import InputPipe, OutputPipe, open_pipe
 from checker.objects.runtimes.threads.scheduler import Scheduler
 from checker.objects.runtimes.threads.stacks import frames_from, passes_on
-from checker.objects.runtimes.threads.thread import NodeThread
+from checker.objects.runtimes.threads.thread import NodeThread, place_of
 from checker.objects.world import disk
 from checker.objects.world.files import BinaryUpdater, BinaryWriter
 from checker.objects.world.node import ProgramLaunch
@@ -114,6 +114,17 @@ class RunningProgram(NodeProcess):
             found = locals_of(frame) | found
         modules = {name: module for name, module in sorted(self.modules.items()) if module and "." not in name}
         return modules | found
+
+    def advice_for_missing(self, name: str) -> str:
+        """Return the end of the error for a variable that the main thread may assign after its present wait."""
+        frames = [*reversed(self._main_frames()), *self.main_thread.own_frames()]
+        codes = [frame.f_code for frame in frames]
+        if self.has_exited or not any(name in (*code.co_names, *code.co_varnames, *code.co_cellvars) for code in codes):
+            return ""
+        return (
+            f". The program waits at {place_of(frames[0])}: read getattr(program, {name!r}, None), or skip a sleep at "
+            "its start with time.sleep(SECONDS) after run_program"
+        )
 
     def _main_frames(self) -> list[types.FrameType]:
         thread = self.main_thread

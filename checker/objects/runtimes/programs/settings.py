@@ -1,0 +1,54 @@
+"""Gives each program its own copy of the settings that functions of the standard library change for a whole process."""
+
+from __future__ import annotations
+
+import csv
+import gc
+import logging
+import sys
+from collections.abc import Iterator
+from functools import partial
+from typing import Any, Final
+
+from checker.objects.ground.redirects import RUNNING, Function, original
+from checker.objects.memory.holders import Holder
+
+_SETTERS_AND_GETTERS: Final[tuple[tuple[Function, Function], ...]] = (
+    (sys.set_int_max_str_digits, sys.get_int_max_str_digits),
+    (csv.field_size_limit, csv.field_size_limit),
+    (logging.setLoggerClass, logging.getLoggerClass),
+    (logging.setLogRecordFactory, logging.getLogRecordFactory),
+)
+_LEAST_RECURSION_LIMIT: Final = 1_000  # Python's default; the simulator's own frames count too
+_RECURSION_GAP: Final = f"a recursion limit below {_LEAST_RECURSION_LIMIT:,} was not enforced"
+
+
+def replacements() -> Iterator[tuple[Function, Function]]:
+    """Yield each such function with its replacement, which gets the program first."""
+    for setter, getter in _SETTERS_AND_GETTERS:
+        yield setter, private_setter(setter, getter)
+    yield (
+        sys.setrecursionlimit,
+        partial(_set_recursion_limit, private_setter(sys.setrecursionlimit, sys.getrecursionlimit)),
+    )
+    # The simulator alone decides when threads switch, and when garbage is collected.
+    for function in (sys.setswitchinterval, gc.enable, gc.set_threshold, gc.set_debug):
+        yield function, lambda _program, *_given: None
+
+
+def private_setter(setter: Function, getter: Function) -> Function:
+    """Return the replacement of *setter*, which makes the setting a variable of each node."""
+    holder = Holder(lambda _module: (original(getter)(),), lambda _module, items: original(setter)(*items))
+    return partial(_set, setter, holder)
+
+
+def _set(setter: Function, holder: Holder, _program: object, *given: Any, **named: Any) -> Any:
+    RUNNING.watch(sys, setter.__name__, holder)
+    return original(setter)(*given, **named)
+
+
+def _set_recursion_limit(set_limit: Function, program: object, limit: int) -> None:
+    if 0 < limit < _LEAST_RECURSION_LIMIT:
+        RUNNING.node.gaps.add(_RECURSION_GAP)
+        limit = _LEAST_RECURSION_LIMIT
+    set_limit(program, limit)
