@@ -41,6 +41,7 @@ def command(start: tuple[str, ...], hints: str | None) -> None:
       decode(data)          parses one message of your own format
       message(m)            returns all fields of a message
       files(names)          returns the contents of configuration files, by path
+      start_wait_s          the seconds until a program is ready
       adapter_options       arguments of RaftAdapter: dict(first_index=0)
       ignore                attributes that are no part of the state: ["label"]
       on_message(s, sender, message), tick(s), timeout(s), heartbeat(s)

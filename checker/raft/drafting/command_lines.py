@@ -28,10 +28,10 @@ def start_function(commands: Sequence[str]) -> list[str]:
     return [f"def {START}(name, names, node):", *(f"    {line}" for line in ("i = names.index(name)", *lists, *body))]
 
 
-def with_wait(lines: Sequence[str], wait_ms: int) -> list[str]:
-    """Return the *lines* of the function with a wait after the program's start."""
-    wait = f"    time.sleep({wait_ms / 1000})  # guess: the program sleeps before it is ready"
-    return ["import time", "", "", *lines[:-1], lines[-1].replace("return", "program =", 1), wait, "    return program"]
+def with_wait(lines: Sequence[str], wait: str) -> list[str]:
+    """Return the *lines* of the function with the statement *wait* after the program's start."""
+    start = lines[-1].replace("return", "program =", 1)
+    return ["import time", "", "", *lines[:-1], start, f"    {wait}", "    return program"]
 
 
 def names_the_cluster(command: str) -> bool:

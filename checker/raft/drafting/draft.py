@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import math
 import os
 import re
 import time
@@ -205,6 +206,11 @@ class _Watcher:
 
     def _await_program(self, first: ObjectSystem) -> ObjectSystem:
         """Let the start include the sleeps before the program listens and has a server, if a few suffice."""
+        if (wait_s := self.source.namespace.get("start_wait_s")) is not None:
+            if type(wait_s) not in (int, float) or not 0 <= wait_s < math.inf:
+                raise UsageError(f"start_wait_s is {wait_s!r}; write a number of seconds, or 0")
+            self.source.start_lines = with_wait(self.source.start_lines, "time.sleep(start_wait_s)")
+            return self._system(self.source, self.source.size)
         system, source, wait_ms = first, self.source, 0
         with suppress(UsageError):  # the election will show it
             for _ in range(_MOST_SLEEPS):
@@ -213,7 +219,8 @@ class _Watcher:
                     self.source.start_lines = source.start_lines
                     return system
                 wait_ms += 1 + min((timer.left_ms for timer in system._pending_timers(state)), default=0)
-                source = evolve(source, start_lines=with_wait(self.source.start_lines, wait_ms))
+                wait = f"time.sleep({wait_ms / 1000})  # guess: the program sleeps before it is ready"
+                source = evolve(source, start_lines=with_wait(self.source.start_lines, wait))
                 system = self._system(source, source.size)
         return first
 

@@ -72,6 +72,17 @@ def test_a_program_may_sleep_at_its_start_and_poll(call):
     assert '{"81": "s1", "85": "s2", "82": "s3"}[' in output
 
 
+@pytest.mark.parametrize(("wait", "words"), [("100", "ValueError: ready"), ("'long'", "a number of seconds")])
+def test_a_hint_sets_the_wait_at_the_start(wait, words, call, monkeypatch):
+    monkeypatch.setattr(draft, "BLIND_CPU_S", -1)
+    Path("node.py").write_text("import time\nfor count in range(99):\n    time.sleep(1)\nraise ValueError('ready')")
+    Path(hints := f"wait_{len(wait)}.py").write_text(f"start_wait_s = {wait}")
+
+    code, _, errors = call("draft", "node.py {count}", "--hints", hints)
+
+    assert code == 2 and words in errors, errors
+
+
 @pytest.mark.extended
 def test_an_error_lists_the_guesses(call):
     Path("node.py").write_text(NODE.replace("grant=True)\n\n    def is_up", "grant=1 / 0)\n\n    def is_up"))
