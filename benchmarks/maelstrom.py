@@ -28,7 +28,7 @@ def measure(name: str, flags: str, exit_code: int) -> list[str]:
 def main() -> None:
     """Print the table."""
     rows = [measure(f"seeded bug, seed {seed}", f"--seed {seed}", 1) for seed in range(3)]
-    rows += [measure("fixed", f"--runs {runs} -- --fixed", 0) for runs in (100, 1_000)]
+    rows += [measure("fixed", f"--runs {runs} -- --fixed", 0) for runs in (40, 400)]
     print(machine())
     print(table(["node", "runs", "CPU s", "peak MiB"], rows))
 
