@@ -175,6 +175,7 @@ def _suspects(trace: Trace) -> list[Excerpt]:
     else:
         found = _explain(trace, "made the check fail here", {blamed: _with_resumed_wait(trace, blamed, lines)})
         found += _explain(trace, "last changed its own state", _lines_of_other_node(trace, violation))
+        found += _explain(trace, f"sent the message that step {blamed} handles", _lines_of_sender(trace, blamed))
         return [*_with_storing_lines(trace, found), *_losses(trace, blamed - 1)]
     return [*_with_storing_lines(trace, found)]
 
@@ -223,8 +224,9 @@ def _losses(trace: Trace, last: int) -> list[Excerpt]:
         step, changes = trace.steps[restart - 1], [change for _, _, change in group]
         if not (lines := [line for change in changes for line in _writers_of(trace.steps[number - 1], change)]):
             continue
-        fields = " and ".join(change.field for change in changes)
-        heading = f"The restart in step {restart} lost {step.actor}'s {fields}, which step {number} set at"
+        fields = " and ".join(f"`{change.field}`" for change in changes)
+        fault = "power failure" if step.name.startswith("power_failure") else "restart"
+        heading = f"The {fault} in step {restart} lost {step.actor}'s {fields}, which step {number} set at"
         found.append(Excerpt(number, heading, sorted(lines, key=lambda line: (line.path, line.number))))
         if CRASHED_IN_WRITE in step.marks and (stores := _storing_lines(step.source())):
             found += _explain(trace, "went down while it saved data", {restart: stores})
@@ -257,17 +259,25 @@ def _overlaps(first: FieldChange, second: FieldChange) -> bool:
 
 def _writers_of(step: TraceStep, change: FieldChange) -> list[PythonLine]:
     """Return the last line of *step* that set the field of *change*. The tracer knows only whole variables."""
-    source, names = step.source(), re.findall(r"\w+", change.field) or [""]
-    item = re.compile(rf"""\[["']{names[-1]}["']\](?: \S?= |\.(?:append|add|extend|update|pop|remove)\()""")
-    writers = [line for line in source.executed if item.search(line.text)]
-    return (writers or [line for line in source.effects if {*names} & {*line.sets}])[-1:]
+    names = {*re.findall(r"\w+", change.field)}
+    return (_item_writers(step, change) or [line for line in step.source().effects if names & {*line.sets}])[-1:]
+
+
+def _item_writers(step: TraceStep, change: FieldChange) -> list[PythonLine]:
+    key = (re.findall(r"\w+", change.field) or [""])[-1]
+    item = re.compile(rf"""\[["']{key}["']\](?: \S?= |\.(?:append|add|extend|update|pop|remove)\()""")
+    return [line for line in step.source().executed if item.search(line.text)]
 
 
 def line_of_change(step: TraceStep, change: FieldChange) -> PythonLine | None:
-    """Return the line of *step* that made *change*, unless other items of the same variable have changed too."""
+    """Return the line of *step* that made *change*, if that is certain.
+
+    The tracer knows the last writer of each variable. Of several changed items, only those with literal keys have one.
+    """
     variable = _variable_of(change)
     if sum(_variable_of(other) == variable for other in step.changes) > 1:
-        return None
+        writers = _item_writers(step, change)
+        return writers[0] if len(writers) == 1 else None
     return next((line for line in step.source().effects if variable in line.sets), None)
 
 
@@ -349,6 +359,15 @@ def _lines_of_other_node(trace: Trace, violation: Violation) -> dict[int, list[P
         if step.changes and step.actor in named and step.actor != trace.steps[last - 1].actor:
             lines = lines_of_step(step, violation.property, violation.reason)[-1:]
             return {number: [line for line in lines if line.sets or not line.sends]}
+    return {}
+
+
+def _lines_of_sender(trace: Trace, last: int) -> dict[int, list[PythonLine]]:
+    """Return the line that sent the message of step *last*, if its step has only one such line."""
+    for number, step in enumerate([] if trace.logs else trace.steps[:last], 1):
+        if any(sent.number == trace.steps[last - 1].message for sent in step.sent):
+            lines = [line for line in step.source().effects if line.sends]
+            return {number: lines} if len(lines) == 1 else {}
     return {}
 
 
@@ -442,9 +461,12 @@ def _deliveries(trace: Trace) -> list[tuple[int, TraceStep, SentMessage]]:
 def _ignored_message(trace: Trace) -> list[Excerpt]:
     """Return the branch at which a node last ignored a message of the recovery phase.
 
-    It is right to ignore a late one from before that phase, and a Raft ignores most responses to heartbeats.
+    It is right to ignore a late one from before that phase, or its answer. A Raft ignores most responses to heartbeats.
     """
-    recent = set() if trace.logs else {sent.number for step in trace.steps[trace.faults_end :] for sent in step.sent}
+    recent: set[int] = set()
+    for step in [] if trace.logs else trace.steps[trace.faults_end :]:
+        if step.message is None or step.message in recent:
+            recent.update(sent.number for sent in step.sent)
     for number, step, message in _deliveries(trace):
         if message.number in recent and not (step.changes or step.sent or step.outputs):
             action = f"received {_name_of(message)} from {message.source}, and did nothing after this check"

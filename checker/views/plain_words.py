@@ -37,7 +37,25 @@ _VALUE_TEXTS: Final = (  # the groups of a pattern count from 2
     (r"\bnow\+(\d[\d.e+]*) s\b", r"\2 s from now"),
     (r"\bnow-(\d[\d.e+]*) s\b", r"\2 s ago"),
 )
-MARKS: Final = {CRASHED_IN_WRITE: "went down at that disk write, and restarted", WRITE_FAILED: "a disk write failed"}
+_EVENT_TEXTS: Final = (
+    (r"^elapse (\S+)$", r"clock tick at \1"),
+    (r"^loop_turn (\S+)", r"\1 resumes"),
+    (r"^timer (\S+)", r"a timer fires at \1"),
+    (r"^time_jump (\S+) \(([^,)]+)\)", r"the clock of \1 jumps ahead by \2"),
+    (r"^fail_call (\S+)", r"an RPC fails at \1"),
+    (r"^duplicate (?=(\S+ )?\S+ -> )", "the network duplicates "),
+    (r"(thread \d+(?: in \S+)?) is held ", r"\1 is preempted "),
+)
+_RAFT_FIELDS: Final = (  # an adapter has the same names in all types of message
+    (r"((?:Request|Pre)Vote [^=]*term=\d+) index=(\d+) log_term=", r"\1 last_index=\2 last_term="),
+    (r"(AppendEntries [^=]*term=\d+) index=(\d+) log_term=", r"\1 prev_index=\2 prev_term="),
+    (r"((?:Entries|Snapshot)Response [^=]*term=\d+) index=(\d+) grant\b", r"\1 success match_index=\2"),
+    (r"((?:Entries|Snapshot)Response [^=]*term=\d+) index=(\d+) reject\b", r"\1 reject, reporting log index \2"),
+)
+MARKS: Final = {
+    CRASHED_IN_WRITE: "went down at a file operation, and restarted",
+    WRITE_FAILED: "a file operation failed",
+}
 
 
 def plain_change(change: FieldChange) -> str:
@@ -96,21 +114,27 @@ def plain_outcomes(text: str) -> str:
 
 
 def plain_events(text: str) -> str:
-    """Return *text* with its disk faults and the passing of time spelled out."""
+    """Return *text* with its faults and the events of runtimes spelled out."""
+    text = re.sub(r"^elapse (\d+)ms", r"\1 ms pass", text)
     text = text.replace("loses changes of folders", "loses unsynced file creations, renames and deletions")
     text = re.sub(r"(\(|, )starts again(?=[,)])", r"\1goes down again during its start", text)
-    text = re.sub(r"^elapse (\S+)$", r"clock tick at \1", text)
-    return _ARMING.sub(_arming_text, re.sub(r"^elapse (\d+)ms", r"\1 ms pass", text))
+    for pattern, replacement in _EVENT_TEXTS:
+        text = re.sub(pattern, replacement, text)
+    return _ARMING.sub(_arming_text, text)
 
 
 def _arming_text(match: re.Match[str]) -> str:
     count, node = int(match[2] or match[3] or 1), match[4]
-    if match[1] is None:
-        return (
-            f"{node}'s next disk write will fail" if count == 1 else f"{node}'s disk write {count} from now will fail"
-        )
-    writes = "its next disk write" if count == 1 else f"{count} more disk writes"
-    return f"{node} will {'crash' if match[1] == 'crash' else 'lose power'} after {writes}"
+    fault = {None: "get an I/O error at", "crash": "crash after"}.get(match[1], "lose power after")
+    operation = "its next file operation" if count == 1 else f"its file operation number {count} from now"
+    return f"{node} will {fault} {operation} (such as write, fsync or rename)"
+
+
+def plain_raft_fields(text: str) -> str:
+    """Return *text* with the fields of Raft's messages named by their meaning."""
+    for pattern, replacement in _RAFT_FIELDS:
+        text = re.sub(pattern, replacement, text)
+    return text
 
 
 def plain_fold(trace: Trace, steps: range) -> str:

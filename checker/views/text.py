@@ -38,7 +38,7 @@ from checker.traces.trace import SCRIPT, FieldChange, SentMessage, StepKind, Tra
 from checker.views.calls import call_bars
 from checker.views.columns import LONGEST, Fields
 from checker.views.diagram import Condition, Diagram, DrawnStep, build_diagram
-from checker.views.plain_words import MARKS, plain_change, plain_events, plain_fold, plain_outcomes
+from checker.views.plain_words import MARKS, plain_change, plain_events, plain_fold, plain_outcomes, plain_raft_fields
 
 _MOST_CHANGES = 8  # of one step, in a brief table
 _BRIEF_LABELS = ("settings", "members", SCRIPT)  # of `Trace.about`
@@ -255,6 +255,10 @@ class _Table:
             event = one_line(f"{step.actor} calls {step.sent[0].text}")
         if self.is_brief and not self.clients.isdisjoint(event.split()):
             event = plain_outcomes(re.sub(r" id=(\d+)(?=$| \()", r" (request \1)", event))
+        if self.is_brief and trace.logs:
+            event = plain_raft_fields(event)
+        elif self.is_brief and step is not None and step.kind is StepKind.LOCAL:  # `book agent` would read as an order
+            event = re.sub(rf"^(\w+)(?= {re.escape(str(step.actor))}($| \())", r"\1 at", event)
         spans = [_Span(f" {event}", "bold red" if is_broken else "")]
         if step is None:
             return self.flow(start, spans)
@@ -292,7 +296,10 @@ class _Table:
         for at, text in enumerate(changes, 1):
             yield _Span(f"{'  ' if at == 1 else ' '}{text}{',' if at < len(changes) else ''}")
         if sent and step.kind is not StepKind.DUPLICATE:
-            yield _Span(f"  {'sends' if self.is_brief else '>'} {_sent_text(sent)}", "dim")
+            text = (
+                plain_raft_fields(_sent_text(sent)) if self.is_brief and self.diagram.trace.logs else _sent_text(sent)
+            )
+            yield _Span(f"  {'sends' if self.is_brief else '>'} {text}", "dim")
         if lost := [message_line(flights[number].message) for number in step.lost if number in flights]:
             yield _Span(f"  {'loses' if self.is_brief else '×'} {one_line(', '.join(lost))}", "red")
 

@@ -328,7 +328,7 @@ class Transfers(Workload):
         total = sum(self.balances.values())
         for balances in (call.answer.values() for call in calls if call.answer is not None):
             if sum(balances) != total:
-                return with_condition(f"the balances must add up to {total}", "wrong sum")
+                return with_condition(f"the balances must add up to {total}, not {sum(balances)}", "wrong sum")
             if min(balances, default=0) < 0:
                 return with_condition("no balance may be negative", "negative balance")
         return None

@@ -312,7 +312,7 @@ def tickets_report(start):
 
 
 def test_a_wrong_result_shows_the_line_whose_change_a_restart_has_lost():
-    assert 'self.disk["last"] += 1' in lines_under("lost a's disk['last']", tickets_report(Tickets.count))
+    assert 'self.disk["last"] += 1' in lines_under("lost a's `disk['last']`", tickets_report(Tickets.count))
 
 
 def test_each_change_in_a_report_names_its_line():
@@ -324,8 +324,16 @@ def test_each_change_in_a_report_names_its_line():
     assert f"stock['tea']: [1] -> [] (test_blame.py:{first + 3})" in str(report)
 
 
-def test_two_changed_items_of_one_variable_name_no_line():
-    assert "disk['last']: 0 -> 1, disk['calls']: 0 -> 1\n" in str(tickets_report(Tickets.count))
+def test_two_changed_items_of_one_variable_name_no_wrong_line():
+    def count(tickets):
+        key = "last"
+        tickets.disk[key] = 1
+        tickets.disk["calls"] = 1
+
+    system = ObjectSystem(["a"], Tickets, events={"count": count})
+    report = check(system, bounds=Bounds({"count": 1}), properties=[lambda nodes: not nodes["a"].disk["last"]])
+
+    assert f"['last']: 0 -> 1, disk['calls']: 0 -> 1 (test_blame.py:{count.__code__.co_firstlineno + 3})" in str(report)
 
 
 def test_a_wrong_result_shows_the_conditions_of_an_earlier_reply():
@@ -343,6 +351,14 @@ class AnswersOnce(Deaf):
         elif not self.has_seen:
             self.has_seen = True
             self.node.send(sender, "pong")
+
+
+def test_a_failed_invariant_shows_the_sender_of_the_last_message():
+    system = ObjectSystem(["a", "b"], AnswersOnce, on_message=AnswersOnce.receive, events={"tick": Deaf.tick})
+
+    report = check(system, bounds=Bounds({"tick": 1}), properties=[lambda nodes: not nodes["a"].is_done])
+
+    assert lines_under("sent the message", report)[-1] == 'self.node.send(sender, "pong")'
 
 
 def test_a_hang_shows_the_branch_that_ignores_a_retry():

@@ -139,9 +139,19 @@ def test_an_outcome_is_set_apart_from_its_reason():
     assert plain_outcomes("reply a -> c1 failed (request 1)") == "reply a -> c1 failed (request 1)"
 
 
-def test_a_disk_fault_says_which_write_it_hits():
-    assert plain_events("elapse s1") == "clock tick at s1"
-    assert plain_events("power_failure after write 1 at b") == "b will lose power after its next disk write"
+@pytest.mark.parametrize(
+    ("event", "text"),
+    [
+        ("elapse s1", "clock tick at s1"),
+        ("loop_turn a (thread 1 in run is held at a.py:3)", "a resumes (thread 1 in run is preempted at a.py:3)"),
+        (
+            "power_failure after write 1 at b",
+            "b will lose power after its next file operation (such as write, fsync or rename)",
+        ),
+    ],
+)
+def test_an_event_is_spelled_out(event, text):
+    assert plain_events(event) == text
 
 
 def test_a_fold_says_what_it_counts():
