@@ -20,7 +20,7 @@ _WITHOUT_AWAIT: Final = re.compile(r"\.(lock|write)\(\)(?!\s*\.await)|\b(SeqCst|
 def race_warnings(folder: Path, program: Path, messages: Sequence[Mapping[str, Any]]) -> list[str]:
     """Return a warning for the first such line in each source of *program*. *messages* are those of Cargo's build."""
     sdk = next((message for message in messages if message.get("target", {}).get("name") == "raftframe"), {})
-    if "tokio" not in sdk.get("features", ()):
+    if {"tokio", "waits"}.isdisjoint(sdk.get("features", ())):
         return []
     warnings = []
     for source in _local_sources(program):

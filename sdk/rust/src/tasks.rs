@@ -85,7 +85,8 @@ impl Program {
 
     /// Is [`Program::serve`] for a service.
     pub fn serve_tasks<S: Service>(self, requests: impl BufRead, answers: impl Write) -> io::Result<()> {
-        self.for_tasks().serve_nodes(requests, answers, NodeThread::new::<S>, Some(NodeThread::into_waits))
+        let waits = cfg!(feature = "waits").then_some(NodeThread::into_waits as _);
+        self.for_tasks().serve_nodes(requests, answers, NodeThread::new::<S>, waits)
     }
 
     /// Lets writes fail, and lets unfinished writes survive a crash.

@@ -6,7 +6,7 @@
 use tokio::runtime::LocalRuntime;
 
 /// Returns a stack for each wait that is no timer. All tasks must wait. Without debug information, a stack has no lines.
-#[cfg(all(tokio_unstable, target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+#[cfg(feature = "waits")]
 pub fn stacks(runtime: &LocalRuntime) -> Vec<String> {
     use std::{backtrace::Backtrace, future::poll_fn, task::Poll};
 
@@ -42,7 +42,7 @@ pub fn stacks(runtime: &LocalRuntime) -> Vec<String> {
     traces.iter().filter(|trace| !is_timer(trace)).map(stack).collect()
 }
 
-#[cfg(not(all(tokio_unstable, target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64"))))]
+#[cfg(not(feature = "waits"))]
 pub fn stacks(_: &LocalRuntime) -> Vec<String> {
     Vec::new()
 }
