@@ -11,7 +11,7 @@ import linecache
 import re
 import sys
 from collections import deque
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 from itertools import islice
 from pathlib import Path
@@ -28,6 +28,7 @@ _MOST_WORK: Final = 1_000_000  # values that are compared in one step, which mus
 _MOST_NAMES: Final = 16  # of a function whose lines are all compared with every name; it may write through an alias
 _MOST_ITEMS: Final = 400  # that are compared in one value
 _DEEPEST: Final = 3  # attributes in a row, as in `self.raft.log.entries`
+_MOST_FRAMES: Final = 4
 _ATOMS: Final = (int, float, str, bytes, bool, type(None))
 _LIBRARIES: Final = CARRIERS | {"attr", "attrs", "loguru", "msgpack", "numpy", "pydantic", "structlog", "_pytest"}
 _MANGLING: Final = re.compile(r"^_[A-Z][A-Za-z0-9]*(?=__)")  # of a private attribute
@@ -44,12 +45,22 @@ class PythonLine:
     function: str
     sets: tuple[str, ...] = ()
     sends: bool = False
-    caller: PythonLine | None = None  # of a line that sends, since that is often in a helper
+    caller: PythonLine | None = None  # of a line that sends or waits, since that is often in a helper
 
     @classmethod
     def of(cls, frame: FrameType, number: int | None = None) -> PythonLine:
         """Return the line *number* of *frame*, by default its current line."""
         return cls(frame.f_code.co_filename, number or frame.f_lineno or 0, frame.f_code.co_name)
+
+    @classmethod
+    def of_stack(cls, frames: Sequence[FrameType]) -> PythonLine:
+        """Return the line of the first of *frames*, with the others as its callers."""
+        callers = frames[1:_MOST_FRAMES]
+        return evolve(cls.of(frames[0]), caller=cls.of_stack(callers) if callers else None)
+
+    def callers(self) -> list[PythonLine]:
+        """Return the known callers, the innermost first."""
+        return [] if self.caller is None else [self.caller, *self.caller.callers()]
 
     @property
     def place(self) -> str:
@@ -84,13 +95,14 @@ class StepSource:
 
     `effects` has the lines that set or send something, and `returns` the last line of each function, both in the order
     of execution. `waits` has the lines at which the node's tasks and threads wait after the step. `executed` has
-    each line that ran, once.
+    each line that ran, once. `disk_fault` is the line whose file operation has failed, or was the last before a crash.
     """
 
     effects: tuple[PythonLine, ...] = ()
     returns: tuple[PythonLine, ...] = ()
     waits: tuple[PythonLine, ...] = ()
     executed: tuple[PythonLine, ...] = ()
+    disk_fault: PythonLine | None = None
 
 
 class LazySource:
@@ -144,6 +156,13 @@ def checked_frames(frame: FrameType | None) -> Iterator[FrameType]:
         frame = frame.f_back
 
 
+def note_disk_fault() -> None:
+    """Tell a running tracer that an injected fault hits the current file operation."""
+    if isinstance(tracer := sys.gettrace(), LineTracer) and tracer.disk_fault is None:
+        frames = [frame for frame in checked_frames(sys._getframe()) if frame.f_trace is tracer]
+        tracer.disk_fault = PythonLine.of_stack(frames) if frames else None
+
+
 class LineTracer:
     """A trace function that collects the `StepSource` of the handlers that it has `run`."""
 
@@ -151,6 +170,7 @@ class LineTracer:
 
     def __init__(self) -> None:
         self.waits: tuple[PythonLine, ...] = ()
+        self.disk_fault: PythonLine | None = None
         self._writes: dict[str, PythonLine] = {}
         self._effects: dict[PythonLine, None] = {}
         self._senders: dict[PythonLine, PythonLine | None] = {}  # with their callers
@@ -194,7 +214,7 @@ class LineTracer:
             names = tuple(name for name, writer in self._writes.items() if writer == line)
             if names or line in self._senders:
                 effects.append(evolve(line, sets=names, sends=line in self._senders, caller=self._senders.get(line)))
-        return StepSource(tuple(effects), tuple(self._returns), self.waits, tuple(self._executed))
+        return StepSource(tuple(effects), tuple(self._returns), self.waits, tuple(self._executed), self.disk_fault)
 
     def __call__(self, frame: FrameType, event: str, argument: object) -> LineTracer | None:
         """Handle one event of `sys.settrace`."""

@@ -198,14 +198,16 @@ def brief_notes(report: ReportFacts, details: str) -> Iterator[str]:
     A counterexample holds whatever else was not tried. Other warnings of the system may explain it, as a missing file
     does, so they stay.
     """
-    yield from map(without_edition, _first_notes(report))
+    first = map(without_edition, _first_notes(report))
     if report.violations:
+        yield from (line for line in first if not re.match(r"edition: \S+ without", line))
         lines = (report.not_explored or "").splitlines()
         clues = (line for line in lines if line.startswith(LOST_FINDING) or not _UNTRIED.search(line))
         if _is_found_on_live_nodes(report):  # their clocks never go back
             clues = (line for line in clues if "sets its clock back" not in line)
         yield from _last_notes(report, [*report.not_resumed, *clues])
         return
+    yield from first
     sampling, checked = report.sampling, _checked(report)
     if checked and (sampling is None or len(checked) <= MOST_NAMES):
         yield f"checked: {', '.join(checked) if len(checked) <= MOST_NAMES else f'{len(checked)} properties'}"

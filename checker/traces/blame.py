@@ -19,7 +19,7 @@ from attrs import evolve, frozen
 from checker.model.message_text import kind_of
 from checker.model.source_lines import SURVIVED_ERROR, PythonLine, StepSource
 from checker.model.step_runner import NO_HANDLER_ERROR
-from checker.model.write_faults import CRASHED_IN_WRITE
+from checker.model.write_faults import CRASHED_IN_WRITE, FAULT_MARKS, WRITE_FAILED
 from checker.traces.trace import SCRIPT, FieldChange, SentMessage, StepKind, Trace, TraceStep, Violation
 
 MOST_LINES: Final = 3
@@ -132,7 +132,7 @@ def explained_excerpts(trace: Trace) -> list[Excerpt]:
     there. An excerpt without a new line is left out.
     """
     excerpts, shown = [], set[str]()
-    for excerpt in (*_survived_errors(trace), *_suspects(trace)):
+    for excerpt in (*_disk_faults(trace), *_survived_errors(trace), *_suspects(trace)):
         step = trace.steps[excerpt.step - 1]
         parts = {str(part): part for line in excerpt.lines for part in _with_inputs(step, line)}
         if parts.keys() - shown:
@@ -178,6 +178,15 @@ def _suspects(trace: Trace) -> list[Excerpt]:
         found += _explain(trace, f"sent the message that step {blamed} handles", _lines_of_sender(trace, blamed))
         return [*_with_storing_lines(trace, found), *_losses(trace, blamed - 1)]
     return [*_with_storing_lines(trace, found)]
+
+
+def _disk_faults(trace: Trace) -> Iterator[Excerpt]:
+    """Yield the file operations at which the last disk faults came, each after its callers."""
+    steps = [(number, step) for number, step in enumerate(trace.steps, 1) if {*FAULT_MARKS} & {*step.marks}]
+    for number, step in steps[-_MOST_SUSPECTS:]:
+        if line := step.source().disk_fault:
+            fault = "got an I/O error at" if WRITE_FAILED in step.marks else "crashed right after"
+            yield from _explain(trace, f"{fault} this file operation", {number: [*line.callers()[:1], line]})
 
 
 def _explain(trace: Trace, action: str, steps: Mapping[int, Sequence[PythonLine]]) -> list[Excerpt]:
@@ -226,13 +235,11 @@ def _losses(trace: Trace, last: int) -> list[Excerpt]:
             continue
         fields = " and ".join(f"`{change.field}`" for change in changes)
         fault = "power failure" if step.name.startswith("power_failure") else "restart"
-        heading = f"The {fault} in step {restart} lost {step.actor}'s {fields}, which step {number} set at"
+        verb = "changed" if CRASHED_IN_WRITE in step.marks else "lost"  # that step has also handled an event
+        heading = f"The {fault} in step {restart} {verb} {step.actor}'s {fields}, which step {number} set at"
         found.append(Excerpt(number, heading, sorted(lines, key=lambda line: (line.path, line.number))))
-        if CRASHED_IN_WRITE in step.marks and (stores := _storing_lines(step.source())):
-            found += _explain(trace, "went down while it saved data", {restart: stores})
-        else:
-            resets = [line for change in changes for line in _writers_of(step, change)]
-            found += _explain(trace, f"restarted and initialised {fields}", {restart: resets})
+        resets = [line for change in changes for line in _writers_of(step, change)]
+        found += _explain(trace, f"restarted and initialised {fields}", {restart: resets})
     return found
 
 

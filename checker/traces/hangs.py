@@ -12,6 +12,7 @@ from itertools import groupby
 from typing import Final
 
 from checker.model.message_text import kind_of
+from checker.model.source_lines import PythonLine
 from checker.traces.blame import MOST_LINES, looping_steps, source_excerpts, waiting_lines
 from checker.traces.lines import event_line, message_line, one_line
 from checker.traces.trace import SCRIPT, SentMessage, StepKind, Trace, TraceStep
@@ -37,7 +38,9 @@ def is_fault(step: TraceStep) -> bool:
 def hang_lines(trace: Trace) -> list[str]:
     """Return a line for each place at which handlers wait, and lines with the latest faults and lost messages."""
     waits = [*waiting_lines(trace).items()]
-    lines = [f"{', '.join(nodes)} {'wait' if nodes[1:] else 'waits'} at {line}" for line, nodes in waits]
+    lines = [
+        f"{', '.join(nodes)} {'wait' if nodes[1:] else 'waits'} at {line}{_callers_of(line)}" for line, nodes in waits
+    ]
     if len(lines) > 2 * MOST_LINES:
         lines[MOST_LINES:-MOST_LINES] = [f"tasks or threads wait at {len(lines) - 2 * MOST_LINES} more lines"]
     if faults := _faults(trace):
@@ -46,6 +49,11 @@ def hang_lines(trace: Trace) -> list[str]:
     if SCRIPT not in trace.about and (lost := _undelivered(trace)):  # there, each loss is a step
         lines.append(f"Messages that the network lost: {lost}")
     return [*map(one_line, lines)]
+
+
+def _callers_of(line: PythonLine) -> str:
+    callers = ", from ".join(f"{caller.place} in {caller.function}" for caller in line.callers())
+    return f"  (called from {callers})" if callers else ""
 
 
 def _lost_messages(trace: Trace) -> list[tuple[int, SentMessage]]:

@@ -41,7 +41,7 @@ def event_line(step: TraceStep, messages: Mapping[int, SentMessage]) -> str:
     return f"{name}{' at' if ' ' in name else ''} {step.actor}{bracket}{choice}"
 
 
-def first_departure(trace: Trace, *, quotes_rule: bool = False) -> tuple[str, ...]:
+def first_departure(trace: Trace, *, quotes_rule: bool = False, names_rule: bool = True) -> tuple[str, ...]:
     """Return lines about the first step of *trace* that breaks a rule, or differs from a reference system.
 
     Return none if there is no such step, or if a violation says the same.
@@ -61,8 +61,8 @@ def first_departure(trace: Trace, *, quotes_rule: bool = False) -> tuple[str, ..
                 f"  rule: {rule.reference}",
             )
             return tuple(map(one_line, texts))
-        text, count = re.subn(r" \((§[\d.]+)\)$", r" (Raft \1, ", rule.here)
-        return () if is_stated else (one_line(f"{start} {text}{'' if count else ' ('}checked as `{rule.name}`)"),)
+        text = rule.here.replace("(§", "(Raft §") + (f" [broken rule: {rule.name}]" if names_rule else "")
+        return () if is_stated else (one_line(f"{start} {text}"),)
     (here, there), actor = contrast(departure), trace.steps[number - 1].actor
     lines = f"{start} {actor} differs from {name}", f"  {'here:':{len(name) + 1}} {here}", f"  {name}: {there}"
     return tuple(map(one_line, lines))

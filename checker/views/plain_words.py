@@ -14,7 +14,7 @@ from typing import Final
 from checker.model.description import shorten_both
 from checker.model.environment import SEED_PREFIX
 from checker.model.message_text import kind_of
-from checker.model.write_faults import CRASHED_IN_WRITE, WRITE_FAILED
+from checker.model.write_faults import CRASHED_IN_WRITE, WRITE_FAILED, faulty_write
 from checker.traces.hangs import messages_of
 from checker.traces.lines import one_line
 from checker.traces.trace import FieldChange, StepKind, Trace
@@ -45,6 +45,8 @@ _EVENT_TEXTS: Final = (
     (r"^fail_call (\S+)", r"an RPC fails at \1"),
     (r"^duplicate (?=(\S+ )?\S+ -> )", "the network duplicates "),
     (r"(thread \d+(?: in \S+)?) is held ", r"\1 is preempted "),
+    (r"( is preempted [^,#]*) #(\d+)", r"\1, having reached it \2 times"),
+    (r"(\([^#]*\w in [\w.<>]+) #(\d+)(?=[,)])", r"\1, number \2 of those pending"),
 )
 _RAFT_FIELDS: Final = (  # an adapter has the same names in all types of message
     (r"((?:Request|Pre)Vote [^=]*term=\d+) index=(\d+) log_term=", r"\1 last_index=\2 last_term="),
@@ -52,10 +54,7 @@ _RAFT_FIELDS: Final = (  # an adapter has the same names in all types of message
     (r"((?:Entries|Snapshot)Response [^=]*term=\d+) index=(\d+) grant\b", r"\1 success match_index=\2"),
     (r"((?:Entries|Snapshot)Response [^=]*term=\d+) index=(\d+) reject\b", r"\1 reject, reporting log index \2"),
 )
-MARKS: Final = {
-    CRASHED_IN_WRITE: "went down at a file operation, and restarted",
-    WRITE_FAILED: "a file operation failed",
-}
+_MARKS: Final = {CRASHED_IN_WRITE: "crashed after {}, and restarted", WRITE_FAILED: "{} failed"}
 
 
 def plain_change(change: FieldChange) -> str:
@@ -106,6 +105,12 @@ def _primitive_text(match: re.Match[str]) -> str:
     state = re.sub(r"^set", "Event set", match[1]).replace("unset", "Event not set")
     state = re.sub(r"^unlocked, value:(\d+)", r"Semaphore, \1 free", state)
     return re.sub(r"waiters:(\d+)", r"\1 waiting", f"<{state}>")
+
+
+def plain_mark(mark: str) -> str:
+    """Return *mark*, or for a disk fault the operation that it has hit."""
+    write = faulty_write([mark])
+    return _MARKS[mark].format(f"a {write or 'file operation'}") if mark in _MARKS else mark
 
 
 def plain_outcomes(text: str) -> str:

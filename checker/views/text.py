@@ -38,7 +38,14 @@ from checker.traces.trace import SCRIPT, FieldChange, SentMessage, StepKind, Tra
 from checker.views.calls import call_bars
 from checker.views.columns import LONGEST, Fields
 from checker.views.diagram import Condition, Diagram, DrawnStep, build_diagram
-from checker.views.plain_words import MARKS, plain_change, plain_events, plain_fold, plain_outcomes, plain_raft_fields
+from checker.views.plain_words import (
+    plain_change,
+    plain_events,
+    plain_fold,
+    plain_mark,
+    plain_outcomes,
+    plain_raft_fields,
+)
 
 _MOST_CHANGES = 8  # of one step, in a brief table
 _BRIEF_LABELS = ("settings", "members", SCRIPT)  # of `Trace.about`
@@ -283,7 +290,7 @@ class _Table:
             elif self.diagram.trace.logs:  # the cells say the same, except for disk faults
                 marks = tuple(mark for mark in marks if "write" in mark)
                 outputs = tuple(re.sub(r"^command \d+: ok$", "a client's command succeeds", text) for text in outputs)
-            marks = tuple(MARKS.get(mark, mark) for mark in marks)
+            marks = tuple(map(plain_mark, marks))
             if len(changes) > _MOST_CHANGES + 1:
                 changes[_MOST_CHANGES:] = [f"and {len(changes) - _MOST_CHANGES} more changes"]
             is_news = moment.number == self.cause and not any(flights[message.number].endings for message in sent)
@@ -436,7 +443,7 @@ def _opening(trace: Trace, blamed: Trace, width: int | None, *, is_brief: bool) 
         yield from styled(f"  {text}" for text in (*rest, *details_of(violation.reason)))
         if is_brief and violation.property == NO_HANDLER_ERROR:
             yield from styled([f"  {NO_HANDLER_ERROR} is the built-in check that your code neither raises nor hangs"])
-    yield from _cause(blamed, width)
+    yield from _cause(blamed, width, names_rule=not is_brief or trace.violation is None)
     for name, text in trace.about.items():
         if is_brief and name not in _BRIEF_LABELS:
             continue
@@ -448,9 +455,9 @@ def _opening(trace: Trace, blamed: Trace, width: int | None, *, is_brief: bool) 
             yield from styled([f"{name}: {text}"], "dim")
 
 
-def _cause(trace: Trace, width: int | None, *, quotes_rule: bool = False) -> Iterator[_Line]:
+def _cause(trace: Trace, width: int | None, *, quotes_rule: bool = False, names_rule: bool = True) -> Iterator[_Line]:
     styled = partial(_styled, width)
-    yield from styled(cause := first_departure(trace, quotes_rule=quotes_rule), "yellow")
+    yield from styled(cause := first_departure(trace, quotes_rule=quotes_rule, names_rule=names_rule), "yellow")
     for excerpt in explained_excerpts(trace):
         if not cause or excerpt.step not in trace.departures:
             yield from styled([f"{excerpt.heading}:"], "yellow")

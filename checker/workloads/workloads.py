@@ -372,7 +372,7 @@ class GrowingSet(Workload):
         for why, elements in owners:
             for node, own in results.items():
                 if lacking := [one for one in elements if one not in own]:
-                    return f"{node} still lacks {value_text(lacking[0])}, which {why}"
+                    return f"{node} still lacks the value {value_text(lacking[0])}, which {why}"
         return None
 
 

@@ -45,7 +45,7 @@ def trace_lines(
         handle = partial(runner.driver.handle, node, event, unpack)
         tracer.run(handle, lambda: len(node.sends) + len(node.replies), resumed)
         stacks = (*_thread_stacks(node), *_task_stacks(node))
-        tracer.waits = tuple(PythonLine.of(stack[0]) for stack in stacks if stack)
+        tracer.waits = tuple(PythonLine.of_stack(stack) for stack in stacks if stack)
 
     outer = sys.gettrace()
     try:

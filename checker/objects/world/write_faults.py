@@ -14,6 +14,7 @@ import errno
 import os
 from typing import Final
 
+from checker.model.source_lines import note_disk_fault
 from checker.model.write_faults import (
     CRASH,
     FAIL,
@@ -139,6 +140,8 @@ def _is_due(node: Node) -> bool:
         return False
     disk.set_or_forget(node.memory, "armed_fault", (fault, writes - 1) if writes > 1 else None)
     _count_write(node, fault)
+    if writes == 1:
+        note_disk_fault()
     return writes == 1
 
 

@@ -377,3 +377,27 @@ def test_a_failure_warns_of_a_reset_clock_only_without_live_nodes():
     stepped = evolve(report, sampling=evolve(report.sampling, no_live_nodes="it copies states"))
 
     assert ("warning" in str(report), "warning" in str(stepped)) == (False, True)
+
+
+def test_a_disk_fault_names_its_file_operation():
+    def save(_shop):
+        Path("first").write_text("1")
+        Path("second").write_text("2")
+
+    def start(*_):
+        return SimpleNamespace(is_torn=Path("second").exists() and not Path("second").read_text())
+
+    system = ObjectSystem(["a"], start, events={"save": save}, disk_faults=True)
+    report = check(system, bounds=Bounds({"save": 1, "tears": 1}), properties=[lambda nodes: not nodes["a"].is_torn])
+
+    assert lines_under("crashed right after", report) == ['Path("second").write_text("2")']
+    assert "of second, and restarted]" in str(report)
+
+
+def test_a_waiting_line_has_its_callers():
+    async def serve(ids, request):
+        await ids.leak(request)
+
+    assert f"(called from test_blame.py:{serve.__code__.co_firstlineno + 1} in serve)" in " ".join(
+        str(ids_report(serve)).split()
+    )
