@@ -231,6 +231,8 @@ def _omissions(report: ReportFacts) -> Iterator[str]:
     names = [_title(missed) for missed in report.missed if missed not in (*unseen, *options)]
     if sampling is not None and sampling.unchecked:
         names.append(f"recovery ({', '.join(sampling.unchecked)})")
+    if report.not_compared and not report.not_compared.endswith(" is off"):  # the user knows her own setting
+        names.append("other hash seeds")
     if names:
         names.sort(key=lambda name: not name.startswith("property "))
         yield ", ".join(dict.fromkeys(_PLAIN_NAMES.get(name) or _NAME_NOISE.sub("", name) for name in names))

@@ -289,7 +289,7 @@ class _Table:
                 marks, outputs, changes = (), tuple(text.split(" => ", 1)[-1] for text in outputs), []
             elif self.diagram.trace.logs:  # the cells say the same, except for disk faults
                 marks = tuple(mark for mark in marks if "write" in mark)
-                outputs = tuple(re.sub(r"^command \d+: ok$", "a client's command succeeds", text) for text in outputs)
+                outputs = tuple(re.sub(r"^command \d+: ok$", "client gets ok", text) for text in outputs)
             marks = tuple(map(plain_mark, marks))
             if len(changes) > _MOST_CHANGES + 1:
                 changes[_MOST_CHANGES:] = [f"and {len(changes) - _MOST_CHANGES} more changes"]

@@ -401,3 +401,10 @@ def test_a_waiting_line_has_its_callers():
     assert f"(called from test_blame.py:{serve.__code__.co_firstlineno + 1} in serve)" in " ".join(
         str(ids_report(serve)).split()
     )
+
+
+def test_a_pass_says_that_no_other_hash_seed_was_tried():
+    report = check(ObjectSystem(["a"], Shop, events={"sell": Shop.sell}), bounds=Bounds({"sell": 1}))
+
+    assert "other hash seeds" in str(evolve(report, not_compared="there was no time left"))
+    assert "other hash seeds" not in str(evolve(report, not_compared=None))
