@@ -141,6 +141,11 @@ class Store:
     async def serve(self): await asyncio.sleep(9)
 """
 PUT = "    def put(self, key, value): self.log.append(value)\n"
+IN_LOOP = """async def main():
+    loop = asyncio.get_running_loop()
+    {}
+    await asyncio.Event().wait()
+asyncio.run(main())"""
 PROGRAMS = {
     "singleton": (f"{PUT}Store.only = Store()\ntime.sleep(9)", "s.Store.only.log"),
     "globals": ("log = []\ndef submit(request): log.append(request['item'])\ntime.sleep(9)", "s.log"),
@@ -149,6 +154,16 @@ PROGRAMS = {
         f"{PUT}async def main(): await asyncio.gather(Store().serve())\nasyncio.run(main())",
         'running_objects(s)["Store"].log',
     ),
+    "datagram protocol": (
+        f"""{PUT}    def connection_made(self, transport): pass
+{IN_LOOP.format('await loop.create_datagram_endpoint(Store, ("127.0.0.1", 80))')}""",
+        'running_objects(s)["Store"].log',
+    ),
+    "stream handler": (
+        PUT + IN_LOOP.format('await asyncio.start_server(Store().serve, "127.0.0.1", 80)'),
+        'running_objects(s)["Store"].log',
+    ),
+    "timer": (PUT + IN_LOOP.format("loop.call_later(9, Store().run)"), 'running_objects(s)["Store"].log'),
     "typed": (
         """    def propose(self, command: "Command"): self.log.append(command.value)
 class Command:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 import types
 from collections.abc import Iterator
+from contextlib import suppress
 from typing import Any
 
 from checker.errors import UsageError
@@ -16,7 +17,7 @@ from checker.objects.runtimes.threads.stacks import frames_from
 
 
 def running_objects(program: Any) -> dict[str, Any]:
-    """Return the objects that the gRPC servers, threads and tasks of a *program* work on, by class name.
+    """Return the objects that the servers, threads, tasks and timers of a *program* work on, by class name.
 
     *program* is the result of `node.run_program`, as an adapter or a handler gets it. Use this for an object that no
     variable holds. Only the project's own classes count, and of each only the first object.
@@ -46,6 +47,20 @@ def _held_by(scheduler: Scheduler) -> Iterator[Any]:
         frames += (frame for task in sorted(loop.tasks, key=hash) for frame in _frames_of_task(task))
     for frame in filter(_is_own_function, frames):
         yield from locals_of(frame).values()
+    yield from (getattr(endpoint, "protocol", None) for endpoint in scheduler.sockets.endpoints.values())
+    for listener in scheduler.sockets.servers.values():
+        yield from _bound_to(getattr(listener, "factory", None))
+    for loop in scheduler.loops:
+        for timer in loop.timers:
+            yield from _bound_to(getattr(timer, "_callback", None))
+
+
+def _bound_to(callback: Any) -> Iterator[Any]:
+    """Yield *callback*, and the values of its closure."""
+    yield callback
+    for cell in getattr(callback, "__closure__", None) or ():
+        with suppress(ValueError):  # the variable has no value yet
+            yield cell.cell_contents
 
 
 def definitions_in(program: Namespace) -> dict[str, Any]:
