@@ -114,12 +114,19 @@ class AdapterSource:
     def _cluster_name(self) -> str:
         return self.name if self.arguments == 1 else "raft_cluster"
 
+    @property
+    def _start_call(self) -> str:
+        given = ["name", "names", "node"][: self.arguments]
+        if self.arguments == 3 and not self.start_lines:
+            last = required_parameters(self.namespace[self.name])[-1].name
+            given[-1] = "node.send" if "send" in last.split("_") else "node"
+        return f"{self.name}({', '.join(given)})"
+
     def _cluster_lines(self) -> list[str]:
         if self.arguments == 1:
             return []
         events = {name: guess for name, guess in self.handlers.items() if name != "on_message"}
-        given = "name, names, node" if self.arguments == 3 else "name, names"
-        arguments = {"make": Guess(f"lambda name, node: {self.name}({given})", "")}
+        arguments = {"make": Guess(f"lambda name, node: {self._start_call}", "")}
         arguments |= {name: guess for name, guess in self.handlers.items() if name not in events}
         if self.hint("files"):
             arguments["files"] = Guess("files(names)", "")
@@ -178,6 +185,9 @@ class AdapterSource:
     def guesses(self) -> str:
         """Return the guesses so far and the hints that replace them, for the end of an error."""
         rows = [f"servers: {self.size}" + (f" ({self.size_reason})" if self.size_reason else "")]
+        start = self.namespace.get(self.name)
+        if inspect.isclass(start) and len(required_parameters(start)) in (2, 3):
+            rows.append(f"start: {self._start_call}; for other arguments, write a function start(name, names, node)")
         if self.files:
             rows.append(f"files: {', '.join(self.files)}")
         for name, guess in (self.handlers | self.fields | self.options).items():

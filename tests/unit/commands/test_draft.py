@@ -51,6 +51,7 @@ def draft(call):
         ("ordinary_rafts.HasDeadlines", "", "start", False),
         ("Positional", "decode = unpacked\n", "start", True),
         ("Server", "", "cluster", False),
+        ("unused", "", "Server", False),
     ],
 )
 def test_the_draft_runs_when_it_is_appended(call, draft, program, more, name, has_message):
@@ -60,6 +61,13 @@ def test_the_draft_runs_when_it_is_appended(call, draft, program, more, name, ha
     assert code == 0, errors
     assert '"commit": s.commit,  # guess: it was 0, 1, 2' in output and ("message=raft" in output) == has_message
     assert call("run", "portable/elections/first_election", "--system", f"whole_{program[-4:]}.py:raft")[0] == 0
+
+
+@pytest.mark.extended
+def test_an_error_shows_how_a_class_was_called(draft):
+    code, _, errors = draft("unused", "class Other:\n    def __init__(self, me, peers, net): net()\n", "Other")
+
+    assert code == 2 and "start: Other(name, names, node); for other arguments" in errors
 
 
 @pytest.mark.extended
