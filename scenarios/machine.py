@@ -13,7 +13,7 @@ import shlex
 import sys
 import textwrap
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import closing
 from pathlib import Path
 from typing import Any, ClassVar, Final
@@ -25,6 +25,7 @@ from hypothesis.errors import Flaky
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule
 
 from checker.errors import UsageError
+from checker.model.write_faults import POWER_FAILURE_KINDS, armed_by
 from scenarios.language.vocabulary import NETWORK_BUDGETS
 from scenarios.raft.reader import written_command
 from scenarios.runner.cluster.controlled import Cluster
@@ -91,6 +92,7 @@ class ClusterMachine(RuleBasedStateMachine):
             kind._script = Script(_file_of(kind), "".join(_headers_of(kind)))
         self._run = ScriptedRun(self._script)
         self._clients = 0
+        self._write_faults = [name for name in self.cluster.setup.kinds if armed_by(name)]
 
     @property
     def cluster(self) -> Cluster:
@@ -127,19 +129,28 @@ class ClusterMachine(RuleBasedStateMachine):
     @rule(pick=_PICKS, settles=strategies.booleans())
     def event(self, pick: int, settles: bool) -> None:
         """Let a local event happen, such as a timeout."""
-        self._take(pick, "event")
+        self._take(pick, "event", self._write_faults)
         if settles:
             self.settle(0)
 
     @rule(pick=_PICKS)
     def fault(self, pick: int) -> None:
         """Crash or restart a server, or cut or heal its links."""
-        self._take(pick, "fault")
+        self._take(pick, "fault", self._write_faults)
+
+    @precondition(lambda self: self._write_faults)
+    @rule(write=_PICKS, pick=_PICKS)
+    def write_fault(self, write: int, pick: int) -> None:
+        """Arm a crash or an error at a later write. Among the other events, these many would crowd out timeouts."""
+        kinds = self.cluster.setup.kinds
+        kind, without = kinds[self._write_faults[write % len(self._write_faults)]], self._script.instance.header.without
+        if kind.budget not in without and not (kind in POWER_FAILURE_KINDS and "power_failures" in without):
+            self._take(pick, "event", kinds.keys() - {kind.name})
 
     @rule(pick=_PICKS)
     def message(self, pick: int) -> None:
         """Deliver, lose or duplicate any message, however old it is."""
-        self._take(pick, "message")
+        self._take(pick, "message", self.cluster.setup.kinds)
 
     @rule(pick=_PICKS)
     def settle(self, pick: int) -> None:
@@ -156,8 +167,8 @@ class ClusterMachine(RuleBasedStateMachine):
             if sys.exception() is None:
                 self._judge(self._run.finish())
 
-    def _take(self, pick: int, group: str) -> None:
-        events = next_events(self.cluster, with_effects=False)
+    def _take(self, pick: int, group: str, skipped: Collection[str]) -> None:
+        events = next_events(self.cluster, with_effects=False, skipped=skipped)
         instance = self._script.instance
         budgets = {**instance.vocabulary.budgets, **NETWORK_BUDGETS, "isolate": "drops"}  # a cut link loses messages
         allowed = (event for event in events if budgets.get(event.verb) not in instance.header.without)

@@ -6,7 +6,7 @@ A step is a pure function, so the effect of an event is known without carrying i
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from functools import partial
 from typing import TypeAlias
 
@@ -79,11 +79,14 @@ class NextEvent:
 _EffectOf: TypeAlias = Callable[[str, Event, StepOutcome], Effect | None]
 
 
-def next_events(cluster: Cluster, *, with_effects: bool = True) -> Iterator[NextEvent]:
-    """Yield the events that can happen now, server by server: first its own, then those of the messages to it."""
+def next_events(cluster: Cluster, *, with_effects: bool = True, skipped: Collection[str] = ()) -> Iterator[NextEvent]:
+    """Yield the events that can happen now, server by server: first its own, then those of the messages to it.
+
+    The *skipped* kinds of local events are not tried.
+    """
     effect_of: _EffectOf = partial(_effect, cluster) if with_effects else lambda *_: None
     for name in cluster.names:
-        yield from _own_events(cluster, name, effect_of)
+        yield from _own_events(cluster, name, effect_of, skipped)
         yield from _links(cluster, name)
         for peer in (
             cluster.names[cluster.names.index(name) + 1 :] if cluster.setup.network_rules.has_connections else ()
@@ -94,12 +97,12 @@ def next_events(cluster: Cluster, *, with_effects: bool = True) -> Iterator[Next
                 yield from _message_events(cluster, envelope, effect_of)
 
 
-def _own_events(cluster: Cluster, name: str, effect_of: _EffectOf) -> Iterator[NextEvent]:
+def _own_events(cluster: Cluster, name: str, effect_of: _EffectOf, skipped: Collection[str]) -> Iterator[NextEvent]:
     """Yield the local events of *name*, then `flush` or `resume`, then its crash or restart."""
-    kinds, written = cluster.setup.kinds, cluster.setup.name_in_line(name)
+    kinds, written = [kind for kind in cluster.setup.kinds if kind not in skipped], cluster.setup.name_in_line(name)
     if name in cluster.pauses.paused:
         yield NextEvent("resume", name, f"resume {written}")
-    elif cluster.is_up(name) or "crash" in kinds:
+    elif cluster.is_up(name) or "crash" in cluster.setup.kinds:
         for kind in kinds:
             yield from () if kind in ("crash", "restart") else _local_events(cluster, name, kind, effect_of)
         if cluster.messages.of(name, "sent"):
@@ -113,8 +116,13 @@ def _own_events(cluster: Cluster, name: str, effect_of: _EffectOf) -> Iterator[N
 
 def _local_events(cluster: Cluster, name: str, kind: str, effect_of: _EffectOf) -> Iterator[NextEvent]:
     line, event = cluster.line_for(name, kind), cluster.local_event(kind)
-    for outcome in () if line is None else cluster.outcomes(name, event):
-        verb = kind if str(line).startswith(("event ", kind)) and cluster.setup.references else str(line).split()[0]
+    if line is None:
+        return
+    verb = kind if line.startswith(("event ", kind)) and cluster.setup.references else line.split()[0]
+    outcomes = cluster.outcomes(name, event)
+    if kind not in ("crash", "restart") and any(outcome.step.choice for outcome in outcomes):
+        line = cluster.setup.choosing_line(kind, name)
+    for outcome in outcomes:
         effect = effect_of(name, event, outcome)
         yield NextEvent(verb, name, f"{line}{choice_in_line(outcome.step.choice)}", effect)
 

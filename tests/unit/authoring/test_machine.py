@@ -1,5 +1,7 @@
 """The state machine for Hypothesis finds bugs that depend on values, and writes them as scenarios."""
 
+from collections import Counter
+
 import pytest
 from hypothesis import Phase, settings, strategies
 from hypothesis.stateful import initialize, rule
@@ -7,6 +9,7 @@ from hypothesis.stateful import initialize, rule
 from checker import UsageError
 from scenarios import ClusterMachine, machine
 from scenarios.runner import run_file
+from scenarios.runner.next_events import next_events
 
 CODE = '''
 from checker import ClientCommand, EventKind, Send, Step
@@ -50,6 +53,33 @@ def copies_are_equal(states):
 
 WRONG = 3
 '''
+DISKS = """
+from checker.model.write_faults import SEARCHED_FAULTS
+from stock import Mirror
+
+class Disks(Mirror):
+    local_kinds = sum(SEARCHED_FAULTS.values(), Mirror.local_kinds)
+
+disks = Disks()
+"""
+CHOOSING = """
+from checker import ObjectSystem, RaftAdapter
+from examples.small_raft import Server, ticks_left
+
+class Choosing(Server):
+    def __init__(self, name, node):
+        super().__init__(name, ("s1", "s2", "s3"), node.send)
+        self.node = node
+
+    def tick(self):
+        if self.term == self.ticks == 0:
+            self.side = self.node.choose(["left", "right"])
+        super().tick()
+
+events = {"tick": Choosing.tick, "command": Server.propose}
+system = ObjectSystem(("s1", "s2", "s3"), Choosing, on_message=Server.receive, events=events)
+raft = RaftAdapter(system, ticks_left=ticks_left)
+"""
 TAKES = strategies.integers(0, 40).map("take {}".format)
 
 
@@ -149,6 +179,34 @@ def test_a_rule_of_the_user_can_execute_a_check(run, tmp_path):
 def test_a_mistake_in_the_machine_is_named(run, attributes, message):
     with pytest.raises(UsageError, match=message):
         run(phases=[Phase.generate], **attributes)
+
+
+def test_write_faults_have_their_own_rule_which_follows_the_settings(run, tmp_path):
+    (tmp_path / "pyproject.toml").write_text(
+        '[tool.raftframe]\nsystem = "disks.py:disks"\nwithout = ["power_failures"]'
+    )
+    (tmp_path / "disks.py").write_text(DISKS)
+    lines = []
+    disks = type("Machine", (ClusterMachine,), {"execute": lambda _, line: lines.append(line)})()
+
+    for pick in range(32):
+        disks.event(pick=pick, settles=False)
+        disks.write_fault(write=pick, pick=0)
+    disks.teardown()
+
+    assert Counter(line.split()[1] for line in lines) == {"idle": 32, "crash": 12, "fail": 8}
+
+
+@pytest.mark.parametrize(("verb", "term"), [("timeout", 1), ("pass_time", 0)])
+def test_each_outcome_of_a_timer_has_a_line_that_runs(run, tmp_path, verb, term):
+    (tmp_path / "choosing.py").write_text(CHOOSING)
+    raft = type("Machine", (ClusterMachine,), {"system": "choosing.py:raft"})()
+
+    events = [event for event in next_events(raft.cluster) if (event.verb, event.server) == (verb, "s1")]
+    raft.execute(events[1].line)
+    raft.teardown()
+
+    assert len(events) == 2 and raft.cluster.view("s1").term == term
 
 
 def test_the_faults_that_the_settings_rule_out_never_happen(run, tmp_path):
