@@ -46,6 +46,8 @@ class Preemption:
 PREEMPTION: Final = Preemption()
 LOOP_PAUSES: Final = Preemption()
 """The same for the outcomes in which an event loop pauses, or reads its data later."""
+LATER_CALLS: Final = Preemption()
+"""The same for the outcomes of `fail_call` after the first, if the node sends nothing in that one."""
 
 
 def holds_thread(choice: str | None) -> bool:

@@ -17,6 +17,7 @@ from checker.model.system import (
     Step,
 )
 from checker.model.system_info import KEEPS_UNSYNCED
+from checker.objects.system import ObjectSystem
 from checker.objects.world.network.packets import Segment
 from checker.raft.adapter import RaftAdapter
 from checker.raft.adapter.events import RETRY_DISTANCES
@@ -96,6 +97,15 @@ class AdaptedCluster(RaftCluster):
     def _make_nodes(self, states: Mapping[ActorId, State]) -> AdaptedNodes:
         self._nodes = AdaptedNodes(self.system, states)
         return self._nodes
+
+    def fail_calls_in_order(self) -> None:
+        """Let the pending RPCs of a Python program fail in one order. Each other order would replay the server.
+
+        Other systems keep the order by the seed, on which their baselines depend.
+        """
+        system = self.system.system
+        if isinstance(system, ObjectSystem) and system.runner.driver.new_process is not None:
+            self._nodes.fails_any_call = False
 
     def outcomes(self, name: str, event: Event) -> Outcomes:
         self._nodes.may_pause = self._may_pause

@@ -119,7 +119,7 @@ class AdaptedRaft(RaftDialect):
         return evolve(
             ADAPTED_RAFT,
             default_servers=len(own.actors),
-            events=(*events,),
+            events=(*events, PASS_TIME),  # only the verb `event` can select one of its outcomes
             budgets={**ANY_RAFT.budgets, **own.budgets},
             built=frozenset(built),
         ).extended(invariants=(one.name for one in replica_properties(system.stepper.system)))
@@ -218,6 +218,8 @@ class AdaptedRaft(RaftDialect):
         run.cluster.gives_up_after_violation = is_in_suite(run.instance.id) and not run.runs_to_end
         has_loop = "loop_turn" in self.kinds and not self.system.has_threads
         run.cluster.is_asyncio_in_suite = has_loop and is_in_suite(run.instance.id)
+        if is_in_suite(run.instance.id):
+            run.cluster.fail_calls_in_order()
         # Outside the suite, ending a connect would change the steps of existing scenarios.
         run.cluster.control.watch_connects(ends_them=is_in_suite(run.instance.id))
 

@@ -7,7 +7,7 @@ from contextlib import nullcontext
 from weakref import WeakKeyDictionary
 
 from checker.model.forward import FORWARD
-from checker.model.preemption import LOOP_PAUSES, PREEMPTION
+from checker.model.preemption import LATER_CALLS, LOOP_PAUSES, PREEMPTION
 from checker.model.step_runner import Outcomes, StepObservers, StepRunner
 from checker.model.system import ActorId, Event, State, SupportsStepCost
 from checker.objects.world.output import OUTPUT
@@ -15,28 +15,32 @@ from checker.pipes.system import PipeSystem
 from checker.raft.adapter import RaftAdapter
 from checker.runs.nodes import SavedNodes
 
-_KNOWN_STEPS: WeakKeyDictionary[RaftAdapter, dict[tuple[ActorId, State, Event, bool], Outcomes]] = WeakKeyDictionary()
+_KNOWN_STEPS: WeakKeyDictionary[RaftAdapter, dict[tuple[ActorId, State, Event, bool, bool], Outcomes]] = (
+    WeakKeyDictionary()
+)
 
 
 class AdaptedNodes(SavedNodes):
     """Shares the steps of a slow system among all scenarios, which begin alike. Such a system guards its states itself.
 
     may_pause: steps have the outcomes in which an event loop pauses.
+    fails_any_call: `fail_call` always has an outcome for each pending RPC.
     """
 
     def __init__(self, raft: RaftAdapter, states: Mapping[ActorId, State]) -> None:
         super().__init__(raft, states)
-        self.may_pause = True
+        self.may_pause = self.fails_any_call = True
         self._shared = _KNOWN_STEPS.setdefault(raft, {}) if isinstance(raft, SupportsStepCost) else None
         self._runner, self._is_program = StepRunner(raft, StepObservers()), isinstance(raft.system, PipeSystem)
 
     def outcomes(self, actor: ActorId, state: State, event: Event, *, may_hold: bool) -> Outcomes:
         if may_hold or self._shared is None:
             return super().outcomes(actor, state, event, may_hold=may_hold)
-        key = actor, state, event, self.may_pause
+        key = actor, state, event, self.may_pause, self.fails_any_call
         outcomes = self._shared.get(key)
         if outcomes is None:
             silence = nullcontext() if self._is_program else OUTPUT.discarded()  # a program prints to its own log
-            with silence, PREEMPTION.only_if(False), LOOP_PAUSES.only_if(self.may_pause), FORWARD:
+            pauses, calls = LOOP_PAUSES.only_if(self.may_pause), LATER_CALLS.only_if(self.fails_any_call)
+            with silence, PREEMPTION.only_if(False), pauses, calls, FORWARD:
                 outcomes = self._shared[key] = self._runner.run_in_place(actor, (state, event))
         return outcomes

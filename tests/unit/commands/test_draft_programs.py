@@ -8,7 +8,8 @@ import pytest
 
 from checker import ObjectSystem, message_fields, running_objects
 from checker.errors import UsageError
-from checker.model.system import Local
+from checker.model.preemption import LATER_CALLS
+from checker.model.system import Local, as_steps
 from checker.raft.drafting import draft
 from checker.raft.drafting.command_lines import start_function
 from checker.raft.drafting.commands import HELPERS, command_calls
@@ -235,6 +236,34 @@ def test_the_log_is_found_and_the_first_call_appends_to_it(name, tmp_path, monke
     step = system.step("s1", system.initial("s1"), Local("command", 70))
 
     assert "7" in repr(system.read(step.state, values_of)[log].items)
+
+
+CALLER = """import contextlib, socket, sys, threading, time
+def call(peer):
+    for _ in range(int(sys.argv[1])):
+        with contextlib.suppress(OSError):
+            socket.create_connection((peer, 80), timeout=1)
+def call_both():
+    for peer in "bc":
+        threading.Thread(target=call, args=[peer]).start()
+time.sleep(9)"""
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("attempts", "count"), [(1, 1), (2, 2)])
+def test_only_the_first_call_fails_unless_the_program_calls_again(attempts, count, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("RAFTFRAME_SECOND_PROCESS", "off")
+    Path("caller.py").write_text(CALLER)
+    command, events = f"caller.py {attempts}", {"go": lambda s: s.call_both()}
+    system = ObjectSystem([*"abc"], lambda _, node: node.run_program(command), events=events, interleave="none")
+    state = system.step("a", system.initial("a"), Local("go")).state
+
+    with LATER_CALLS.only_if(False):
+        some = as_steps(system.step("a", state, Local("fail_call")))
+    every = system.step("a", state, Local("fail_call"))
+
+    assert len(every) == 2 and some == every[:count]
 
 
 def test_running_objects_needs_a_program():
