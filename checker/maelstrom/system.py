@@ -170,6 +170,10 @@ class MaelstromTest(Service):
         whole: Description = super()._read_description(state, describe)
         return _without_noise(whole)
 
+    @property
+    def _has_ticks(self) -> bool:
+        return False  # `init` and `topology` happen once
+
     def _named_environment(self) -> Collection[str]:
         """Give the seed and the time also to code with threads, since they decide its preemptions."""
         named: Collection[str] = self.system._named_environment()

@@ -125,7 +125,7 @@ def test_preemption_under_a_lock_fails_no_call_and_the_long_run_has_all_calls():
 
     code, output = run_node("unique-ids counter threads locks", flags, runs=9)
 
-    assert (code, "the longest run had" in output) == (0, False), output
+    assert (code, "warning" in output) == (0, False), output
 
 
 def test_a_pass_says_how_many_calls_it_has_not_reached():
