@@ -55,6 +55,7 @@ _BUILT_IN_EVENTS: Final = (
     *(f"retry {back}" for back in range(1, 7)),
     "misdirected command",
     *(f"misdirected transfer to s{number}" for number in (1, 2, 3)),
+    "pass time",
 )
 NAMED_RAFT: Final = evolve(ADAPTED_RAFT, events=(*ADAPTED_RAFT.events, *_BUILT_IN_EVENTS))
 """The words of `system: raft`, with the events of the built-in Raft's adapter, which `lint` does not import."""
