@@ -35,6 +35,10 @@ WALL_GAP: Final = (
     "the code reads the wall clock, which only went forward and was right, but a real one can be set back: measure "
     "durations with time.monotonic()"
 )
+SERIAL_GAP: Final = (
+    "until a node started a thread, its handlers ran one at a time, even during a timed wait: "
+    'ObjectSystem(..., interleave="lines") also tries them concurrently'
+)
 _PROCESSOR_GAP: Final = "the code reads the CPU time, which never advanced"
 _PROCESSOR_S: Final = 0.125
 
@@ -143,10 +147,17 @@ def _select(read: Any, write: Any, error: Any, timeout: float | None = None) -> 
     return [], [], []
 
 
+def _time_out(seconds: float) -> None:
+    node = RUNNING.node
+    if seconds > 0 and node.choices.is_open:
+        node.gaps.add(SERIAL_GAP)
+    node.advance(seconds)
+
+
 def _wait(real: Function, condition: threading.Condition, timeout: float | None = None) -> Any:
     """Wait for another thread. A node has none, so the time runs out."""
     if timeout is not None:
-        RUNNING.node.advance(timeout)
+        _time_out(timeout)
     elif RUNNING.node.is_in_thread:
         RUNNING.node.need_threads()
     return real(condition, None if timeout is None else 0)
@@ -154,14 +165,14 @@ def _wait(real: Function, condition: threading.Condition, timeout: float | None 
 
 def _acquire(real: Function, lock: Any, blocking: bool = True, timeout: float = -1) -> Any:
     if blocking and 0 < timeout <= threading.TIMEOUT_MAX and lock.locked():
-        RUNNING.node.advance(timeout)
+        _time_out(timeout)
         return False
     return real(lock, blocking, timeout)
 
 
 def _get(real: Function, items: Any, block: bool = True, timeout: float | None = None) -> Any:
     if block and timeout is not None and timeout > 0 and items.empty():
-        RUNNING.node.advance(timeout)
+        _time_out(timeout)
         raise queue.Empty
     return real(items, block, timeout)
 

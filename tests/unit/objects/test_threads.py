@@ -556,3 +556,19 @@ def test_zeromq_is_refused_by_name(monkeypatch):
 
     with pytest.raises(UsageError, match=r"uses ZeroMQ.*test_threads.py:\d+"):
         plain_step(workers(lambda _log: zmq.Context()), "it", "go")
+
+
+@pytest.mark.parametrize("interleave", ["awaits", "locks", "lines"])
+@pytest.mark.parametrize("waits", [True, False])
+def test_handlers_that_never_overlap_get_a_warning(interleave, waits):
+    def poll(thing):
+        with thing.changed:
+            thing.is_ready = waits and thing.changed.wait(0.5)
+
+    def make(*_):
+        return types.SimpleNamespace(changed=threading.Condition())
+
+    report = check(ObjectSystem(["a"], make, events={"poll": poll}, interleave=interleave), bounds=Bounds({"poll": 1}))
+
+    is_expected = {"awaits": waits, "locks": True, "lines": False}[interleave]
+    assert ("handlers ran one at a time" in (report.not_explored or "")) == is_expected

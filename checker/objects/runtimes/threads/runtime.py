@@ -31,6 +31,7 @@ from checker.objects.runtimes.threads.scheduler import ENDED, Claim, Scheduler, 
 from checker.objects.runtimes.threads.thread import NodeThread
 from checker.objects.runtimes.threads.tracing import Follower
 from checker.objects.runtimes.threads.usage import ThreadUsage
+from checker.objects.world.clocks import SERIAL_GAP
 from checker.objects.world.node import Node
 
 MAX_TIMERS_OF_MAKE: Final = 1_000  # no event can come before the object exists, so only time can end a wait of `make`
@@ -178,6 +179,8 @@ class ThreadRuntime:
                 scheduler.switch_to(handler)
             if handler.result is False:
                 return False
+            if not scheduler.is_threaded and scheduler.node.interleave == "locks":  # the user expects races
+                scheduler.node.gaps.add(SERIAL_GAP)
         scheduler.overtakers += overtakes
         scheduler.run()
         return None

@@ -27,6 +27,7 @@ from checker.objects.runtimes.threads.silence import are_constant, lookups_since
 from checker.objects.runtimes.threads.thread import NodeThread, always, never, place_of
 from checker.objects.runtimes.threads.tracing import Follower
 from checker.objects.runtimes.threads.usage import ThreadUsage
+from checker.objects.world.clocks import SERIAL_GAP
 from checker.objects.world.guard import GUARD, refuse
 from checker.objects.world.node import Node
 
@@ -370,6 +371,8 @@ class Scheduler:
     def block(self, is_ready: Callable[[], Any], deadline: float | None, awaited: object = None) -> bool:
         """Do what `wait` does for a condition that is false, or for a thread that was just held."""
         if deadline is not None and not self.is_threaded:
+            if self.node.choices.is_open:
+                self.node.gaps.add(SERIAL_GAP)
             self.node.sleep_until(deadline)
             return False
         self.become_threaded()
