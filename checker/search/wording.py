@@ -263,9 +263,9 @@ def _last_notes(report: ReportFacts, doubts: Iterable[str]) -> Iterator[str]:
             size = _counted(run.sampled_size, "server")
             yield f"this run of {run.property} has {size}, but other sizes may fail too: {_fixed_size(report)}"
     if any(run.is_cut_short for run in report.violations):
-        yield "shrinking ran out of time or was interrupted; to go on, raise --shrink-time (and --limit time, if set)"
+        yield "shrinking ran out of time or was interrupted; to shrink more, raise --shrink-time and any time limit"
     elif any(run.is_over_budget for run in report.violations):
-        yield "shrinking ran out of time; to continue, raise --shrink-time (and --limit time, if set)"
+        yield "shrinking ran out of time; for a shorter trace, raise --shrink-time and any time limit"
     if any(known.counterexample.signature().names_statement for known in report.known):
         yield f"note: {SHARED_SIGNATURE}"
     if report.not_reused is not None:

@@ -285,7 +285,14 @@ def line_of_change(step: TraceStep, change: FieldChange) -> PythonLine | None:
     if sum(_variable_of(other) == variable for other in step.changes) > 1:
         writers = _item_writers(step, change)
         return writers[0] if len(writers) == 1 else None
-    return next((line for line in step.source().effects if variable in line.sets), None)
+    writers = [line for line in step.source().effects if variable in line.sets] or _changing_calls(step, variable)
+    return writers[0] if len(writers) == 1 else None
+
+
+def _changing_calls(step: TraceStep, variable: str) -> list[PythonLine]:
+    """Return the lines of *step* that change the lock or event in *variable*. The tracer cannot look into those."""
+    call = re.compile(rf"\b{re.escape(variable)}\.(?:set|clear|acquire|release)\(")
+    return [line for line in step.source().executed if call.search(line.text)]
 
 
 def _variable_of(change: FieldChange) -> str:
@@ -503,6 +510,9 @@ def _holder(trace: Trace, waits: Mapping[PythonLine, list[str]]) -> list[Excerpt
     for number, step in reversed([*enumerate(trace.steps, 1)]):
         names = {word for line, nodes in waits.items() if step.actor in nodes for word in _words(line)}
         if awaited := [change.name for change in step.changes if change.name in names]:
+            places = {wait.place for wait in waits}
+            if calls := [line for line in _changing_calls(step, awaited[0]) if line.place not in places]:
+                return _explain(trace, f"changed `{awaited[0]}`, on which it blocks later", {number: calls[-1:]})
             paths = {wait.path for wait in waits}
             lines = [line for line in lines_of_step(step, with_sends=True) if line.sets or line.path in paths]
             ends = [*lines[-1:], *step.source().executed[-1:]]

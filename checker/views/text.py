@@ -155,7 +155,7 @@ def _steps(table: _Table, folds: Mapping[range, str]) -> list[_Line]:
         lines.append(
             table.remark("∞", f"from step {loop[0]} on, the steps above repeat earlier ones and change nothing")
         )
-    elif trace.violation is not None and trace.loop is None and " rounds of delivering " in trace.violation.reason:
+    elif trace.violation is not None and trace.loop is None and " rounds (a round " in trace.violation.reason:
         lines.append(table.remark("…", "the run goes on without progress; its later steps are not shown"))
     return lines
 
@@ -179,6 +179,7 @@ class _Table:
     is_brief: bool
     cause: int  # the number of the step to look at first, or 0
     clients: frozenset[str]  # of a workload; their fields are not the user's
+    abandoning: frozenset[int]  # the steps in which a client calls, although its previous call is open
 
     def header(self) -> list[_Line]:
         actors = "".join(f"{' ' * self.signs}{one_line(actor)}".ljust(self.cell_width(actor)) for actor in self.actors)
@@ -266,6 +267,8 @@ class _Table:
             event = plain_raft_fields(event)
         elif self.is_brief and step is not None and step.kind is StepKind.LOCAL:  # `book agent` would read as an order
             event = re.sub(rf"^(\w+)(?= {re.escape(str(step.actor))}($| \())", r"\1 at", event)
+        if self.is_brief and moment.number in self.abandoning:
+            event += ", and stops waiting for its previous call"
         spans = [_Span(f" {event}", "bold red" if is_broken else "")]
         if step is None:
             return self.flow(start, spans)
@@ -398,13 +401,15 @@ def _states_of(diagram: Diagram, actor: str) -> Iterable[Fields]:
 def _fitting_table(diagram: Diagram, width: int | None, *, is_brief: bool) -> _Table:
     """Return the table, with the fields of each column reduced until the events have room."""
     trace = diagram.trace
-    cause, clients = blamed_step(trace), frozenset(bar.client for bar in call_bars(trace))
+    bars = call_bars(trace)
+    cause, clients = blamed_step(trace), frozenset(bar.client for bar in bars)
+    abandoning = frozenset(bar.last for bar in bars if bar.outcome == "unknown") & {bar.first for bar in bars}
     cause = cause if trace.violation is not None else 0
     fields = dict(diagram.columns)
     if is_brief:
         fields = {actor: names for actor, names in fields.items() if trace.described and actor not in clients}
     while True:
-        table = _Table(diagram, fields, _field_widths(diagram, fields), width, is_brief, cause, clients)
+        table = _Table(diagram, fields, _field_widths(diagram, fields), width, is_brief, cause, clients, abandoning)
         most = max(map(len, fields.values()), default=0)
         used = table.number_width + 3 + sum(map(table.cell_width, table.actors))
         if width is None or used + _MIN_EVENT_WIDTH <= width or most <= 1:

@@ -408,3 +408,20 @@ def test_a_pass_says_that_no_other_hash_seed_was_tried():
 
     assert "other hash seeds" in str(evolve(report, not_compared="there was no time left"))
     assert "other hash seeds" not in str(evolve(report, not_compared=None))
+
+
+def test_a_hang_shows_the_line_that_cleared_the_awaited_event():
+    def make(*_):
+        (gate := asyncio.Event()).set()
+        return SimpleNamespace(gate=gate)
+
+    async def serve(door, request):
+        await door.gate.wait()
+        door.gate.clear()
+        request.ok(request.id)
+
+    service = Service(ObjectSystem(["a"], make), UniqueIds(), start=serve, faults_at=[])
+    report = check(service, strategy=Unbounded(runs=10, workers=1))
+
+    assert lines_under("changed `gate`", report) == ["door.gate.clear()"]
+    assert "and stops waiting for its previous call" in str(report)
