@@ -235,8 +235,7 @@ def _losses(trace: Trace, last: int) -> list[Excerpt]:
             continue
         fields = " and ".join(f"`{change.field}`" for change in changes)
         fault = "power failure" if step.name.startswith("power_failure") else "restart"
-        verb = "changed" if CRASHED_IN_WRITE in step.marks else "lost"  # that step has also handled an event
-        heading = f"The {fault} in step {restart} {verb} {step.actor}'s {fields}, which step {number} set at"
+        heading = f"The {fault} in step {restart} changed {step.actor}'s {fields}, which step {number} set at"
         found.append(Excerpt(number, heading, sorted(lines, key=lambda line: (line.path, line.number))))
         resets = [line for change in changes for line in _writers_of(step, change)]
         found += _explain(trace, f"restarted and initialised {fields}", {restart: resets})

@@ -30,6 +30,7 @@ _STRING: Final = r""" '(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*" """.strip()
 _VALUE_TEXTS: Final = (  # the groups of a pattern count from 2
     (r"<bound method OperationRequest\.\w+ of <[^<>]* id=(\d+)>>", r"<callback of request \2>"),
     (r"<function [\w.]+\.<locals>\.<?(\w+)>?>", r"<function \2>"),
+    (r"^([\w.]+) (waits|has ended)$", r"<task \2 \3>"),
     (r"Queue maxsize=0\b", "Queue"),
     (r" _queue=(?=\[)", " "),
     (r" _(get|put)ters\[(\d+)\]", r" (\3 waiting in \2)"),
@@ -52,7 +53,10 @@ _RAFT_FIELDS: Final = (  # an adapter has the same names in all types of message
     (r"((?:Request|Pre)Vote [^=]*term=\d+) index=(\d+) log_term=", r"\1 last_index=\2 last_term="),
     (r"(AppendEntries [^=]*term=\d+) index=(\d+) log_term=", r"\1 prev_index=\2 prev_term="),
     (r"((?:Entries|Snapshot)Response [^=]*term=\d+) index=(\d+) grant\b", r"\1 success match_index=\2"),
-    (r"((?:Entries|Snapshot)Response [^=]*term=\d+) index=(\d+) reject\b", r"\1 reject, reporting log index \2"),
+    (
+        r"((?:Entries|Snapshot)Response [^=]*term=\d+) index=(\d+) reject\b",
+        r"\1 reject index=\2 (for the leader to back up its nextIndex)",
+    ),
 )
 _MARKS: Final = {CRASHED_IN_WRITE: "crashed after {}, and restarted", WRITE_FAILED: "{} failed"}
 
@@ -143,7 +147,7 @@ def plain_raft_fields(text: str) -> str:
 
 
 def plain_fold(trace: Trace, steps: range) -> str:
-    """Return one line for *steps*: `steps 7 to 9: 2 messages delivered (ping, pong), 1 timer event`."""
+    """Return one line for *steps*: `steps 7 to 9: 2 messages delivered (of type ping, pong), 1 timer event`."""
     messages, counts, kinds = messages_of(trace), Counter[str](), dict[str, None]()
     for step in trace.steps[steps.start - 1 : steps.stop - 1]:
         if step.kind is StepKind.DELIVER and (message := messages.get(step.message or 0)):
@@ -153,7 +157,7 @@ def plain_fold(trace: Trace, steps: range) -> str:
             counts["client call" if "client_call" in step.marks else f"{step.name.partition(' ')[0]} event"] += 1
     texts = {name: f"{count} {name}{'' if count == 1 else 's'}" for name, count in counts.items()}
     if kinds:
-        texts["message"] += f" delivered ({', '.join(kinds)})"
+        texts["message"] += f" delivered (of type {', '.join(kinds)})"
     if any(step.name.startswith(SEED_PREFIX) for step in trace.steps[steps.start - 1 : steps.stop - 1]):
         texts["random event"] = "nodes are seeded"
     if "elapse event" in texts:

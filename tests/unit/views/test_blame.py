@@ -312,7 +312,7 @@ def tickets_report(start):
 
 
 def test_a_wrong_result_shows_the_line_whose_change_a_restart_has_lost():
-    assert 'self.disk["last"] += 1' in lines_under("lost a's `disk['last']`", tickets_report(Tickets.count))
+    assert 'self.disk["last"] += 1' in lines_under("changed a's `disk['last']`", tickets_report(Tickets.count))
 
 
 def test_each_change_in_a_report_names_its_line():

@@ -159,4 +159,4 @@ def test_a_fold_says_what_it_counts():
 
     text = plain_fold(Trace("", ("a", "b"), {}, steps), range(1, 4))
 
-    assert text == "steps 1 to 3: 1 tick event, 1 message delivered (ping), time passes"
+    assert text == "steps 1 to 3: 1 tick event, 1 message delivered (of type ping), time passes"
