@@ -175,6 +175,11 @@ def is_interrupted_here() -> bool:
     return bool(_Current.countdown.parts[-1].raised_at)
 
 
+def keep_exit_code() -> None:
+    """Let no first signal interrupt the command any more. It has printed its result, and only frees memory."""
+    _Current.countdown.parts[0].shares = ()
+
+
 def countdown_s() -> float:
     """Return the seconds that a command has from its signal to its end."""
     return _Current.countdown.limit_s
@@ -184,8 +189,8 @@ def countdown_s() -> float:
 def interrupted_at(*shares: float, last_words: Callable[[], int] | None = None) -> Iterator[None]:
     """Raise KeyboardInterrupt in the block when each of these *shares* of the countdown has passed.
 
-    Without *shares*, the block is not interrupted. A block with *last_words* gets a `ForcedStop`. If even that does not
-    end it, another thread calls them for the exit code.
+    Without *shares*, neither the block nor the rest of the command is interrupted. A block with *last_words* gets a
+    `ForcedStop`. If even that does not end it, another thread calls them for the exit code.
     """
     countdown, part = _Current.countdown, _Part(shares, last_words)
     countdown.parts.append(part)
@@ -198,8 +203,8 @@ def interrupted_at(*shares: float, last_words: Callable[[], int] | None = None) 
         raise ForcedStop from error  # an import or a library has turned the interrupt into its own error
     finally:
         countdown.parts.remove(part)  # a generator may end its block after a later one
-        if countdown.number:
-            countdown.parts[0].shares = ()  # the command knows, and is about to end
+        if countdown.number or not shares:
+            countdown.parts[0].shares = ()  # the command knows, or has its verdict, and is about to end
 
 
 @contextmanager

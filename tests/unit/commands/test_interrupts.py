@@ -146,3 +146,31 @@ def test_an_interrupted_scenario_is_not_replayed_for_its_page(press, call, tmp_p
 
     assert code == 130
     assert "self.votes" not in (tmp_path / "reports/a.html").read_text()
+
+
+LATE_SIGNAL = """\
+import contextlib, signal
+from checker.engine import garbage
+from scenarios import cli
+
+@contextlib.contextmanager
+def collects_for_long():
+    garbage.relaxed_gc = original
+    yield
+    signal.raise_signal(signal.SIGINT)
+
+signal.signal(signal.SIGINT, signal.default_int_handler)
+original, garbage.relaxed_gc = garbage.relaxed_gc, collects_for_long
+cli.main(owns_process=True)
+"""
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("command", ["check --runs 1 --workers 1", "run a.scenario", "replay a.scenario"])
+def test_ctrl_c_after_the_report_keeps_the_exit_code(command, tmp_path):
+    (tmp_path / "a.scenario").write_text(PASSING)
+
+    words = [sys.executable, "-c", LATE_SIGNAL, *command.split()]
+    ended = subprocess.run(words, cwd=tmp_path, capture_output=True, timeout=120)
+
+    assert ended.returncode == 0, ended
