@@ -13,6 +13,7 @@ import sys
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
+from functools import lru_cache
 from itertools import islice
 from pathlib import Path
 from types import CodeType, FrameType, FunctionType, MemberDescriptorType, ModuleType
@@ -284,12 +285,19 @@ def _variables_of(frame: FrameType, names: Collection[str]) -> Iterator[tuple[ob
     """Yield the owner, name and value of each global variable and attribute of *frame* that has one of *names*."""
     module = frame.f_globals
     variables: list[tuple[object, str, object]] = [(module, name, module[name]) for name in names if name in module]
+    variables += [(module, name, frame.f_locals.get(name, _UNSET)) for name in _assigned_nonlocals(frame.f_code)]
     yield from variables
     owners = [*frame.f_locals.values(), *(value for _, _, value in variables)]
     for _ in range(_DEEPEST):
         variables = [(owner, name, _attribute(owner, name)) for owner in filter(_has_data, owners) for name in names]
         yield from variables
         owners = [value for _, _, value in variables]
+
+
+@lru_cache(maxsize=1024)
+def _assigned_nonlocals(code: CodeType) -> tuple[str, ...]:
+    stored = {step.argval for step in dis.get_instructions(code) if step.opname == "STORE_DEREF"}
+    return tuple(name for name in code.co_freevars if name in stored)
 
 
 def _has_data(value: object) -> bool:

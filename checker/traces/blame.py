@@ -344,7 +344,7 @@ def _with_storing_lines(trace: Trace, excerpts: Iterable[Excerpt]) -> Iterator[E
         yield excerpt
         if step.departure is None and _is_restart(step):
             for number, earlier in _changes_before(trace, excerpt.step)[:1]:
-                action = f"last saved data before its restart in step {excerpt.step}"
+                action = f"last ran code that saves data, before its restart in step {excerpt.step}"
                 yield from _explain(trace, action, {number: _storing_lines(earlier.source())})
 
 

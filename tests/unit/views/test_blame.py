@@ -425,3 +425,15 @@ def test_a_hang_shows_the_line_that_cleared_the_awaited_event():
 
     assert lines_under("changed `gate`", report) == ["door.gate.clear()"]
     assert "and stops waiting for its previous call" in str(report)
+
+
+def test_the_tracer_sees_a_write_to_a_variable_of_an_outer_function():
+    free, tracer = 1, LineTracer()
+
+    def sell():
+        nonlocal free
+        free -= 1
+
+    tracer.run(sell)
+
+    assert [(line.text, line.sets) for line in tracer.source().effects] == [("free -= 1", ("free",))]
