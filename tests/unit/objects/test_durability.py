@@ -8,10 +8,12 @@ import os
 import sqlite3
 import struct
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from checker import Bounds, Local, ObjectSystem, check
+from checker.model.forward import FORWARD
 
 
 def write(name, *, flush=True, sync=True):
@@ -281,3 +283,14 @@ def test_a_move_that_only_the_sync_of_its_source_has_kept_is_named(folders, warn
     report = check(system, bounds=Bounds({"move": 1, "power_failures": 1}))
 
     assert ("old folder was fsynced" in (report.not_explored or "")) == warns
+
+
+def test_a_restart_on_a_copy_of_the_disk_gives_the_same_state_as_a_replay():
+    def make(*_):
+        return SimpleNamespace(numbers=(number for number in range(9)), last=None)  # only a replay restores it
+
+    system = ObjectSystem(["a"], make, events={"take": lambda thing: setattr(thing, "last", next(thing.numbers))})
+    with FORWARD:
+        restarted = system.state_after("a", [Local("take"), Local("restart")])
+
+    assert restarted == system.initial("a")
