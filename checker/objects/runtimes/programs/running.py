@@ -31,6 +31,10 @@ from checker.objects.world.process import HIDDEN, NodeProcess
 
 _MAIN_FUNCTIONS: Final = 3  # the locals of so many outermost functions are variables of the program
 _QUOTED_LINES: Final = 5
+_FINALIZED: Final = ("finalize", "TemporaryDirectory", "NamedTemporaryFile")
+_FINALIZER_GAP: Final = (
+    "a program exited, and the finalizers of its remaining objects did not run: clean up with atexit or `with`"
+)
 
 
 class ProgramExitError(RuntimeError):
@@ -171,6 +175,9 @@ class RunningProgram(NodeProcess):
             function(*given, **named)
         self._flush_output()
         _flush_files()
+        usage = self._scheduler.step.usage
+        if "__del__" in usage.function_names or not usage.names.isdisjoint(_FINALIZED):
+            self._scheduler.node.gaps.add(_FINALIZER_GAP)
         self.exit(code, cause)
 
     def _code_of(self, end: SystemExit) -> int:
