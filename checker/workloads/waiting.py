@@ -16,7 +16,7 @@ from checker.runs.clock import PERIOD_MS, Condition, NodeTimers, VirtualClock
 from checker.runs.run import MOST_MESSAGES, Run
 from checker.simulation.guide import Inconclusive
 from checker.workloads.backlog import is_shrinking, sizes_in
-from checker.workloads.service import LONGEST_TICK_S, Service
+from checker.workloads.service import Service
 
 HASTY_ROUNDS, HASTY_STEPS = 12, 200
 MOST_TIMERS: Final = 10
@@ -24,6 +24,7 @@ MOST_MOVES_PER_NODE: Final = 100  # between two timers; after so many, the messa
 MOST_IN_FLIGHT: Final = 2_000  # beyond that, messages multiply, and a probe would never get its turn
 LONG_TIMER_SHARE: Final = 1 / 20  # of a wait; a timer that is longer has had too few turns
 LONGEST_POLLED_MS: Final = 86_400_000
+LONGEST_TICK_MS: Final = 10_000  # between two ticks, until the clocks jump
 GRADUAL_MARGIN: Final = 4  # a client backs off, so it may call long after a timeout has ended
 MOST_EXTENSIONS: Final = 60  # of a wait, each by a quarter, while a backlog shrinks
 
@@ -113,7 +114,7 @@ class ServiceWaits:
     def __init__(self, service: Service, run: Run, random: Random, *, is_hasty: bool) -> None:
         self._service, self._run, self._is_hasty = service, run, is_hasty
         self.clock = ServiceClock(service, NodeTimers(run, service._deadline_kinds), random, self.settle, run.fire)
-        self.clock.rare_ms = LONGEST_TICK_S * 1000
+        self.clock.rare_ms = LONGEST_TICK_MS
         self.busy_since: int | None = None
         self._settled_steps, self.jumped_ms, self.has_skipped_timers = -1, 0, False
         self.late_results: set[int] = set()

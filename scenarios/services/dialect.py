@@ -98,6 +98,8 @@ def recovers(run: ServiceRun, statement: ServiceRecovers) -> None:
     check_recovery(
         run, raft.Recovers(loses_messages=statement.loses_messages, seed=statement.seed, span=statement.span)
     )
+    if service._tick_warning and not run.failures:
+        run.warn(service._tick_warning, statement)
 
 
 def cut_nodes(run: ServiceRun, statement: tree.Partition | tree.Isolate) -> None:

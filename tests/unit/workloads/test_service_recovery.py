@@ -301,8 +301,21 @@ def test_a_service_with_ticks_and_timers_warns_of_the_unknown_period():
     system = batches(sweeps=True).system
     both, ticks = (Service(system, UniqueIds(), start=Batches.start, timers=timers) for timers in (None, ["tick"]))
 
-    assert "ticks came up to 10 s apart" in both.not_explored()
-    assert "ticks came" not in (ticks.not_explored() or "")
+    assert "each tick restarts" in both.not_explored()
+    assert "each tick restarts" not in (ticks.not_explored() or "")
+
+
+def swept_batches():
+    return Service(batches(sweeps=True).system, UniqueIds(), start=Batches.start, faults_at=[])
+
+
+def test_a_scenario_has_that_warning_too(tmp_path):
+    file = tmp_path / "batch.scenario"
+    file.write_text(f"scenario: batch\nformat: 3\nsystem: {__name__}:swept_batches\n\nrecovers\n")
+
+    (result,) = run_file(file).instances
+
+    assert ["each tick restarts" in warning.message for warning in result.warnings] == [True]
 
 
 class Damping:
