@@ -46,6 +46,7 @@ _EVENT_TEXTS: Final = (
     (r"^fail_call (\S+)", r"an RPC fails at \1"),
     (r"^duplicate (?=(\S+ )?\S+ -> )", "the network duplicates "),
     (r"(thread \d+(?: in \S+)?) is held ", r"\1 is preempted "),
+    (r"(\(|, )thread (\d+)", r"\1the thread with id \2"),
     (r"( is preempted [^,#]*) #(\d+)", r"\1, having reached it \2 times"),
     (r"(\([^#]*\w in [\w.<>]+) #(\d+)(?=[,)])", r"\1, number \2 of those pending"),
 )

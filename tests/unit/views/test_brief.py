@@ -143,7 +143,10 @@ def test_an_outcome_is_set_apart_from_its_reason():
     ("event", "text"),
     [
         ("elapse s1", "clock tick at s1"),
-        ("loop_turn a (thread 1 in run is held at a.py:3)", "a resumes (thread 1 in run is preempted at a.py:3)"),
+        (
+            "loop_turn a (thread 1 in run is held at a.py:3)",
+            "a resumes (the thread with id 1 in run is preempted at a.py:3)",
+        ),
         (
             "power_failure after write 1 at b",
             "b will lose power after its next file operation (such as write, fsync or rename)",
