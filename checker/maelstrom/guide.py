@@ -7,11 +7,12 @@ from contextlib import suppress
 from functools import partial
 from itertools import combinations
 from random import Random
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from checker.engine.garbage import FREEZER
+from checker.maelstrom.preemption import SEEDS
 from checker.maelstrom.recovery import FinalReads
-from checker.maelstrom.script import BeginStep, CallStep, PartitionStep, ScriptPlayer, WaitStep, call_count
+from checker.maelstrom.script import BeginStep, CallStep, PartitionStep, ScriptPlayer, WaitStep
 from checker.maelstrom.system import MaelstromTest
 from checker.model.state_space import StateSpace
 from checker.objects.world.clocks import WALL_GAP
@@ -26,11 +27,13 @@ from checker.workloads.clients import OK, WAITING, CallOutcome
 from checker.workloads.guide import ServiceGuide
 from checker.workloads.service import CALLS
 
-SEEDS: Final = 100_000
 LEAST_CALLS: Final = 8
 FIRST_LONG_RUN, LONG_RUN_EVERY = 8, 100
 """Long runs are for ids that collide, counters that wrap and buffers that fill. See `ScriptPortfolio`."""
 FIRST_LONG_STEPS, FIRST_LONG_CALLS, GROWTH = 10_000, 500, 3
+FIRST_LONG_PARTITION, LONG_PARTITION_EVERY = 5, 10
+"""These runs have one partition, as long as the flags allow. They are for retries that give up."""
+IDLE_MS: Final = 1_000  # of a long wait, between two looks at its cost
 DOUBLING_RATE: Final = 0.4  # of the calls of a run, again and again; below a half, short runs get most of the time
 FIRST_STEPS, MOST_STEPS_PER_NODE = 1_800, 6_000
 """The limit for the calls of a short run. It grows with the search, so that a slow node gets several runs too."""
@@ -55,23 +58,31 @@ class MaelstromGuide(ServiceGuide):
 
     def __init__(self, test: MaelstromTest) -> None:
         super().__init__(test)
-        self.tests_recovery, self._most_calls = test.workload.converges, test.most_calls
+        self.tests_recovery, self._test = test.workload.converges, test
+        self.reach: dict[str, int] = {}  # the strategy of each run fills a new one
 
-    def call_count(self, run: Run) -> int:
-        """Return the number of calls in *run*."""
-        return call_count(run)
+    def latest_reach(self) -> Mapping[str, int]:
+        """Return the calls of the latest run, its duration and its longest partition, all before the final reads."""
+        return self.reach
 
     def succeeded_operations(self, run: Run) -> Collection[str]:
         """Return the operations with a result in *run*."""
         return {end.request.name for end in run.outputs if isinstance(end, CallOutcome) and end.outcome == OK}
 
-    def unreached(self, most_calls: int) -> Sequence[str]:
-        """Return a warning unless a run was as long as a test of Maelstrom."""
+    def unreached(self, reach: Mapping[str, int]) -> Sequence[str]:
+        """Return a warning unless runs and partitions were as long as in a test of Maelstrom."""
+        test, gaps = self._test, []
+        if (calls := reach.get("calls", 0)) < test.most_calls:
+            gaps.append(f"the longest run had {calls:,} of the {test.most_calls:,} calls")
+        asked_ms = {"run": test.time_limit_ms, "partition": test.longest_partition_ms if test.has_partitions else 0}
+        for name, most_ms in asked_ms.items():
+            if (reached_ms := reach.get(name, 0)) < most_ms:
+                gaps.append(f"the longest {name} lasted {reached_ms // 100 / 10:g} of the {most_ms / 1000:g} s")
         warning = (
-            f"the longest run had {most_calls:,} of the {self._most_calls:,} calls that --rate and --time-limit ask "
-            "for, so a bug that needs more was out of reach: runs get longer with --limit time=S and --runs"
+            f"the flags ask for more than the search reached: {'; '.join(gaps)}. A bug may need more: runs get longer "
+            "with --limit time=S and --runs"
         )
-        return [warning] if most_calls < self._most_calls else []
+        return [warning] if gaps else []
 
     def strategy(self, run: Run) -> RandomStrategy:
         """Sample the rates of *run*."""
@@ -134,7 +145,11 @@ class ScriptStrategy(RandomStrategy):
         templates, key_of = test.workload.templates, test.workload.key_of
         keys = {key_of(template) for template in self.random.choices(templates, k=2)}
         self._templates = [template for template in templates if key_of(template) in keys]
-        self._heal_ms = self._end_ms = 0
+        self._cut_ms = self._heal_ms = self._end_ms = 0
+        self._reach = cast(MaelstromGuide, guide).reach = {"partition": 0}
+        self._has_long_partition = test.has_partitions and number % LONG_PARTITION_EVERY == FIRST_LONG_PARTITION
+        if self._has_long_partition:
+            self._nemesis_rate = self._pause_rate = 0.0
         # The first run has a single write. If its messages multiply, no longer run would ever end.
         self._is_first = test.workload.converges and number == 0
         self._scale, self._most_calls = scale, test.most_calls
@@ -163,24 +178,58 @@ class ScriptStrategy(RandomStrategy):
         with suppress(Inconclusive):  # the recovery check raises it again
             if self.run.rules.start is None:
                 player.play(BeginStep(self._seed))
+            self._end_ms = player.clock.now_ms + self._test.time_limit_ms
             if self._is_first:
                 write = [template for template in self._templates if template[0] != "read"][-1]
-                player.play(CallStep(player.clients[0], write, str(self._test.servers[0])))
+                self._play_and_measure(CallStep(player.clients[0], write, str(self._test.servers[0])))
                 return
-            self._end_ms = player.clock.now_ms + self._test.time_limit_ms
             while not self._test.workload.converges and not self._clients_with(OK) and self._has_time():
                 self._call()
                 self._wait(0 if self._clients_with(OK) else RETRY_MS)
             steps = self._scale * FIRST_LONG_STEPS or max(FIRST_STEPS, self.run.counts.moves // 4)
             last_step = self.run.step_count + steps
-            for _ in range(count):
-                if self.run.step_count >= last_step or not (self._scale or self._has_time()):
-                    break
-                self.phase()
+            if self._has_long_partition:
+                self._take_long_partition(count, last_step)
+            else:
+                self._take_calls(count, last_step)
+            if self._scale:
+                self._idle_until(self._end_ms, last_step)
             wait_ms = 1
             while self._clients_with(WAITING) and wait_ms < 2 * self._test.client_timeout_ms:
                 self._wait(wait_ms)
                 wait_ms *= 2
+
+    def _take_calls(self, count: int, last_step: int) -> None:
+        for _ in range(count):
+            if self.run.step_count >= last_step or not (self._scale or self._has_time()):
+                break
+            self.phase()
+
+    def _take_long_partition(self, count: int, last_step: int) -> None:
+        """Make calls early in a partition. Later ones could repair a loss, so they only stand in for final reads."""
+        later = 0 if self._test.workload.converges else count // 2
+        self._toggle_partition()
+        self._take_calls(count - later, last_step)
+        self._idle_until(self._cut_ms + self._test.longest_partition_ms, last_step)
+        self._take_calls(later, last_step)
+
+    def _idle_until(self, end_ms: int, last_step: int) -> None:
+        while (left_ms := end_ms - self._player.clock.now_ms) > 0 and self.run.step_count < last_step:
+            self._wait(min(left_ms, IDLE_MS))
+
+    def _toggle_partition(self) -> None:
+        self._cut_ms = self._player.clock.now_ms
+        self._heal_ms = self._cut_ms + round(2 * self._test.nemesis_interval_ms)
+        self._player.play(PartitionStep() if self.run.cut else self._draw_partition())
+
+    def _play_and_measure(self, step: CallStep | WaitStep) -> None:
+        self._player.play(step)
+        reach, now_ms = self._reach, self._player.clock.now_ms
+        reach["run"] = now_ms - (self._end_ms - self._test.time_limit_ms)
+        if isinstance(step, CallStep):
+            reach["calls"] = reach.get("calls", 0) + 1
+        if self.run.cut:
+            reach["partition"] = max(reach["partition"], now_ms - self._cut_ms)
 
     def _has_time(self) -> bool:
         return self._player.clock.now_ms < self._end_ms and self.run.step_count < MOST_STEPS_PER_NODE * len(self.actors)
@@ -192,8 +241,7 @@ class ScriptStrategy(RandomStrategy):
         """Let the nemesis act sometimes, call an operation, and wait."""
         player, test, random = self._player, self._test, self.random
         if self.chance(self._nemesis_rate):
-            self._heal_ms = player.clock.now_ms + round(2 * test.nemesis_interval_ms)
-            player.play(PartitionStep() if self.run.cut else self._draw_partition())
+            self._toggle_partition()
         self._call()
         if self.run.cut and self.chance(self._pause_rate):
             wait_ms = 2 * test.nemesis_interval_ms * random.random() ** 3
@@ -212,7 +260,7 @@ class ScriptStrategy(RandomStrategy):
         rivals = [client for client in idle if client % len(nodes) in busy_nodes]
         client = choice(rivals if rivals and self.chance(RIVAL_RATE) else idle or busy)
         template = choice([template for template in self._templates if template[0] == name])
-        self._player.play(CallStep(client, template, str(nodes[clients.index(client) % len(nodes)])))
+        self._play_and_measure(CallStep(client, template, str(nodes[clients.index(client) % len(nodes)])))
 
     def _wait(self, duration_ms: int) -> None:
         """Let time pass. No partition lasts longer than two intervals of the nemesis."""
@@ -222,7 +270,7 @@ class ScriptStrategy(RandomStrategy):
             self._player.play(PartitionStep())
             duration_ms -= left_ms
         if duration_ms > 0:
-            self._player.play(WaitStep(duration_ms))
+            self._play_and_measure(WaitStep(duration_ms))
 
     def _draw_partition(self) -> PartitionStep:
         """Cut off a minority, or form a ring in which each node sees another majority."""

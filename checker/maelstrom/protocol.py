@@ -58,6 +58,8 @@ def start_node(command: Sequence[str], actors: Sequence[str], name: str, node: N
     """Start the program *command* as the node *name*, and return its namespace."""
     # Real processes share neither their random numbers nor the microsecond of their start.
     node.memory.stream, node.survives_errors, node.line_chooser = (0, 0), True, line_chooser
+    # Maelstrom sends `init` while Python still starts. Here it comes after the seed, but before any time passes.
+    node.expects_input = True
     node.advance(actors.index(name) / 1e6)
     return node.run_program(list(command), on_stdout=_Output(tuple(actors)), on_exit=_report_exit)
 

@@ -12,7 +12,7 @@ from typing import Any, Final, TypeAlias, cast
 from attrs import frozen
 
 from checker.errors import UsageError
-from checker.maelstrom.preemption import PREEMPTED_MS, WARM_UP_MS
+from checker.maelstrom.preemption import PREEMPTED_MS, SEEDS, WARM_UP_MS
 from checker.maelstrom.protocol import SETUP_TIMEOUT, setup_output
 from checker.maelstrom.system import CLIENT_TIMEOUT, MaelstromTest
 from checker.model.environment import Timeout, is_environment, seed_kind
@@ -114,7 +114,7 @@ class ScriptPlayer:
 
     def __init__(self, run: Run, seed: int, timers: NodeTimers | None = None) -> None:
         self.run, self.test, self._seed = run, cast(MaelstromTest, run.rules.system), seed
-        self._random, self._jitter_ms = Random(seed), JITTERS_MS[seed % len(JITTERS_MS)]
+        self._random, self._jitter_ms = Random(seed % SEEDS), JITTERS_MS[seed % SEEDS % len(JITTERS_MS)]
         self._timers = timers or CachedTimers(run, self.test._deadline_kinds)
         self.clock = VirtualClock(self._schedule_messages, timers=self._timers)
         self.clients = range(len(self.test.servers), len(self.test.servers) + len(self.test.clients))

@@ -16,7 +16,7 @@ from checker.maelstrom import protocol
 from checker.maelstrom.history import IndexedKeeper
 from checker.maelstrom.preemption import PREEMPTED_MS
 from checker.maelstrom.protocol import INIT, MOST_NODES, SETUP_TIMEOUT, TOPOLOGY, JsonMessage
-from checker.maelstrom.services import SERVICES, StoreState, serve
+from checker.maelstrom.services import MOST_STALE_REPLIES, SERVICES, StoreState, serve
 from checker.maelstrom.workloads import TOPOLOGIES, WORKLOADS, MaelstromClient, MaelstromWorkload, neighbours_in
 from checker.model.description import Description
 from checker.model.network import DROPS
@@ -88,6 +88,7 @@ class MaelstromTest(Service):
         self.rate, self.time_limit_ms = rate, math.ceil(1000 * time_limit_s)
         self.latency_ms, self.latency_dist = latency_ms, latency_dist
         self.has_partitions, self.nemesis_interval_ms = partitions and node_count > 1, 1000 * nemesis_interval_s
+        self.longest_partition_ms = min(round(2 * self.nemesis_interval_ms), self.time_limit_ms)
         self.client_timeout_ms = max(1_000, 10 * latency_ms) if workload == "lin-kv" else 5_000
         self.demands_availability = total_availability or workload == "echo"
         # Calls never share a clock reading. Ids are often made of milliseconds, so there they may share that much.
@@ -177,11 +178,19 @@ class MaelstromTest(Service):
     def _named_environment(self) -> Collection[str]:
         """Give the seed and the time also to code with threads, since they decide its preemptions."""
         named: Collection[str] = self.system._named_environment()
-        return named if _THREAD_NAMES.isdisjoint(self.system.runner.control.names) else {*named, "clock", "random"}
+        return {*named, "clock", "random"} if self.has_threads else named
+
+    @property
+    def has_threads(self) -> bool:
+        """True if the program names a way to start a thread."""
+        return not _THREAD_NAMES.isdisjoint(self.system.runner.control.names)
 
     def _fault_model(self) -> str:
         faults = "partitions between nodes" if self.has_partitions else "no message is lost"
-        limits = f"no crashes; threads are preempted between lines, for {PREEMPTED_MS} ms"
+        limits = (
+            f"no crashes; threads are preempted between lines, for {PREEMPTED_MS} ms; computation takes no time; "
+            f"seq-kv and lww-kv give at most {MOST_STALE_REPLIES} stale replies in a row"
+        )
         return f"{faults}; {self.latency_dist} latency of {self.latency_ms} ms; {limits}"
 
 

@@ -112,12 +112,12 @@ class Guide(Hints):
         """Return the calls of each operation that is frequent among the *events*, but has never *succeeded*."""
         return {}
 
-    def call_count(self, run: Run) -> int:
-        """Return the number of calls in *run*, if `unreached` needs it."""
-        return 0
+    def latest_reach(self) -> Mapping[str, int]:
+        """Return the measures of the latest run that `unreached` needs, such as its number of calls."""
+        return {}
 
-    def unreached(self, most_calls: int) -> Sequence[str]:
-        """Return the warnings for a search without a finding, whose longest run had *most_calls*."""
+    def unreached(self, reach: Mapping[str, int]) -> Sequence[str]:
+        """Return the warnings for a search without a finding. *reach* has the maximum of each measure."""
         return ()
 
     def expected_marks(self) -> Collection[str]:

@@ -85,7 +85,7 @@ class Tally:
     runs: int = 0
     moves: int = 0
     longest: int = 0
-    most_calls: int = 0
+    reach: Counter[str] = Factory(Counter)  # the maxima of `Guide.latest_reach`
     progressed: int = 0
     pending_failures: int = 0
     recoveries: int = 0
@@ -106,7 +106,7 @@ class Tally:
 
     def __add__(self, other: Tally) -> Tally:
         sums = {name: getattr(self, name) + getattr(other, name) for name in self.__match_args__}
-        maxima = {name: max(getattr(self, name), getattr(other, name)) for name in ("longest", "most_calls")}
+        maxima = {"longest": max(self.longest, other.longest), "reach": self.reach | other.reach}
         return Tally(**sums | maxima)
 
 
@@ -307,7 +307,7 @@ class Sampler:
         self._portfolio.on_end(recipe, run.step_count, has_failed=has_failed or bool(run.checks.violations))
         own.strategy_runs[recipe.strategy] += 1
         own.strategy_moves[recipe.strategy] += run.step_count
-        own.most_calls = max(own.most_calls, variant.guide.call_count(run))
+        own.reach |= Counter(variant.guide.latest_reach())
         own.progressed += variant.guide.has_progress(run)
         own.succeeded.update(variant.guide.succeeded_operations(run))
         own.sizes[len(run.states)] += 1

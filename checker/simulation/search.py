@@ -349,7 +349,7 @@ class _UnboundedSearch:
         lines = [*(own or "").splitlines(), *tally.not_explored]
         lines = [line for line in lines if not line.startswith(self._guide.moot_gaps)]
         if not tally.findings:
-            lines += self._guide.unreached(tally.most_calls)
+            lines += self._guide.unreached(tally.reach)
         named = hook(self._system, "_named_environment", tuple)()
         if "random" in named and tally.runs > 1:  # those had seeds
             lines = [line for line in lines if line != FIXED_GAP]

@@ -17,6 +17,7 @@ from typing import Final
 from attrs import evolve, frozen
 
 from checker.model.message_text import kind_of
+from checker.model.preemption import HELD
 from checker.model.source_lines import SURVIVED_ERROR, PythonLine, StepSource
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.write_faults import CRASHED_IN_WRITE, FAULT_MARKS, WRITE_FAILED
@@ -49,6 +50,7 @@ _VARIABLES: Final = {
 }
 _STORES: Final = re.compile(r"\b(?:write(?:lines|_text|_bytes)?|dump|f(?:data)?sync)\(|\bprint\(.*\bfile=(?!sys)")
 _ASSIGNMENT: Final = re.compile(r"(\w+(?:, \w+)*)(?:: [^=]+)? = ")  # to local variables
+_PREEMPTION: Final = re.compile(rf"{HELD}at (\S+:\d+)")
 _IDLE: Final = re.compile(r"\b(?:sleep|serve_forever|run_forever|accept|wait_for_termination)\(")
 _DISPATCH: Final = re.compile(r"""(?:el)?if (?:\S+ == ["']\w+["']|isinstance\([\w, .]+\)):|(?:await )?getattr\(""")
 
@@ -132,7 +134,7 @@ def explained_excerpts(trace: Trace) -> list[Excerpt]:
     there. An excerpt without a new line is left out.
     """
     excerpts, shown = [], set[str]()
-    for excerpt in (*_disk_faults(trace), *_survived_errors(trace), *_suspects(trace)):
+    for excerpt in (*_disk_faults(trace), *_survived_errors(trace), *_preemptions(trace), *_suspects(trace)):
         step = trace.steps[excerpt.step - 1]
         parts = {str(part): part for line in excerpt.lines for part in _with_inputs(step, line)}
         if parts.keys() - shown:
@@ -153,6 +155,20 @@ def _survived_errors(trace: Trace) -> list[Excerpt]:
         error, _, place = mark.partition(" at ")
         lines = [line for line in trace.steps[number - 1].source().executed if line.place == place]
         found += _explain(trace, f"went on after {error}", {number: lines[-1:]})
+    return found
+
+
+def _preemptions(trace: Trace) -> list[Excerpt]:
+    """Return the lines at which threads were last preempted."""
+    places: dict[int, str] = {}
+    for number, step in enumerate([] if trace.logs else trace.steps, 1):
+        if match := _PREEMPTION.search(step.name):
+            places[number] = match[1]
+    found = []
+    for number, place in [*places.items()][-_MOST_SUSPECTS:]:
+        source = trace.steps[number - 1].source()
+        lines = [line for line in (*source.executed, *source.waits) if line.place == place]
+        found += _explain(trace, "had a thread preempted here", {number: lines[:1]})
     return found
 
 

@@ -152,6 +152,10 @@ class Dialect(Setup):
         """Return the warnings that go with a failure, because something other than the system may be its cause."""
         return ()
 
+    def nearby_seeds(self, run: Any) -> Sequence[int]:
+        """Return the other seeds to try, if *run* is a saved counterexample whose steps follow from its seed."""
+        return ()
+
     def begin(self, run: Any) -> None:  # Any: the `Run`, which has this dialect
         """Prepare *run*, before its first statement."""
 

@@ -164,7 +164,13 @@ def execute_guarded(
 ) -> tuple[InstanceResult, AnyRun | None]:
     """Do `execute_instance`. If a saved counterexample no longer fails, search the runs near it too."""
     result, run = execute_instance(instance, sources, handlers, overrides, to_line=to_line)
-    if run is None or to_line is not None or result.verdict is Verdict.SKIP or not needs_search(run):
+    if run is None or to_line is not None or result.verdict is Verdict.SKIP:
+        return result, run
+    if result.verdict is Verdict.PASS and overrides.seed is None and (seeds := run.setup.nearby_seeds(run)):
+        from scenarios.runner.regression import search_seeds  # slow to import: the search
+
+        return search_seeds(result, run, seeds, overrides), run
+    if not needs_search(run):
         return result, run
     from scenarios.runner.regression import search_nearby  # slow to import: the search
 

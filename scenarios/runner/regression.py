@@ -37,6 +37,26 @@ from scenarios.runner.saved_steps import (
 )
 from scenarios.runner.verbs import HANDLERS
 
+MOST_RESEEDED_STEPS = 10_000
+
+
+def search_seeds(result: InstanceResult, run: AnyRun, seeds: Sequence[int], overrides: Overrides) -> InstanceResult:
+    """Return the result of a saved counterexample whose *run* has passed, after trying it with other *seeds*."""
+    instance, seconds = run.instance, result.seconds
+    affordable = seeds[: 1 + MOST_RESEEDED_STEPS // max(1, run.cluster.step_count)]
+    outcome = f"{len(affordable)} of the {len(seeds)} seeds near it were tried, and do not show it either"
+    for seed in affordable:
+        again, _ = execute_instance(instance, run.reporter.sources, HANDLERS, evolve(overrides, seed=seed))
+        seconds += again.seconds
+        if any(
+            not failure.is_mistake and f" - {failure.check} - " in instance.header.title for failure in again.failures
+        ):
+            result, outcome = again, f"the run still fails with --seed {seed}"
+            break
+    assert run.current is not None, "it has finished"
+    warning = run.reporter.warning(f"the saved seed no longer shows the violation; {outcome}", run.current.span)
+    return evolve(result, warnings=(warning, *result.warnings), seconds=seconds)
+
 
 def search_nearby(result: InstanceResult, run: AnyRun, overrides: Overrides) -> InstanceResult:
     """Return the result of a saved counterexample whose *run* `needs_search`."""

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 
 from checker.errors import UsageError
+from checker.maelstrom.preemption import nearby_seeds
 from checker.maelstrom.script import CallStep, ScriptPlayer
 from checker.maelstrom.system import MaelstromTest
 from checker.runs.clock import PERIOD_MS, Condition
@@ -115,6 +116,13 @@ class MaelstromDialect(ServiceDialect):
         tree.ElapseFor: elapse,
         ServiceRecovers: read_finally,
     }
+
+    def nearby_seeds(self, run: ScenarioRun[MaelstromCluster]) -> Sequence[int]:
+        """Return none for the seed 0, which shrinking gives to a failure that needs no luck."""
+        header = run.instance.header
+        if not (header.generated and header.seed):
+            return ()
+        return [*nearby_seeds(header.seed, has_threads=run.cluster.system.has_threads)]
 
     def begin(self, run: ScenarioRun[MaelstromCluster]) -> None:
         """Initialise the nodes."""

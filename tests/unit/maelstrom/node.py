@@ -2,7 +2,9 @@
 
 import contextlib
 import json
+import os
 import random
+import select
 import sys
 import threading
 import time
@@ -65,6 +67,9 @@ def growing_set(name, body):
             send(*message)
             if "retries" in FLAGS:
                 threading.Timer(1, send, message).start()
+            if "tires" in FLAGS:
+                for delay_s in (8, 16):
+                    threading.Timer(delay_s, send, message).start()
     return None if is_gossip else {}
 
 
@@ -95,6 +100,12 @@ def serve(message):
 
 
 def main():
+    if "selects" in FLAGS:
+        assert select.select([sys.stdin], [], [], 0)[0]
+    if "nonblocking" in FLAGS:
+        os.set_blocking(0, False)
+        serve(json.loads(os.read(0, 1_000)))
+        os.set_blocking(0, True)
     while True:
         message = waiting.pop(0) if waiting else json.loads(sys.stdin.read() if "slurps" in FLAGS else next(sys.stdin))
         if "threads" in FLAGS:

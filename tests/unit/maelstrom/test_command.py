@@ -33,6 +33,8 @@ def run_node(arguments, flags="", runs=100):
     ("arguments", "flags"),
     [
         ("echo", ""),
+        ("echo selects", "--time-limit 0.001"),
+        ("echo nonblocking", "--time-limit 0.001"),
         ("echo counts", "--time-limit 0.001"),
         ("unique-ids ns", "--rate 1000"),
         ("unique-ids random", ""),
@@ -58,7 +60,7 @@ def test_a_correct_node_passes(arguments, flags):
         ("echo logs", "", "printed `got a request`"),
         ("unique-ids msg_id", "", "the same id"),
         ("unique-ids ms", "", "the same id"),
-        ("unique-ids counter threads", "--concurrency 2n", "the same id"),
+        ("unique-ids counter threads", "--concurrency 2n", "had a thread preempted"),
         ("g-set", "--nemesis partition", "which was acknowledged"),
         ("g-set floods", "--node-count 3", "messages multiply"),
         ("g-set texts", "", "which no call has added"),
@@ -121,7 +123,7 @@ def test_a_long_run_finds_a_counter_that_wraps():
 
 
 def test_preemption_under_a_lock_fails_no_call_and_the_long_run_has_all_calls():
-    flags = "--concurrency 2n --rate 1000 --time-limit 0.03 --availability total"
+    flags = "--concurrency 2n --rate 1000 --time-limit 0.03 --availability total --nemesis partition"
 
     code, output = run_node("unique-ids counter threads locks", flags, runs=9)
 
@@ -130,6 +132,40 @@ def test_preemption_under_a_lock_fails_no_call_and_the_long_run_has_all_calls():
 
 def test_a_pass_says_how_many_calls_it_has_not_reached():
     assert "of the 30,000 calls" in run_node("echo", "--rate 1000 --time-limit 30", runs=1)[1]
+
+
+def test_a_pass_says_which_durations_it_has_not_reached():
+    _, output = run_node("pn-counter", "--nemesis partition --time-limit 30", runs=1)
+
+    assert "the longest partition lasted 0 of the 20 s" in output
+    assert "the longest run lasted 0 of the 30 s" in output
+
+
+def test_an_early_run_has_the_longest_partition():
+    code, output = run_node("g-set tires", "--nemesis partition --seed 1", runs=6)
+
+    assert (code, "which was acknowledged" in output) == (1, True), output
+
+
+def test_a_race_names_its_line_and_its_scenario_fails_until_the_fix():
+    source, line = NODE.read_text(), "            number = len(values)\n"
+    edits = {
+        "logs": source.replace(line, f"            print(body, file=sys.stderr)\n{line}"),
+        "renamed": source.replace("unique_ids", "generate"),
+        "fixed": source.replace('"locks" in', '"locks" not in'),
+    }
+    shutil.copy(NODE, "node.py")
+
+    _, output = run_node("unique-ids counter threads", "--bin node.py --node-count 1 --concurrency 2 --seed 1")
+    codes = {}
+    for name, text in edits.items():
+        shutil.copytree("reports", f"{name}/reports")
+        Path(name, "node.py").write_text(text)
+        codes[name] = invoke("run", f"{name}/reports/unique_ids.scenario")[0]
+
+    assert "the same id" in output
+    assert codes == {"logs": 1, "renamed": 1, "fixed": 0}
+    assert "in unique_ids: values.add(number)" in output.partition("had a thread preempted")[2].partition("In step")[0]
 
 
 def test_calls_that_circle_and_are_retried_are_a_storm():

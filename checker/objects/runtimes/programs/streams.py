@@ -33,6 +33,7 @@ class InputPipe:
         self._reader: tuple[Any, Callable[[], object]] | None = None  # an event loop, and its callback
         self._is_reader_due = False
         self.idle_polls = 0  # since the last input
+        self._is_input_due = scheduler.node.expects_input
 
     def events(self) -> int:
         """Return the mask that `poll` would report."""
@@ -40,11 +41,13 @@ class InputPipe:
 
     def feed(self, data: bytes) -> None:
         """Add *data* at the other end."""
-        self.data, self.idle_polls = self.data + data, 0
+        self.data, self.idle_polls, self._is_input_due = self.data + data, 0, False
         self._wake_reader()
 
     def poll_timeout_s(self) -> float:
         """Count a poll. Return how long it takes: a busy loop pauses ever longer, until input comes."""
+        if self._is_input_due:
+            return _PAUSES_S[-1]
         if self.data or self.scheduler.current is None or self.scheduler.holds_lock():
             return 0
         self.idle_polls += 1
