@@ -226,7 +226,8 @@ class _Table:
             for (event, _), group in groupby(enumerate(trace.steps, 1), lambda pair: (pair[1].name, pair[0] in kept)):
                 numbers = [number for number, _ in group]
                 if is_environment(event) and numbers[0] not in kept:
-                    folds[range(numbers[0], numbers[-1] + 1)] = plain_events(f"{event} at all nodes")
+                    where = f"steps {numbers[0]} to {numbers[-1]}" if numbers[1:] else f"step {numbers[0]}"
+                    folds[range(numbers[0], numbers[-1] + 1)] = f"{where}: {plain_events(f'{event} at all nodes')}"
         return folds
 
     def routine_steps(self) -> Iterator[int]:
