@@ -47,7 +47,7 @@ def recover_after_faults(raft, seed, *, deposes=False):
         (rafts.LosesItsTimerInARestart, "strict_recovery", UNTIMED, "campaign", "s3 is a voter, and never campaigns"),
         (rafts.IgnoresTransfersAfterARestart, "strict_recovery", UNTIMED, "transfer", "transfer fails 3 times"),
         (rafts.KeepsClientsWaiting, "answers", UNTIMED, "answer", "s1 never answers `command 1`"),
-        (rafts.SendsRareHeartbeats, "clock", ABSENCE, "stable leader", "a healthy cluster loses two leaders"),
+        (rafts.SendsRareHeartbeats, "clock", ABSENCE, "stable leader", "a healthy cluster keeps no leader"),
         (rafts.NeverStepsDown, "clock", FAILOVER, "step_down", "s1 is cut off, and still leads after 30"),
     ],
 )
