@@ -36,6 +36,7 @@ EXPLORE: Final = "raftframe.explore"  # arguments: the URI, and the last line to
 STOP: Final = "raftframe.stop"  # arguments: the URI
 PAUSE_S: Final = 0.03  # after a change, so that a burst of them is checked once
 LONGEST_ANSWER_S: Final = 3600.0
+EXIT_WAIT_S: Final = 5.0  # for a killed worker
 LARGEST_ANSWER: Final = 1 << 28  # bytes
 
 _COMPLETIONS: Final[dict[WordKind, lsp.CompletionItemKind]] = {
@@ -407,6 +408,10 @@ class ScenarioServer(LanguageServer):
                 answer, problem = await asyncio.wait_for(worker.stdout.readline(), LONGEST_ANSWER_S), ""
             except TimeoutError:
                 answer, problem = b"", f"It took {LONGEST_ANSWER_S:g} s, which is the limit; use `raftframe run`."
+            if command == RUN or not answer:
+                with suppress(ProcessLookupError, TimeoutError):  # a child of the worker may keep its pipes open
+                    worker.kill()
+                    await asyncio.wait_for(worker.wait(), EXIT_WAIT_S)
             if file.workers.get(command) is not worker:
                 return None
             if command == RUN or not answer:
