@@ -161,7 +161,7 @@ def test_a_named_size_of_three_stays_also_in_another_process():
 def test_the_built_in_raft_draws_its_size_unless_it_is_named(call, flags, sizes):
     Path("own.py").write_text("def anything(servers):\n    return True\n", encoding="utf-8")
 
-    code, out, _errors = call("check", "--runs", "20", "--json", *flags)
+    code, out, _errors = call("check", "--runs", "80", "--workers", "1", "--json", *flags)
 
     assert (code, json.loads(out)["sampling"]["sizes"]) == (0, sizes)
 
@@ -173,10 +173,11 @@ def test_the_files_of_the_built_in_raft_have_the_size_of_the_failure(call, flags
     Path("few.py").write_text(text, encoding="utf-8")
     files = "--write", "found.scenario", "--trace", "found.json"
 
-    code, _out, errors = call("check", "--runs", "200", "--invariant", "few.py:last_is_empty", *flags, *files)
+    code, out, errors = call("check", "--runs", "200", "--invariant", "few.py:last_is_empty", *flags, *files)
 
     servers = len(json.loads(Path("found.json").read_text(encoding="utf-8"))["actors"]) - spares
-    assert (code, servers > 3) == (1, True), errors
+    assert (code, servers > 3) == (0, True), errors
+    assert f"warning: last_is_empty was violated only with {servers} servers" in out
     assert f"servers: {servers}\n" in Path("found.scenario").read_text(encoding="utf-8")
     for words in (("run", "found.scenario"), ("replay", "found.json")):
         code, out, _errors = call(*words)
