@@ -18,6 +18,7 @@ OWN = {
     "with_commands",
     "_takes_messages",
     "_fault_model",
+    "_start_of",
     "system",
     "complete_properties",
     "recovered",
