@@ -162,8 +162,7 @@ def _steps(table: _Table, folds: Mapping[range, str]) -> list[_Line]:
 
 def _demand_text(trace: Trace) -> str:
     """Return the line before the recovery phase. A Raft must also make progress under some faults."""
-    reason = "" if trace.violation is None else trace.violation.reason
-    if trace.logs and not reason.startswith("even after message loss has stopped"):
+    if trace.logs:
         return "from here on, the system must make progress"
     return "no faults from here on, so the system must make progress"
 

@@ -10,7 +10,7 @@ from checker.model.description import describe, differences
 from checker.model.pickled import describe_pickled
 from checker.objects.ground.clock import Instant
 from checker.traces.hangs import hang_lines, idle_ranges
-from checker.traces.trace import FAULTS_END, FieldChange, SentMessage, StepKind, Trace, TraceStep, Violation
+from checker.traces.trace import FAULTS_END, ActorLog, FieldChange, SentMessage, StepKind, Trace, TraceStep, Violation
 from checker.views import render_text
 from checker.views.plain_words import plain_change, plain_events, plain_fold, plain_outcomes
 
@@ -163,3 +163,13 @@ def test_a_fold_says_what_it_counts():
     text = plain_fold(Trace("", ("a", "b"), {}, steps), range(1, 4))
 
     assert text == "steps 1 to 3: 1 tick event, 1 message delivered (of type ping), time passes"
+
+
+@pytest.mark.parametrize(("logs", "is_healed"), [({}, True), ({"a": ActorLog()}, False)])
+def test_the_report_of_a_raft_does_not_say_that_a_lasting_fault_has_ended(logs, is_healed):
+    stuck = Violation("recovers", "even after message loss has stopped, with b unreachable, no leader is elected", 2)
+    trace = Trace("", ("a", "b"), {}, (local("tick"), local("tick")), stuck, {FAULTS_END: "1"}, logs=logs)
+
+    text = render_text(trace, brief=True)
+
+    assert ("must make progress" in text, "no faults" in text) == (True, is_healed)
