@@ -94,9 +94,7 @@ class ServiceClock(VirtualClock):
             length_ms = max((left_ms for left_ms in self.timers.remaining_ms() if left_ms <= rare_ms), default=0)
             if self.has_ticks and self.tick_ms is not None:
                 length_ms = min(length_ms, self.tick_ms)
-            elif (
-                self.has_ticks and self.is_polled and number // 10 % 2
-            ):  # or the longest timer sets the period of ticks
+            elif self.has_ticks and self.is_polled and number // 10 % 2:  # or a timer sets the period of ticks
                 length_ms = min(length_ms, PERIOD_MS << number % 10)
             if length_ms:
                 self.advance(length_ms, lambda: until() or max(fired.values(), default=0) >= most)
