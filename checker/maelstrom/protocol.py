@@ -20,6 +20,9 @@ SETUP_TIMEOUT: Final = "setup_timeout"
 KEY_DOES_NOT_EXIST, PRECONDITION_FAILED = 20, 22
 DEFINITE_ERRORS: Final = (1, 10, 11, 12, 14, 20, 21, 22, 30)  # after any other code, the operation may take effect
 MOST_NODES: Final = 100
+NODE_OFFSET_S: Final = 1e-6  # between the clocks of two nodes
+DISJOINT_STEP_S: Final = MOST_NODES * NODE_OFFSET_S  # clocks that move by this never show the same time
+LAGGING_SERVICES: Final = ("seq-kv", "lww-kv")
 MOST_QUOTED: Final = 200  # characters
 MOST_LOGGED: Final = 5  # lines
 
@@ -34,6 +37,7 @@ class JsonMessage:
 
     src: str
     text: str
+    sent_ms: int = 0  # only in a request to one of the `LAGGING_SERVICES`
 
     @property
     def body(self) -> dict[str, Any]:
@@ -54,13 +58,14 @@ class JsonMessage:
 compact: Final = json.JSONEncoder(separators=(",", ":")).encode
 
 
-def start_node(command: Sequence[str], actors: Sequence[str], name: str, node: Node) -> Any:
+def start_node(command: Sequence[str], actors: Sequence[str], resolution_s: float, name: str, node: Node) -> Any:
     """Start the program *command* as the node *name*, and return its namespace."""
     # Real processes share neither their random numbers nor the microsecond of their start.
     node.memory.stream, node.survives_errors, node.line_chooser = (0, 0), True, line_chooser
     # Maelstrom sends `init` while Python still starts. Here it comes after the seed, but before any time passes.
     node.expects_input = True
-    node.advance(actors.index(name) / 1e6)
+    node.resolution_s = resolution_s
+    _pass_time(node, actors.index(name) * NODE_OFFSET_S)
     return node.run_program(list(command), on_stdout=_Output(tuple(actors)), on_exit=_report_exit)
 
 
@@ -93,9 +98,12 @@ def _last_line(output: bytes) -> str:
 
 def receive_later(program: object, sender: str, line: str) -> None:
     """Do `receive` after a fraction of a millisecond, at a time that no other node's clock ever shows."""
-    node, step_s = RUNNING.node, MOST_NODES / 1e6
-    node.now, node.memory.jumped_s = round(node.now + step_s, 6), round(node.memory.jumped_s + step_s, 6)
+    _pass_time(RUNNING.node, DISJOINT_STEP_S)
     receive(program, sender, line)
+
+
+def _pass_time(node: Node, seconds: float) -> None:
+    node.now, node.memory.jumped_s = round(node.now + seconds, 6), round(node.memory.jumped_s + seconds, 6)
 
 
 def request_setup(kind: str, fields: Mapping[str, Any], _program: object) -> None:
@@ -124,7 +132,8 @@ class _Output:
         try:
             src, dest, body = _parse(line, self.actors)
             if dest != SETUP_CLIENT:
-                node.send(dest, f"{src} {compact(body)}")
+                sent_ms = round(1000 * node.memory.jumped_s) if dest in LAGGING_SERVICES else 0
+                node.send(dest, f"{src} {sent_ms} {compact(body)}")
             elif (kind := _acknowledged(body)) is not None:
                 node.reply(setup_output(kind, node.name))
         except ValueError as error:

@@ -8,7 +8,7 @@ from __future__ import annotations
 import hashlib
 import json
 from collections.abc import Callable, Mapping
-from typing import Any, Final, TypeAlias
+from typing import Any, Final, NamedTuple, TypeAlias
 
 from attrs import evolve, frozen
 
@@ -21,8 +21,18 @@ Store: TypeAlias = tuple[tuple[str, str], ...]
 """Keys and values as JSON texts."""
 
 MOST_VERSIONS: Final = 32
-MOST_STALE_REPLIES: Final = 3
-"""In a row, to one node. Without a limit, one of a thousand runs would starve a node that polls."""
+CATCH_UP_REPLIES, CATCH_UP_MS = 3, 2_000
+"""A series of stale replies to a node ends once it has reached both. Otherwise a rare run would starve a node that
+polls. A count alone would pass a node that just repeats its read."""
+REDRAW_EVERY: Final = 4  # requests of a node that lags at `seq-kv`; the others meet the same version again
+
+
+class ReaderPosition(NamedTuple):
+    """The number of the last `version` that a node has seen, and the count and the start of its stale replies."""
+
+    version: int = 0
+    stale_replies: int = 0
+    stale_since_ms: int = 0
 
 
 @frozen
@@ -31,12 +41,13 @@ class StoreState(OutsiderState):
 
     versions: the recent contents, the latest first.
     writes: the number of versions or timestamps so far.
-    readers: for each node, the number of the last version that it has seen, and its stale replies in a row.
+    now_ms: the time at which the latest request was sent.
     """
 
     versions: tuple[Store, ...] = ((),)
     writes: int = 0
-    readers: tuple[tuple[str, tuple[int, int]], ...] = ()
+    readers: tuple[tuple[str, ReaderPosition], ...] = ()
+    now_ms: int = 0
     digest: int = 0
 
     @property
@@ -51,14 +62,18 @@ class StoreState(OutsiderState):
 
     def draw_age(self, node: str, *, is_monotonic: bool) -> int:
         """Return the index of the version that *node* meets."""
-        seen, stale = dict(self.readers).get(node, (0, 0))
-        count = min(len(self.versions), self.writes - seen + 1) if is_monotonic else len(self.versions)
-        return self.digest % count if stale < MOST_STALE_REPLIES else 0
+        reader = dict(self.readers).get(node, ReaderPosition())
+        if reader.stale_replies >= CATCH_UP_REPLIES and self.now_ms - reader.stale_since_ms >= CATCH_UP_MS:
+            return 0
+        count = min(len(self.versions), self.writes - reader.version + 1) if is_monotonic else len(self.versions)
+        rest, age = divmod(self.digest, count)
+        return count - 1 if is_monotonic and reader.stale_replies and rest % REDRAW_EVERY else age
 
     def seen_by(self, node: str, age: int) -> StoreState:
         """Return the state after *node* has met the version with the index *age*."""
         readers = dict(self.readers)
-        readers[node] = self.writes - age, readers.get(node, (0, 0))[1] + 1 if age else 0
+        _, count, since_ms = readers.get(node, ReaderPosition())
+        readers[node] = ReaderPosition(self.writes - age, count + 1 if age else 0, since_ms if count else self.now_ms)
         return evolve(self, readers=tuple(readers.items()))
 
 
@@ -123,5 +138,5 @@ def serve(name: str, state: StoreState, message: JsonMessage) -> Step:
     if request.get("type") not in types:
         return Step(state)
     digest = hashlib.shake_128(f"{state.digest} {message.src} {request['type']}".encode()).digest(8)
-    state, reply = handle(evolve(state, digest=int.from_bytes(digest)), message.src, request)
+    state, reply = handle(evolve(state, digest=int.from_bytes(digest), now_ms=message.sent_ms), message.src, request)
     return Step(state, (Send(message.src, JsonMessage(name, compact(reply | {"in_reply_to": request.get("msg_id")}))),))

@@ -16,7 +16,7 @@ from checker.maelstrom import protocol
 from checker.maelstrom.history import IndexedKeeper
 from checker.maelstrom.preemption import PREEMPTED_MS
 from checker.maelstrom.protocol import INIT, MOST_NODES, SETUP_TIMEOUT, TOPOLOGY, JsonMessage
-from checker.maelstrom.services import MOST_STALE_REPLIES, SERVICES, StoreState, serve
+from checker.maelstrom.services import CATCH_UP_MS, CATCH_UP_REPLIES, SERVICES, StoreState, serve
 from checker.maelstrom.workloads import TOPOLOGIES, WORKLOADS, MaelstromClient, MaelstromWorkload, neighbours_in
 from checker.model.description import Description
 from checker.model.network import DROPS
@@ -100,9 +100,10 @@ class MaelstromTest(Service):
         if workload == "broadcast":
             self.setup_requests[TOPOLOGY] = {"topology": neighbours_in(topology, nodes)}
         env = [] if hash_seed is None else [f"PYTHONHASHSEED={hash_seed}"]
+        resolution_s = protocol.NODE_OFFSET_S if self.call_ms else protocol.DISJOINT_STEP_S
         system = ObjectSystem(
             nodes,
-            partial(protocol.start_node, (*env, str(Path(program).resolve()), *args), actors),
+            partial(protocol.start_node, (*env, str(Path(program).resolve()), *args), actors, resolution_s),
             protocol.receive if self.call_ms else protocol.receive_later,
             events={kind: partial(protocol.request_setup, kind, body) for kind, body in self.setup_requests.items()},
             interleave="none",
@@ -152,7 +153,8 @@ class MaelstromTest(Service):
     def _read_send(self, send: Send) -> Send:
         message, client = send.message, self.clients.get(send.target)
         if not isinstance(message, JsonMessage):
-            message = JsonMessage(*unpack(message).split(" ", 1))
+            src, sent_ms, text = unpack(message).split(" ", 2)
+            message = JsonMessage(src, text, int(sent_ms))
         return Send(send.target, message if client is None else client.reply_in(message))
 
     def describe_message(self, message: Message) -> str:
@@ -189,7 +191,7 @@ class MaelstromTest(Service):
         faults = "partitions between nodes" if self.has_partitions else "no message is lost"
         limits = (
             f"no crashes; threads are preempted between lines, for {PREEMPTED_MS} ms; computation takes no time; "
-            f"seq-kv and lww-kv give at most {MOST_STALE_REPLIES} stale replies in a row"
+            f"seq-kv and lww-kv catch up after {CATCH_UP_REPLIES} stale replies and {CATCH_UP_MS // 1000} s"
         )
         return f"{faults}; {self.latency_dist} latency of {self.latency_ms} ms; {limits}"
 

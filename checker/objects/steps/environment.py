@@ -7,6 +7,7 @@ from collections.abc import Collection
 
 from checker.model.environment import EXACT_CLOCK, SEED_PREFIX, Timeout, elapsed_ms
 from checker.objects.ground.choices import option_texts
+from checker.objects.ground.clock import START
 from checker.objects.runtimes.base import TIMER
 from checker.objects.world.network.calls import DEADLINE
 from checker.objects.world.node import Node
@@ -39,5 +40,10 @@ def set_environment(node: Node, kind: str) -> None:
     elif kind == EXACT_CLOCK:
         node.memory.has_exact_clock = True
     else:
-        node.now = round(node.now + milliseconds / 1000, 6)
+        node.now = round(node.now + milliseconds / 1000 - min(_lead_of_readings_s(node), milliseconds / 2000), 6)
         node.memory.jumped_s = round(node.memory.jumped_s + milliseconds / 1000, 6)
+
+
+def _lead_of_readings_s(node: Node) -> float:
+    """Return how far its readings have put the clock of *node* ahead. Left alone, that would grow into clock skew."""
+    return max(0.0, node.now - START - node.memory.jumped_s) if node.resolution_s else 0.0

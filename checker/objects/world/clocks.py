@@ -18,6 +18,7 @@ from collections.abc import Callable
 from functools import cache, partial
 from typing import Any, Final
 
+from checker.objects.ground.clock import START
 from checker.objects.ground.loans import Loan, borrow
 from checker.objects.ground.redirects import (
     RUNNING,
@@ -41,6 +42,7 @@ SERIAL_GAP: Final = (
 )
 _PROCESSOR_GAP: Final = "the code reads the CPU time, which never advanced"
 _PROCESSOR_S: Final = 0.125
+MOST_SEPARATED_READINGS: Final = 90  # in one step; a loop that polls the clock must repeat a state to be recognised
 
 
 def wall_time() -> float:
@@ -48,13 +50,27 @@ def wall_time() -> float:
     node = RUNNING.node
     if WALL_GAP not in node.gaps and is_called_by_service():
         node.gaps.add(WALL_GAP)
+    if node.resolution_s:
+        _separate_reading()
     now: float = node.time()
     return now
 
 
 def _monotonic_time() -> float:
+    if RUNNING.node.resolution_s:
+        _separate_reading()
     now: float = RUNNING.node.monotonic()
     return now
+
+
+def _separate_reading() -> None:
+    """Advance the clocks if the service has read this time before. Programs use timestamps as unique ids."""
+    node = RUNNING.node
+    if node.separated_readings < MOST_SEPARATED_READINGS and is_called_by_service():
+        if node.memory.last_reading_us == round((node.now - START) * 1e6):
+            node.now = round(node.now + node.resolution_s, 6)
+            node.separated_readings += 1
+        node.memory.last_reading_us = round((node.now - START) * 1e6)
 
 
 def _processor_time() -> float:

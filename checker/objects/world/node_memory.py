@@ -40,6 +40,7 @@ class NodeMemory:
     random: Random | None = None  # behind the functions of the module `random`, once it has been seeded
     stream: tuple[int, int] | None = None  # the run's seed of all other numbers, and the steps that have drawn some
     jumped_s = 0.0  # by all time jumps and `elapse` events together
+    last_reading_us = -1  # since the start of the clocks; stored only with a `Node.resolution_s`
     has_exact_clock = False  # see `EXACT_CLOCK`
     set_back_s = 0.0  # how far power failures have set the monotonic clock back
     has_sent_uptime = False  # a reading of the monotonic clock

@@ -32,6 +32,12 @@ def echo(_name, body):
         for _number in range(6_000):
             with LOCK:
                 pass
+    if "times" in FLAGS:
+        readings = [clock() for clock in [time.time, time.monotonic_ns] * 20]
+        assert len({*readings}) == len(readings)
+        time.sleep(0.01)
+        assert time.time() - readings[-2] >= 0.01
+        assert round(time.time() * 1e6) % 1_000 < 10  # the readings leave no clock skew
     if "exits" in FLAGS:
         print("out of luck", file=sys.stderr)
         sys.exit(3)
@@ -74,6 +80,9 @@ def growing_set(name, body):
 
 
 def counter(name, body):
+    if "rereads" in FLAGS and body["type"] == "read":
+        for _ in range(5):
+            call(name, STORE, type="read", key="sum")
     while True:
         value = call(name, STORE, type="read", key="sum").get("value", 0)
         if body["type"] == "read":

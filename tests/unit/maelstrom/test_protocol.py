@@ -4,15 +4,15 @@ import pytest
 
 from checker.linearizability.calls import ClientCall
 from checker.maelstrom.protocol import JsonMessage, compact
-from checker.maelstrom.services import MOST_STALE_REPLIES, StoreState, serve
+from checker.maelstrom.services import CATCH_UP_MS, CATCH_UP_REPLIES, StoreState, serve
 from checker.maelstrom.workloads import WORKLOADS, neighbours_in
 
 
 def client_of(service):
     states = [StoreState()]
 
-    def call(node, kind, **fields):
-        step = serve(service, states[-1], JsonMessage(node, compact({"type": kind, "key": "k", **fields})))
+    def call(node, kind, sent_ms=0, **fields):
+        step = serve(service, states[-1], JsonMessage(node, compact({"type": kind, "key": "k", **fields}), sent_ms))
         states.append(step.state)
         body = step.sends[0].message.body
         return body.get("code", body.get("value", "ok"))
@@ -39,7 +39,7 @@ def test_a_weak_store_is_stale_and_catches_up(service, sees_own_writes):
 
     assert (own == written) == sees_own_writes
     assert sorted(other) == other != written
-    assert [call("n2", "read") for _ in range(MOST_STALE_REPLIES + 1)][-1] == written[-1]
+    assert [call("n2", "read", sent_ms) for sent_ms in [*range(CATCH_UP_REPLIES), CATCH_UP_MS]][-1] == written[-1]
 
 
 @pytest.mark.parametrize(
