@@ -60,11 +60,14 @@ class CrashImage:
         tables = {name: vars(node.memory)[name] for name in ("files", "synced") if node.memory.has(name)}
         copies = {file: copy.copy(file) for table in tables.values() for file in table.values()}
         self._tables = {name: {path: copies[file] for path, file in table.items()} for name, table in tables.items()}
-        self._moved_folders = node.memory.moved_folders
+        self._copies, self._moved_folders = copies, node.memory.moved_folders
         self.sends, self.replies, self.marks = [*node.sends], [*node.replies], [*node.marks]
 
     def restore_disk(self, node: Node) -> None:
         """Undo all later writes of *node*."""
+        for file, saved in self._copies.items():
+            if file is not None and not (file.has_only_own_sync or self.sends or self.replies):
+                disk.set_or_forget(saved, "has_only_own_sync", False)  # the step would have synced the folder in time
         vars(node.memory).pop("synced", None)
         vars(node.memory).update(self._tables)
         disk.set_or_forget(node.memory, "moved_folders", self._moved_folders)
@@ -91,6 +94,8 @@ def write_fails(kind: str, path: str) -> bool:
         return False
     node.mark(FaultMark.at(WRITE_FAILED, _name_of(kind, path)))
     node.memory.has_failed_write = True
+    for file in filter(None, disk.names().values()):  # only a run without this fault shows a missing sync of a folder
+        disk.set_or_forget(file, "has_only_own_sync", False)
     return True
 
 

@@ -294,3 +294,14 @@ def test_a_restart_on_a_copy_of_the_disk_gives_the_same_state_as_a_replay():
         restarted = system.state_after("a", [Local("take"), Local("restart")])
 
     assert restarted == system.initial("a")
+
+
+@pytest.mark.parametrize("budget", ["tears", "failed_writes"])
+@pytest.mark.parametrize("syncs_folder", [False, True])
+def test_a_fault_before_the_sync_of_the_folder_causes_no_warning(budget, syncs_folder):
+    events = {"save": lambda _thing: replace(sync_file=True, sync_folder=syncs_folder)}
+    system = ObjectSystem(["a"], lambda _name, _node: [], events=events, disk_faults=True)
+
+    report = check(system, bounds=Bounds({"save": 1, "power_failures": 1, budget: 1}))
+
+    assert ("but not its folder" in report.not_explored) != syncs_folder
