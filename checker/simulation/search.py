@@ -355,6 +355,9 @@ class _UnboundedSearch:
             lines = [line for line in lines if line != FIXED_GAP]
         if "clock" in named and "clock" in edition_of(self._system).opt_ins and tally.strategy_runs[TIMED]:
             lines = [line for line in lines if line != CLOCK_GAP]
+        elif tally.recoveries or tally.inconclusive:
+            narrower = CLOCK_GAP.replace("but", "but outside of recovery checks", 1)
+            lines = [narrower if line == CLOCK_GAP else line for line in lines]
         return "\n".join(dict.fromkeys(lines)) or None
 
     def _report(self, tally: Tally) -> SampledReport:

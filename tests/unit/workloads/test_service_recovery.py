@@ -1,6 +1,7 @@
 """The recovery check of a service: its clock, its probes, and the evidence that a pass needs."""
 
 import asyncio
+import itertools
 import random
 import threading
 import time
@@ -530,3 +531,14 @@ def test_a_condition_is_judged_before_a_probe_repairs_it():
     service = service_of(lambda *_: RepairedByWrites(), UniqueIds(), events=["damage"], recovered=is_fresh)
 
     assert [recover(service)[0], recover(service, "damage")[0]] == [None, "is_fresh"]
+
+
+def test_the_warning_about_the_clock_excepts_recovery_checks():
+    def start(count, request):
+        request.ok(next(count) if time.monotonic() else None)
+
+    system = ObjectSystem(["a"], lambda _name, _node: itertools.count())
+
+    report = check(Service(system, UniqueIds(), start=start, faults_at=[]), strategy=Unbounded(runs=3, workers=1))
+
+    assert "but outside of recovery checks no time passed" in report.not_explored
