@@ -201,3 +201,14 @@ def test_a_planted_bug_is_not_blamed_for_another_one(call: Call, tmp_path: Path)
 
     assert call("run", "all", "--mutant", "counts_refusals")[0] == 0
     assert call("run", "all/own.scenario", "--mutant", "counts_refusals")[0] == 1
+
+
+def test_the_page_of_a_saved_scenario_lies_beside_it(
+    call: Call, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    for name in ("x.scenario", "reports/x.scenario"):
+        write_file(Path(name), WRONG)
+        call("run", name)
+
+    assert sorted(map(str, Path().rglob("x*.html"))) == ["reports/x.html", "reports/x.run.html"]
