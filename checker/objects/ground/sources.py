@@ -7,6 +7,7 @@ that string leads from a copy to its file, even after its process has ended.
 
 from __future__ import annotations
 
+import ast
 import dis
 import enum
 import io
@@ -22,6 +23,7 @@ from typing import Any, Final
 from checker.model.real_types import codes_in
 
 _BY_NAME: Final[dict[int, SourceFile]] = {}
+_ENDING_CALLS: Final = ("print", "exit", "sys.exit", "SystemExit")
 _identity: Final = object.__hash__
 
 
@@ -45,6 +47,8 @@ class SourceFile:
         }
         self.packages = sorted({name.partition(".")[0] for name in self.imports})
         self.definitions = Counter(code.co_qualname for code in codes)
+        ends = _last_calls(ast.parse(text, path).body) if name == "__main__" else set()
+        self.last_call_offsets = {2 * at for at, place in enumerate(self.code.co_positions()) if place[1::2] in ends}
         self.first_copies: dict[str, type] = {}  # by qualified name
         self.enums: dict[str, type] = {}  # that all processes share
         self.real_module: types.ModuleType | None = None  # if the user's test has imported this file too
@@ -53,6 +57,22 @@ class SourceFile:
     def real_class(self, qualified_name: str) -> type | None:
         """Return the class of this name that the user's test has imported."""
         return _class_in(self.real_module, qualified_name)
+
+
+def _last_calls(block: list[ast.stmt]) -> set[tuple[int | None, int | None]]:
+    """Return the last line and column of the calls after which *block* only prints or exits."""
+    for statement in reversed(block):
+        if isinstance(statement, ast.If):
+            return _last_calls(statement.body) | _last_calls(statement.orelse)
+        if isinstance(statement, ast.Try):
+            return _last_calls([*statement.body, *statement.orelse, *statement.finalbody])
+        if not isinstance(statement, ast.Expr | ast.Assign | ast.Raise):
+            break
+        calls = (node for node in ast.walk(statement) if isinstance(node, ast.Call))
+        for call in calls:
+            if ast.unparse(call.func) not in _ENDING_CALLS:
+                return {(call.end_lineno, call.end_col_offset)}
+    return set()
 
 
 def _class_in(owner: Any, qualified_name: str) -> type | None:

@@ -131,7 +131,10 @@ def _is_explored() -> bool:
         return False
     if node.explores_random and node.choices.is_open:
         return True
-    node.gaps.add(_MAKE_GAP if node.explores_random else FIXED_GAP if node.choices.is_open else _START_GAP)
+    if node.choices.is_open:
+        node._note_deviation(FIXED_GAP)
+    else:
+        node.gaps.add(_MAKE_GAP if node.explores_random else _START_GAP)
     return False
 
 

@@ -93,7 +93,8 @@ class Setup:
             return shown
         described = describe_state(self.system, self.actors[name], state)
         if field not in described:
-            hint = did_you_mean(field, list(described)) or f"it has {', '.join(described) or 'none'}"
+            names = [] if hasattr(shown.__class__, "IS_NAMESPACE") and not vars(shown) else [*described]
+            hint = did_you_mean(field, names) or f"it has {', '.join(names) or 'none'}"
             raise ActionError(f"{name} has no field {field!r}; {hint}")
         text = described[field]
         return int(text) if re.fullmatch(r"-?\d+", text) else text

@@ -66,7 +66,7 @@ def test_hash_methods_keep_working_in_sets(kind):
     system = programs()
 
     assert after(system).keys == after(system, name="b").keys
-    assert ("was not varied" in system.not_explored()) == (kind not in ("Data", "Key", "Alias"))
+    assert ("was not varied" in system.not_explored()) == (kind in ("Lazy", "Eager"))
 
 
 @pytest.mark.parametrize(("start", "count"), [("", 2), ("note()", 1)])
@@ -105,3 +105,19 @@ def test_random_runs_find_nodes_that_disagree_on_a_shard(function, verdict):
     bounds = Bounds({"route": 4, "restarts": 0, "power_failures": 0})
 
     assert check(system, properties=[agree], bounds=bounds, strategy=Unbounded(runs=10, workers=1)).verdict == verdict
+
+
+def test_values_of_the_standard_library_vary_if_their_hash_depends_on_the_seed():
+    write("""
+    import datetime as d, ipaddress, pathlib as p, re, uuid
+    assert hash(p.PureWindowsPath("K")) == hash(p.PureWindowsPath("k")) and hash(p.Path("k")) == hash(p.PurePath("k/"))
+    varied = [*map(hash, [p.Path("k"), d.date.min, d.datetime.min, d.time(), re.compile("k"), ipaddress.ip_address(1)])]
+    fixed = [*map(hash, [uuid.UUID(int=1), d.timedelta(1), d.datetime(2000, 1, 1, tzinfo=d.UTC)])]
+    """)
+    system = programs()
+
+    first, second = after(system), after(system, name="b")
+
+    assert {*first.varied}.isdisjoint(second.varied)
+    assert first.fixed == second.fixed
+    assert "was not varied" not in system.not_explored()

@@ -625,13 +625,3 @@ def test_runpy_in_a_thread_is_refused_with_the_way_out():
 
     with pytest.raises(UsageError, match=r"run_program\('main.py'\)"):
         check(ObjectSystem(["a"], make, files={"main.py": WAIT}))
-
-
-@pytest.mark.parametrize(("method", "is_reported"), [("__del__", True), ("close", False)])
-def test_an_exit_reports_that_finalizers_did_not_run(method, is_reported):
-    write(f"class Guard:\n    def {method}(self): pass\nguard = Guard()")
-    system = programs(names="a")
-
-    system.initial("a")
-
-    assert ("finalizers" in system.not_explored()) == is_reported

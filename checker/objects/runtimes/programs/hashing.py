@@ -6,10 +6,14 @@ So a `__hash__` method gets salted values only if the program has asked for its 
 
 from __future__ import annotations
 
+import datetime
 import hashlib
 import numbers
+import re
 import sys
 import types
+import uuid
+from pathlib import PurePath, PureWindowsPath
 from typing import Any, Final
 
 from checker.objects.ground.redirects import RUNNING
@@ -21,6 +25,8 @@ from checker.objects.world.process import REAL_HASH
 from checker.objects.world.randomness import unique_bytes
 
 _CONSTRUCTORS: Final = ("__init__", "__post_init__", "__attrs_post_init__")
+_TIME_HASHES: Final = (datetime.date.__hash__, datetime.time.__hash__, datetime.datetime.__hash__)
+_NUMERIC: Final = (numbers.Number, uuid.UUID, datetime.timedelta, datetime.timezone)  # all processes agree on these
 _SEED_GAP: Final = (
     "hash() of a string differs between processes, and not every value was tried: if nodes or restarts must agree on "
     "it, use zlib.crc32"
@@ -65,8 +71,15 @@ class ProcessHash:
         for kind in (tuple, frozenset):
             if method is kind.__hash__:
                 return REAL_HASH(kind([_KnownHash(self._salted(item)) for item in thing]))
+        if method is PurePath.__hash__:
+            return self._salted(str(thing).lower() if isinstance(thing, PureWindowsPath) else str(thing))
+        if method is re.Pattern.__hash__:
+            return self._salted((thing.pattern, thing.flags))
+        if method in _TIME_HASHES:
+            is_aware = hasattr(thing, "utcoffset") and thing.utcoffset() is not None
+            return REAL_HASH(thing) if is_aware else self._salted(thing.isoformat())
         real, salted = _unsalted(thing), REAL_HASH(thing)
-        if salted == real and not isinstance(thing, numbers.Number):
+        if salted == real and not isinstance(thing, _NUMERIC):
             self._note(_SHARED_GAP.format(type(thing).__name__))
         return salted
 
@@ -83,7 +96,7 @@ class ProcessHash:
 
     def _note(self, gap: str) -> None:
         if self._is_random:
-            RUNNING.node.gaps.add(gap)
+            RUNNING.node._note_deviation(gap)
 
 
 class _KnownHash:

@@ -24,6 +24,7 @@ from checker.objects.ground.redirects import (
 from checker.objects.runtimes.blocking.waiting import need_scheduler
 from checker.objects.runtimes.programs import settings
 from checker.objects.runtimes.programs.enums import NEW_ENUM, new_enum
+from checker.objects.runtimes.programs.finalizing import call_pending_finalizers
 from checker.objects.runtimes.programs.running import RunningProgram
 from checker.objects.runtimes.programs.streams import InputPipe, PipeTransport, open_pipe
 from checker.objects.runtimes.threads.loop import ThreadLoop
@@ -119,6 +120,8 @@ def _input(_program: RunningProgram, prompt: object = "") -> str:
 def _register(program: RunningProgram, function: Function, /, *given: Any, **named: Any) -> Function:
     if getattr(function, "__module__", None) != "weakref":  # its hook would run the finalizers of the real process
         program.exit_hooks.append((function, given, named))
+    elif (call_pending_finalizers, (), {}) not in program.exit_hooks:
+        program.exit_hooks.append((call_pending_finalizers, (), {}))
     return function
 
 

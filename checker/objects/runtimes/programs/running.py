@@ -7,34 +7,30 @@ import inspect
 import logging
 import os
 import sys
+import traceback
 import types
 from collections.abc import Callable, Iterator
 from itertools import islice
 from typing import Any, Final
 
 from checker.errors import CannotCheckError
-from checker.objects.ground.redirects import referrers
 from checker.objects.ground.sources import source_named
 from checker.objects.memory.awaitables import read_only_attributes
-from checker.objects.memory.namespaces import Namespace, locals_of
+from checker.objects.memory.namespaces import Namespace, locals_of, source_of
 from checker.objects.runtimes.aio.stand_ins import STAND_INS
 from checker.objects.runtimes.programs.command import parse_command
+from checker.objects.runtimes.programs.finalizing import ProgramObjects, flush_files
 from checker.objects.runtimes.programs.importing import Importer, ProjectFiles
 from checker.objects.runtimes.programs.streams import InputPipe, OutputPipe, open_pipe
 from checker.objects.runtimes.threads.scheduler import Scheduler
 from checker.objects.runtimes.threads.stacks import frames_from, passes_on
 from checker.objects.runtimes.threads.thread import NodeThread, place_of
 from checker.objects.world import disk
-from checker.objects.world.files import BinaryUpdater, BinaryWriter
 from checker.objects.world.node import ProgramLaunch
 from checker.objects.world.process import HIDDEN, NodeProcess
 
 _MAIN_FUNCTIONS: Final = 3  # the locals of so many outermost functions are variables of the program
 _QUOTED_LINES: Final = 5
-_FINALIZED: Final = ("finalize", "TemporaryDirectory", "NamedTemporaryFile")
-_FINALIZER_GAP: Final = (
-    "a program exited, and the finalizers of its remaining objects did not run: clean up with atexit or `with`"
-)
 
 
 class ProgramExitError(RuntimeError):
@@ -65,7 +61,8 @@ class RunningProgram(NodeProcess):
         self._importer = Importer(self, files, package, scheduler.step)
         self._main = self.modules["__main__"] = types.ModuleType("__main__")
         self._main.__file__ = command.target
-        self._starters: list[types.FrameType] = []  # the main functions that have started threads
+        self._kept_frames: list[types.FrameType] = []  # main functions that started threads or ended the script
+        self._last_call: types.FrameType | None = None
         self.has_exited = False
         self.main_thread = scheduler.add(self._run)
         self.main_thread.is_main = True
@@ -74,7 +71,7 @@ class RunningProgram(NodeProcess):
     def contents(self) -> tuple[Any, ...]:
         """Return all that decides what this process does, beside its threads, for a snapshot."""
         modules = [sys.modules.get(name) for name in sorted(self.modules) if self.modules[name] is not HIDDEN]
-        kept = [tuple(locals_of(frame).items()) for frame in self._starters]
+        kept = [tuple(locals_of(frame).items()) for frame in self._kept_frames]
         return *modules, *kept, self.variables, self.streams, self.exit_hooks, self._on_exit, self.has_exited
 
     def start(self) -> Namespace:
@@ -114,7 +111,7 @@ class RunningProgram(NodeProcess):
     def _further_names(self) -> dict[str, Any]:
         """Return the locals of the main functions, and the project's modules."""
         found: dict[str, Any] = {}
-        for frame in (*self._starters, *self._main_frames()):
+        for frame in (*self._kept_frames, *self._main_frames()):
             found = locals_of(frame) | found
         modules = {name: module for name, module in sorted(self.modules.items()) if module and "." not in name}
         return modules | found
@@ -144,9 +141,17 @@ class RunningProgram(NodeProcess):
 
     def keep_main_locals(self) -> None:
         """Keep the variables of the main functions, which may return while their threads and tasks go on."""
-        if self._scheduler.current is self.main_thread and (self._scheduler.step.maker or not self._starters):
-            known = [frame.f_code for frame in self._starters]
-            self._starters += [frame for frame in self._main_frames()[:1] if frame.f_code not in known]
+        if self._scheduler.current is self.main_thread and (self._scheduler.step.maker or not self._kept_frames):
+            known = [frame.f_code for frame in self._kept_frames]
+            self._kept_frames += [frame for frame in self._main_frames()[:1] if frame.f_code not in known]
+
+    def keep_last_call(self) -> None:
+        """Keep the frame of the function that ends the script. An earlier one must free its locals when it returns."""
+        source = source_of(self._main)
+        if self._last_call is None and source is not None and source.last_call_offsets:
+            for frame in frames_from(sys._getframe()):
+                if frame.f_code is source.code and frame.f_lasti in source.last_call_offsets:
+                    self._last_call = next(iter(self._main_frames()), None)
 
     def loop_for(self, *, is_coroutine: bool) -> Any:
         """Return the event loop in which a handler of the system runs, or None if it needs a thread."""
@@ -167,18 +172,31 @@ class RunningProgram(NodeProcess):
                 self._importer.run_script(self._main, self._script)
         except SystemExit as end:
             code, cause = self._code_of(end), end
+        self._keep_last_locals(cause)
         self._flush_output()
         if not self._has_only_daemons():
             self._scheduler.block(self._has_only_daemons, None)
+        self._objects().finalize_locals([*map(locals_of, (*self._kept_frames, *_left_by(cause)))], self.exit_hooks)
         while self.exit_hooks:
             function, given, named = self.exit_hooks.pop()
             function(*given, **named)
+        self._objects().finalize_rest()
         self._flush_output()
-        _flush_files()
-        usage = self._scheduler.step.usage
-        if "__del__" in usage.function_names or not usage.names.isdisjoint(_FINALIZED):
-            self._scheduler.node.gaps.add(_FINALIZER_GAP)
+        flush_files()
         self.exit(code, cause)
+
+    def _keep_last_locals(self, cause: SystemExit | None) -> None:
+        frames = _left_by(cause)[:_MAIN_FUNCTIONS]
+        if self._last_call is not None and not frames and self._has_only_daemons():
+            frames = [self._last_call]
+        self._last_call = None
+        self._kept_frames += [frame for frame in frames if frame not in self._kept_frames]
+
+    def _objects(self) -> ProgramObjects:
+        others = [thread for thread in self._scheduler.threads if thread is not self.main_thread]
+        frames = [frame for thread in others for frame in thread.own_frames()]
+        held = [*map(locals_of, frames), *(frame.f_globals for frame in frames if frame.f_globals is vars(self._main))]
+        return ProgramObjects([*filter(source_of, self.modules.values())], held)
 
     def _code_of(self, end: SystemExit) -> int:
         if end.code is None or isinstance(end.code, int):
@@ -224,7 +242,7 @@ class RunningProgram(NodeProcess):
             raise error
         node.mark("exited")
         if self._is_first:
-            node.gaps.add(f"{text} when {node.name} started, so that node handled no event{quote}")
+            node._note_deviation(f"{text} when {node.name} started, so that node handled no event{quote}")
 
 
 read_only_attributes(RunningProgram, "contents")
@@ -232,6 +250,12 @@ read_only_attributes(RunningProgram, "contents")
 
 def _is_own_function(frame: types.FrameType) -> bool:
     return bool(frame.f_code.co_flags & inspect.CO_OPTIMIZED and source_named(frame.f_globals.get("__name__")))
+
+
+def _left_by(end: SystemExit | None) -> list[types.FrameType]:
+    """Return the frames of the program's functions that *end* has left, the outermost first."""
+    entries = traceback.walk_tb(None if end is None else end.__traceback__)
+    return [frame for frame, _ in entries if _is_own_function(frame)]
 
 
 def _frames_of_task(task: Any) -> Iterator[types.FrameType]:
@@ -250,16 +274,3 @@ def _delays_exit(thread: NodeThread) -> bool:
     return thread.can_run() or any(
         frame.f_code.co_qualname == "_WorkItem.run" for frame in frames_from(thread.stack.gr_frame)
     )
-
-
-def _flush_files() -> None:
-    """Flush the files that are still open, as their finalizers would."""
-    users: list[Any] = [
-        target.user for target in disk.descriptors().values() if target.flags & (os.O_WRONLY | os.O_RDWR)
-    ]
-    if raws := [raw for user in users if user is not None and (raw := user()) is not None]:
-        holders = referrers(*raws)
-        holders += referrers(*(holder for holder in holders if type(holder) is dict))
-        files = [holder for holder in holders if type(holder) in (BinaryWriter, BinaryUpdater)]
-        for file in sorted(files, key=lambda file: file.fileno()):
-            file.flush()

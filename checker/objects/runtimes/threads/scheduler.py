@@ -538,6 +538,8 @@ class Scheduler:
             refuse("goes on after the end of its process")  # no `except` can catch this, and nobody reads it
         if thread is None:
             refuse("waits for a thread where none can run, as in a property: let it read attributes")
+        if thread.is_main:
+            self.node.memory.process.keep_last_call()
         thread.is_ready, thread.deadline, thread.awaited, thread.handled = is_ready, deadline, awaited, sys.exception()
         thread.is_marked, thread.mark = False, None
         loop: Any = asyncio._get_running_loop()
