@@ -224,8 +224,8 @@ class Trace:
     of each actor that has one.
 
     If `loop` is a number, the run never ends: the steps after that number repeat for ever. If there are none, nothing
-    more happens. If a scenario has waited in vain, `stuck` is the run up to there, with the recurring steps as its
-    loop. That loop is not proven, and no file stores it.
+    more happens. If a line of a scenario has failed, `blamed` is the run up to there. Its violation is at the step to
+    blame, and after a wait it has the recurring steps as an unproven loop. No file stores it.
     """
 
     title: str
@@ -240,7 +240,7 @@ class Trace:
     schedule: tuple[str, ...] = ()
     logs: Mapping[str, ActorLog] = field(factory=dict)
     loop: int | None = None
-    stuck: Trace | None = field(default=None, eq=False, repr=False)
+    blamed: Trace | None = field(default=None, eq=False, repr=False)
 
     @property
     def faults_end(self) -> int | None:

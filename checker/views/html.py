@@ -116,11 +116,11 @@ def _header(diagram: Diagram, title: str) -> Iterator[str]:
         where = f"step {step:,} of {len(trace.steps):,}" if step else "the initial state"
         yield f'<h1 class="broken">✗ {escaped(title)}</h1>'
         how = "".join(f": {text}" for text in loop_text(trace)) or f" in {where}"
-        blamed = trace.stuck or trace
+        blamed = trace.blamed or trace
         if trace.loop is None and looping_steps(blamed):
             how += "; steps like those marked ∞ kept repeating"
         yield f"<p>violates <b>{escaped(trace.violation.property)}</b>{how}</p>"
-        if trace.stuck or is_hang(trace, trace.violation):
+        if (trace.blamed and blamed.loop is not None) or is_hang(trace, trace.violation):
             yield from (f"<p><code>{escaped(line)}</code></p>" for line in hang_lines(blamed))
         lines = blamed_lines(blamed)
         if not any(line.sends for line in lines):  # a line that sends says nothing by itself

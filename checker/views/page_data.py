@@ -77,7 +77,7 @@ def sourced_steps(trace: Trace) -> dict[int, list[tuple[str, str]]]:
     """
     if trace.violation is None:
         return {}
-    excerpts, last, lines = source_excerpts(trace.stuck or trace), trace.violation.step, {}
+    excerpts, last, lines = source_excerpts(trace.blamed or trace), trace.violation.step, {}
     for number, step in enumerate(trace.steps, 1):
         if number in (*excerpts, last) or len(trace.steps) <= SHORT_RUN:
             source = step.source()
@@ -122,7 +122,7 @@ class _Writer:
             "described": trace.described,
             "opens": opens,
             "headline": headline,
-            "loop": [loop[0], loop[-1]] if (loop := looping_steps(trace.stuck or trace)) else None,
+            "loop": [loop[0], loop[-1]] if (loop := looping_steps(trace.blamed or trace)) else None,
             "recovery": [[steps[0], steps[-1]] for steps in idle_ranges(trace)] or None,
             "about": [[one_line(name), one_line(text)] for name, text in trace.about.items()],
             "violations": [

@@ -200,7 +200,7 @@ def find_origins(failures: Iterable[Failure], cause: Failure, trace: Trace) -> t
 
     for failure in (cause, *[failure for failure in failures if failure.check != "known-bug"][:1]):
         explain(failure, trace)
-    sourced_steps(with_stuck_run(cause, trace))
+    sourced_steps(with_blame(cause, trace))
     if not cause.is_property or not 0 < cause.step <= len(trace.steps):
         return ()
     effects = trace.steps[cause.step - 1].source().effects
@@ -211,12 +211,11 @@ def find_origins(failures: Iterable[Failure], cause: Failure, trace: Trace) -> t
     return tuple(texts[:MOST_ORIGINS])
 
 
-def with_stuck_run(cause: Failure | None, trace: Trace) -> Trace:
-    """Return *trace* with the loop for its page, if the cluster was stuck before *cause*."""
+def with_blame(cause: Failure | None, trace: Trace) -> Trace:
+    """Return *trace* with the step or the loop that its page blames for *cause*."""
     if cause is None or cause.is_property or cause.is_mistake or not _is_in(cause, trace):
         return trace
-    is_stuck = trace.loop is None and _stuck_since(cause, trace) is not None
-    return evolve(trace, stuck=_to_blame(cause, trace)) if is_stuck else trace
+    return evolve(trace, blamed=_to_blame(cause, trace)) if trace.loop is None else trace
 
 
 def _is_in(failure: Failure, trace: Trace) -> bool:
@@ -241,9 +240,19 @@ def _to_blame(failure: Failure, trace: Trace) -> Trace:
         return evolve(trace, loop=loop, about={"waiting": " ".join(named)})
     if trace.departures:
         return trace
-    own_steps = [number for number, step in enumerate(trace.steps, 1) if step.actor in named and step.after]
-    number = failure.changed_at or (0 if failure.check == "action" else max(own_steps, default=0))
+    number = failure.changed_at or (0 if failure.check == "action" else _last_named_change(failure, trace, named))
     return evolve(trace, violation=evolve(failure.violation, step=number))
+
+
+def _last_named_change(failure: Failure, trace: Trace, nodes: Sequence[str]) -> int:
+    """Return the last step in which one of *nodes* changed a field, or took a role, that *failure* names, or 0."""
+    words = {*re.findall(r"\w+", f"{failure.diagnostic.message} {failure.diagnostic.label}")}
+    for number, step in reversed([*enumerate(trace.steps, 1)]):
+        for change in step.changes:
+            is_named = words.issuperset(re.findall(r"\w+", change.field))
+            if change.actor in nodes and (is_named or (change.name == "role" and change.after in words)):
+                return number
+    return 0
 
 
 def _named_nodes(failure: Failure, trace: Trace) -> list[str]:

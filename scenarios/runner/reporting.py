@@ -156,5 +156,14 @@ class Reporter:
         for number, step in enumerate(self.cluster.recorder.steps, 1):
             now = step.after.get(server, {}).get(name, value)
             if now is not None and now != value:
-                last, value = (number, f"{server}.{name} {value} -> {now}"), now
+                if not _changes_only_other_parts(step, name, label[match.end(2) :].partition(" ")[0]):
+                    last = number, f"{server}.{name} {value} -> {now}"
+                value = now
         return last
+
+
+def _changes_only_other_parts(step: TraceStep, name: str, part: str) -> bool:
+    """Check whether *step* changes the field *name* only beside its *part*, such as `.peers['bob']`."""
+    wanted = re.findall(r"\w+", name + part)
+    paths = [re.findall(r"\w+", change.field) for change in step.changes if change.name == name]
+    return bool(paths) and all(path[: len(wanted)] != wanted[: len(path)] for path in paths)

@@ -23,7 +23,7 @@ from checker.traces.trace import Trace, TraceStep, Violation
 from scenarios.language.diagnostics import Diagnostic, render
 from scenarios.language.project import split_instance_id
 from scenarios.runner.cluster.trace_recorder import ReplayableEvent
-from scenarios.runner.failure_report import explain, report_lines, with_stuck_run
+from scenarios.runner.failure_report import explain, report_lines, with_blame
 from scenarios.runner.failures import EXPECTATIONS, ExploredRun, Failure, cause_of, in_order
 
 __all__ = [
@@ -198,7 +198,7 @@ class InstanceResult:
     @cached_property
     def trace(self) -> Trace | None:
         """The trace of the run, or of the violation that a search found. Most runs pass, and nobody reads theirs."""
-        return None if self.make_trace is None else with_stuck_run(self.cause, self.make_trace())
+        return None if self.make_trace is None else with_blame(self.cause, self.make_trace())
 
     @property
     def log(self) -> tuple[str, ...]:

@@ -63,6 +63,7 @@ class Watcher:
     variables: Variables
     meaningful: set[int] = field(factory=set)
     over: bool = False
+    has_held: bool = False
     is_from_start: bool = False  # no step precedes its line
 
 
@@ -293,14 +294,19 @@ class ScenarioRun(Generic[ClusterT]):
             extra=(*details, *searched_steps),
         )
         outermost = self.chain[0].span.line if self.chain else statement.span.line
+        is_new = self._has_held(statement) or (check in ("always", "never") and explored is not None)
         failure = evolve(
             Failure(check, outermost, broken, diagnostic, because, explored, is_mistake),
             began_at=self._began_at if explored is None else explored.begins_at,
-            changed_at=broken if check in ("always", "never") else self.reporter.last_change(label)[0],
+            changed_at=broken if is_new else self.reporter.last_change(label)[0],
             has_waited=self._has_waited_for(check),
             details=(f"because: {because}", *details) if because else details,
         )
         self.failures.append(failure)
+
+    def _has_held(self, statement: tree.Statement) -> bool:
+        """Check whether *statement* is an `always` or `never` that held before the latest step."""
+        return any(watcher.statement is statement and watcher.has_held for watcher in self.watchers)
 
     def _has_waited_for(self, check: str) -> bool:
         """Check whether the current line fails *check* because it has waited in vain."""
@@ -352,6 +358,7 @@ class ScenarioRun(Generic[ClusterT]):
         for watcher in self.watchers:
             if not watcher.over:
                 self._check_watcher(watcher)
+                watcher.has_held = not watcher.over
         if self.cluster.violations and self.cluster.mode == "sim" and self.current is not None:
             self._limit_raising_steps()
             self._limit_steps_after_violation(self.current)
