@@ -278,7 +278,7 @@ class Control:
                 from numpy.random import mtrand
             self.variables.watch(mtrand._rand, "numpy.random", _NUMPY_GENERATOR)
             mtrand.seed(int.from_bytes(unique_bytes(4)))
-            RUNNING.node._note_deviation(_NUMPY_GAP)
+            RUNNING.node._note_run_gap(_NUMPY_GAP)
 
     def suspend(self) -> Changes:
         """Take back the changes of the running step, and return them."""

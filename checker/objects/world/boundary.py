@@ -210,7 +210,7 @@ def _handle_in_program(handler: logging.Handler, record: logging.LogRecord) -> A
         return False
     if not isinstance(handler, logging.FileHandler):
         return original(logging.Handler.handle)(handler, record)
-    RUNNING.node._note_deviation(_LOG_FILE_GAP)
+    RUNNING.node._note_run_gap(_LOG_FILE_GAP)
     if DEBUGGING.is_on:
         with suppress(Exception):  # `logging` survives a wrong format
             shown_step.show_output(f"{handler.format(record)}\n".encode())

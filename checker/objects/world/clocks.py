@@ -74,7 +74,7 @@ def _separate_reading() -> None:
 
 
 def _processor_time() -> float:
-    RUNNING.node._note_deviation(_PROCESSOR_GAP)
+    RUNNING.node._note_run_gap(_PROCESSOR_GAP)
     return _PROCESSOR_S
 
 

@@ -152,7 +152,7 @@ class _Settings:
         if running_threads() is not None:
             raise sqlite3.ProgrammingError("SQLite objects created in a thread can only be used in that same thread.")
         if not RUNNING.node.can_start_threads:
-            RUNNING.node._note_deviation(_THREAD_GAP)
+            RUNNING.node._note_run_gap(_THREAD_GAP)
 
     def note_statement(self, sql: object) -> None:
         """Check the thread of a statement. Allow `VACUUM INTO`, which attaches its file for a moment."""
@@ -324,7 +324,7 @@ def connect(database: Any, *given: Any, **named: Any) -> DatabaseConnection:
         if name and options.get("cache") == "shared":  # SQLite shares it by its name, in the whole real process
             name, options["mode"] = f"{handle.join().number}-{name}", "memory"
     elif options.get("cache") == "shared":
-        RUNNING.node._note_deviation(_OPTION_GAP.format("cache", options.pop("cache")))
+        RUNNING.node._note_run_gap(_OPTION_GAP.format("cache", options.pop("cache")))
     kind = _combined(named.pop("factory", DatabaseConnection), DatabaseConnection)
     address = f"file:{name}?{urlencode(options | {'vfs': vfs.NAME})}"
     connection: DatabaseConnection = original(sqlite3.connect)(
@@ -350,7 +350,7 @@ def _name_and_options(name: str, is_address: bool) -> tuple[str, dict[str, str]]
     if (system := options.pop("vfs", "unix")) == "memdb":
         options |= {"mode": "memory", "cache": "shared" if address.path.startswith("/") else "private"}
     elif system != "unix":
-        RUNNING.node._note_deviation(_OPTION_GAP.format("vfs", system))
+        RUNNING.node._note_run_gap(_OPTION_GAP.format("vfs", system))
     return address.path, options
 
 

@@ -212,7 +212,7 @@ def chown(path: Any, uid: int, gid: int, *, dir_fd: int | None = None, **_named:
     """Leave the owner as it is."""
     status = stat(path, dir_fd=dir_fd)
     if uid not in (-1, status.st_uid) or gid not in (-1, status.st_gid):
-        RUNNING.node._note_deviation(_OWNER_GAP)
+        RUNNING.node._note_run_gap(_OWNER_GAP)
 
 
 def umask(mask: int) -> int:

@@ -91,7 +91,7 @@ class Status:
 
 def _note(gap: str) -> None:
     if calling_module() != "shutil":  # it only copies what it reads
-        RUNNING.node._note_deviation(gap)
+        RUNNING.node._note_run_gap(gap)
 
 
 def is_same_file(one: Any, other: Any) -> bool:
@@ -105,7 +105,7 @@ def set_mode(path: str, file: File | None, mode: int) -> None:
     """Set the permissions of a file, or of the folder at *path*."""
     mode, memory = modes.S_IMODE(mode), RUNNING.node.memory
     if ~mode & (0o700 if file is None else 0o600):
-        RUNNING.node._note_deviation(_RIGHTS_GAP)
+        RUNNING.node._note_run_gap(_RIGHTS_GAP)
     if file is not None:
         disk.set_or_forget(file, "mode", mode)
     else:

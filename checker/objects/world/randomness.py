@@ -132,7 +132,7 @@ def _is_explored() -> bool:
     if node.explores_random and node.choices.is_open:
         return True
     if node.choices.is_open:
-        node._note_deviation(FIXED_GAP)
+        node._note_run_gap(FIXED_GAP)
     else:
         node.gaps.add(_MAKE_GAP if node.explores_random else _START_GAP)
     return False

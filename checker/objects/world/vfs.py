@@ -162,7 +162,7 @@ def _full_path(name: bytes, size: int, target: int) -> int:
 
 def _sleep(microseconds: int) -> int:
     if BUSY_WAIT.seconds is None:
-        RUNNING.node._note_deviation(WAIT_GAP)
+        RUNNING.node._note_run_gap(WAIT_GAP)
         RUNNING.node.advance(microseconds / 1e6)
     else:
         BUSY_WAIT.seconds += microseconds / 1e6

@@ -128,7 +128,7 @@ class LoopNetwork:
     def _tls_info(self, context: Any) -> dict[str, Any]:
         if not context:
             return {}
-        self.sockets.node._note_deviation(TLS_GAP)
+        self.sockets.node._note_run_gap(TLS_GAP)
         return {"sslcontext": context}
 
 

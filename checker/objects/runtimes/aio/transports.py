@@ -173,7 +173,7 @@ class StreamConnection(TransportBase, StreamEnd, asyncio.Transport):
         if not data or self.was_closed:
             return
         if len(data) > HIGH_WATER and not self.is_broken:
-            self.sockets.node._note_deviation(FLOW_GAP)
+            self.sockets.node._note_run_gap(FLOW_GAP)
         self.send(data)
 
     def writelines(self, list_of_data: Any) -> None:

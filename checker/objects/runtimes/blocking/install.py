@@ -130,7 +130,7 @@ def _note_error(owner: str) -> None:
     """Let the report say that a handler has raised, unless its client has just gone away."""
     error = sys.exception()
     if not isinstance(error, ConnectionError | TimeoutError):
-        RUNNING.node._note_deviation(
+        RUNNING.node._note_run_gap(
             f"a handler of {owner} raised {type(error).__name__}, which the server only logs: to see the run, let the "
             f"client raise if it gets no good answer"
         )

@@ -175,7 +175,7 @@ class BlockingSocket(VirtualSocket):
         if not is_in_time:
             raise TimeoutError("timed out") if timeout else os_error(errno.EAGAIN)
         if self._file is None:  # another thread has closed it
-            self._sockets.node._note_deviation(_CLOSE_GAP)
+            self._sockets.node._note_run_gap(_CLOSE_GAP)
             raise os_error(errno.EBADF)
 
     def is_readable(self) -> bool:
@@ -372,7 +372,7 @@ class BlockingSocket(VirtualSocket):
         elif isinstance(buffer, StreamBuffer):
             buffer.put(data)
             if len(data) > HIGH_WATER:
-                self._sockets.node._note_deviation(FLOW_GAP)
+                self._sockets.node._note_run_gap(FLOW_GAP)
         else:
             raise os_error(errno.EPIPE)
         if is_called_by_service():  # the answer can come before the sender's next line

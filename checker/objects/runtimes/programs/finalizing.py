@@ -71,7 +71,7 @@ class ProgramObjects:
             if identity(thing) in ages or is_copy(type(thing)):
                 things.append(thing)
             else:  # a library shares it, or the program's `gc.collect` has hidden its origin
-                RUNNING.node._note_deviation(f"a {type(thing).__name__} was not finalized at exit: close it yourself")
+                RUNNING.node._note_run_gap(f"a {type(thing).__name__} was not finalized at exit: close it yourself")
         owners = Counter(key for thing in things for key in _reachable([thing], enters_modules=False))
         for thing in sorted(things, key=lambda thing: (owners[identity(thing)], ages.get(identity(thing), 0))):
             if finalizer := _finalizer_of(thing):
@@ -120,7 +120,7 @@ def _call(finalizer: Callable[[], object]) -> None:
     except CheckerError:
         raise
     except (Exception, SystemExit) as error:
-        RUNNING.node._note_deviation(f"a finalizer raised {type(error).__name__} at exit, which Python only prints")
+        RUNNING.node._note_run_gap(f"a finalizer raised {type(error).__name__} at exit, which Python only prints")
         sys.stderr.write(f"Exception ignored in a finalizer: {error!r}\n")
 
 

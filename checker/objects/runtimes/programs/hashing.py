@@ -96,7 +96,7 @@ class ProcessHash:
 
     def _note(self, gap: str) -> None:
         if self._is_random:
-            RUNNING.node._note_deviation(gap)
+            RUNNING.node._note_run_gap(gap)
 
 
 class _KnownHash:

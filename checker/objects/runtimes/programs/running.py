@@ -242,7 +242,7 @@ class RunningProgram(NodeProcess):
             raise error
         node.mark("exited")
         if self._is_first:
-            node._note_deviation(f"{text} when {node.name} started, so that node handled no event{quote}")
+            node._note_run_gap(f"{text} when {node.name} started, so that node handled no event{quote}")
 
 
 read_only_attributes(RunningProgram, "contents")

@@ -49,6 +49,6 @@ def _set(setter: Function, holder: Holder, _program: object, *given: Any, **name
 
 def _set_recursion_limit(set_limit: Function, program: object, limit: int) -> None:
     if 0 < limit < _LEAST_RECURSION_LIMIT:
-        RUNNING.node._note_deviation(_RECURSION_GAP)
+        RUNNING.node._note_run_gap(_RECURSION_GAP)
         limit = _LEAST_RECURSION_LIMIT
     set_limit(program, limit)

@@ -377,7 +377,7 @@ class ContextBase:
     def note_error(self, error: Exception) -> None:
         """Let the report say that the handler has raised *error*: gRPC only logs that."""
         if not isinstance(error, NotImplementedError | grpc.RpcError):
-            self.server.sockets.node._note_deviation(
+            self.server.sockets.node._note_run_gap(
                 f"the handler of {self.call.path} raised {type(error).__name__}, which gRPC turns into a status for "
                 f"its client: to see the run, let the client raise for the code UNKNOWN"
             )

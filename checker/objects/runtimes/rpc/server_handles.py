@@ -30,7 +30,7 @@ class _ServerHandle:
     def __del__(self) -> None:
         server = self._server
         if server and server.is_serving and is_in_own_step(server.sockets) and not server.sockets.calls.is_over:
-            server.sockets.node._note_deviation(_DROPPED_GAP.format(server))
+            server.sockets.node._note_run_gap(_DROPPED_GAP.format(server))
             server.close_ports()
 
 

@@ -38,7 +38,7 @@ def raise_for_deadlock(scheduler: Scheduler) -> None:
         if is_sure and (other is first or (len(way) == 1 and claim is not None and claim.owner == ENDED)):
             raise _error_for(way, is_circle=other is first)
         if other is first:
-            scheduler.node._note_deviation(SIGNAL_GAP)
+            scheduler.node._note_run_gap(SIGNAL_GAP)
 
 
 def _error_for(way: list[NodeThread], *, is_circle: bool) -> DeadlockError:

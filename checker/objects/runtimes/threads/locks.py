@@ -138,7 +138,7 @@ def _is_kept_by(scheduler: Scheduler, code: types.CodeType) -> bool:
         return False
     may_hand_over = scheduler.step.usage.may_hand_over(code)
     if may_hand_over and caller()[0]:
-        scheduler.node._note_deviation(_HANDOVER_GAP.format(code.co_qualname))
+        scheduler.node._note_run_gap(_HANDOVER_GAP.format(code.co_qualname))
     return not may_hand_over
 
 

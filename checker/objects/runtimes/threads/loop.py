@@ -85,9 +85,7 @@ class ThreadLoop(VirtualLoop):
             if is_asleep and package_of(_calling_module()) != "checker":
                 self._is_unaware, frames = True, thread.own_frames(sys._getframe())
                 if self._scheduler.step.is_open:
-                    self.node._note_deviation(
-                        _UNSAFE_GAP.format(place_of(frames[0]) if frames else thread.title(frames))
-                    )
+                    self.node._note_run_gap(_UNSAFE_GAP.format(place_of(frames[0]) if frames else thread.title(frames)))
 
     def call_soon(self, callback: Any, *args: Any, context: Any = None) -> asyncio.Handle:
         """Call *callback* in the next turn."""

@@ -32,7 +32,7 @@ from checker.objects.runtimes.threads.thread import NodeThread
 from checker.objects.runtimes.threads.tracing import Follower
 from checker.objects.runtimes.threads.usage import ThreadUsage
 from checker.objects.world.clocks import SERIAL_GAP
-from checker.objects.world.node import Deviation, Node
+from checker.objects.world.node import Node, RunGap
 
 MAX_TIMERS_OF_MAKE: Final = 1_000  # no event can come before the object exists, so only time can end a wait of `make`
 MAX_OVERTAKERS: Final = 2  # events without a budget while threads are held: a queue could grow for ever meanwhile
@@ -111,7 +111,7 @@ class ThreadRuntime:
             scheduler.become_threaded()
         if "excepthook" in self._settings.usage.names:
             RUNNING.watch(threading, "threading.excepthook", _EXCEPTHOOK)
-        node.gaps.update(Deviation(_BOUND_GAP.format(way.text)) for way in self._finder.bound_waits)
+        node.gaps.update(RunGap(_BOUND_GAP.format(way.text)) for way in self._finder.bound_waits)
         for place in self._finder.places:
             if type(place.thing) is LOCK and place.first == (True,):  # its module has taken it
                 scheduler.claims[place.thing] = Claim(ENDED)
