@@ -59,7 +59,7 @@ class ProgramObjects:
         if main and any(not name.startswith("<") for name in main.definitions):
             for space in spaces:  # functions form cycles with their globals, which Python frees after it removed `open`
                 space["open"] = _missing_open
-        self._finalize({key: thing for key, thing in dying.items() if key not in held})
+        self._finalize({key: thing for key, thing in dying.items() if key not in held and not _needs_import(thing)})
         for space in spaces:
             space.pop("open", None)
 
@@ -112,6 +112,12 @@ def _finalizer_of(thing: Any) -> Callable[[], object] | None:
     if has_finalizer(kind) or (type(file).__module__ in _COMPRESSORS and hasattr(kind, "__del__")):
         return partial(kind.__del__, thing)
     return None
+
+
+def _needs_import(thing: Any) -> bool:
+    """From Python 3.14 on, an open `GzipFile` imports `warnings` before it closes. That fails at the end of an exit."""
+    code = getattr(vars(type(thing)).get("__del__"), "__code__", None)
+    return type(thing).__module__ in _COMPRESSORS and code is not None and "warnings" in code.co_varnames
 
 
 def _call(finalizer: Callable[[], object]) -> None:
