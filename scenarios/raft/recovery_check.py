@@ -52,6 +52,7 @@ def _failure_of(run: AnyRun, statement: raft.Recovers, plan: Plan, check: Recove
         )
         return None
     run.measured |= recheck.measured
+    run.recovery_moves += recheck.move_count
     for warning in recheck.warnings.values():
         run.warn(warning, statement)
     if found is None and not check.skipped:

@@ -43,7 +43,7 @@ MOST_RESEEDED_STEPS = 10_000
 def search_seeds(result: InstanceResult, run: AnyRun, seeds: Sequence[int], overrides: Overrides) -> InstanceResult:
     """Return the result of a saved counterexample whose *run* has passed, after trying it with other *seeds*."""
     instance, seconds = run.instance, result.seconds
-    affordable = seeds[: 1 + MOST_RESEEDED_STEPS // max(1, run.cluster.step_count)]
+    affordable = seeds[: 1 + MOST_RESEEDED_STEPS // max(1, run.cluster.step_count + run.recovery_moves)]
     outcome = f"{len(affordable)} of the {len(seeds)} seeds near it were tried, and do not show it either"
     for seed in affordable:
         again, _ = execute_instance(instance, run.reporter.sources, HANDLERS, evolve(overrides, seed=seed))

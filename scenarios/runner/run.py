@@ -104,6 +104,7 @@ class ScenarioRun(Generic[ClusterT]):
     warnings: list[Diagnostic] = field(factory=list)
     explorations: list[Exploration] = field(factory=list)
     measured: set[str] = field(factory=set)  # the names of the times that a deadline can limit
+    recovery_moves: int = 0  # of its recovery checks, which leave no step in the cluster
     watchers: list[Watcher] = field(factory=list)
     recordings: list[Recording] = field(factory=list)
     transcript: list[str] = field(factory=list)

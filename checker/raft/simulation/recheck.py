@@ -145,6 +145,7 @@ class Recheck:
         self._check, self._config = check, config
         self.warnings: dict[str, str] = {}  # by their cause
         self.measured: set[str] = set()  # the names of the times
+        self.move_count = 0
 
     def counterexample(self) -> Counterexample | None:
         """Return a run that does not recover, or None. Raise Inconclusive if no attempt has a result."""
@@ -185,6 +186,7 @@ class Recheck:
         run = self._new_run(variant, mode)
         run.begin()
         failure = check.failure_after(run)
+        self.move_count += len(run.moves)
         self.measured.update(name for name, _ in run.counts.times)
         gone = run.rules.indexes.get(check.gone)
         steps = (move for move in run.moves if move.is_step and move.kind != "crash")
