@@ -33,6 +33,7 @@ FIRST_LONG_RUN, LONG_RUN_EVERY = 8, 100
 FIRST_LONG_STEPS, FIRST_LONG_CALLS, GROWTH = 10_000, 500, 3
 FIRST_LONG_PARTITION, LONG_PARTITION_EVERY = 5, 10
 """These runs have one partition, as long as the flags allow. They are for retries that give up."""
+REPEATED_VALUES_EVERY: Final = 3  # runs, but no long one: its history would be slow to check
 IDLE_MS: Final = 1_000  # of a long wait, between two looks at its cost
 DOUBLING_RATE: Final = 0.4  # of the calls of a run, again and again; below a half, short runs get most of the time
 FIRST_STEPS, MOST_STEPS_PER_NODE = 1_800, 6_000
@@ -142,9 +143,8 @@ class ScriptStrategy(RandomStrategy):
         self._test = test = self._player.test
         self._burst_rate, self._pause_rate = choice(BURST_RATES), choice(PAUSE_RATES)
         self._nemesis_rate = choice(NEMESIS_RATES) if test.has_partitions else 0.0
-        templates, key_of = test.workload.templates, test.workload.key_of
-        keys = {key_of(template) for template in self.random.choices(templates, k=2)}
-        self._templates = [template for template in templates if key_of(template) in keys]
+        repeats_values = not scale and number % REPEATED_VALUES_EVERY == 1
+        self._templates = test.workload.draw_templates(self.random, repeats_values=repeats_values)
         self._cut_ms = self._heal_ms = self._end_ms = 0
         self._reach = cast(MaelstromGuide, guide).reach = {"partition": 0}
         self._has_long_partition = test.has_partitions and number % LONG_PARTITION_EVERY == FIRST_LONG_PARTITION

@@ -38,6 +38,7 @@ class JsonMessage:
     src: str
     text: str
     sent_ms: int = 0  # only in a request to one of the `LAGGING_SERVICES`
+    is_stale: bool = False  # it is their reply, and the latest contents would give another
 
     @property
     def body(self) -> dict[str, Any]:
@@ -52,7 +53,8 @@ class JsonMessage:
 
     def __repr__(self) -> str:
         body = self.body
-        return " ".join([str(body.pop("type", "message")), *(f"{key}={compact(value)}" for key, value in body.items())])
+        text = " ".join([str(body.pop("type", "message")), *(f"{key}={compact(value)}" for key, value in body.items())])
+        return f"{text} (stale)" if self.is_stale else text
 
 
 compact: Final = json.JSONEncoder(separators=(",", ":")).encode

@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple, TypeAlias
 
 from attrs import evolve, frozen
 
-from checker.maelstrom.protocol import KEY_DOES_NOT_EXIST, PRECONDITION_FAILED, JsonMessage, compact
+from checker.maelstrom.protocol import KEY_DOES_NOT_EXIST, LAGGING_SERVICES, PRECONDITION_FAILED, JsonMessage, compact
 from checker.model.system import Send, Step
 from checker.workloads.clients import OutsiderState
 
@@ -138,5 +138,7 @@ def serve(name: str, state: StoreState, message: JsonMessage) -> Step:
     if request.get("type") not in types:
         return Step(state)
     digest = hashlib.shake_128(f"{state.digest} {message.src} {request['type']}".encode()).digest(8)
-    state, reply = handle(evolve(state, digest=int.from_bytes(digest), now_ms=message.sent_ms), message.src, request)
-    return Step(state, (Send(message.src, JsonMessage(name, compact(reply | {"in_reply_to": request.get("msg_id")}))),))
+    after, reply = handle(evolve(state, digest=int.from_bytes(digest), now_ms=message.sent_ms), message.src, request)
+    is_stale = name in LAGGING_SERVICES and reply != _apply(state.versions[0], request)[0]
+    text = compact(reply | {"in_reply_to": request.get("msg_id")})
+    return Step(after, (Send(message.src, JsonMessage(name, text, is_stale=is_stale)),))

@@ -11,6 +11,7 @@ from checker.maelstrom.recovery import FinalReads
 from checker.maelstrom.script import BeginStep, CallStep, FinalStep, PartitionStep, ScriptPlayer, WaitStep
 from checker.runs.moves import ACT, Move
 from checker.runs.run import Run
+from checker.simulation.costs import STEPPED_FACTOR_ON_THREADS
 from checker.simulation.recovery import FaultEnding
 from checker.simulation.shrink import FailedRun, Finding, PendingFailure, Shrinker
 from checker.simulation.variants import Mode
@@ -18,7 +19,7 @@ from checker.traces.minimise import minimise
 from checker.workloads.clients import OperationRequest
 from checker.workloads.operations import operation_text
 
-BUDGET_FACTOR: Final = 10  # each attempt also has the moves that the bug does not need
+BUDGET_FACTOR: Final = 2  # most moves are cheap ones of clients and clocks
 LONG_SCRIPT: Final = 100  # steps
 ROUND_WAITS_MS: Final = (1, 10, 100, 500, 1_000, 2_000, 5_000, 10_000)
 
@@ -32,6 +33,12 @@ class ScriptShrinker(Shrinker):
         super().__init__(evolve(pending, moves=_as_moves(_script_in(pending.moves))), *others)
         self._budget *= BUDGET_FACTOR
         self._passing: set[object] = set()
+        self._move_count = len(pending.moves)
+
+    def _is_over(self) -> bool:
+        """Go beyond the budget while that is cheaper than confirming and drawing a long run."""
+        is_cheaper = self._move_count > LONG_SCRIPT and self._spent <= STEPPED_FACTOR_ON_THREADS * self._move_count
+        return not is_cheaper and super()._is_over()
 
     def _apply(self, run: Run, move: Move, mode: Mode) -> None:
         step = move.wording
@@ -51,6 +58,7 @@ class ScriptShrinker(Shrinker):
             self._passing.add((moves, self._ending))
         else:
             self._best = _as_moves(_script_in(failure.run.moves[: failure.length]))
+            self._move_count = failure.length
         return failure is not None
 
     @property

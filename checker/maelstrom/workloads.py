@@ -6,6 +6,7 @@ import json
 import math
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
+from random import Random
 from typing import Any, Final, NamedTuple
 
 from attrs import frozen
@@ -34,6 +35,8 @@ from checker.workloads.clients import (
 from checker.workloads.operations import NEW, OLD, Operation, operation_text
 from checker.workloads.workloads import GrowingSet, KeyValue, UniqueIds, Workload
 
+KEYS, SMALL_VALUES = range(5), range(3)  # of `lin-kv`
+
 
 class RpcSchema(NamedTuple):
     """The keys for the `arguments` of a request, and the key and the type of the `result` in its reply."""
@@ -53,6 +56,10 @@ class MaelstromWorkload(Workload):
 
     rpcs: Mapping[str, RpcSchema]
     is_unordered = False  # the verdict on a call depends only on the calls with the same result
+
+    def draw_templates(self, random: Random, *, repeats_values: bool) -> Sequence[Operation]:
+        """Return the templates of one run."""
+        return self.templates
 
     def request_body(self, operation: Operation) -> dict[str, Any]:
         """Return the body of the request for *operation*."""
@@ -168,13 +175,24 @@ class RegisterWorkload(MaelstromWorkload, KeyValue):
     without_result = ("write",)
 
     def __init__(self) -> None:
-        arguments = {"read": "", "write": NEW, "cas": f"{OLD} {NEW}"}
-        Workload.__init__(self, [f"{name} {key} {rest}" for name, rest in arguments.items() for key in range(2)])
+        calls = [("read", ""), ("write", NEW), ("cas", f"{OLD} {NEW}")]
+        calls += [("write", str(value)) for value in SMALL_VALUES]
+        calls += [("cas", f"{old} {new}") for old in SMALL_VALUES for new in SMALL_VALUES]
+        Workload.__init__(self, [f"{name} {key} {rest}" for name, rest in calls for key in KEYS])
         self.rpcs = {
             "read": RpcSchema(("key",), "value"),
             "write": RpcSchema(("key", "value")),
             "cas": RpcSchema(("key", "from", "to")),
         }
+
+    def draw_templates(self, random: Random, *, repeats_values: bool) -> Sequence[Operation]:
+        """Use one key or two. Unique values expose more stale reads, but some bugs need a 0 or an equal value."""
+        keys = random.sample(KEYS, random.randint(1, 2))
+        return [
+            template
+            for template in self.templates
+            if template[1] in keys and (template[0] == "read" or (NEW not in template) == repeats_values)
+        ]
 
     def outcome_of(self, operation: Operation, body: Mapping[str, Any]) -> tuple[str, Any]:
         """Take `key-does-not-exist` as the result of a read, which can be stale like any other."""

@@ -31,6 +31,7 @@ _WORD: Final = re.compile(r"[^\W\d][\w.-]*")
 _NOT_WORDS: Final = frozenset({"None", "True", "False", ABSENT})
 _ADDRESS: Final = re.compile(r" at 0x[0-9a-fA-F]+")
 _TYPE_KEYS: Final = ("type", "kind", "op", "cmd", "command", "action", "method", "event", "name")
+_MACHINERY: Final = ("selectors", "concurrent.futures.thread")  # the traces of programs omit their insides
 # Packages that implement HTTP and WebSocket. Their global variables are caches, and traces omit their insides.
 LIBRARIES: Final = frozenset(
     {
@@ -264,6 +265,8 @@ class _Describer:
         self.left -= 1
         if any(outer is thing for outer in around) or len(around) > _DEEPEST or self.left < 0:
             return Description("…")
+        if type(thing).__module__ in _MACHINERY and around and hasattr(type(around[0]), "IS_NAMESPACE"):
+            return Description(f"<{type(thing).__name__}>")
         inner = (*around, thing)
         if isinstance(thing, Mapping):
             items = {_text_of_atom(key): self.describe(value, inner, False) for key, value in thing.items()}

@@ -93,6 +93,13 @@ def counter(name, body):
 
 
 def proxy(name, body):
+    if "falsy" in FLAGS and body.get("from") == 0:
+        call(name, STORE, type="write", key=body["key"], value=body["to"])
+        return {}
+    if "idempotent" in FLAGS and call(name, STORE, type="read", key=body["key"]).get("value") == body.get("to", ""):
+        return {}
+    if "collides" in FLAGS:
+        body["key"] %= 2
     reply = call(name, STORE, **body)
     if body["type"] == "write" and name == "n0" and FLAGS[-1].isdigit():
         return {"type": "error", "code": int(FLAGS[-1])}
