@@ -47,8 +47,9 @@ def _failure_of(run: AnyRun, statement: raft.Recovers, plan: Plan, check: Recove
     except UsageError as error:
         raise ActionError(str(error)) from error
     except Inconclusive:
+        cause = "a membership change may need a faulty server, or " if check.keeps_faults else ""
         run.undecided = (
-            f"`recovers` (line {statement.span.line}) has no result: the cluster never settles; try another seed"
+            f"`recovers` (line {statement.span.line}) has no result: {cause}the cluster never settles; try another seed"
         )
         return None
     run.measured |= recheck.measured

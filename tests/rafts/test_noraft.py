@@ -34,3 +34,20 @@ expect s1 has applied x
     (result,) = run_file(path, system=f"{ROOT}/examples/noraft/adapter.py:raft").instances
 
     assert (result.verdict, result.failure_texts()) == ("pass", [])
+
+
+def test_no_leader_is_demanded_without_a_majority_of_the_unseen_new_voters(tmp_path):
+    path = tmp_path / "joint.scenario"
+    path.write_text("""scenario: the adapter shows the old voters, but the new ones need s1
+system: raft
+
+elect s1
+exchange
+reconfigure remove s2 to s1
+deliver AppendEntries s1 -> s3
+recovers without s1 keeping faults losing messages
+""")
+
+    (result,) = run_file(path, system=f"{ROOT}/examples/noraft/adapter.py:raft").instances
+
+    assert (result.verdict, result.failure_texts()) == ("unknown", [])

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import cached_property, partial
+from itertools import product
 from random import Random
 from typing import Any
 
@@ -27,7 +28,7 @@ from checker.raft.simulation.recovery import LEADERLESS
 from checker.raft.simulation.strategy import CHANGES
 from checker.raft.simulation.timing import EXPERIMENTS, TimeCheck, experiment_of, timed_seed
 from checker.raft.simulation.watch import TWINS, RaftWatch
-from checker.raft.view import LEADER, ServerView, has_majority, view_of
+from checker.raft.view import LEADER, ServerView, configuration_with, has_majority, view_of
 from checker.runs.checks import Watch
 from checker.runs.moves import LOCAL
 from checker.runs.run import Run
@@ -150,6 +151,26 @@ class AdapterGuide(RaftGuide):
             (run.rules.start is None or run.rules.prefix is not None) and not run.used.get("changes")
         )
 
+    def may_need_unseen(self, run: Run, gone: Collection[int]) -> bool:
+        """Try each requested change on each view. An adapter may show only the old voters of a joint configuration."""
+        if "joint" in self._features:  # validation has seen both halves
+            return False
+        others = [name for place, name in enumerate(self.reader.names) if place not in gone]
+        shown = {frozenset(self.reader.voters(self.view(state)).voters) for state in run.states}
+        for (name, servers), old in product(self._requested_changes(run), shown):
+            new = old.union(servers) if name == "add" else old.difference(servers)
+            if new and not has_majority(others, configuration_with(tuple(sorted(new)))):
+                return True
+        return False
+
+    def _requested_changes(self, run: Run) -> Iterator[tuple[str, tuple[str, ...]]]:
+        """Yield the event and the servers of each membership change in *run*, and in the scenario before it."""
+        prefix = run.rules.prefix
+        for move in (*(() if prefix is None else prefix.moves), *run.moves):
+            event = self.reader.events.get(move.kind) if move.verb == LOCAL else None
+            if event is not None and event.name in CHANGES:
+                yield event.name, event.servers
+
     def has_transfers(self, run: Run) -> bool:
         """Also count the requests to followers, which may forward them. Of a scenario, only the budget is known."""
         was_in_scenario = bool(run.rules.used.get(MISDIRECTED) and self.kinds_of("transfer"))
@@ -198,15 +219,14 @@ class AdapterGuide(RaftGuide):
     def _adds_a_removed_server(self, run: Run) -> bool:
         """Check whether *run* asks for a server as a member after it has asked for its removal."""
         asked, removed = {*self._raft.stepper.reader.founders}, set[str]()
-        for move in run.moves:
-            event = self.reader.events.get(move.kind) if move.verb == LOCAL else None
-            if event is not None and event.name == "remove":
-                removed.update(asked.intersection(event.servers))
-            elif event is not None and event.name in CHANGES:
-                if removed.intersection(event.servers):
-                    return True
-                removed.update(asked.difference(event.servers) if event.name == "change_voters" else ())
-                asked.update(event.servers)
+        for name, servers in self._requested_changes(run):
+            if name == "remove":
+                removed.update(asked.intersection(servers))
+            elif removed.intersection(servers):
+                return True
+            else:
+                removed.update(asked.difference(servers) if name == "change_voters" else ())
+                asked.update(servers)
         return False
 
     def _can_elect(self, run: Run) -> bool:

@@ -154,6 +154,10 @@ class RaftHints(Guide, ABC):
         others = [name for place, name in enumerate(self.reader.names) if place not in gone]
         return all(has_majority(others, self.reader.voters(self.view(state))) for state in states)
 
+    def may_need_unseen(self, run: Run, gone: Collection[int]) -> bool:
+        """Check whether a configuration that no view shows may lack a majority without the servers at *gone*."""
+        return False
+
     def has_transfers(self, run: Run) -> bool:
         """Check whether *run* may have asked a leader for a transfer."""
         return bool(run.used.get("transfers"))

@@ -139,6 +139,8 @@ class RaftRecoveryCheck(Recovery):
         if self._keeps_faults and not self._is_still_majority(stuck):
             raise Inconclusive
         stuck = stuck or (self._timing.conclude() if self._timing else None)
+        if stuck is not None and self._keeps_faults and self._guide.may_need_unseen(run, self._gone):
+            raise Inconclusive
         if stuck is not None and self._keeps_faults and not self._guide.has_lasting_faults:
             return evolve(stuck, is_excused=True)
         return stuck
