@@ -150,8 +150,8 @@ def test_a_raft_with_other_habits_passes(run, program, network):
     )
 
     assert failures_of(results) == {}
-    # On tcp, the voter's crash loses the rival's RequestVote, and no copy can arrive.
-    unexercised = {"persistence/own_vote_survives", "persistence/vote_survives"} if network == "tcp" else set()
+    # On tcp, the candidate's crash loses the rival's RequestVote, and no copy can arrive.
+    unexercised = {"persistence/own_vote_survives"} if network == "tcp" else set()
     assert {name for name, result in results.items() if result.unmet_premise} == unexercised
     assert skipped_in(results) - unexercised == files_that_need_more(
         f"persistence ticks forgetting {'reordering' * (network != 'tcp')}"
