@@ -41,8 +41,9 @@ def command(start: tuple[str, ...], hints: str | None) -> None:
       decode(data)          parses one message of your own format
       message(m)            returns all fields of a message
       files(names)          returns the contents of configuration files, by path
+      servers               the cluster size, if only one works
       start_wait_s          the seconds until a program is ready
-      adapter_options       arguments of RaftAdapter: dict(first_index=0)
+      adapter_options       arguments of RaftAdapter: dict(habits=[])
       ignore                attributes that are no part of the state: ["label"]
       on_message(s, sender, message), tick(s), timeout(s), heartbeat(s)
 
@@ -76,6 +77,8 @@ def command(start: tuple[str, ...], hints: str | None) -> None:
         click.echo(f"the draft does not work yet: {draft.problem}", err=True)
         raise click.exceptions.Exit(1)
     verdict = "passes validation" if module.raft.trial.error is None else "runs the suite, without validation"
+    if module.raft.trial.error is None and not module.raft.trial.is_whole:
+        verdict = "runs the suite, but validation ended early because a server failed"
     saving = f"Add it to {place}" if place else "Save it as adapter.py"
     click.echo(f"the draft {verdict}. {saving}, check its guesses, and run:", err=True)
     click.echo(f"  raftframe run portable --system {place or 'adapter.py'}:raft", err=True)

@@ -36,6 +36,7 @@ _TERMS: Final = (
     "term currentterm currterm curterm senderterm leaderterm candidateterm voterterm followerterm cterm termnumber"
 )
 _GRANTS: Final = "grant votegranted granted success succeeded successful accepted ok vote result status response"
+_YES: Final = ("ok", "yes", "true", "success", "granted", "accept", "accepted", "ack")
 _OF_VOTES: Final = {
     "index": "lastlogindex lastlogidx lastindex lastidx lastentryindex logindex index",
     "log_term": "lastlogterm lastterm lastentryterm logterm clogterm lastlogtermnumber",
@@ -140,6 +141,8 @@ def _read(message: Any, aliases: Mapping[str, str]) -> dict[str, Any] | None:
     term, grant = _first(values, _TERMS, int), _first(values, _GRANTS, bool)
     if grant is None and (number := _first(values, "grant votegranted granted success", int)) in (0, 1):
         grant = number == 1
+    if aliases and (word := _first(values, "grant votegranted success", str)) is not None:
+        grant = plain_name(word) in _YES
     kind = next(filter(None, (_raft_type(name, values, grant) for name in names)), None)
     kind = kind or _type_by_fields(names, values, grant) or implied
     if kind is None:

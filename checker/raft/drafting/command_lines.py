@@ -34,6 +34,11 @@ def with_wait(lines: Sequence[str], wait: str) -> list[str]:
     return ["import time", "", "", *lines[:-1], start, f"    {wait}", "    return program"]
 
 
+def with_empty_arguments(lines: Sequence[str]) -> list[str]:
+    """Return the *lines* of the function, changed so that an empty list of peers is an empty argument."""
+    return [f"""{line} or "''\"""" if line.endswith(f"{_LISTS['peers']})") else line for line in lines]
+
+
 def names_the_cluster(command: str) -> bool:
     """Check whether *command* tells a server how many others there are."""
     return any(match[1] in (*_LISTS, "count") for match in _PLACEHOLDER.finditer(command))

@@ -55,7 +55,7 @@ _RANKS: Final = (
     "propose|submit",
     "client",
     "command|cmd|put|set|write|execute|operation",
-    "append|replicate|add|request|entry|log|value|kv|key|store|message|data",
+    "append|replicate|add|request|entry|log|value|kv|key|store|message|data|broadcast",
 )
 _OTHER_WORDS: Final = re.compile(
     "get|read|delete|remove|vote|votes|election|heartbeats?|timer|timeout|apply|load|save|persist|snapshot|role|state|term|"

@@ -6,34 +6,48 @@ import inspect
 import math
 import os
 import re
+import signal
+import threading
 import time
 from bisect import bisect_left
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from functools import partial
+from importlib.machinery import PathFinder
 from pathlib import Path
+from platform import python_version
 from typing import Any, Final
 
 from attrs import evolve, frozen
 
 from checker.errors import CannotCheckError, CheckerError, UsageError
-from checker.model.description import shorten, show
+from checker.model.description import CARRIERS, shorten, show
 from checker.model.forward import FORWARD
 from checker.model.preemption import PREEMPTION
 from checker.model.second_process import SWITCH
 from checker.model.step_runner import describe_error
 from checker.model.system import Local
 from checker.model.tracebacks import explanation_of
+from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.runtimes.base import TIMER
 from checker.objects.steps.driver import RESTART
 from checker.objects.system import ObjectSystem
+from checker.objects.world.guard import GUARD, StepInterrupted
 from checker.objects.world.network.packets import Segment
 from checker.objects.world.output import OUTPUT
 from checker.raft.adapter import AdapterError
 from checker.raft.adapter.events import find_events
-from checker.raft.adapter.spellings import plain_name
-from checker.raft.drafting.command_lines import LEAST_SERVERS, START, names_the_cluster, start_function, with_wait
+from checker.raft.adapter.ordinary import is_refusal
+from checker.raft.adapter.spellings import plain_name, word_of
+from checker.raft.drafting.command_lines import (
+    LEAST_SERVERS,
+    START,
+    names_the_cluster,
+    start_function,
+    with_empty_arguments,
+    with_wait,
+)
 from checker.raft.drafting.commands import command_calls, methods_of, required_parameters
 from checker.raft.drafting.guesses import (
     Guess,
@@ -45,6 +59,7 @@ from checker.raft.drafting.guesses import (
     has_replicated,
     roles_in,
 )
+from checker.raft.drafting.hints import unused_hints
 from checker.raft.drafting.messages import sample_of
 from checker.raft.drafting.source import AdapterSource
 from checker.raft.drafting.validating import validate
@@ -52,7 +67,9 @@ from checker.raft.drafting.values import Values, hinted_path, literal, values_of
 from checker.raft.drafting.watching import UnknownServers
 from checker.raft.view import APPEND, REQUEST_VOTE
 
+START_CPU_S: Final = 6.0  # for starting servers in which no role and no term is recognised
 BLIND_CPU_S: Final = 3.0  # for an election in which no role and no message is recognised
+CALLS_CPU_S: Final = 10.0  # for calls that turn out to propose no command
 _MOST_ROUNDS: Final = 40  # timers that send, until an election or a commit
 LARGEST_CLUSTER: Final = 9  # of the conformance suite
 _MANY_POLLS: Final = 10  # timers before an election
@@ -67,6 +84,9 @@ _METHODS: Final = {
 _WANTED_FILE: Final = re.compile(r"files=\['([^']+)'\]")
 _CONFIGURATION: Final = re.compile(r"conf|setting|cluster|peers|nodes|servers|hosts|\.(ini|cfg|toml|ya?ml|env)$")
 _SILENT: Final = "it sent nothing. Check the addresses of its peers. If it has no timer of its own, write tick(s)"
+_UNBOUND: Final = "which no node had bound"
+_SLOW_START: Final = "the servers start slowly, and have shown no role and no term; the hint server(s) lifts this limit"
+_EARLY_COMMIT: Final = "`commit` rose before any follower had the entry: the field is wrong, or the Raft has a bug"
 _NO_COMMAND: Final = "lambda s, number: ..., which proposes a command"
 
 
@@ -94,20 +114,51 @@ def draft_adapter(
         counts_servers = len(start) == 1 and not names_the_cluster(start[0]) and not source.hint("files")
         if len(start) > 1:
             source.size, source.size_reason = len(start), "one server for each command line"
-    for note in source.unused_hints():
-        progress(note)
+    if type(size := namespace.get("servers")) is int:
+        if size < LEAST_SERVERS or (source.size_reason and size != source.size):
+            raise UsageError(f"servers is {size}; write {LEAST_SERVERS} or more, and give one command line or as many")
+        source.size, source.size_reason, counts_servers = size, "the hint `servers`", False
+    for warning in [*unused_hints(source), *_copied_libraries(source)]:
+        progress(f"warning: {warning}")
+    watcher = _Watcher(source, progress, counts_servers=counts_servers)
     try:
         with OUTPUT.discarded(), FORWARD, PREEMPTION.only_if(False), _without_second_process():
-            _Watcher(source, progress, counts_servers=counts_servers).watch()
+            watcher.watch()
     except CheckerError as error:
         raise UsageError(f"{error}\n{source.guesses()}") from error
     guesses = source.handlers | source.fields
     if missing := [name for name, guess in guesses.items() if guess.code is None] + source.messages.missing:
         problem = f"fill in {', '.join(missing)}"
+    elif watcher.commits_alone and "commit" not in guesses and source.hinted_options.get("trial", True):
+        problem = f"{_EARLY_COMMIT}. If server(s) is right, write the hint adapter_options = dict(trial=False)"
     else:
         progress("validating the adapter")
         problem = validate(source) or try_suite()
+        for warning in source.limits() + ([_EARLY_COMMIT] if watcher.commits_alone else []):
+            progress(f"warning: {warning}")
     return Draft(source.text(), problem and f"{problem}\n{source.guesses()}")
+
+
+def _copied_libraries(source: AdapterSource) -> list[str]:
+    """Return a warning if libraries count as modules of the program."""
+    names = [name for name in sorted(CARRIERS) if (spec := PathFinder.find_spec(name)) and is_user_file(spec.origin)]
+    text = f"libraries outside of site-packages make each start slow: {', '.join(names)}"
+    return [text] if names and source.start_lines else []
+
+
+@contextmanager
+def _after_cpu_time(limit_s: float, act: Callable[[], None]) -> Iterator[None]:
+    """Call *act* repeatedly when the code within this context has used *limit_s*, if there is a timer for that."""
+    if not hasattr(signal, "setitimer") or threading.current_thread() is not threading.main_thread():
+        yield
+        return
+    before = signal.signal(signal.SIGPROF, lambda *_: act())
+    signal.setitimer(signal.ITIMER_PROF, limit_s, 0.05)
+    try:
+        yield
+    finally:
+        signal.setitimer(signal.ITIMER_PROF, 0)
+        signal.signal(signal.SIGPROF, before)
 
 
 @contextmanager
@@ -130,20 +181,25 @@ class _Watcher:
         self.source, self.progress, self.counts_servers = source, progress, counts_servers
         self.timeout = self.heartbeat = TIMER  # the system's names for these events
         self.command = "command"
+        self.commits_alone = False
+        self._has_seen_raft, self._is_overdue = bool(source.hint("server")), False
         self._latest: ObjectSystem | None = None  # even if it has not started, it knows the files that it missed
 
     def watch(self) -> None:
         """Guess the events, elect a server, give it two commands, and guess the fields."""
         source, calls = self.source, {}
         self.progress("starting the servers")
-        if source.arguments > 1:
-            calls = self._guess_handlers(self._first_start())
+        with _after_cpu_time(START_CPU_S, self._end_blind_start):
+            if source.arguments > 1:
+                calls = self._guess_handlers(self._first_start())
+            system = self._system_with(calls)
         self.progress("watching an election")
-        cluster, start = self._elect(calls)
+        cluster, start = self._elect(system)
         if self.counts_servers and LEAST_SERVERS <= len(cluster.reached) < source.size:
             source.size, source.size_reason = len(cluster.reached), "the leader sent to no other server"
-            cluster, start = self._elect(calls)
+            cluster, start = self._elect(self._system_with(calls))
         elected = cluster.everybody()
+        source.messages.keep_samples(cluster.contents)
         self._guess_fields(cluster, start, elected)
         if any(kind.name == "command" for kind in cluster.system.local_kinds):
             self._commit(cluster, "command")
@@ -159,26 +215,43 @@ class _Watcher:
             source.options["network"] = Guess('"tcp"', "a server listens on a TCP port")
         source.messages.learn([*cluster.contents], server, partial(self._request_of_follower, cluster.fork()))
         if all(guess.code for guess in source.fields.values()):
+            with suppress(UsageError):
+                commit = cluster.values_after(0, Local(self.command, 2)).get(server.commit_path)
+                self.commits_alone = commit != cluster.history[-1].get(server.commit_path)
             self._guess_habits(cluster, server.log_path)
             self._guess_disk(cluster, start[-1], (server.term_path, server.log_path))
             self._guess_timer_work(cluster)
 
     # --- starting -----------------------------------------------------------------------------------------------------
 
-    def _system(self, source: AdapterSource, size: int) -> ObjectSystem:
+    def _end_blind_start(self) -> None:
+        self._is_overdue = not self._has_seen_raft
+        if self._is_overdue and not GUARD.is_paused:
+            StepInterrupted(_SLOW_START)  # the user's next line raises it
+
+    def _system_with(self, calls: Mapping[str, Guess]) -> ObjectSystem:
+        return self._system(evolve(self.source, handlers={**self.source.handlers, **calls}), self.source.size)
+
+    def _system(self, source: AdapterSource, size: int, *, is_probe: bool = False) -> ObjectSystem:
+        if self._is_overdue:
+            raise UsageError(_SLOW_START)
         try:
             system = source.cluster(size)
             if not isinstance(system, ObjectSystem):
                 raise UsageError(f"{source.name}(names) returned {shorten(show(system))}; return an ObjectSystem")
             self._latest = system
-            for actor in system.actors:
-                system.initial(actor)
+            if is_probe and source.start_lines:  # after a failure, `initial` starts all programs again for each server
+                system._made(system.actors[-1])
+                return system
+            states = [*map(system.initial, system.actors)]
+            self._has_seen_raft = self._has_seen_raft or system.read(states[0], _has_role_or_term)
         except CheckerError:
             raise
         except Exception as error:
             name = "the program" if source.start_lines else source.name
             name += " or the hint files(names)" if source.hint("files") else ""
-            raise UsageError(f"{name} raised {describe_error(error)}{explanation_of(error)}") from error
+            version = f"; it runs on raftframe's Python {python_version()}" if isinstance(error, SyntaxError) else ""
+            raise UsageError(f"{name} raised {describe_error(error)}{version}{explanation_of(error)}") from error
         return system
 
     def _first_start(self) -> ObjectSystem:
@@ -188,7 +261,9 @@ class _Watcher:
             try:
                 system = self._system(source, source.size)
             except UsageError as error:
-                if not self._add_files(self._wanted_files(str(error))):
+                if self._add_files(self._wanted_files(str(error))):
+                    continue
+                if not (self.counts_servers and _UNBOUND in str(error) and self._count_servers()):
                     raise
             else:  # any other file may be the state of an earlier run
                 wanted = self._wanted_files("")
@@ -197,12 +272,23 @@ class _Watcher:
         if source.start_lines:
             system = self._await_program(system)
         if self.counts_servers:
+            self._count_servers()
+        return system
+
+    def _count_servers(self) -> bool:
+        """Let the cluster end before the first server that does not start. Check whether it has grown."""
+        source, before = self.source, self.source.size
+        if not source.size_reason:
             source.size_reason = "the command line names no peers, so the program decides"
             if self._starts(LARGEST_CLUSTER):
                 source.size = LARGEST_CLUSTER
-            while source.size < LARGEST_CLUSTER and self._starts(source.size + 1):
-                source.size += 1
-        return system
+            for size in range(source.size + 1, LARGEST_CLUSTER):
+                try:
+                    source.size = len(self._system(source, size, is_probe=True).actors)
+                except UsageError as error:
+                    if _UNBOUND not in str(error):
+                        break
+        return source.size > before
 
     def _await_program(self, first: ObjectSystem) -> ObjectSystem:
         """Let the start include the sleeps before the program listens and has a server, if a few suffice."""
@@ -226,7 +312,7 @@ class _Watcher:
 
     def _starts(self, size: int) -> bool:
         try:
-            return len(self._system(self.source, size).actors) == size
+            return len(self._system(self.source, size, is_probe=True).actors) == size
         except UsageError:
             return False
 
@@ -263,10 +349,9 @@ class _Watcher:
 
     # --- watching -----------------------------------------------------------------------------------------------------
 
-    def _elect(self, calls: Mapping[str, Guess]) -> tuple[UnknownServers, list[Values]]:
+    def _elect(self, system: ObjectSystem) -> tuple[UnknownServers, list[Values]]:
         """Return a cluster whose first server leads, and the values at its start."""
         source = self.source
-        system = self._system(evolve(source, handlers={**source.handlers, **calls}), source.size)
         self._find_timers(system)
         cluster = UnknownServers(system, partial(values_of, hint=source.hint("server")))
         start, end_s = cluster.everybody(), time.process_time() + BLIND_CPU_S
@@ -283,6 +368,7 @@ class _Watcher:
                 raise UsageError(f"s1 was not elected by the event {self.timeout!r}; {sent}")
         except UsageError:
             self._guess_fields(cluster, start, cluster.everybody())
+            source.messages.keep_samples(cluster.contents)
             source.fields = {name: source.fields[name] for name in ("role", "term") if name in source.fields}
             for path, roles in [*roles_in(cluster.history).items()][:1]:
                 source.fields["role"] = Guess(f"{path}, which was {', '.join(roles)}", "by its values")
@@ -309,9 +395,12 @@ class _Watcher:
 
     def _try_commands(self, elected: UnknownServers, calls: Mapping[str, Guess]) -> UnknownServers:
         """Choose the first of *calls* whose commands reach a follower's log, and return the cluster after it."""
-        before, raised = elected.everybody(), ""
+        before, raised, end_s = elected.everybody(), "", time.process_time() + CALLS_CPU_S
         for kind, guess in calls.items():
             call, cluster = str(guess.code).partition(": ")[2], elected.fork()
+            if time.process_time() > end_s:
+                raised += f"; there was no time for {call} and less likely calls"
+                break
             self.progress(f"trying {call}")
             try:
                 self._commit(cluster, kind)
@@ -386,29 +475,55 @@ class _Watcher:
 
     def _guess_habits(self, cluster: UnknownServers, log: str) -> None:
         source, habits = self.source, {}
-        if (after := cluster.values_after(1, Local(self.command, 2))) and after.get(log) != cluster.everybody()[1].get(
-            log
-        ):
-            habits["unguarded_commands"] = "a follower appended a command"
+        try:
+            if cluster.values_after(1, Local(self.command, 2)).get(log) != cluster.everybody()[1].get(log):
+                habits["unguarded_commands"] = "a follower appended a command"
+        except UsageError as error:
+            if not (isinstance(error.__cause__, Exception) and is_refusal(error.__cause__)):
+                habits["unguarded_commands"] = f"on a command, the follower {str(error).splitlines()[0]}"
         for size in (2, LARGEST_CLUSTER):
             if not source.size_reason and not self._starts(size):
                 source.size_reason = f"a cluster of {size} does not start"
-        if not source.size_reason and not self._starts(1):
+        if not source.size_reason and not self._starts(1) and not self._try_empty_arguments():
             habits["no_single_server"] = "a single server does not start"
         if habits:
             source.options["habits"] = Guess(literal([*habits]), "; ".join(habits.values()))
 
+    def _try_empty_arguments(self) -> bool:
+        """Pass no peers as an empty argument if a single server then leads. It might take that for a peer's name."""
+        source = evolve(self.source, start_lines=with_empty_arguments(self.source.start_lines))
+        with suppress(Exception):
+            cluster, fields = UnknownServers(self._system(source, 1)), source.field_reader()
+            leads = partial(cluster.read, 0, lambda server: "leader" in word_of(fields(server)["role"]).lower())
+            cluster.gives_up = lambda: cluster.read(0, lambda server: fields(server)["term"] > _FEW_ROUNDS)
+            if self._run_until(cluster, self.timeout, leads, _FEW_ROUNDS):
+                self.source.start_lines = source.start_lines
+                return True
+        return False
+
     def _guess_disk(self, cluster: UnknownServers, start: Values, paths: Sequence[str]) -> None:
-        """Find out whether the last server keeps its term or its log, which are at *paths*."""
-        after = cluster.values_after(-1, Local(RESTART))
-        if after and all(after.get(path) == start.get(path) for path in paths):
-            self.source.options["events"] = Guess('{"restart": None}', "a restart lost the term and the log")
+        """Turn restarts off if the last server loses its term and its log, which are at *paths*, and syncs no file."""
+        with suppress(UsageError):
+            after, system = cluster.values_after(-1, Local(RESTART)), cluster.system
+            if any(after.get(path) != start.get(path) for path in paths):
+                return
+            if cluster.read(-1, _synced_data) <= system.read(system.initial(system.actors[-1]), _synced_data):
+                self.source.options["events"] = Guess('{"restart": None}', "a restart lost the term and the log")
+
+
+def _synced_data(_server: Any) -> set[bytes]:
+    return {file.synced for file in RUNNING.node.memory.files.values() if file is not None and file.synced}
+
+
+def _has_role_or_term(server: Any) -> bool:
+    values = values_of(server)
+    return bool(roles_in([values])) or any(path.rstrip('"]').lower().endswith("term") for path in values)
 
 
 def _is_ready(program: Any) -> bool:
-    sockets, values = RUNNING.node.memory.sockets, values_of(program)
+    sockets = RUNNING.node.memory.sockets
     listens = sockets.endpoints or sockets.servers or ("calls" in vars(sockets) and sockets.calls.servers)
-    return bool(listens and (roles_in([values]) or any(path.rstrip('"]').lower().endswith("term") for path in values)))
+    return bool(listens) and _has_role_or_term(program)
 
 
 def _parameters_of_methods(server: Any) -> dict[str, list[str]]:

@@ -57,6 +57,7 @@ class ServerGuess:
     term_shift: int
     term_path: str
     log_path: str
+    commit_path: str
 
 
 def guess_server(seen: Observation, first_index: int | None = None, *, has_fixed_size: bool = False) -> ServerGuess:
@@ -67,7 +68,8 @@ def guess_server(seen: Observation, first_index: int | None = None, *, has_fixed
     path = next(iter(grown_lists(seen.elected[0], seen.end[0], 2)), None)
     log = _guess_log(seen, path, _changes(seen.history, term_path)[1:], shift)
     indexes = {"commit": _guess_index(seen, "commit", "commit"), "applied": _guess_index(seen, "applied", "appl")}
-    first, last = (values[0].get(indexes["commit"].code or "") for values in (seen.start, seen.end))
+    commit_path = indexes["commit"].code or ""
+    first, last = (values[0].get(commit_path) for values in (seen.start, seen.end))
     if last is None or seen.end[0].get(indexes["applied"].code or "") != last:
         del indexes["applied"]
     if first_index is None:
@@ -83,9 +85,8 @@ def guess_server(seen: Observation, first_index: int | None = None, *, has_fixed
     fields = {"role": guess_role(seen.history), "term": term, "vote": vote, "log": log, **indexes}
     count = _length(seen.end[0], path or "") - _length(seen.start[0], path or "")
     fields |= _guess_snapshot(seen.end[0], first_index)
-    return ServerGuess(
-        fields, first_index, first_index + count - 1, first_index == first == 0, is_count, shift, term_path, path or ""
-    )
+    paths = term_path, path or "", commit_path
+    return ServerGuess(fields, first_index, first_index + count - 1, first_index == first == 0, is_count, shift, *paths)
 
 
 def _guess_snapshot(values: Values, first_index: int) -> dict[str, Guess]:
@@ -261,7 +262,7 @@ def _guess_log(seen: Observation, path: str | None, led_terms: Sequence[Any], sh
     terms = _by_name((step for step in numbers if all(item.get(step) in led_terms for item in added)), "term")
     if not terms:
         return missing
-    command = _command_of(one, other, terms[0])
+    command = _command_of(one, other, terms[0], _local_parts(seen, path))
     skipped = _length(seen.start[0], path)
     entries = f"list({path})[{skipped}:]" if skipped else path
     reason = "it grew with each command" + (", after a placeholder" if skipped else "")
@@ -273,15 +274,36 @@ def _read(step: str) -> str:
     return f"int(e{step})" if step.startswith(".split()") else f"e{step}"
 
 
-def _command_of(one: Mapping[str, Any], other: Mapping[str, Any], term: str) -> str:
-    """Return the Python for the part of an entry `e` in which two commands differ."""
-    steps = [step for step in other if step != term and one.get(step) != other[step]]
-    steps = [step for step in steps if not _BOOKKEEPING.search(step.lower())] or steps
-    if "" in other:
+def _local_parts(seen: Observation, log: str) -> set[str]:
+    """Return the parts of an entry that have changed later, or that differ between the servers."""
+    copies = [values[log].items for values in (*seen.history, *seen.end) if _length(values, log)]
+    pairs = (pair for copy in copies for pair in zip(seen.end[0][log].items, copy, strict=False))
+    return {step for entry, copy in pairs for step in entry if _as_json(copy.get(step)) != _as_json(entry[step])}
+
+
+def _as_json(part: Any) -> str:
+    """Return a text that is the same for a tuple and for the list that JSON makes of it."""
+    return re.sub(r"[][(),]", "", repr(part))
+
+
+def _command_of(first: Mapping[str, Any], second: Mapping[str, Any], term: str, local: set[str]) -> str:
+    """Return the Python for the command of an entry `e`. No rule could see a corruption of a part that it omits."""
+    if "" in second:
         return "e"
-    if not steps:
+    changed = [step for step in second if step != term and first.get(step) != second[step]]
+    changed = [step for step in changed if not _BOOKKEEPING.search(step.lower())] or changed
+    if not changed:
         return "repr(e)"
-    step = _by_name(steps, "command", "cmd", "data", "value", "payload", "op")[0]
+    named = [step for step in second if re.search("command|cmd|data|value|payload", step.lower())]
+    changed = [step for step in changed if step in named or type(second[step]) is not int] or changed  # not the index
+    changed = [step for step in changed if step in named or step not in local] or changed
+    main = _by_name(changed, "command", "cmd", "data", "value", "payload", "op")[0]
+    texts = {step for step in second if type(second[step]) in (str, bytes) and not _BOOKKEEPING.search(step.lower())}
+    parts = [_part(step) for step in second if step in changed or step in texts - local]
+    return f'None if {_part(main)} in (None, "") else ({", ".join(parts)})' if parts[1:] else parts[0]  # a no-op
+
+
+def _part(step: str) -> str:
     return f"e.get({step[1:-1]})" if step.startswith('["') else f"e{step}"
 
 

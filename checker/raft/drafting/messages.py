@@ -37,7 +37,9 @@ _MOST_SAMPLES: Final = 4
 
 
 def sample_of(content: Any) -> str:
-    """Return a message on one line."""
+    """Return a message on one line, without HTTP headers."""
+    if isinstance(content, bytes):
+        content = re.sub(rb"(?s)^([^\r]*HTTP/1[^\r]*)\r\n.*?\r\n\r\n", rb"\1 ", content)
     return shorten(" ".join(show(content).split()), 200)
 
 
@@ -53,7 +55,7 @@ def _checked(fields: dict[str, Any]) -> dict[str, Any]:
 class MessageDraft:
     """The corrections to `message_fields`. `decode`, `hint` and `hinted_aliases` are the user's hints.
 
-    `missing` names what the user has to write, and `notes` are comments for her.
+    `missing` names what the user has to write, and `notes` are comments for her. `samples` are for errors.
     """
 
     decode: Callable[[Any], Any] | None
@@ -61,6 +63,7 @@ class MessageDraft:
     hinted_aliases: dict[str, str]
     missing: list[str] = field(factory=list)
     notes: list[str] = field(factory=list)
+    samples: list[str] = field(factory=list)
     _aliases: dict[str, str] = field(factory=dict)
     _corrections: list[str] = field(factory=list)
 
@@ -77,6 +80,17 @@ class MessageDraft:
     def known(self, contents: Sequence[Any]) -> dict[str, dict[str, Any]]:
         """Return the fields of the first message of each type."""
         return {fields["type"]: fields for content in reversed(contents) if (fields := self._fields(content))}
+
+    def keep_samples(self, contents: Sequence[Any]) -> None:
+        """Keep a few messages, each with the type that was read."""
+        by_type: dict[str, list[str]] = {}
+        for content in contents:
+            by_type.setdefault((self._fields(content) or {}).get("type", "unknown"), []).append(sample_of(content))
+        self.samples = [
+            f"{kind}: {text}"
+            for kind, texts in by_type.items()
+            for text in [*dict.fromkeys(texts)][: 1 if kind in _WANTED else _MOST_SAMPLES]
+        ]
 
     def guess_aliases(self, contents: Sequence[Any]) -> None:
         """Guess the meaning of names that `message_fields` does not know."""
@@ -124,23 +138,23 @@ class MessageDraft:
         *later_request* returns the fields of a RequestVote from a server that has the whole log, or None.
         """
         known = self.known(contents)
+        self.keep_samples(contents)
         if lacking := [kind for kind in _WANTED if kind not in known]:
             self.missing.append("decode(data) or message_aliases")
             self.notes += [
                 f"MISSING: no {' or '.join(lacking)} was recognised. For other names, write",
                 'message_aliases = {"ping": "AppendEntries"}. For another format, write decode(data), which returns',
-                "a message as a dict. Then draft again. Not understood:",
+                "a message as a dict. Then draft again. Each message must show its type by itself. These were read:",
+                *(f"  {sample}" for sample in self.samples),
             ]
-            unknown = dict.fromkeys(
-                sample_of(c) for c in contents if (self._fields(c) or {}).get("type") not in _WANTED
-            )
-            self.notes += [f"  {text}" for text in [*unknown][:_MOST_SAMPLES]]
         for kind in [kind for kind in _WANTED if kind in known]:
             unread = [name for name in _WANTED[kind] if known[kind].get(name) is None]
             if "grant" in unread:
                 self.missing.append(f"the `grant` of {kind}")
-                self.notes.append(f"MISSING: no field of {kind} was recognised as its result. Name it, as in")
-                self.notes.append('message_aliases = {"agreed": "grant"}, and draft again.')
+                self.notes += [
+                    f"MISSING: no field of {kind} was read as True or False. For another name, write",
+                    'message_aliases = {"agreed": "grant"}. For other values, write decode(data). Then draft again.',
+                ]
             elif unread:
                 self.notes.append(f"{kind} shows no {', '.join(unread)}, so some rules are off; message= can add that.")
         if self.hint is None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Callable, Iterator, Mapping
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from attrs import define, field
 
@@ -16,8 +16,8 @@ from checker.raft.drafting.messages import MessageDraft
 from checker.raft.drafting.values import literal
 
 _IMPORTED: Final = ("ObjectSystem", "RaftAdapter", "message_fields", "running_objects")
-_PARAMETERS: Final = {"server": "s", "message": "m", "files": "names"}
-_OPTIONS: Final = [*inspect.signature(RaftAdapter).parameters.keys() - {"system", "server", "message"}]
+PARAMETERS: Final = {"server": "s", "message": "m", "files": "names", "decode": "data"}
+OPTIONS: Final = [*inspect.signature(RaftAdapter).parameters.keys() - {"system", "server", "message"}]
 
 
 def server_names(count: int) -> tuple[str, ...]:
@@ -53,26 +53,18 @@ class AdapterSource:
         if self.hinted_options.get("first_index", 1) not in (0, 1):
             raise UsageError(f"adapter_options has first_index={self.hinted_options['first_index']!r}; write 0 or 1")
         for name in self.hinted_options:
-            if name not in _OPTIONS:
-                raise UsageError(
-                    f"adapter_options has the unknown key {name!r}; {did_you_mean(name, sorted(_OPTIONS))}"
-                )
+            if name not in OPTIONS:
+                raise UsageError(f"adapter_options has the unknown key {name!r}; {did_you_mean(name, sorted(OPTIONS))}")
 
     def hint(self, name: str) -> Callable[[Any], Any] | None:
         """Return the user's function *name*, or None. Beside her own `start`, its parameter tells if it is a hint."""
         function = self.namespace.get(name)
+        if name == "decode" and callable(function):
+            return cast(Callable[[Any], Any], function)
         if name == self.name or not inspect.isfunction(function):
             return None
         parameters = [parameter.name for parameter in required_parameters(function)]
-        return function if self.start_lines or name == "decode" or parameters == [_PARAMETERS[name]] else None
-
-    def unused_hints(self) -> list[str]:
-        """Return a note for each function that has only the name of a hint."""
-        return [
-            f"{name} is not used as a hint; for that, define it as {name}({parameter})"
-            for name, parameter in _PARAMETERS.items()
-            if name != self.name and inspect.isfunction(self.namespace.get(name)) and not self.hint(name)
-        ]
+        return function if self.start_lines or parameters == [PARAMETERS[name]] else None
 
     def _table(self, name: str) -> dict[str, Any]:
         table = self.namespace.get(name, {})
@@ -104,6 +96,11 @@ class AdapterSource:
         """Return a new adapter, which becomes the variable `raft` of the namespace."""
         adapter: RaftAdapter = self._run(self.text().splitlines())["raft"]
         return adapter
+
+    def field_reader(self) -> Callable[[Any], dict[str, Any]]:
+        """Return the function that reads the fields of a server."""
+        reader: Callable[[Any], dict[str, Any]] = self._run([*self._field_lines()])["raft_fields"]
+        return reader
 
     def _run(self, lines: list[str]) -> dict[str, Any]:
         text = "\n".join([f"from checker import {', '.join(_IMPORTED)}", *lines])
@@ -182,6 +179,12 @@ class AdapterSource:
         used = [name for name in _IMPORTED if any(name in line for line in lines)]
         return "\n".join(["", "", f"from checker import {', '.join(used)}", "", "", *lines])
 
+    def limits(self) -> list[str]:
+        """Return a warning for each guess that makes the suite skip scenarios or faults."""
+        names = [name for name in ("habits", "events", "opt_out") if name not in self.hinted_options]
+        guesses = {name: self.options[name] for name in names if name in self.options}
+        return [f"the guess {name}={guess.code} tests less: {guess.reason}" for name, guess in guesses.items()]
+
     def guesses(self) -> str:
         """Return the guesses so far and the hints that replace them, for the end of an error."""
         rows = [f"servers: {self.size}" + (f" ({self.size_reason})" if self.size_reason else "")]
@@ -194,6 +197,7 @@ class AdapterSource:
             if guess.reason and name not in self.hinted_options:
                 rows.append(f"{name}: {guess.code or 'MISSING: ' + guess.reason}")
         rows += [f"messages: {reason}" for reason in self.messages.reasons()]
+        rows += [f"message read as {sample}" for sample in self.messages.samples]
         return "\n  ".join(["the guesses so far (`raftframe draft --help` lists the hints that replace them):", *rows])
 
 

@@ -33,6 +33,8 @@ def validate(source: AdapterSource) -> str:
     if "in a restart" in problem:
         source.options["opt_out"] = Guess('["power_failures"]', "the servers do not fsync")
         problem = _problem_of(source)
+        if "in a restart" in problem:
+            del source.options["opt_out"]
     if "trial=False" in problem:
         hint = "if all guesses are right, the Raft has a bug: write the hint adapter_options = dict(trial=False)"
         source.options["trial"] = Guess(None, hint)

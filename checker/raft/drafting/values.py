@@ -132,6 +132,9 @@ def _children(thing: Any) -> Iterator[tuple[str, Any]]:
     yield from parts.items()
     if isinstance(thing, dict):  # such as the groups of a multi-group Raft
         yield from ((f"[{key}]", value) for key, value in thing.items() if type(key) is int and is_users(value))
+    if isinstance(thing, Namespace):  # a program that could run several servers
+        lists = {step: value for step, value in parts.items() if type(value) is list and len(value) == 1}
+        yield from ((f"{step}[0]", value[0]) for step, value in lists.items() if is_users(value[0]))
     kinds = [kind for kind in type(thing).__mro__ if is_users_module(kind.__module__)]
     for name, member in [pair for kind in kinds for pair in vars(kind).items()]:
         is_value = isinstance(member, property | list | dict) or is_atom(member)

@@ -85,14 +85,15 @@ class UnknownServers:
         other._run.on_step = other._observe
         return other
 
-    def values_after(self, position: int, event: Local) -> Values | None:
-        """Return the values that a server would have after *event*, or None if that raises."""
+    def values_after(self, position: int, event: Local) -> Values:
+        """Return the values that a server would have after *event*. Raise UsageError if that raises."""
         other, actor = self.fork(), self.system.actors[position]
-        try:
-            other.take(actor, event)
-        except UsageError:
-            return None
+        other.take(actor, event)
         return other.values(actor)
+
+    def read(self, position: int, question: Callable[[Any], Any]) -> Any:
+        """Return question(server)."""
+        return self.system.read(self._state(self.system.actors[position]), question)
 
     def _state(self, actor: ActorId) -> State:
         return self._run.states[self._run.rules.indexes[actor]]

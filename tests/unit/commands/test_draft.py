@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from checker import ObjectSystem
+from checker import ObjectSystem, message_fields
 from checker.model.system import Local
 from checker.raft.drafting.guesses import Observation, guess_server
 from checker.raft.drafting.values import values_of
@@ -75,6 +75,7 @@ def test_a_response_without_a_grant_is_missing(draft):
     code, output, errors = draft("Positional", "def decode(m): return unpacked(m) | {'grant': None}\n")
 
     assert code == 1 and "fill in the `grant` of RequestVoteResponse" in errors and "rules are off" not in output
+    assert "RequestVoteResponse: [True, " in errors
 
 
 HIDDEN = """
@@ -237,3 +238,95 @@ def test_a_zero_based_candidate_may_send_the_length_of_its_log(call, draft, name
     code, report, _ = call("run", "portable/elections/equal_logs_win", "--system", f"by_{name}.py:raft")
 
     assert (code, "the length of its log" in output) == (0, name == "length"), errors + report
+
+
+@pytest.mark.parametrize(
+    ("entry", "command"),
+    [
+        (lambda n, me: [n + 1, 1, "x", str(n)], ("x", "1")),
+        (lambda n, me: [n + 7, 1, n], (8, 1)),
+        (lambda n, me: [1, f"{me}{n}", str(n)], "1"),
+        (lambda n, me: {"term": 1, "seq": n, "key": "x", "text": str(n), "owner": me}, ("x", "1")),
+    ],
+)
+def test_a_command_has_all_replicated_parts_of_an_entry_but_its_index(entry, command):
+    start, elected = (values_of({"term": term, "log": []}) for term in (0, 1))
+    servers = [{"term": 1, "log": [entry(0, me), entry(1, me)]} for me in "ab"]
+    end = [*map(values_of, servers)]
+
+    guess = guess_server(Observation([start] * 2, [elected] * 2, end, [start, elected, end[0]], []))
+
+    assert eval(guess.fields["log"].code, {"s": servers[0]})[1] == (1, command)
+
+
+RAISES = """
+class Raises(Server):
+    def propose(self, command):
+        if self.role != "leader": raise {}
+        return super().propose(command)
+"""
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("error", "is_unguarded"), [("KeyError(2)", True), ("ValueError('not leader')", False)])
+def test_a_command_that_crashes_a_follower_is_unguarded(draft, error, is_unguarded):
+    code, output, errors = draft("Raises", RAISES.format(error))
+
+    assert code == 0 and ("unguarded_commands" in output) == ("tests less" in errors) == is_unguarded, errors
+
+
+FORGETS = """
+import os
+class Forgets(Server):
+    def __init__(self, *given):
+        super().__init__(*given)
+        self.term, self.vote, self.log = 0, None, []
+    def save(self):
+        with open("term", "w") as file:
+            print(self.term, file=file, flush=True)
+            os.fsync(file.fileno())
+"""
+
+
+@pytest.mark.extended
+def test_a_server_that_syncs_its_state_and_loses_it_is_not_called_volatile(draft):
+    code, output, errors = draft("Forgets", FORGETS)
+
+    assert code == 1 and "in a restart" in errors, errors
+    assert "opt_out" not in output and '"restart"' not in output
+
+
+@pytest.mark.extended
+def test_a_hinted_commit_index_must_wait_for_a_follower(draft):
+    code, _, errors = draft("Server", "def server(s): return dict(commit=len(s.log))\n")
+
+    assert code == 1 and "before any follower" in errors
+
+
+@pytest.mark.extended
+def test_a_hint_sets_the_cluster_size(draft):
+    _, _, errors = draft("Server", "servers = 4\ndef start(name, names): raise ValueError(names)\n")
+
+    assert "ValueError: ('s1', 's2', 's3', 's4')" in errors
+
+
+@pytest.mark.extended
+def test_a_validation_that_a_crash_has_ended_is_no_pass(draft):
+    code, _, errors = draft("Forgets", FORGETS.replace('"term", "w"', 'self.file, "w"'))
+
+    assert code == 0 and "validation ended early" in errors and "passes validation" not in errors
+
+
+@pytest.mark.extended
+def test_the_search_for_the_client_call_has_a_limit(draft, monkeypatch):
+    monkeypatch.setattr("checker.raft.drafting.draft.CALLS_CPU_S", -1)
+
+    code, _, errors = draft("Server")
+
+    assert code == 1 and "no time for" in errors
+
+
+def test_an_alias_may_name_a_result_that_is_a_word():
+    replies = [{"type": "append_reply", "term": 1, "RESULT": word} for word in ("OK", "FALSE")]
+
+    assert [message_fields(reply, aliases={"RESULT": "grant"})["grant"] for reply in replies] == [True, False]

@@ -150,6 +150,8 @@ asyncio.run(main())"""
 PROGRAMS = {
     "singleton": (f"{PUT}Store.only = Store()\ntime.sleep(9)", "s.Store.only.log"),
     "globals": ("log = []\ndef submit(request): log.append(request['item'])\ntime.sleep(9)", "s.log"),
+    "list": (f"{PUT}nodes = [Store()]\ntime.sleep(9)", "s.nodes[0].log"),
+    "broadcast": ("log = []\ndef broadcast(text): log.append(text)\ntime.sleep(9)", "s.log"),
     "thread": (f"{PUT}threading.Thread(target=Store().run).start()", 'running_objects(s)["Store"].log'),
     "task": (
         f"{PUT}async def main(): await asyncio.gather(Store().serve())\nasyncio.run(main())",
@@ -288,3 +290,49 @@ def test_a_response_without_a_type_answers_the_request_before_it():
     known = messages.known(contents)
     assert known["RequestVoteResponse"]["grant"] and known["AppendEntriesResponse"]["grant"]
     assert known["RequestVote"]["log_term"] == 4
+
+
+def test_each_unused_hint_is_named(call):
+    hints = "def comand(s, n): return KEY\nKEY = 1\nfirst_index = 0\nfiles = ['a']\ndef role(s): pass\nbanana = 1\n"
+    Path("unused.py").write_text(hints + "def message(m): pass\nmessage_aliases = {}\n")
+
+    _, _, errors = call("draft", "absent.py {count}", "--hints", "unused.py")
+
+    named = {line.split()[1] for line in errors.splitlines() if "is not used as a hint" in line}
+    assert named == {"comand", "first_index", "files", "role", "banana", "message_aliases"}
+    assert "did you mean 'command'" in errors
+
+
+@pytest.mark.extended
+def test_an_empty_list_of_peers_stays_an_argument_if_a_single_server_needs_that(call):
+    start = 'main(sys.argv[1], sys.argv[1], *filter(None, sys.argv[2].split(",")))'
+    Path("node.py").write_text(NODE.replace("main(*sys.argv[1:])", start))
+
+    code, output, errors = call("draft", "node.py 800{number} {peers:800{number}}")
+
+    assert code == 0 and "no_single_server" not in output, errors
+
+
+CONNECTS = """import socket, sys, time
+ports = [81, 82, 83, 84, 85]
+listener = socket.create_server(("localhost", ports.pop(int(sys.argv[1]))))
+socket.create_connection(("localhost", ports[-1]))
+time.sleep(9)
+raise ValueError"""
+
+
+@pytest.mark.extended
+def test_the_cluster_grows_if_a_program_connects_to_further_servers_at_its_start(call):
+    Path("node.py").write_text(CONNECTS)
+
+    assert "servers: 5" in call("draft", "node.py {index}")[2]
+
+
+@pytest.mark.extended
+def test_draft_gives_up_within_a_start_that_never_ends(call, monkeypatch):
+    monkeypatch.setattr(draft, "START_CPU_S", 0.2)
+    Path("node.py").write_text("while True:\n    count = 1\n")
+
+    code, _, errors = call("draft", "node.py {count}")
+
+    assert code == 2 and "shown no role" in errors and "servers: 3" in errors, errors
