@@ -43,7 +43,7 @@ def command(start: tuple[str, ...], hints: str | None) -> None:
       files(names)          returns the contents of configuration files, by path
       servers               the cluster size, if only one works
       start_wait_s          the seconds until a program is ready
-      adapter_options       arguments of RaftAdapter: dict(habits=[])
+      adapter_options       arguments of RaftAdapter: dict(first_index=0)
       ignore                attributes that are no part of the state: ["label"]
       on_message(s, sender, message), tick(s), timeout(s), heartbeat(s)
 

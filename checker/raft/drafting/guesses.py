@@ -298,9 +298,12 @@ def _command_of(first: Mapping[str, Any], second: Mapping[str, Any], term: str, 
     changed = [step for step in changed if step in named or type(second[step]) is not int] or changed  # not the index
     changed = [step for step in changed if step in named or step not in local] or changed
     main = _by_name(changed, "command", "cmd", "data", "value", "payload", "op")[0]
+    if _last_name(main) in ("command", "cmd"):  # other parts, such as the client's address, need not be persistent
+        return _part(main)
     texts = {step for step in second if type(second[step]) in (str, bytes) and not _BOOKKEEPING.search(step.lower())}
     parts = [_part(step) for step in second if step in changed or step in texts - local]
-    return f'None if {_part(main)} in (None, "") else ({", ".join(parts)})' if parts[1:] else parts[0]  # a no-op
+    # The adapter recognises a no-op by its empty command.
+    return f'None if {_part(main)} in (None, "") else ({", ".join(parts)})' if parts[1:] else parts[0]
 
 
 def _part(step: str) -> str:

@@ -244,6 +244,7 @@ def test_a_zero_based_candidate_may_send_the_length_of_its_log(call, draft, name
     ("entry", "command"),
     [
         (lambda n, me: [n + 1, 1, "x", str(n)], ("x", "1")),
+        (lambda n, me: {"term": 1, "client": "c", "command": n}, 1),
         (lambda n, me: [n + 7, 1, n], (8, 1)),
         (lambda n, me: [1, f"{me}{n}", str(n)], "1"),
         (lambda n, me: {"term": 1, "seq": n, "key": "x", "text": str(n), "owner": me}, ("x", "1")),
