@@ -49,6 +49,9 @@ _VARIABLES: Final = {
     "persistence": None,
 }
 _STORES: Final = re.compile(r"\b(?:write(?:lines|_text|_bytes)?|dump|f(?:data)?sync)\(|\bprint\(.*\bfile=(?!sys)")
+_CHANGES_FILE: Final = re.compile(
+    r"""\bopen\((?:.*[ ,=])?["'][wax][bt+]*["']|\bos\.(?:replace|remove)\(|\.(?:rename|unlink|touch|truncate|mkdir)\("""
+)
 _ASSIGNMENT: Final = re.compile(r"(\w+(?:, \w+)*)(?:: [^=]+)? = ")  # to local variables
 _PREEMPTION: Final = re.compile(rf"{HELD}at (\S+:\d+)")
 _IDLE: Final = re.compile(r"\b(?:sleep|serve_forever|run_forever|accept|wait_for_termination)\(")
@@ -360,15 +363,22 @@ def _with_storing_lines(trace: Trace, excerpts: Iterable[Excerpt]) -> Iterator[E
         yield excerpt
         if step.departure is None and _is_restart(step):
             for number, earlier in _changes_before(trace, excerpt.step)[:1]:
-                action = f"last ran code that saves data, before its restart in step {excerpt.step}"
+                code = "code that saves data" if _file_writes(earlier.source()) else "these lines"
+                action = f"last ran {code}, before its restart in step {excerpt.step}"
                 yield from _explain(trace, action, {number: _storing_lines(earlier.source())})
 
 
 def _storing_lines(source: StepSource) -> list[PythonLine]:
     """Return the first lines that write or sync a file, or else the last ones of a function that should have."""
+    named = [line for line in source.executed if re.search("save|persist", line.function, re.I)]
+    return _file_writes(source)[:2] or named[-2:]
+
+
+def _file_writes(source: StepSource) -> list[PythonLine]:
+    """Return the lines that write or sync a file, or else those that create, rename or remove one."""
     senders = {line.place for line in source.effects if line.sends}
     stores = [line for line in source.executed if _STORES.search(line.text) and line.place not in senders]
-    return stores[:2] or [line for line in source.executed if re.search("save|persist", line.function, re.I)][-2:]
+    return stores or [line for line in source.executed if _CHANGES_FILE.search(line.text)]
 
 
 def _lines_before_exception(trace: Trace, violation: Violation) -> dict[int, list[PythonLine]]:

@@ -437,3 +437,27 @@ def test_the_tracer_sees_a_write_to_a_variable_of_an_outer_function():
     tracer.run(sell)
 
     assert [(line.text, line.sets) for line in tracer.source().effects] == [("free -= 1", ("free",))]
+
+
+@pytest.mark.parametrize("creates_file", [True, False])
+def test_only_a_line_that_changes_a_file_is_said_to_save_data(creates_file):
+    def save(shop):
+        shop.is_closed = True
+
+    def close(shop):
+        save(shop)
+        if creates_file:
+            Path("clean").open("w").close()
+        else:
+            hidden_write()
+
+    def start(*_):
+        return SimpleNamespace(is_closed=False, was_closed=Path("clean").exists())
+
+    hidden_write = Path("clean").touch
+    system = ObjectSystem(["a"], start, events={"close": close})
+    bounds = Bounds({"close": 1, "restarts": 1})
+    report = check(system, bounds=bounds, properties=[lambda nodes: not nodes["a"].was_closed])
+
+    assert ("saves data" in str(report)) == creates_file
+    assert ('.open("w")' in str(report)) == creates_file
