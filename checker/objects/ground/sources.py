@@ -33,7 +33,7 @@ class SourceFile:
     IS_ENVIRONMENT = True  # a snapshot leaves it as it is
 
     def __init__(self, name: str, path: str, text: bytes) -> None:
-        self.code = compile(text, path, "exec", dont_inherit=True)
+        self.text, self.code = text, compile(text, path, "exec", dont_inherit=True)
         self._interned = sys.intern(name)  # so that Python never hands out `self.name` in its place
         self.name, self.path = name.swapcase().swapcase(), path  # a new string, even for a single letter
         codes = list(codes_in(self.code))

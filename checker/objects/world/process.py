@@ -8,6 +8,7 @@ import logging
 import os
 import sys
 import threading
+import time
 import warnings
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
@@ -15,6 +16,7 @@ from itertools import islice
 from typing import Any, Final
 
 from checker.model.exclusive import LOG_MUTE
+from checker.objects.ground.redirects import outside
 from checker.objects.ground.sources import REAL_MODULES
 
 _STREAMS: Final = ("stdin", "stdout", "stderr", "__stdin__", "__stdout__", "__stderr__")
@@ -41,6 +43,7 @@ _FILTERS: Final = [
     ("ignore", None, category, None, 0)
     for category in (DeprecationWarning, PendingDeprecationWarning, ImportWarning, ResourceWarning)
 ]
+_ABSENT: Final = object()
 REAL_HASH: Final = hash
 HIDDEN: Final = None  # in place of a real module that the program has not imported yet
 
@@ -55,7 +58,7 @@ class NodeProcess:
         self.hash_seed = env.get("PYTHONHASHSEED", "")  # not the inherited one, on which no result may depend
         self.modules: dict[str, Any] = {}
         self.exit_hooks: list[tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]] = []
-        self._others = [  # in the order of `_VARIABLES`
+        self._others = [  # in the order of `_places`
             *(argv, path, sys.__excepthook__, *streams, *streams),
             *(print, REAL_HASH, None, True, [*_FILTERS], "MainThread"),
             *(data for _ in _ENVIRONMENTS),
@@ -64,18 +67,44 @@ class NodeProcess:
         self._builtins: dict[str, Any] = {}  # that the program has added
         self._real_builtins = 0  # their number; the added ones follow them
         self._real_modules: dict[str, Any] = {}
+        self._places: list[tuple[dict[Any, Any], Any]] = [*_VARIABLES]
+        self._zone = env.get("TZ")  # None stands for the real one
+        self.has_main_ended = False
+
+    def make_private(self, table: dict[Any, Any], key: Any, other: Any = _ABSENT) -> None:
+        """Exchange an entry of *table* around each step. *other* is the value that the next exchange puts there."""
+        if not any(space is table and name == key for space, name in self._places):
+            self._places.append((table, key))
+            self._others.append(other)
+
+    def call_privately(self, change: Callable[[], object], *tables: dict[Any, Any]) -> None:
+        """Call change(), and keep the entries that it sets in *tables* to this process."""
+        copies = [table.copy() for table in tables]
+        change()
+        for table, before in zip(tables, copies, strict=True):
+            for key, value in table.items():
+                if value is not before.get(key, _ABSENT):
+                    self.make_private(table, key, before.get(key, _ABSENT))
+
+    def reset_zone(self) -> None:
+        """Do what `time.tzset` does."""
+        self._zone = os.environ.get("TZ", ":/etc/localtime")
+        _set_zone(self._zone)
 
     @property
     def variables(self) -> tuple[Any, ...]:
         """Return `sys.argv` and the like, while the process is entered."""
         own = (space[name] for space, name in _VARIABLES[: -len(_HOOKS)])  # the hooks may hold a test runner's data
-        return *own, *self._added_builtins().items()
+        added = ((key, table.get(key)) for table, key in self._places[len(_VARIABLES) :])
+        return *own, *added, self._zone, self.has_main_ended, *self._added_builtins().items()
 
     def enter(self) -> None:
         """Make the interpreter look like this process."""
         REAL_MODULES.refresh()
         self._real_builtins = len(vars(builtins))
         vars(builtins).update(self._builtins)
+        if self._zone is not None:
+            _set_zone(self._zone)
         self._exchange()
         self._real_modules = {name: _put_module(name, module) for name, module in self.modules.items()}
 
@@ -87,6 +116,8 @@ class NodeProcess:
         for name, module in self._real_modules.items():
             self.modules[name] = _put_module(name, module)
         self._exchange()
+        if self._zone is not None:
+            _set_zone(os.environ.get("TZ"))
 
     @contextmanager
     def left(self) -> Iterator[None]:
@@ -107,8 +138,20 @@ class NodeProcess:
 
     def _exchange(self) -> None:
         others = self._others
-        for place, (space, name) in enumerate(_VARIABLES):
-            space[name], others[place] = others[place], space[name]
+        for place, (space, name) in enumerate(self._places):
+            space[name], others[place] = others[place], space.get(name, _ABSENT)
+            if space[name] is _ABSENT:
+                del space[name]
+
+
+def _set_zone(zone: str | None) -> None:
+    """Set the time zone of the C library."""
+    with outside():
+        if zone is None:
+            os.unsetenv("TZ")
+        else:
+            os.putenv("TZ", zone)
+        time.tzset()
 
 
 def _put_module(name: str, module: Any) -> Any:

@@ -18,9 +18,10 @@ from typing import Any, Final, NamedTuple
 from checker.errors import CannotCheckError
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.libraries import is_service_module
-from checker.objects.ground.redirects import outside
+from checker.objects.ground.redirects import RUNNING, outside
 from checker.objects.ground.sources import REAL_MODULES, SourceFile
 from checker.objects.runtimes.programs.hashing import ProcessHash
+from checker.objects.runtimes.programs.sharing import shared_changes
 from checker.objects.runtimes.threads.stacks import passes_on
 from checker.objects.runtimes.threads.usage import ThreadUsage
 from checker.objects.world.guard import GUARD
@@ -86,6 +87,7 @@ class ProjectFiles:
         if (name, path) not in self._sources:
             with outside(), GUARD.paused():
                 self._sources[name, path] = REAL_MODULES.read(name, path)
+                shared_changes(self._sources[name, path])  # parsing may warn, and the program must not see that
         return self._sources[name, path]
 
     def usage(self, sources: frozenset[SourceFile]) -> ThreadUsage:
@@ -204,6 +206,8 @@ class Importer:
         self._sources |= {source}
         self._step.usage = self._files.usage(self._sources)
         self._files.on_source(source)
+        for gap in shared_changes(source):
+            RUNNING.node._note_run_gap(gap)
         if source.may_call_hash and builtins.hash is REAL_HASH:  # a salt makes the state after each restart a new one
             builtins.hash = ProcessHash(self._process.hash_seed)
         for top in source.packages:  # an `import` statement takes what `sys.modules` has, and asks nobody

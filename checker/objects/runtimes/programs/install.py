@@ -4,11 +4,20 @@ from __future__ import annotations
 
 import asyncio
 import atexit
+import errno
 import fcntl
+import inspect
 import io
 import os
+import pkgutil
+import platform
 import signal
+import socket
 import sys
+import threading
+import uuid
+import zlib
+from collections.abc import Iterator
 from functools import cache, partial
 from typing import Any, Final
 
@@ -30,12 +39,14 @@ from checker.objects.runtimes.programs.streams import InputPipe, PipeTransport, 
 from checker.objects.runtimes.threads.loop import ThreadLoop
 from checker.objects.runtimes.threads.stacks import passes_on
 from checker.objects.world.boundary import LIBRARY_HOOKS
+from checker.objects.world.disk import fail, resolve
 from checker.objects.world.guard import refuse
 
 _NUMBERS: Final = {0: 0, 1: 1, 2: 2, "/dev/stdin": 0, "/dev/stdout": 1, "/dev/stderr": 2}
 _ONLY_STREAMS: Final = (
     "uses {}, which the simulated event loop lacks, except for a program's standard streams: replace it during the test"
 )
+_LOCAL_MAC_PREFIX: Final = 0x0242 << 32
 _PIPE_STATUS: Final = os.stat_result((0o10600, 0, 0, 1, 0, 0, 0, 0, 0, 0))
 
 
@@ -48,6 +59,11 @@ def install() -> None:
     _in_programs(atexit.unregister, _unregister)
     _in_programs(os._exit, RunningProgram.exit)
     _in_programs(signal.pause, lambda _program: need_scheduler().wait())
+    _in_programs(sys.modules["_signal"].signal, _set_signal_handler)
+    _in_programs(os.uname, _uname)
+    _in_programs(platform.uname, _platform_uname)
+    _in_programs(uuid.getnode, lambda _program: _LOCAL_MAC_PREFIX | zlib.crc32(socket.gethostname().encode()))
+    _in_programs(pkgutil.iter_modules, _iter_modules)
     for function, replacement in settings.replacements():
         _in_programs(function, replacement)
     _on_pipes(io.open, lambda pipe, mode="r", buffering=-1, *_given, **_named: open_pipe(pipe, mode, buffering))
@@ -62,12 +78,14 @@ def install() -> None:
     for name, method in (
         ("connect_read_pipe", _connect_pipe),
         ("connect_write_pipe", _connect_pipe),
+        ("add_signal_handler", _add_signal_handler),
         ("add_reader", _add_reader),
         ("remove_reader", _remove_reader),
     ):
         setattr(ThreadLoop, name, method)
     selector_loop: Any = asyncio.SelectorEventLoop
     selector_loop.__new__ = staticmethod(_new_loop)
+    LIBRARY_HOOKS.add("sqlite3.dbapi2", _install_sqlite)
     LIBRARY_HOOKS.add("urllib.request", _install_urllib)
     LIBRARY_HOOKS.add("werkzeug", _install_werkzeug)
     LIBRARY_HOOKS.add("importlib.metadata", _install_metadata)
@@ -129,6 +147,42 @@ def _unregister(program: RunningProgram, function: Function) -> None:
     program.exit_hooks = [hook for hook in program.exit_hooks if hook[0] != function]
 
 
+def _set_signal_handler(_program: RunningProgram, number: int, handler: object) -> int:
+    """Raise what `signal.signal` raises. No signal comes, so the handler is not kept."""
+    if threading.current_thread() is not threading.main_thread():
+        raise ValueError("signal only works in main thread of the main interpreter")
+    if not 0 < number < signal.NSIG:
+        raise ValueError("signal number out of range")
+    if not callable(handler) and handler not in (signal.SIG_IGN, signal.SIG_DFL):
+        raise TypeError("signal handler must be signal.SIG_IGN, signal.SIG_DFL, or a callable object")
+    if number in (signal.SIGKILL, signal.SIGSTOP):
+        fail(errno.EINVAL)
+    return signal.SIG_DFL
+
+
+def _uname(_program: RunningProgram) -> os.uname_result:
+    system, _, release, version, machine = original(os.uname)()
+    return os.uname_result((system, socket.gethostname(), release, version, machine))
+
+
+def _platform_uname(_program: RunningProgram) -> platform.uname_result:
+    result = platform.uname_result(*os.uname())
+    vars(result)["processor"] = ""  # it means unknown; Python would start a process to find out
+    return result
+
+
+def _iter_modules(_program: RunningProgram, path: Any = None, prefix: str = "") -> Iterator[pkgutil.ModuleInfo]:
+    """List modules on the real disk, where imports find them."""
+    folders = path if path is None or isinstance(path, str) else [resolve(folder or ".") for folder in path]
+    with outside():
+        return iter(list(original(pkgutil.iter_modules)(folders, prefix)))
+
+
+def _install_sqlite(module: Any) -> None:
+    for register in (module.register_adapter, module.register_converter):
+        _in_programs(register, settings.private_registry(register, module.adapters, module.converters))
+
+
 def _install_metadata(module: Any) -> None:
     """Let libraries look for their versions and plugins on the real disk."""
 
@@ -175,6 +229,20 @@ async def _connect_pipe(loop: ThreadLoop, protocol_factory: Any, pipe: Any) -> t
     transport = PipeTransport(loop, pipe, _pipe_of(pipe), protocol)
     await asyncio.sleep(0)
     return transport, protocol
+
+
+def _add_signal_handler(_loop: ThreadLoop, sig: int, callback: Function, *_given: Any) -> None:
+    """Raise in a program what asyncio raises."""
+    if RUNNING.node.memory.process is None:
+        return
+    if inspect.iscoroutine(callback) or inspect.iscoroutinefunction(callback):
+        raise TypeError("coroutines cannot be used with add_signal_handler()")
+    if threading.current_thread() is not threading.main_thread():
+        raise RuntimeError("set_wakeup_fd only works in main thread of the main interpreter")
+    try:
+        signal.signal(sig, signal.SIG_DFL)
+    except OSError:
+        raise RuntimeError(f"sig {sig:d} cannot be caught") from None
 
 
 def _add_reader(loop: ThreadLoop, fd: Any, callback: Function, *given: Any) -> None:

@@ -5,8 +5,10 @@ from __future__ import annotations
 import concurrent.futures.thread
 import inspect
 import logging
+import multiprocessing.context
 import os
 import sys
+import tempfile
 import traceback
 import types
 from collections.abc import Callable, Iterator
@@ -21,6 +23,7 @@ from checker.objects.runtimes.aio.stand_ins import STAND_INS
 from checker.objects.runtimes.programs.command import parse_command
 from checker.objects.runtimes.programs.finalizing import ProgramObjects, flush_files
 from checker.objects.runtimes.programs.importing import Importer, ProjectFiles
+from checker.objects.runtimes.programs.settings import check_environment
 from checker.objects.runtimes.programs.streams import InputPipe, OutputPipe, open_pipe
 from checker.objects.runtimes.threads.scheduler import Scheduler
 from checker.objects.runtimes.threads.stacks import frames_from, passes_on
@@ -45,6 +48,9 @@ class RunningProgram(NodeProcess):
     def __init__(self, files: ProjectFiles, scheduler: Scheduler, launch: ProgramLaunch, *, is_first: bool) -> None:
         command, folder = parse_command(launch.command), disk.resolve(".")
         env = {**dict(command.env), **launch.env}
+        check_environment(env)
+        if "HOSTNAME" in os.environ:
+            env.setdefault("HOSTNAME", str(scheduler.node.name))
         self._target, self._on_exit, self._scheduler, self._is_first = (
             command.target,
             launch.on_exit,
@@ -57,6 +63,10 @@ class RunningProgram(NodeProcess):
         self.pipes = InputPipe(scheduler), OutputPipe(scheduler, 1, launch.on_stdout), OutputPipe(scheduler, 2, None)
         streams = tuple(open_pipe(pipe, buffering=0 if env.get("PYTHONUNBUFFERED") else -1) for pipe in self.pipes)
         super().__init__([command.target, *command.arguments], [*first, *given, *files.real_path], env, streams)
+        self.make_private(vars(vars(multiprocessing.context)["_default_context"]), "_actual_context", None)
+        self.make_private(
+            vars(tempfile), "tempdir", None if env.keys() & {"TMPDIR", "TEMP", "TMP"} else tempfile.tempdir
+        )
         package = command.target.partition(".")[0] if command.is_module else ""
         self._importer = Importer(self, files, package, scheduler.step)
         self._main = self.modules["__main__"] = types.ModuleType("__main__")
@@ -174,6 +184,7 @@ class RunningProgram(NodeProcess):
             code, cause = self._code_of(end), end
         self._keep_last_locals(cause)
         self._flush_output()
+        self.has_main_ended = True
         if not self._has_only_daemons():
             self._scheduler.block(self._has_only_daemons, None)
         self._objects().finalize_locals([*map(locals_of, (*self._kept_frames, *_left_by(cause)))], self.exit_hooks)

@@ -5,13 +5,18 @@ from __future__ import annotations
 import csv
 import gc
 import logging
+import os
+import re
 import sys
-from collections.abc import Iterator
+import time
+from collections.abc import Iterator, Mapping
 from functools import partial
 from typing import Any, Final
 
+from checker.errors import CannotCheckError
 from checker.objects.ground.redirects import RUNNING, Function, original
 from checker.objects.memory.holders import Holder
+from checker.objects.world.process import NodeProcess
 
 _SETTERS_AND_GETTERS: Final[tuple[tuple[Function, Function], ...]] = (
     (sys.set_int_max_str_digits, sys.get_int_max_str_digits),
@@ -21,6 +26,18 @@ _SETTERS_AND_GETTERS: Final[tuple[tuple[Function, Function], ...]] = (
 )
 _LEAST_RECURSION_LIMIT: Final = 1_000  # Python's default; the simulator's own frames count too
 _RECURSION_GAP: Final = f"a recursion limit below {_LEAST_RECURSION_LIMIT:,} was not enforced"
+_READ_AT_START: Final = re.compile(r"(PYTHON|LC_|LD_|MALLOC_|OPENSSL_)\w+|LANG|TZDIR")
+_MODELLED_OR_HARMLESS: Final = re.compile("PYTHON(PATH|HASHSEED|UNBUFFERED|OPTIMIZE|DONTWRITEBYTECODE|FAULTHANDLER)")
+_VARIABLE_GAP: Final = "{} was only put into os.environ: for an effect on Python itself, set it for raftframe too"
+
+
+def check_environment(env: Mapping[str, str]) -> None:
+    """Refuse or report the variables that Python or the C library has read when the real process started."""
+    if "PYTHONOPTIMIZE" in env and (env["PYTHONOPTIMIZE"] or "0") != str(sys.flags.optimize):
+        raise CannotCheckError("PYTHONOPTIMIZE is not supported, like Python's option -O: remove it from the command")
+    for name, value in env.items():
+        if _READ_AT_START.fullmatch(name) and not _MODELLED_OR_HARMLESS.fullmatch(name) and os.getenv(name) != value:
+            RUNNING.node._note_run_gap(_VARIABLE_GAP.format(name))
 
 
 def replacements() -> Iterator[tuple[Function, Function]]:
@@ -31,6 +48,8 @@ def replacements() -> Iterator[tuple[Function, Function]]:
         sys.setrecursionlimit,
         partial(_set_recursion_limit, private_setter(sys.setrecursionlimit, sys.getrecursionlimit)),
     )
+    yield time.tzset, NodeProcess.reset_zone
+    yield logging.addLevelName, private_registry(logging.addLevelName, logging._levelToName, logging._nameToLevel)
     # The simulator alone decides when threads switch, and when garbage is collected.
     for function in (sys.setswitchinterval, gc.enable, gc.set_threshold, gc.set_debug):
         yield function, lambda _program, *_given: None
@@ -40,6 +59,15 @@ def private_setter(setter: Function, getter: Function) -> Function:
     """Return the replacement of *setter*, which makes the setting a variable of each node."""
     holder = Holder(lambda _module: (original(getter)(),), lambda _module, items: original(setter)(*items))
     return partial(_set, setter, holder)
+
+
+def private_registry(register: Function, *tables: dict[Any, Any]) -> Function:
+    """Return the replacement of *register*, whose entries in *tables* only the calling process sees."""
+
+    def call(process: NodeProcess, *given: Any, **named: Any) -> None:
+        process.call_privately(partial(original(register), *given, **named), *tables)
+
+    return call
 
 
 def _set(setter: Function, holder: Holder, _program: object, *given: Any, **named: Any) -> Any:

@@ -239,7 +239,10 @@ def _refuse_real(thread: Any) -> None:
 
 
 def _has_ended(scheduler: Scheduler, thread: Any) -> bool:
-    return thread is not threading.main_thread() and _running(scheduler, thread) is None
+    if thread is threading.main_thread():
+        process = scheduler.node.memory.process
+        return process is not None and process.has_main_ended
+    return _running(scheduler, thread) is None
 
 
 def _join(scheduler: Scheduler, thread: Any, timeout: float | None = None) -> None:
@@ -351,6 +354,8 @@ def _shut_down(scheduler: Scheduler, pool: Any, *given: Any, **named: Any) -> No
 
 def _submit(scheduler: Scheduler, pool: Any, /, *given: Any, **named: Any) -> Future[Any]:
     scheduler.node.need_threads()
+    if _has_ended(scheduler, threading.main_thread()):
+        raise RuntimeError("cannot schedule new futures after interpreter shutdown")
     _adopt(scheduler, pool)
     is_usable = scheduler.step.is_open and not (pool._shutdown or pool._broken)
     if is_usable and pool._threads and _has_ended(scheduler, pool._threads[0]):
