@@ -194,6 +194,7 @@ class Sampler:
         system = hook(system, "system", system)  # the user's, if an adapter wraps it
         if isinstance(system, SupportsWarnings) and isinstance(system, SupportsGaps):
             own.not_explored = (system.not_explored() or "").splitlines()
+        own.not_explored += self._triage.warnings()
         return self._own + evolve(own, pending_failures=self._triage.waiting)
 
     def close(self) -> None:

@@ -118,6 +118,7 @@ class Triage:
         self.sampled_moves = self._shrinking_moves = self.false_alarms = 0
         self._has_crash = False  # an exception that happens again in a replay
         self.notices: dict[Signature, str] = {}
+        self._dropped: set[str] = set()  # the properties whose violations on live nodes were not confirmed
         self.is_done = False  # a finding has ended the search
 
     def findings(self) -> Iterator[Finding]:
@@ -170,6 +171,16 @@ class Triage:
         for symptom, bucket in list(self._buckets.items()):
             if not bucket.findings and self._is_user_property(symptom.name):
                 del self._buckets[symptom]
+                self._dropped.add(symptom.name)
+
+    def warnings(self) -> list[str]:
+        """Return a warning for each property whose violation was dropped, and not found again."""
+        return [
+            f"{name} was violated in a random run, but no replay confirmed it: either the nodes share state, as in a "
+            "library's global variable, or the property keeps a part of a node that changes later"
+            for name in sorted(self._dropped - {symptom.name for symptom in self._buckets})
+            if not self._is_goal(name)
+        ]
 
     # Shrinking
 
