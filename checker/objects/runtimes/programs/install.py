@@ -17,7 +17,6 @@ import sys
 import threading
 import uuid
 import zlib
-from collections.abc import Iterator
 from functools import cache, partial
 from typing import Any, Final
 
@@ -63,7 +62,8 @@ def install() -> None:
     _in_programs(os.uname, _uname)
     _in_programs(platform.uname, _platform_uname)
     _in_programs(uuid.getnode, lambda _program: _LOCAL_MAC_PREFIX | zlib.crc32(socket.gethostname().encode()))
-    _in_programs(pkgutil.iter_modules, _iter_modules)
+    _in_programs(pkgutil.get_importer, _get_importer)
+    _in_programs(vars(pkgutil)["iter_importer_modules"], _list_modules)
     for function, replacement in settings.replacements():
         _in_programs(function, replacement)
     _on_pipes(io.open, lambda pipe, mode="r", buffering=-1, *_given, **_named: open_pipe(pipe, mode, buffering))
@@ -171,11 +171,16 @@ def _platform_uname(_program: RunningProgram) -> platform.uname_result:
     return result
 
 
-def _iter_modules(_program: RunningProgram, path: Any = None, prefix: str = "") -> Iterator[pkgutil.ModuleInfo]:
-    """List modules on the real disk, where imports find them."""
-    folders = path if path is None or isinstance(path, str) else [resolve(folder or ".") for folder in path]
+def _get_importer(_program: RunningProgram, path_item: str) -> Any:
+    folder = resolve(path_item or ".")
     with outside():
-        return iter(list(original(pkgutil.iter_modules)(folders, prefix)))
+        return original(pkgutil.get_importer)(folder)
+
+
+def _list_modules(_program: RunningProgram, *given: Any) -> list[Any]:
+    """List modules on the real disk, where imports find them."""
+    with outside():
+        return list(original(vars(pkgutil)["iter_importer_modules"])(*given))
 
 
 def _install_sqlite(module: Any) -> None:
