@@ -114,16 +114,16 @@ def test_variables_without_their_effect_are_reported():
 
 
 def test_changes_to_the_shared_standard_library_are_reported():
-    write(f"""import codecs, http.client, json as j, mimetypes, os, sqlite3, sys, queue
+    write(f"""import builtins, codecs, http.client, json as j, mimetypes, os, sqlite3, sys, queue
 from locale import setlocale as pick
 def shared():
     codecs.register(print); pick(0, ""); j.JSONEncoder.default = str; http.client.responses[1] = ""
-    mimetypes.types_map.update(a="b")
+    mimetypes.types_map.update(a="b"); builtins.open = None
 def private(queue):
     os.environ["A"] = sys.argv[0] = j.dumps(1); sys.path.append("a"); sqlite3.register_adapter(list, str)
-    queue.append(1){WAIT}""")
+    queue.append(1); builtins.OWN = 1{WAIT}""")
 
     assert warned_names("main.py", "standard library") == {
         *("codecs.register", "locale.setlocale", "json.JSONEncoder.default"),
-        *("http.client.responses", "mimetypes.types_map.update"),
+        *("http.client.responses", "mimetypes.types_map.update", "builtins.open"),
     }

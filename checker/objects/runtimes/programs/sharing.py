@@ -6,6 +6,7 @@ It reads the source. A comparison of the library's variables would miss those in
 from __future__ import annotations
 
 import ast
+import builtins
 import re
 import sys
 from collections.abc import Iterator
@@ -18,7 +19,7 @@ from checker.objects.ground.sources import SourceFile
 _SETTER: Final = re.compile(r"(set|register|unregister|install|add_|addaudit)\w*|add|append|extend|insert|update|clear")
 _PRIVATE_OR_HARMLESS: Final = re.compile(
     r"""(atexit|bisect|faulthandler|gc|operator|os|random|signal)\.(set|register|unregister|add|environ).*
-    | asyncio\.set_event_loop | builtins\.(print|hash) | decimal\.setcontext | multiprocessing\.set_start_method
+    | asyncio\.set_event_loop | decimal\.setcontext | multiprocessing\.set_start_method
     | logging\.(root\.setLevel|setLoggerClass|setLogRecordFactory) | pdb\.set_trace | socket\.setdefaulttimeout
     | sqlite3\.register_.* | sys\.(argv|path|std(in|out|err))\b.* | tempfile\.tempdir | urllib\.request\.install_opener
     | sys\.(setrecursionlimit|setswitchinterval|set_int_max_str_digits|unraisablehook|dont_write_bytecode)
@@ -26,6 +27,7 @@ _PRIVATE_OR_HARMLESS: Final = re.compile(
     """,
     re.VERBOSE,
 )
+_SHARED_BUILTINS: Final = frozenset(vars(builtins)) - {"print", "hash", "_"}
 _SHARED_GAP: Final = (
     "{} ({}:{}) can change the standard library, which all nodes and restarts shared: that is safe only if every "
     "process makes the same change at its start"
@@ -51,10 +53,15 @@ def shared_changes(source: SourceFile) -> list[str]:
             if _SETTER.fullmatch(name.rpartition(".")[2]):
                 lines.setdefault(name, node.lineno)
     return [
-        _SHARED_GAP.format(name, PurePath(source.path).name, line)
-        for name, line in lines.items()
-        if name.partition(".")[0] in sys.stdlib_module_names and not _PRIVATE_OR_HARMLESS.fullmatch(name)
+        _SHARED_GAP.format(name, PurePath(source.path).name, line) for name, line in lines.items() if _is_shared(name)
     ]
+
+
+def _is_shared(name: str) -> bool:
+    package, _, rest = name.partition(".")
+    if package == "builtins":
+        return rest in _SHARED_BUILTINS
+    return package in sys.stdlib_module_names and not _PRIVATE_OR_HARMLESS.fullmatch(name)
 
 
 def _imports(nodes: list[ast.AST]) -> Iterator[tuple[str, str]]:
