@@ -55,11 +55,16 @@ def test_an_event_named_timeout_is_repeated_while_it_changes_the_server(first, n
 COUNTING_PROGRAM = """
 import json, sys
 events = [{"name": "timeout"}, {"name": "heartbeat"}, {"name": "command", "numbered": True}]
-print(json.dumps({"nodes": ["s1"], "partial": True, "events": events}), flush=True)
-for line in sys.stdin:
-    count = len(json.loads(line)["events"]) - 1
+counts = {}
+def answer(request):
+    if "event" not in request:
+        return {}
+    count = counts[request["id"]] = 0 if request["event"]["name"] == "start" else counts[request["id"]] + 1
     state = {"role": "candidate" if count >= 300 else "follower", "term": count // 300, "commit": 0, "log": []}
-    print(json.dumps({"state": {**state, "count": count if sys.argv[1] == "shown" else 0}}), flush=True)
+    return {"state": {**state, "count": count if sys.argv[1] == "shown" else 0}}
+print(json.dumps({"version": 2, "nodes": ["s1"], "partial": True, "events": events}), flush=True)
+for line in sys.stdin:
+    print(json.dumps([*map(answer, json.loads(line))]), flush=True)
 """
 
 
