@@ -2,11 +2,11 @@
 
 from typing import Any
 
-from checker import RaftAdapter
+from checker import ObjectSystem, RaftAdapter
 from examples.pysyncobj.store import EVENTS, Store, cluster, compact, text_of
 
 ROLES = ("follower", "candidate", "leader")
-MORE_EVENTS = {"compact": compact, "elapse": lambda s: s.wait(2)}
+OPT_OUT = ("power_failures", "disk_faults")
 SETTINGS = {"journalFile": "journal", "fullDumpFile": "dump", "appendEntriesBatchSizeBytes": 30}
 
 
@@ -31,12 +31,10 @@ def message(m: dict[str, Any]) -> dict[str, Any]:
     return fields | {"type": "InstallSnapshot"} if "serialized" in m else fields
 
 
+def system(names: tuple[str, ...]) -> ObjectSystem:
+    return cluster(names, EVENTS | {"compact": compact, "elapse": lambda s: s.wait(2)}, ignore=(), **SETTINGS)
+
+
 raft = RaftAdapter(
-    lambda names: cluster(names, EVENTS | MORE_EVENTS, ignore=(), **SETTINGS),
-    server=server,
-    message=message,
-    features=["snapshots"],
-    edition="0.6",
-    opt_out=["power_failures", "disk_faults"],
-    network="tcp",
+    system, server=server, message=message, features=["snapshots"], edition="0.6", opt_out=OPT_OUT, network="tcp"
 )
