@@ -47,7 +47,7 @@ pytestmark = pytest.mark.extended
 
 RELAY = Path(__file__).with_name("relay.py.template").read_text()
 TEMPLATES = Path(scenarios.__file__).parent / "templates" / "raft"
-SAMPLED = ("--runs=400", "--workers=1")
+SAMPLED = ("--runs=2000", "--workers=1")  # the search ends at the bug, for which some seeds need over 500
 _numbers = itertools.count()
 
 
