@@ -86,12 +86,29 @@ def _unframed(data: bytes) -> list[Any]:
     return []
 
 
+class _Pickled:
+    """Holds the attributes of an object whose class exists only within a program."""
+
+    def __new__(cls, *arguments: Any) -> Any:
+        if arguments:  # the value of a member of an enumeration, or the items of a named tuple
+            return arguments[0] if len(arguments) == 1 else arguments
+        return super().__new__(cls)
+
+
+class _Unpickler(pickle.Unpickler):
+    def find_class(self, module: str, name: str) -> Any:
+        try:
+            return super().find_class(module, name)
+        except (AttributeError, ImportError):  # each node has its own modules, `__main__` among them
+            return type(name.rpartition(".")[2], (_Pickled,), {})
+
+
 def _pickles(data: bytes) -> list[Any]:
     """Load what a server under test has pickled. Its peer is about to do the same."""
     values, stream = [], BytesIO(data)
     while (start := _PICKLE_START.search(data, stream.tell(), stream.tell() + _MOST_HEADER_BYTES)) is not None:
         stream.seek(start.start())
-        values.append(pickle.load(stream))
+        values.append(_Unpickler(stream).load())
     return values
 
 

@@ -10,7 +10,7 @@ import inspect
 import keyword
 import linecache
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator
 from enum import Enum
 from http.server import BaseHTTPRequestHandler
 from types import FunctionType
@@ -62,6 +62,7 @@ _OTHER_WORDS: Final = re.compile(
     "peers?|partition|status|response|reply|connection|truncate|commit|committed|print|dump|follower|servicer|index|"
     "encode|decode|parse|serialize"
 )
+_LEADER_CHECK: Final = re.compile(r"\b(if|assert) .*leader", re.IGNORECASE)
 _SHAPES: Final = ("text", "dict", "lower", "bytes")  # of a command whose type is unknown
 _KEY: Final = re.compile(r"""(?:\.get\(|[\w)]\[)["'](\w+)["']""")
 _COMMAND_KEY: Final = re.compile(r"""(?:command|cmd|op|operation)["']?\]?(?:\.get\(|\[)["'](\w+)["']""")
@@ -120,13 +121,16 @@ def _ranked_calls(server: Any, sources: _SourceFiles) -> list[str]:
     return [*dict.fromkeys(call for _, call in sorted(ranked, key=lambda pair: pair[0]))][:_MOST_CALLS]
 
 
-def _rank(name: str) -> int | None:
-    """Return how unlikely it is that a client writes through *name*, or None if that has another purpose."""
+def _rank(name: str, source: str = "") -> int | None:
+    """Return how unlikely it is that a client writes through *name*, or None if that has another purpose.
+
+    A function with an unknown name comes last, if its *source* checks for a leader.
+    """
     words = [word.lower() for word in re.findall("[A-Z]+(?![a-z])|[A-Z]?[a-z]+", name)]
     if any(map(_OTHER_WORDS.fullmatch, words)) or "appendentries" in plain_name(name):
         return None
     ranks = (rank for rank, pattern in enumerate(_RANKS) if any(re.fullmatch(f"({pattern})s?", w) for w in words))
-    rank = next(ranks, None)
+    rank = next(ranks, 2 * len(_RANKS) if _LEADER_CHECK.search(source) else None)
     return rank + len(_RANKS) if rank is not None and name.startswith("_") else rank
 
 
@@ -160,7 +164,7 @@ class _CallFinder:
         self.shape = shape
         for path, function in self.functions.items():
             owner, _, name = path.rpartition(".")
-            if (rank := _rank(name)) is not None and (arguments := self._arguments(function)):
+            if (rank := _rank(name, self.source_of(function))) is not None and (arguments := self._arguments(function)):
                 is_storage = re.search("log|stor|wal|db|machine|cache|engine", owner.rpartition(".")[2].lower())
                 yield rank + len(_RANKS) if is_storage else rank, f"{path}({arguments})"
         for name, call in (*self._routes(), *self._handlers()):
@@ -235,6 +239,10 @@ class _CallFinder:
     def _value(self, name: str, siblings: Iterable[str], annotation: Any, depth: int) -> str:
         """Return the Python for the parameter, field or key *name*."""
         name, kind = plain_name(name), annotation.__name__ if isinstance(annotation, type) else str(annotation)
+        if item := re.fullmatch(r"[\w.]*(?:list|List|Sequence|Iterable)\[(.*)\]", kind):
+            return f"[{self._value(name, siblings, item[1], depth)}]"
+        if "Literal[" in kind and (choices := re.findall(r"""["'](\w+)["']""", kind)):
+            return literal(_write_among(choices))
         if depth <= _DEEPEST and (made := self._object(kind, depth)):
             return made
         if kind in ("int", "float", "bool"):
@@ -304,5 +312,5 @@ class _CallFinder:
         return ", ".join(f"{name}={value}" for name, value in given.items() if not keyword.iskeyword(name))
 
 
-def _write_among(members: Mapping[str, Any]) -> str:
+def _write_among(members: Iterable[str]) -> str:
     return min(members, key=lambda name: not re.search("set|put|write", name.lower()))

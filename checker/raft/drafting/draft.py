@@ -62,7 +62,7 @@ from checker.raft.drafting.guesses import (
 from checker.raft.drafting.hints import unused_hints
 from checker.raft.drafting.messages import sample_of
 from checker.raft.drafting.source import AdapterSource
-from checker.raft.drafting.validating import validate
+from checker.raft.drafting.validating import DOUBTFUL_COMMAND, validate
 from checker.raft.drafting.values import Values, hinted_path, literal, values_of
 from checker.raft.drafting.watching import UnknownServers
 from checker.raft.view import APPEND, REQUEST_VOTE
@@ -136,6 +136,8 @@ def draft_adapter(
         problem = validate(source) or try_suite()
         for warning in source.limits() + ([_EARLY_COMMIT] if watcher.commits_alone else []):
             progress(f"warning: {warning}")
+    if source.doubts_command:
+        progress(f"warning: {DOUBTFUL_COMMAND}")
     return Draft(source.text(), problem and f"{problem}\n{source.guesses()}")
 
 
@@ -358,14 +360,19 @@ class _Watcher:
         cluster.gives_up = lambda: time.process_time() > end_s and self._is_blind(cluster)
 
         def leads() -> bool:
-            return APPEND in source.messages.known(cluster.contents) or guess_role(cluster.history).code is not None
+            if APPEND in source.messages.known(cluster.contents) or guess_role(cluster.history).code:
+                return True
+            new = {path: value for path, value in cluster.history[-1].items() if path not in start[0]}
+            return any(plain_name(role) == "leader" for (role,) in roles_in([new]).values())
 
         try:
             if self._run_until(cluster, self.timeout, leads, _MOST_ROUNDS):
                 self._run_until(cluster, self.heartbeat, bool, max(_FEW_ROUNDS, source.size))
             elif not (cluster.contents and self._is_blind(cluster)):  # otherwise the draft asks for hints
                 sent = f"the last message was {sample_of(cluster.contents[-1])}" if cluster.contents else _SILENT
-                raise UsageError(f"s1 was not elected by the event {self.timeout!r}; {sent}")
+                is_certain = not cluster.contents or roles_in(cluster.history[-1:])
+                result = "was not elected by" if is_certain else "showed no known role and no AppendEntries after"
+                raise UsageError(f"s1 {result} the event {self.timeout!r}; {sent}")
         except UsageError:
             self._guess_fields(cluster, start, cluster.everybody())
             source.messages.keep_samples(cluster.contents)
@@ -394,25 +401,35 @@ class _Watcher:
         return cluster.run_until(kind, holds, rounds, polls=self.timeout == self.heartbeat)
 
     def _try_commands(self, elected: UnknownServers, calls: Mapping[str, Guess]) -> UnknownServers:
-        """Choose the first of *calls* whose commands reach a follower's log, and return the cluster after it."""
+        """Choose one of *calls* whose commands reach a follower's log, and return the cluster after it.
+
+        The first one that a follower refuses wins. Any other may be an internal part of the client call.
+        """
         before, raised, end_s = elected.everybody(), "", time.process_time() + CALLS_CPU_S
+        chosen, log = elected, ""
         for kind, guess in calls.items():
             call, cluster = str(guess.code).partition(": ")[2], elected.fork()
             if time.process_time() > end_s:
                 raised += f"; there was no time for {call} and less likely calls"
                 break
+            if log and _missing_guard(elected, kind, log):
+                continue
             self.progress(f"trying {call}")
             try:
                 self._commit(cluster, kind)
             except UsageError as error:  # a wrong call may raise
+                self.progress(f"  dropped: {str(error).splitlines()[0]}")
                 if isinstance(error, CannotCheckError) or grown_lists(before[0], cluster.history[-1], 1):
                     raised = raised or f"; after {call}, {str(error).splitlines()[0]}"
                 continue
             if has_replicated(before, cluster.everybody()):
-                self.source.handlers["command"], self.command = guess, kind
-                return cluster
-        self.source.handlers["command"] = Guess(None, _NO_COMMAND + raised)
-        return elected
+                self.source.handlers["command"], self.command, chosen = guess, kind, cluster
+                log = grown_lists(before[0], cluster.history[-1], 2)[0]
+                self.source.doubts_command = bool(_missing_guard(cluster, kind, log))
+                if not self.source.doubts_command:
+                    break
+        self.source.handlers.setdefault("command", Guess(None, _NO_COMMAND + raised))
+        return chosen
 
     def _commit(self, cluster: UnknownServers, kind: str) -> None:
         """Give two commands to the leader. Give up early on a guessed call that appends nothing."""
@@ -475,12 +492,8 @@ class _Watcher:
 
     def _guess_habits(self, cluster: UnknownServers, log: str) -> None:
         source, habits = self.source, {}
-        try:
-            if cluster.values_after(1, Local(self.command, 2)).get(log) != cluster.everybody()[1].get(log):
-                habits["unguarded_commands"] = "a follower appended a command"
-        except UsageError as error:
-            if not (isinstance(error.__cause__, Exception) and is_refusal(error.__cause__)):
-                habits["unguarded_commands"] = f"on a command, the follower {str(error).splitlines()[0]}"
+        if reason := _missing_guard(cluster, self.command, log):
+            habits["unguarded_commands"] = reason
         for size in (2, LARGEST_CLUSTER):
             if not source.size_reason and not self._starts(size):
                 source.size_reason = f"a cluster of {size} does not start"
@@ -509,6 +522,17 @@ class _Watcher:
                 return
             if cluster.read(-1, _synced_data) <= system.read(system.initial(system.actors[-1]), _synced_data):
                 self.source.options["events"] = Guess('{"restart": None}', "a restart lost the term and the log")
+
+
+def _missing_guard(cluster: UnknownServers, kind: str, log: str) -> str:
+    """Return what a follower does instead of refusing the command *kind*, or nothing."""
+    try:
+        if cluster.values_after(1, Local(kind, 2)).get(log) != cluster.everybody()[1].get(log):
+            return "a follower appended a command"
+    except UsageError as error:
+        if not (isinstance(error.__cause__, Exception) and is_refusal(error.__cause__)):
+            return f"on a command, the follower {str(error).splitlines()[0]}"
+    return ""
 
 
 def _synced_data(_server: Any) -> set[bytes]:

@@ -13,6 +13,7 @@ from checker.raft.adapter.spellings import plain_name
 from checker.raft.drafting.values import Entries, Named, Values, hinted_path, literal
 
 _ROLES: Final = ("follower", "candidate", "leader")
+_POSITION: Final = re.compile("index|idx|commit|applied|len|size")
 _BOOKKEEPING: Final = re.compile("index|idx|time|commit|applied|ack|future|callback")  # parts of an entry
 
 
@@ -176,6 +177,8 @@ def guess_role(history: Sequence[Values]) -> Guess:
 
 def _guess_term(seen: Observation) -> Guess:
     for path in _by_name(seen.elected[0], "currentterm", "term", "epoch"):
+        if _POSITION.search(_last_name(path)) and "term" not in _last_name(path):  # a no-op raises these too
+            continue
         first, last = seen.start[0].get(path), seen.elected[0][path]
         is_shared = any(one.get(path) == last for one in seen.elected[1:])
         if type(first) is int and type(last) is int and last > first and is_shared:
@@ -195,7 +198,7 @@ def _guess_vote(seen: Observation, *, has_fixed_size: bool) -> Guess:
             if code != path or nobody not in (None, ""):
                 code = f"None if {path} in {literal(tuple(dict.fromkeys((None, nobody, '', -1))))} else {code}"
             return Guess(code, f"it was {literal(vote)} after the election of s1")
-    return Guess("None", "no attribute showed the vote, so the rules about votes check less")
+    return Guess("None", "no vote was recognised, so some rules are off; the hint server(s) can add it")
 
 
 def _identifiers(seen: Observation, first: object) -> list[str]:

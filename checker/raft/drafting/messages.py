@@ -33,6 +33,7 @@ _LOOSE_SPELLINGS: Final = {  # a pattern for the name of a field that is not rea
         "commit": ("commit", "leader_commit"),
     },
 }
+_LENGTHS: Final = {REQUEST_VOTE: ("loglen", "last_log_index"), APPEND: ("pre.*len", "prev_log_index")}
 _MOST_SAMPLES: Final = 4
 
 
@@ -96,6 +97,7 @@ class MessageDraft:
         """Guess the meaning of names that `message_fields` does not know."""
         if self.hint is not None:
             return
+        self._guess_term(contents)
         request = None
         for content in contents:
             fields = self._fields(content) or {}
@@ -111,6 +113,27 @@ class MessageDraft:
                     if fields.get(name) is None and len(similar) == 1:
                         self._aliases.setdefault(similar[0], usual)
             request = kind if kind in (REQUEST_VOTE, APPEND) else request
+
+    def _guess_term(self, contents: Sequence[Any]) -> None:
+        """Find the name of the term in the first message about a vote."""
+        for content in contents:
+            fields = self._fields(content)
+            for names, values in own_fields(content, self.decode):
+                if "vote" in " ".join(names).lower():
+                    terms = [own for own in values if "term" in own and not re.search("last|pre|log", own)]
+                    if fields is None and len(terms) == 1 and type(values[terms[0]]) is int:
+                        self._aliases.setdefault(terms[0], "term")
+                    return
+
+    def _guess_lengths(self, contents: Sequence[Any]) -> None:
+        """Read a length as a one-based index, if it begins as 0. Otherwise it may count a placeholder."""
+        unseen = dict(_LENGTHS)
+        for content in contents:
+            if (fields := self._fields(content)) and fields["type"] in unseen:
+                pattern, usual = unseen.pop(fields["type"])
+                for own, value in own_fields(content, self.decode)[-1][1].items():
+                    if fields["index"] is None and re.search(pattern, own) and value == 0:
+                        self._aliases.setdefault(own, usual)
 
     def _guess_grant(self, flag: str, *, is_true: bool) -> None:
         if is_true:  # the first answer in a run without faults is a yes
@@ -137,6 +160,8 @@ class MessageDraft:
 
         *later_request* returns the fields of a RequestVote from a server that has the whole log, or None.
         """
+        if self.hint is None and server.first_index == 1:
+            self._guess_lengths(contents)
         known = self.known(contents)
         self.keep_samples(contents)
         if lacking := [kind for kind in _WANTED if kind not in known]:

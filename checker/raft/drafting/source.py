@@ -33,6 +33,7 @@ class AdapterSource:
     name: the function that starts a server, or makes a cluster. `start_lines` define it for a command line.
     handlers: the events, and `on_message`.
     size: the number of servers. If `size_reason` is not empty, no other number works.
+    doubts_command: the client call is a guess, and a follower does not refuse it.
     """
 
     namespace: dict[str, Any]
@@ -40,6 +41,7 @@ class AdapterSource:
     start_lines: list[str] = field(factory=list)
     size: int = 3
     size_reason: str = ""
+    doubts_command: bool = False
     files: list[str] = field(factory=list)
     handlers: dict[str, Guess] = field(factory=dict)
     fields: dict[str, Guess] = field(factory=dict)
@@ -180,9 +182,10 @@ class AdapterSource:
         return "\n".join(["", "", f"from checker import {', '.join(used)}", "", "", *lines])
 
     def limits(self) -> list[str]:
-        """Return a warning for each guess that makes the suite skip scenarios or faults."""
+        """Return a warning for each guess that makes the suite skip scenarios, faults or rules."""
         names = [name for name in ("habits", "events", "opt_out") if name not in self.hinted_options]
         guesses = {name: self.options[name] for name in names if name in self.options}
+        guesses |= {name: guess for name, guess in self.fields.items() if guess.code == "None"}
         return [f"the guess {name}={guess.code} tests less: {guess.reason}" for name, guess in guesses.items()]
 
     def guesses(self) -> str:

@@ -12,6 +12,9 @@ from checker.raft.drafting.source import AdapterSource
 from checker.raft.drafting.values import literal
 from checker.raft.view import APPEND, APPENDED
 
+DOUBTFUL_COMMAND: Final = (
+    "the guessed command may be internal, since a follower does not refuse it: write the hint command(s, number)"
+)
 _REFUTED_FIELDS: Final = {  # by a part of the error of validation
     f"of an {APPENDED} is the last index": (APPENDED, "index", "its index is not the match index"),
     "`index` plus `entries`": (APPEND, "index", "its index is not that of the entry before the new ones"),
@@ -35,6 +38,8 @@ def validate(source: AdapterSource) -> str:
         problem = _problem_of(source)
         if "in a restart" in problem:
             del source.options["opt_out"]
+    if problem and source.doubts_command:
+        return f"{DOUBTFUL_COMMAND}. With that guess:\n{problem}"
     if "trial=False" in problem:
         hint = "if all guesses are right, the Raft has a bug: write the hint adapter_options = dict(trial=False)"
         source.options["trial"] = Guess(None, hint)

@@ -137,12 +137,16 @@ def _children(thing: Any) -> Iterator[tuple[str, Any]]:
         yield from ((f"{step}[0]", value[0]) for step, value in lists.items() if is_users(value[0]))
     kinds = [kind for kind in type(thing).__mro__ if is_users_module(kind.__module__)]
     for name, member in [pair for kind in kinds for pair in vars(kind).items()]:
-        is_value = isinstance(member, property | list | dict) or is_atom(member)
+        is_value = isinstance(member, property | list | dict) or is_atom(member) or _is_default_object(member)
         if is_value and not name.startswith("__") and f".{name}" not in parts:
             try:
                 yield f".{name}", getattr(thing, name)
             except Exception:  # a property may have no value in this role
                 continue
+
+
+def _is_default_object(member: Any) -> bool:
+    return is_users(member) and not hasattr(type(member), "__get__")  # a descriptor may change its object
 
 
 def _parts(thing: Any) -> Iterator[tuple[str, Any]]:

@@ -331,3 +331,82 @@ def test_an_alias_may_name_a_result_that_is_a_word():
     replies = [{"type": "append_reply", "term": 1, "RESULT": word} for word in ("OK", "FALSE")]
 
     assert [message_fields(reply, aliases={"RESULT": "grant"})["grant"] for reply in replies] == [True, False]
+
+
+INTERNAL = """
+class Internal(Server):
+    propose = None
+    def append(self, command):
+        self.log.append([self.term, command])
+        self.save()
+"""
+ANNOUNCE = """    def announce(self, text):
+        if self.role == "leader": self.append(text)
+"""
+
+
+@pytest.mark.extended
+def test_a_call_that_a_follower_refuses_is_preferred_whatever_its_name(draft):
+    code, output, errors = draft("Internal", INTERNAL + ANNOUNCE)
+
+    assert code == 0 and "s.announce(" in output and "unguarded_commands" not in output, errors
+
+
+@pytest.mark.extended
+def test_a_call_that_may_be_internal_is_doubted_before_the_raft(draft):
+    more = "    def submit(self, command): raise KeyError('session')\n    def advance_commit(self): pass\n"
+
+    code, _, errors = draft("Internal", INTERNAL + more)
+
+    assert code == 1 and "KeyError: 'session'" in errors and "may be internal" in errors, errors
+    assert "the Raft has a bug" not in errors
+
+
+def test_an_index_that_rises_in_the_election_is_no_term():
+    start, elected = (values_of({"commitIndex": n, "last_applied": n, "log_length": n}) for n in (0, 1))
+
+    guess = guess_server(Observation([start] * 2, [elected] * 2, [elected] * 2, [start, elected], []))
+
+    assert guess.fields["term"].code is None
+
+
+class Follower:
+    term = 0
+
+
+class SharesItsRole:
+    role = Follower()
+
+
+def test_an_object_may_be_a_default_of_its_class():
+    assert {*values_of(SharesItsRole())} == {"type(s.role)", "s.role.term"}
+
+
+LATE_ROLE = """
+class Late(Positional):
+    def __init__(self, *given):
+        super().__init__(*given)
+        del self.role
+    def __getattr__(self, name):
+        return "follower" if name == "role" else object.__getattribute__(self, name)
+"""
+
+
+@pytest.mark.extended
+def test_a_leader_is_not_called_unelected(draft):
+    code, _, errors = draft("Late", LATE_ROLE)
+
+    assert code == 1 and "fill in role" in errors, errors
+
+
+@pytest.mark.extended
+def test_an_unread_vote_gets_a_warning(draft):
+    assert "the guess vote=None tests less" in draft("unused", NO_VOTE, "no_vote")[2]
+
+
+NO_VOTE = """
+class NoVote(Server):
+    def __setattr__(self, name, value): vars(self)["choice" if name == "vote" else name] = value
+    def __getattr__(self, name): return object.__getattribute__(self, "choice" if name == "vote" else name)
+def no_vote(name, names, node): return NoVote(name, names, node.send)
+"""

@@ -1,8 +1,10 @@
 """`raftframe draft` starts from a command line, and finds the server and its client call."""
 
 import inspect
+import pickle
+import sys
 from pathlib import Path
-from types import SimpleNamespace
+from types import ModuleType, SimpleNamespace
 
 import pytest
 
@@ -13,6 +15,7 @@ from checker.model.system import Local, as_steps
 from checker.raft.drafting import draft
 from checker.raft.drafting.command_lines import start_function
 from checker.raft.drafting.commands import HELPERS, command_calls
+from checker.raft.drafting.guesses import ServerGuess
 from checker.raft.drafting.messages import MessageDraft
 from checker.raft.drafting.values import values_of
 from examples.small_raft import Server
@@ -171,6 +174,14 @@ PROGRAMS = {
         """    def propose(self, command: "Command"): self.log.append(command.value)
 class Command:
     def __init__(self, key: str, value: int): self.value = value + 0
+store = Store()
+store.run()""",
+        "s.store.log",
+    ),
+    "typed list": (
+        """    def propose(self, writes: "list[Write]"): self.log += [w.value for w in writes if w.op == "PUT"]
+class Write:
+    def __init__(self, op: "Literal['GET', 'PUT']", value: int): self.op, self.value = op, value
 store = Store()
 store.run()""",
         "s.store.log",
@@ -336,3 +347,48 @@ def test_draft_gives_up_within_a_start_that_never_ends(call, monkeypatch):
     code, _, errors = call("draft", "node.py {count}")
 
     assert code == 2 and "shown no role" in errors and "servers: 3" in errors, errors
+
+
+def test_pickled_classes_of_a_program_are_read(monkeypatch):
+    text = """import enum
+class Kind(enum.Enum): APPEND = "append"
+class Entry: __slots__ = ["term"]
+class Packet: pass
+packet, entry = Packet(), Entry()
+packet.kind, packet.term, packet.entries, entry.term = Kind.APPEND, 3, [entry], 2"""
+    with monkeypatch.context() as patch:
+        patch.setitem(sys.modules, "__main__", program := ModuleType("__main__"))
+        exec(text, vars(program))
+        data = pickle.dumps(program.packet)
+
+    fields = message_fields(data)
+
+    assert (fields["type"], fields["term"], fields["entries"]) == ("AppendEntries", 3, [2])
+
+
+def test_the_term_of_a_message_may_have_another_name():
+    contents, messages = [{"type": "voteRequest", "electionTerm": 2, "lastLogTerm": 1}], MessageDraft(None, None, {})
+
+    messages.guess_aliases(contents)
+
+    assert messages.known(contents)["RequestVote"]["term"] == 2
+
+
+@pytest.mark.parametrize(("first_index", "length", "index"), [(1, 0, 0), (1, 1, None), (0, 0, None)])
+def test_a_length_is_an_index_only_in_a_one_based_log_without_a_placeholder(first_index, length, index):
+    contents = [{"type": "vote", "term": 1, "log_length": length}, {"type": "append", "term": 1, "prefix_len": length}]
+    messages = MessageDraft(None, None, {})
+
+    messages.learn(contents, ServerGuess({}, first_index, 2, False, False, 0, "", "", ""), dict)
+
+    assert [fields["index"] for fields in messages.known(contents).values()] == [index, index]
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("option", ["reload=True", "workers=2"])
+def test_an_option_of_uvicorn_that_starts_a_process_is_named(option, call):
+    Path("node.py").write_text(f"import uvicorn\nuvicorn.run('node:app', {option}, log_config=None)")
+
+    code, _, errors = call("draft", "node.py {count}")
+
+    assert code == 2 and "reload=False" in errors, errors
