@@ -119,6 +119,10 @@ class StepGuard:
         if self._watchdog is None or not self._has_timer:
             self._start()
 
+    def renew_limit(self) -> None:
+        """Count the time afresh. A replay handles many events between `begin` and `end`."""
+        self._steps += 1
+
     def end(self) -> None:
         """Stop watching."""
         self._thread = self.caller = None

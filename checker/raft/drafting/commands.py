@@ -69,6 +69,8 @@ _COMMAND_KEY: Final = re.compile(r"""(?:command|cmd|op|operation)["']?\]?(?:\.ge
 _VERB: Final = re.compile(r"""(?:==|case|in [(\[{]|startswith\() ?["'](set|put) ?["']""", re.IGNORECASE)
 _VERB_NAMES: Final = re.compile("op|operation|action|kind|method|verb|.*type")
 _COMMAND_NAMES: Final = re.compile("command|cmd|op|operation|entry|request|req|data|payload|body|msg|message|item|log")
+_LIST: Final = re.compile(r"[\w.]*(?:list|List|Sequence|Iterable)\[(.*)\]")
+_OPTIONAL: Final = re.compile(r"^[\w.]*Optional\[(.*)\]$|^None \| | \| None$")
 _PROTOBUF_TYPES: Final = {8: "bool", 9: "str", 12: "bytes"}  # the other scalars are numbers
 
 
@@ -239,7 +241,7 @@ class _CallFinder:
     def _value(self, name: str, siblings: Iterable[str], annotation: Any, depth: int) -> str:
         """Return the Python for the parameter, field or key *name*."""
         name, kind = plain_name(name), annotation.__name__ if isinstance(annotation, type) else str(annotation)
-        if item := re.fullmatch(r"[\w.]*(?:list|List|Sequence|Iterable)\[(.*)\]", kind):
+        if item := _LIST.fullmatch(_OPTIONAL.sub(r"\1", kind)):
             return f"[{self._value(name, siblings, item[1], depth)}]"
         if "Literal[" in kind and (choices := re.findall(r"""["'](\w+)["']""", kind)):
             return literal(_write_among(choices))

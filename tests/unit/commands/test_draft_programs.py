@@ -179,7 +179,7 @@ store.run()""",
         "s.store.log",
     ),
     "typed list": (
-        """    def propose(self, writes: "list[Write]"): self.log += [w.value for w in writes if w.op == "PUT"]
+        """    def propose(self, writes: "list[Write] | None"): self.log += [w.value for w in writes if w.op == "PUT"]
 class Write:
     def __init__(self, op: "Literal['GET', 'PUT']", value: int): self.op, self.value = op, value
 store = Store()

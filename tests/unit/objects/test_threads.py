@@ -22,6 +22,7 @@ import pytest
 
 from checker import Bounds, Full, Local, ObjectSystem, UsageError, check
 from checker.model.preemption import PREEMPTION
+from checker.objects.steps.driver import NodeDriver
 from checker.objects.world import boundary
 from checker.objects.world.guard import GUARD, BlockingCallError
 from tests.differential.test_live_objects import compare
@@ -408,6 +409,20 @@ def test_a_loop_without_a_call_is_told_the_way_out(monkeypatch):
 
     with pytest.raises(BlockingCallError, match=r"has not returned.*time\.sleep\(0\)"):
         plain_step(workers(spins), "it", "go")
+
+
+def test_each_event_of_a_replay_has_its_own_time_limit(monkeypatch):
+    handle = NodeDriver.handle
+
+    def handle_slowly(*given):
+        for _ in range(round(0.4 * GUARD.limit_s / GUARD._tick_s)):
+            GUARD._on_signal(0, None)
+        return handle(*given)
+
+    monkeypatch.setattr(GUARD, "limit_s", 100)
+    monkeypatch.setattr(NodeDriver, "handle", handle_slowly)
+
+    assert plain_step(workers(in_a_for_loop), "it", "go", "timer", "timer", "timer").state.log == ["done"]
 
 
 IS_ALIVE, JOIN = threading.Thread.is_alive, threading.Thread.join
