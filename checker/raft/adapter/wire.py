@@ -95,7 +95,7 @@ class _Pickled:
         return super().__new__(cls)
 
 
-class _Unpickler(pickle.Unpickler):
+class _MessageUnpickler(pickle.Unpickler):
     def find_class(self, module: str, name: str) -> Any:
         try:
             return super().find_class(module, name)
@@ -108,7 +108,7 @@ def _pickles(data: bytes) -> list[Any]:
     values, stream = [], BytesIO(data)
     while (start := _PICKLE_START.search(data, stream.tell(), stream.tell() + _MOST_HEADER_BYTES)) is not None:
         stream.seek(start.start())
-        values.append(_Unpickler(stream).load())
+        values.append(_MessageUnpickler(stream).load())
     return values
 
 
