@@ -27,17 +27,18 @@ DIALECTS: Final[Mapping[str, str]] = {
 """The dialect of each class of systems, and of its subclasses. Any other system has the plain `Dialect`."""
 
 NAMED_SYSTEMS: Final[Mapping[str, tuple[str, str]]] = {
-    "raft": ("scenarios.raft.adapter.vocabulary:NAMED_RAFT", "checker.raft.adapter.builtin:raft"),
+    "raft": ("scenarios.raft.adapter.vocabulary:named_raft", "checker.raft.adapter.builtin:raft"),
 }
-"""The bare names that `system:` takes: the vocabulary of such a file, and the system that runs it without `--system`.
-"""
+"""The bare names that `system:` takes: a function from the number of servers to the vocabulary of such a file, and
+the system that runs it without `--system`."""
 
-CONSTRUCTORS: Final[Mapping[str, str]] = dict.fromkeys(("RaftAdapter", "lab_adapter"), NAMED_SYSTEMS["raft"][0])
+_RAFT_VOCABULARY: Final = "scenarios.raft.adapter.vocabulary:NAMED_RAFT"
+CONSTRUCTORS: Final[Mapping[str, str]] = dict.fromkeys(("RaftAdapter", "lab_adapter"), _RAFT_VOCABULARY)
 """The vocabulary of a system that its file assigns from one of these calls. `lint` reads that without an import."""
 
 SUBJECTS: Final[Mapping[str, str]] = {
     "the built-in Raft": STANDARD_VOCABULARY,
-    "a RaftAdapter": NAMED_SYSTEMS["raft"][0],
+    "a RaftAdapter": _RAFT_VOCABULARY,
 }
 """The vocabulary of each dialect, by the words with which an error says what a verb needs."""
 

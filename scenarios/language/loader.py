@@ -69,7 +69,7 @@ def vocabulary_without_import(path: str, header: Header) -> Vocabulary:
     if header.system is None:
         return standard
     if header.system in NAMED_SYSTEMS:
-        return cast(Vocabulary, imported(NAMED_SYSTEMS[header.system][0]))
+        return cast(Vocabulary, imported(NAMED_SYSTEMS[header.system][0])(header.server_count))
     constructor = _constructor_of(header.system, Path() if header.is_system_replaced else Path(path).parent)
     words = cast(Vocabulary, imported(CONSTRUCTORS[constructor])) if constructor in CONSTRUCTORS else standard
     verbs = {**Vocabulary().verbs, **standard.verbs}
@@ -127,7 +127,7 @@ def load(
 
 
 def _open_vocabulary(reference: str, _path: str, _header: Header) -> Vocabulary:
-    return evolve(cast(Vocabulary, imported(reference)), is_open=True)
+    return evolve(cast(Vocabulary, imported(reference)(None)), is_open=True)
 
 
 def load_if_fit(
@@ -359,7 +359,8 @@ class _Loader:
             words = self._vocabulary_of(self._path, header)
         except UsageError:
             return True  # a broken system must be reported, and not be replaced by ours
-        return words.is_open or any(words.grammar == imported(named).grammar for named, _ in NAMED_SYSTEMS.values())
+        named = (imported(reference)(None) for reference, _ in NAMED_SYSTEMS.values())
+        return words.is_open or any(words.grammar == vocabulary.grammar for vocabulary in named)
 
     def _shared_invariants(self, headers: Sequence[HeaderText]) -> tuple[str, ...]:
         """Return the invariants that the settings of the project add to *headers*."""

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from functools import cache
 from typing import Final
 
 from attrs import evolve
 
+from scenarios.language.vocabulary import Vocabulary
 from scenarios.raft import checks, words
 from scenarios.raft.adapter.replacements import SWITCHES, check_features, check_portability, lint_replacements
 from scenarios.raft.hints import BANK_LINES, OTHER_LINES, READS, WRITES
@@ -51,11 +53,13 @@ ADAPTED_RAFT: Final = evolve(
     },
 )
 
-_BUILT_IN_EVENTS: Final = (
-    *(f"retry {back}" for back in range(1, 7)),
-    "misdirected command",
-    *(f"misdirected transfer to s{number}" for number in (1, 2, 3)),
-    "pass time",
-)
-NAMED_RAFT: Final = evolve(ADAPTED_RAFT, events=(*ADAPTED_RAFT.events, *_BUILT_IN_EVENTS))
-"""The words of `system: raft`, with the events of the built-in Raft's adapter, which `lint` does not import."""
+
+@cache
+def named_raft(servers: int | None) -> Vocabulary:
+    """Return the words of `system: raft`, with the events of the reference adapter, which `lint` does not import."""
+    retries = (f"retry {back}" for back in range(1, 7))
+    transfers = (f"misdirected transfer to s{index + 1}" for index in range(servers or 3))
+    return evolve(ADAPTED_RAFT, events=(*_EVENTS, *retries, "misdirected command", *transfers, "pass time"))
+
+
+NAMED_RAFT: Final = named_raft(None)

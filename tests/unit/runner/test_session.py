@@ -251,3 +251,9 @@ def test_a_search_can_be_stopped() -> None:
 
     assert not found.is_complete
     assert found.lines == ()
+
+
+def test_the_lines_of_a_larger_cluster_load_without_an_import():
+    text = "scenario: x\nsystem: raft\nservers: {}\n\nmisdirected transfer to s4 at s3\n"
+
+    assert [bool(load(text=text.format(size)).errors) for size in (3, 4)] == [True, False]
