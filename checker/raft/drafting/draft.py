@@ -375,6 +375,7 @@ class _Watcher:
                 raise UsageError(f"s1 {result} the event {self.timeout!r}; {sent}")
         except UsageError:
             self._guess_fields(cluster, start, cluster.everybody())
+            source.messages.guess_aliases(cluster.contents)
             source.messages.keep_samples(cluster.contents)
             source.fields = {name: source.fields[name] for name in ("role", "term") if name in source.fields}
             for path, roles in [*roles_in(cluster.history).items()][:1]:

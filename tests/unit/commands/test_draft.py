@@ -410,3 +410,15 @@ class NoVote(Server):
     def __getattr__(self, name): return object.__getattribute__(self, "choice" if name == "vote" else name)
 def no_vote(name, names, node): return NoVote(name, names, node.send)
 """
+
+
+UNHEARD = """
+class Unheard(Server):
+    def tell(self, peer, kind, **fields): self.send(peer, dict(type=kind, election_term=self.term))
+    def receive(self, sender, message): raise ValueError
+"""
+
+
+@pytest.mark.extended
+def test_a_failed_election_shows_its_messages_with_guessed_names(draft):
+    assert "message read as RequestVote" in draft("Unheard", UNHEARD)[2]
