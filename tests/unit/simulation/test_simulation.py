@@ -255,7 +255,7 @@ def test_an_adapted_raft_gets_reigns_and_recovery():
     mutant = find_mutant("ignores_candidate_log")
     wrong, right = adapt(mutant.options, mixin=mutant.rules), adapt(mutant.options)
 
-    failed, passed = (check(one, properties=one.properties, strategy=Unbounded(runs=20)) for one in (wrong, right))
+    failed, passed = (check(one, properties=one.properties, strategy=Unbounded(runs=40)) for one in (wrong, right))
 
     assert (failed.verdict, passed.verdict) == ("fail", "pass")
     assert passed.sampling.recoveries > 0
