@@ -16,6 +16,7 @@ import traceback
 import types
 from collections.abc import Callable, Collection
 from functools import partial
+from multiprocessing.process import BaseProcess
 from typing import Any, Final, NoReturn
 
 from checker.objects.ground import raw_memory
@@ -75,6 +76,7 @@ class _Verdicts(dict[str, bool]):
 
 def install() -> None:
     """Refuse threads, real sockets, and everything that Python announces as an access to the outside."""
+    redirect(BaseProcess.start, refusal(f"starts a process (multiprocessing), {_NO_ANSWER}: {_NO_PROCESS}"))
     verdicts, running = _Verdicts(), RUNNING
 
     def on_audit_event(event: str, arguments: tuple[Any, ...]) -> None:

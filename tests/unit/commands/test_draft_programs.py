@@ -3,6 +3,7 @@
 import inspect
 import pickle
 import sys
+from multiprocessing import resource_tracker
 from pathlib import Path
 from types import ModuleType, SimpleNamespace
 
@@ -387,6 +388,7 @@ def test_a_length_is_an_index_only_in_a_one_based_log_without_a_placeholder(firs
 @pytest.mark.extended
 @pytest.mark.parametrize("option", ["reload=True", "workers=2"])
 def test_an_option_of_uvicorn_that_starts_a_process_is_named(option, call):
+    resource_tracker.ensure_running()  # `Process.start` then begins with a write to its real descriptor
     Path("node.py").write_text(f"import uvicorn\nuvicorn.run('node:app', {option}, log_config=None)")
 
     code, _, errors = call("draft", "node.py {count}")
