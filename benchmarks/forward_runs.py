@@ -98,7 +98,8 @@ def print_rows(reference: str, options: argparse.Namespace) -> None:
         cases = {f"{runs} runs": ["--runs", str(runs)] for runs in (options.memory, 10 * options.memory)}
     if options.after_scenario:
         cases["after a scenario"] = ["--after-scenario"]
-    shared = ["-P", __file__, "--row", reference, "--seconds", str(options.seconds), "--seed", str(options.seed)]
+    script = "benchmarks/forward_runs.py"  # of each checkout, since it imports inner modules
+    shared = ["-P", script, "--row", reference, "--seconds", str(options.seconds), "--seed", str(options.seed)]
     pythons = {folder: str(folder.resolve() / ".venv/bin/python") for folder in options.checkout}
     print(reference)
     for case, flags in cases.items():
