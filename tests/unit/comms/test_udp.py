@@ -143,6 +143,9 @@ def test_a_datagram_that_the_kernel_refuses_is_lost(
         def __init__(self, real: socket.socket) -> None:
             self.real = real
 
+        def __getattr__(self, name):
+            return getattr(self.real, name)  # the receiving thread uses the socket meanwhile
+
         def sendto(self, data: bytes, address: Address) -> int:
             raise OSError(number, "no")
 

@@ -41,6 +41,7 @@ def logs(tmp_path_factory: pytest.TempPathFactory) -> list[Path]:
     with PausingCluster(3, states, timing=timing, event_logs=folder) as cluster:
         cluster.start_all()
         lead(cluster, "s1", range(1, 21))
+        cluster.wait_until(lambda: cluster.state("s2").commit_index >= 21, timeout_s=PATIENCE_S)  # or it cannot win
         cluster.crash("s1")
         lead(cluster, "s2", range(21, 31))
         cluster.restart("s1")
