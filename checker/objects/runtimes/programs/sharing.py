@@ -9,6 +9,7 @@ import ast
 import builtins
 import re
 import sys
+from collections import Counter
 from collections.abc import Iterator
 from functools import cache
 from pathlib import PurePath
@@ -38,16 +39,15 @@ _SHARED_GAP: Final = (
 def shared_changes(source: SourceFile) -> list[str]:
     """Return a warning for each assignment to the standard library, and each call of a setter, that is not modelled."""
     nodes = list(ast.walk(ast.parse(source.text)))
-    imported = dict(_imports(nodes))
-    for node in nodes:  # a variable may hide a module
-        if isinstance(node, ast.arg):
-            imported.pop(node.arg, None)
-        elif isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store):
-            imported.pop(node.id, None)
+    imported = _imported_variables(nodes)
     lines: dict[str, int] = {}
     for node in nodes:
         if isinstance(node, ast.Attribute | ast.Subscript) and not isinstance(node.ctx, ast.Load):
             lines.setdefault(_full_name(node, imported), node.lineno)
+        elif isinstance(node, ast.Call) and getattr(node.func, "id", "") in ("setattr", "delattr") and node.args[1:]:
+            owner, key = node.args[:2]
+            suffix = f".{key.value!s}" if isinstance(key, ast.Constant) else ""
+            lines.setdefault(_full_name(owner, imported) + suffix, node.lineno)
         elif isinstance(node, ast.Call):
             name = _full_name(node.func, imported)
             if _SETTER.fullmatch(name.rpartition(".")[2]):
@@ -62,6 +62,18 @@ def _is_shared(name: str) -> bool:
     if package == "builtins":
         return rest in _SHARED_BUILTINS
     return package in sys.stdlib_module_names and not _PRIVATE_OR_HARMLESS.fullmatch(name)
+
+
+def _imported_variables(nodes: list[ast.AST]) -> dict[str, str]:
+    """Return the full name of each import that no variable hides, and of each alias that is assigned once."""
+    stores = Counter(node.id for node in nodes if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store))
+    stores.update(node.arg for node in nodes if isinstance(node, ast.arg))
+    imported = {variable: name for variable, name in _imports(nodes) if variable not in stores}
+    for node in nodes:
+        match node:
+            case ast.Assign([ast.Name(alias)], ast.Name() | ast.Attribute() as value) if stores[alias] == 1:
+                imported[alias] = _full_name(value, imported)
+    return imported
 
 
 def _imports(nodes: list[ast.AST]) -> Iterator[tuple[str, str]]:
