@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextvars
 import decimal
+import difflib
 import importlib.util
 import io
 import mmap
@@ -485,16 +486,34 @@ def _module_of(function: Any) -> str:
 
 
 def _modules_in(packages: Iterable[str]) -> list[types.ModuleType]:
-    """Return the modules named in *packages*, and those below them, as far as they are loaded."""
+    """Return the modules named in *packages*, and the loaded ones below them."""
     found = []
     for package in packages:
-        inside = [
-            module
-            for name, module in sorted(sys.modules.items())
-            if isinstance(module, types.ModuleType) and (name == package or name.startswith(f"{package}."))
-        ]
-        if not inside:
-            known = sorted({name.partition(".")[0] for name in sys.modules})
-            raise UsageError(f"control names {package!r}, which is not imported; {did_you_mean(package, known)}")
-        found += inside
+        if not _loaded_modules(package):
+            _import_library(package)
+        found += _loaded_modules(package)
     return found
+
+
+def _loaded_modules(package: str) -> list[types.ModuleType]:
+    return [
+        module
+        for name, module in sorted(sys.modules.items())
+        if isinstance(module, types.ModuleType) and (name == package or name.startswith(f"{package}."))
+    ]
+
+
+def _import_library(name: str) -> None:
+    """Import a library that only the nodes would import. Refuse the user's module, which may start a real server."""
+    try:
+        if not _is_user_module(name.partition(".")[0]):
+            importlib.import_module(name)
+            return
+    except (ImportError, TypeError, ValueError) as error:  # the last two are for a relative or empty name
+        near = difflib.get_close_matches(name, sorted(sys.modules), n=1, cutoff=0.8)
+        advice = did_you_mean(name, near) if near else "install it, or correct the name"
+        raise UsageError(f"control names {name!r}, which cannot be imported: {error}; {advice}") from error
+    raise UsageError(
+        f"control names your module {name!r}, which is not imported; import it first, or leave it out if it belongs "
+        "to a program: each node has its own copy of those"
+    )

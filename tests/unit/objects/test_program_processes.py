@@ -11,6 +11,7 @@ from contextlib import closing
 import pytest
 
 from checker import UsageError, check
+from checker.model.description import describe
 
 from .test_programs import WAIT, after, programs, write
 
@@ -127,3 +128,69 @@ def private(queue):
         *("codecs.register", "locale.setlocale", "json.JSONEncoder.default"),
         *("http.client.responses", "mimetypes.types_map.update", "builtins.open"),
     }
+
+
+def test_changes_through_an_alias_or_setattr_are_reported():
+    write(f"""import http.client, json, os, queue
+client = http.client
+def shared():
+    texts = client.responses
+    texts[1] = ""; setattr(json.JSONEncoder, "default", str); delattr(queue, input())
+def private(own):
+    env = os.environ; env["A"] = ""; setattr(own, "a", 1)
+    table = client.HTTPStatus; table = dict(); table[1] = 1{WAIT}""")
+
+    assert warned_names("main.py", "standard library") == {"http.client.responses", "json.JSONEncoder.default", "queue"}
+
+
+@pytest.fixture
+def _registry(tmp_path, monkeypatch):
+    """Install a library with global variables, without importing it."""
+    (tmp_path / "site-packages").mkdir()
+    for name in ("__init__", "inner"):
+        write("NAMES = []", f"site-packages/registry/{name}.py")
+    monkeypatch.syspath_prepend(tmp_path / "site-packages")
+    yield
+    for name in ("registry", "registry.inner"):
+        sys.modules.pop(name, None)
+
+
+@pytest.mark.usefixtures("_registry")
+@pytest.mark.parametrize("module", ["registry", "registry.inner"])
+def test_control_isolates_a_library_that_only_the_program_imports(module):
+    write(f"import sys, {module} as library\nlibrary.NAMES.append(sys.argv[1])\nseen = library.NAMES[:]{WAIT}")
+    system = programs(control=["registry"])
+
+    states = after(system), after(system, name="b"), after(system, "restart")
+
+    assert [state.seen for state in states] == [["a"], ["b"], ["a"]]
+
+
+@pytest.mark.usefixtures("_registry")
+@pytest.mark.parametrize(
+    ("name", "sentence"),
+    [
+        ("main", "import it first, or leave it out"),
+        ("zzqqxx", "No module named 'zzqqxx'; install it"),
+        ("registry.outer", "No module named 'registry.outer'"),
+        ("sqlite", "did you mean 'sqlite3'"),
+        (".inner", "cannot be imported"),
+    ],
+)
+def test_control_refuses_a_module_that_it_cannot_import(name, sentence, tmp_path, monkeypatch):
+    write("raise SystemExit('it must not run outside of a node')")
+    monkeypatch.syspath_prepend(tmp_path)
+
+    with pytest.raises(UsageError, match=sentence):
+        after(programs(control=[name]))
+
+
+def test_a_trace_omits_the_insides_of_selectors_and_pools():
+    write(f"""import concurrent.futures, selectors
+selector, pool = selectors.SelectSelector(), concurrent.futures.ThreadPoolExecutor(){WAIT}""")
+    system = programs()
+
+    fields = system.read(after(system), lambda program: describe(program, opened=True).fields(200))
+
+    assert fields["selector"] == "<SelectSelector>"
+    assert fields["pool"] == "<ThreadPoolExecutor>"
