@@ -384,15 +384,17 @@ class _Follower:
     def follow_strictly(self, *, is_patient: bool = False) -> bool:
         """Take the saved steps that apply, and no other move. Return whether all of them have.
 
-        If it *is_patient*, a step that does not apply waits while the last event of its source happens again.
+        If it *is_patient*, a step that does not apply waits while the last event of its source happens again. A futile
+        wait shortens the later ones: after a fix, most steps never apply, and each repeat may send more messages.
         """
         self._order, events, skipped = "closest", dict[str, SavedStep](), 0
+        futile_repeats = 0
         for step in self._steps:
-            is_taken = self._take(step)
-            for _ in range(MOST_REPEATS if is_patient and step.source in events else 0):
-                if is_taken or not self._take(events[step.source]):
-                    break
-                is_taken = self._take(step)
+            is_taken, repeats = self._take(step), 0
+            limit = MOST_REPEATS - futile_repeats // 2 if is_patient and step.source in events else 0
+            while not is_taken and repeats < limit and self._take(events[step.source]):
+                is_taken, repeats = self._take(step), repeats + 1
+            futile_repeats += 0 if is_taken else repeats
             skipped += not is_taken
             if step.verb == EVENT and step.kind not in self._fixed_events and not is_environment(step.kind):
                 events[step.source] = step
