@@ -1,5 +1,6 @@
 """A program that exits runs its finalizers, and keeps the variables of its main function."""
 
+import gc
 import subprocess
 import sys
 from pathlib import Path
@@ -77,6 +78,35 @@ def test_an_exit_leaves_the_files_that_python_leaves(name):
     assert not leftovers()
     subprocess.run([sys.executable, "-S", "main.py"], input=b"\n", check=True)
     assert found == leftovers()
+
+
+def test_an_object_that_survives_a_collection_writes_no_real_file_after_a_crash():
+    write(START + ENDINGS["collected"])
+
+    found = after(hosted(), "restart").found
+    gc.collect()
+
+    assert (found, leftovers()) == (("start ", 0), False)
+
+
+def test_an_exit_with_an_open_file_leaves_no_finalizer_for_the_real_process():
+    guard = "class Held:\n IS_HELD_AT_EXIT = True\n def __del__(self): pass\n"
+    work = "def work(): b = Held(); b.cycle = b; up.set(); threading.Event().wait()\n"
+    start = "f, up = open('log', 'a'), threading.Event(); threading.Thread(target=work, daemon=True).start()\n"
+    write(f"{START}{guard}{work}{start}up.wait(); input()")
+    system = hosted()
+    gc.freeze()  # only a caller with frozen objects makes an exit freeze them again
+    gc.disable()
+
+    try:
+        after(system, "end")
+        gc.unfreeze()
+        held = [thing for thing in gc.get_objects() if "IS_HELD_AT_EXIT" in vars(type(thing))]
+    finally:
+        gc.freeze()
+        gc.enable()
+
+    assert {*map(gc.is_finalized, held)} == {True}
 
 
 @pytest.mark.parametrize("options", [{}, {"strategy": Unbounded(runs=8, workers=1)}])

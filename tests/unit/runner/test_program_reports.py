@@ -1,5 +1,6 @@
 """The reports of scenarios on programs: warnings, blamed steps and missing fields."""
 
+import shelve
 from pathlib import Path
 
 import pytest
@@ -73,8 +74,19 @@ def test_only_a_step_that_changed_the_checked_field_is_blamed(run, lines, step):
     assert "<code>main.py:8" not in Path("a.html").read_text()
 
 
-def test_an_exit_warns_of_a_library_object_whose_origin_is_unknown(run):
-    result = run("import gc, shelve; x = 1; shelf = shelve.Shelf({}); gc.collect()", "expect a.x == 1")
+def test_an_exit_finalizes_a_library_object_that_has_survived_a_collection(run):
+    shelf = "shelf = shelve.Shelf(store, writeback=True); shelf['k'] = 1; store.clear()"
+    store = "class Store(dict):\n def close(self): global x; x = len(self)\nstore = Store()"
+
+    result = run(f"import gc, shelve; x = 0\n{store}\n{shelf}; gc.collect()", "expect a.x == 1")
+
+    assert result.ok, result.report()
+
+
+def test_an_exit_warns_of_a_library_object_whose_origin_is_unknown(run, monkeypatch):
+    monkeypatch.setattr(shelve, "SHARED", shelve.Shelf({}), raising=False)
+
+    result = run("import shelve; x = 1; shelf = shelve.SHARED", "expect a.x == 1")
 
     assert any("a Shelf was not finalized" in warning.message for warning in result.warnings)
 

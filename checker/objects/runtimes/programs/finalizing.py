@@ -70,7 +70,7 @@ class ProgramObjects:
         for thing in filter(_finalizer_of, dying.values()):
             if identity(thing) in ages or is_copy(type(thing)):
                 things.append(thing)
-            else:  # a library shares it, or the program's `gc.collect` has hidden its origin
+            else:  # a library shares it
                 RUNNING.node._note_run_gap(f"a {type(thing).__name__} was not finalized at exit: close it yourself")
         owners = Counter(key for thing in things for key in _reachable([thing], enters_modules=False))
         for thing in sorted(things, key=lambda thing: (owners[identity(thing)], ages.get(identity(thing), 0))):
