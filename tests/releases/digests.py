@@ -24,7 +24,8 @@ SYSTEMS = {  # each runs the conformance suite
     "threaded": "examples/threaded_raft.py:raft",
     "etcd": "examples/etcd_raft/adapter.py:raft",
 }
-WITH_OWN_SYSTEMS = ("0e60c6d", "9cf3333", "3ac34021")  # the programs of these releases have scenarios about any system
+# The programs of these releases have scenarios about any system.
+WITH_OWN_SYSTEMS = ("0e60c6d", "9cf3333", "3ac34021", "01fab0af")
 SUITES = ("library", *WITH_OWN_SYSTEMS, *SYSTEMS)
 SEARCH = re.compile(r"^\s*(explore|reach|recovers)\b", re.MULTILINE)
 

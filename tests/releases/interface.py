@@ -65,6 +65,7 @@ COMMANDS_SINCE_0_5 = (
     "check --system ../3ac34021/till.py:tills --runs 30 --workers 1 --keep-going",
     "run ../3ac34021/premise.scenario ../3ac34021/gossip.scenario",
 )
+COMMANDS_SINCE_0_6 = ("run ../01fab0af/power.scenario ../01fab0af/program.scenario ../01fab0af/refund.scenario",)
 
 
 @functools.cache
@@ -186,7 +187,13 @@ def record():
             yield from (f"flag {program} {name} {flag}" for flag in flags_of(command))
     is_first = "--bound" not in flags_of(commands_of("raftframe")["check"])
     templates = list(COMMANDS)
-    for added, commands in (("init", COMMANDS_SINCE_0_3), ("lab", COMMANDS_SINCE_0_4), ("draft", COMMANDS_SINCE_0_5)):
+    later = {
+        "init": COMMANDS_SINCE_0_3,
+        "lab": COMMANDS_SINCE_0_4,
+        "draft": COMMANDS_SINCE_0_5,
+        "maelstrom": COMMANDS_SINCE_0_6,
+    }
+    for added, commands in later.items():
         if added in commands_of("raftframe"):
             templates += commands
     for template in templates:

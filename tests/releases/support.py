@@ -12,7 +12,14 @@ import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
 FILES = Path(__file__).with_name("files")
-RELEASES = {"0.1.0": "d73e53f", "0.2.0": "faa20dc", "0.3.0": "0e60c6d", "0.4.0": "9cf3333", "0.5.0": "3ac34021"}
+RELEASES = {
+    "0.1.0": "d73e53f",
+    "0.2.0": "faa20dc",
+    "0.3.0": "0e60c6d",
+    "0.4.0": "9cf3333",
+    "0.5.0": "3ac34021",
+    "0.6.0": "01fab0af",
+}
 BIN = Path(sys.executable).parent
 
 each_release = pytest.mark.parametrize("release", RELEASES)
@@ -44,3 +51,13 @@ def source_of(release, folder, *paths):
     folder.mkdir(exist_ok=True)
     subprocess.run(["tar", "x"], input=archive.stdout, cwd=folder, check=True)
     return os.environ | {"PYTHONPATH": str(folder)}
+
+
+def project_of(release, language, folder):
+    """Return a folder in which `init` of *release* has written a Raft in *language*."""
+    paths = ("raftframe", "checker", "scenarios", "bank_app", "raftframe_entry.py", "pyproject.toml", "sdk", "docs")
+    environment, project = source_of(release, folder / "release", *paths), folder / "project"
+    project.mkdir()
+    command = [sys.executable, "-c", "from scenarios.cli import raftframe; raftframe()", "init", "--for", "raft"]
+    subprocess.run([*command, "--language", language], cwd=project, env=environment, check=True, capture_output=True)
+    return project

@@ -121,7 +121,7 @@ def test_a_checkpoint_of_raft_is_resumed_or_left_alone(release, tmp_path, caplog
     assert {name: json.loads(output)[name] for name in expected} == expected
     assert "cannot be continued" not in caplog.text or contents(tmp_path) == before
     assert release != "0.1.0" or "it has format 3" in caplog.text
-    assert release not in ("0.4.0", "0.5.0") or "cannot be continued" not in caplog.text
+    assert release in ("0.1.0", "0.2.0", "0.3.0") or "cannot be continued" not in caplog.text
 
 
 @pytest.mark.parametrize(
@@ -258,6 +258,48 @@ def test_run_and_check_know_each_entry_of_a_baseline(release, tmp_path):
     assert (searched["verdict"], len(searched["known_findings"])) == ("known-bug", expected["findings"])
 
 
+@pytest.mark.extended
+@since("0.6.0")
+def test_an_entry_of_a_baseline_excuses_its_own_system_and_no_other(release, tmp_path):
+    search = sample(release, "baseline_by_system.tar.xz", tmp_path)["search"]
+    known = ("--known-failures", "known.json")
+
+    _, ran = report_of("run", "refund.scenario", "--system", "till.py:other_tills", *known)
+    _, own = report_of("check", *search, *known)
+    _, other = report_of("check", *(word.replace(":tills", ":other_tills") for word in search), *known)
+
+    assert (ran["known_bug"], own["verdict"], other["verdict"]) == (1, "known-bug", "fail")
+
+
+@pytest.mark.extended
+@since("0.6.0")
+@pytest.mark.parametrize("name", ["journal", "program", "raft"])
+def test_a_counterexample_of_an_edition_or_a_program_fails_as_a_scenario_and_as_a_trace(release, name, tmp_path):
+    violated = sample(release, "saved_reports.tar.xz", tmp_path)["found"][name]["property"]
+
+    (_, scenario), (code, trace) = report_of("replay", f"{name}.scenario"), report_of("replay", f"{name}.json")
+
+    assert (scenario["cause"], code, trace["reason"].partition(":")[0]) == (violated, 1, violated)
+    assert_read_whole(f"{name}.json")
+
+
+@pytest.mark.extended
+@since("0.6.0")
+def test_a_saved_report_runs_only_if_it_is_named(release, tmp_path):
+    names = sample(release, "saved_reports.tar.xz", tmp_path)["reports"]
+
+    (_, named), (_, folder) = report_of("run", *(f"reports/{name}.scenario" for name in names)), report_of("run", ".")
+
+    assert [file["instances"][0]["cause"] for file in named["results"]] == names
+    assert {Path(file["path"]).stem for file in folder["results"]} == {
+        "journal",
+        "program",
+        "raft",
+        "majority",
+        "elapse",
+    }
+
+
 def test_a_trace_of_a_stuck_cluster_that_names_no_demand_still_fails(tmp_path):
     sample("0.3.0", "unfinished.tar.xz", tmp_path)
 
@@ -284,6 +326,8 @@ def test_recorded_failures_are_still_known(release, tmp_path):
         ("0.4.0", "live_systems", "test_hall.py", "no_overbooking"),
         ("0.5.0", "live_systems", "test_hall.py", "no_overbooking"),
         ("0.5.0", "services", "test_store.py", "linearizable"),
+        ("0.6.0", "live_systems", "test_hall.py", "no_overbooking"),
+        ("0.6.0", "services", "test_store.py", "linearizable"),
     ],
 )
 def test_a_written_test_still_fails(release, name, file, violated, tmp_path):
