@@ -7,27 +7,40 @@ not after it. Imports are read from the syntax tree, never by importing: also an
 from __future__ import annotations
 
 import ast
+import os
+import shutil
 import subprocess
 from collections.abc import Iterator
+from fnmatch import fnmatch
 from functools import cache
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 SAMPLES = ROOT / "tests" / "releases" / "files"
 PACKAGES = ("raftframe", "checker", "scenarios", "bank_app")
-IGNORED_WITHOUT_GIT = {".git", ".venv", "__pycache__", "build", "dist", "reports", "counterexamples"}
 
 
 @cache
 def files() -> tuple[Path, ...]:
     """Every file that is committed or about to be, absolute, sorted."""
     command = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
-    listing = subprocess.run(command, cwd=ROOT, capture_output=True, check=False)
-    if listing.returncode == 0:
+    has_git = (ROOT / ".git").exists() and shutil.which("git")  # a repository around an archive may ignore all of it
+    listing = subprocess.run(command, cwd=ROOT, capture_output=True, check=False) if has_git else None
+    if listing is not None and listing.returncode == 0:
         names = (ROOT / name for name in listing.stdout.decode().split("\0") if name)
-    else:  # an unpacked archive
-        names = (path for path in ROOT.rglob("*") if not IGNORED_WITHOUT_GIT.intersection(path.relative_to(ROOT).parts))
+    else:
+        names = unignored_files(ROOT)
     return tuple(sorted(path for path in names if path.is_file()))
+
+
+def unignored_files(root: Path) -> Iterator[Path]:
+    """Yield the files of an unpacked archive that its .gitignore does not name. That has only simple patterns."""
+    patterns = [".git", *(line.rstrip("/") for line in (root / ".gitignore").read_text(encoding="utf-8").split())]
+    for folder, subfolders, names in os.walk(root):
+        for listed in (subfolders, names):
+            here = [pattern.lstrip("/") if Path(folder) == root else pattern for pattern in patterns]
+            listed[:] = [name for name in listed if not any(fnmatch(name, pattern) for pattern in here)]
+        yield from (Path(folder, name) for name in names)
 
 
 def python_files() -> tuple[Path, ...]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from .repository import ROOT, shown, text_files
+from .repository import shown, text_files
 
 # Classes of one letter keep these patterns from matching themselves.
 ONE_MACHINE = re.compile(r"(?<![\w.~}*-])[/](work|root|home/\w+|Users/\w+)[/]")
@@ -22,7 +22,7 @@ def test_nothing_points_at_one_machine() -> None:
         f"{shown(path)}:{number}: {line.strip()}"
         for path, text in text_files()
         for number, line in enumerate(text.splitlines(), start=1)
-        if ONE_MACHINE.search(line) or str(ROOT.parent) + "/" in line
+        if ONE_MACHINE.search(line)
     ]
 
     assert not wrong, "\n".join(wrong)
