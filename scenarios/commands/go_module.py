@@ -6,7 +6,6 @@ each file as it was written. An update replaces a file only if it still has that
 
 from __future__ import annotations
 
-import hashlib
 import importlib.metadata
 import json
 import os
@@ -21,10 +20,19 @@ from attrs import Factory, define, frozen
 from checker.errors import UsageError
 from checker.pipes.build import missing_tool, run_tool
 from scenarios.commands.installation import source_url, wheel, wheel_name
-from scenarios.commands.scaffold import COPIES, LIBRARY, library_files, place_workflow, repository_root, templates
+from scenarios.commands.scaffold import (
+    COPIES,
+    LIBRARY,
+    digest_of,
+    library_files,
+    nested_folder,
+    place_workflow,
+    repository_root,
+    templates,
+)
 
-_FOLDERS: Final = ("simtest", "raftframe_simtest")  # the second is for a module that has a simtest of its own
 _LOCK: Final = "raftframe.lock"
+LOCK_FORMAT: Final = 1
 _RAFT: Final = "github.com/hashicorp/raft"
 _OLDEST_RAFT: Final = (1, 7)
 _ALONE: Final = {"GOWORK": "off"}
@@ -63,7 +71,7 @@ def set_up(start: Path) -> SetupReport:
     own = _read_go_file(module / "go.mod")
     if not (path := own["Module"]["Path"]):
         raise UsageError(f"{module / 'go.mod'} has no module line; add one")
-    setup = _Setup(module, path, _test_folder(module))
+    setup = _Setup(module, path, nested_folder(module, _LOCK))
     try:
         setup.run(own)
     except OSError as error:
@@ -81,13 +89,6 @@ def _module_of(start: Path) -> Path:
         "this folder is in no Go module; run this beside the go.mod of your service, "
         "or add --for raft to get a new project with a small Raft"
     )
-
-
-def _test_folder(module: Path) -> Path:
-    free = (module / name for name in _FOLDERS if not os.path.lexists(module / name))
-    if folder := next((lock.parent for lock in sorted(module.glob(f"*/{_LOCK}"))), None) or next(free, None):
-        return folder
-    raise UsageError(f"{' and '.join(_FOLDERS)} exist in {module}, and have no {_LOCK}; rename one of them")
 
 
 def _read_go_file(file: Path, kind: str = "mod") -> dict[str, Any]:
@@ -121,7 +122,7 @@ class _Setup:
             self._edit_go_mod(own)
         finally:
             if self._folder.is_dir():
-                lock = {"format": 1, "files": self._digests, "replace": self._replaced}
+                lock = {"format": LOCK_FORMAT, "files": self._digests, "replace": self._replaced}
                 (self._folder / _LOCK).write_text(f"{json.dumps(lock, indent=1, sort_keys=True)}\n", encoding="utf-8")
         self._warn_of_links(own.get("Go") or "1.16")
         self._tidy()
@@ -167,7 +168,7 @@ class _Setup:
 
     def _update(self, name: str, content: bytes | Path) -> None:
         file = self._file(name)
-        present, wanted, recorded = _digest_at(file), _digest(content), self._digests.get(name)
+        present, wanted, recorded = _digest_at(file), digest_of(content), self._digests.get(name)
         is_deleted = present is None and recorded is not None and not name.startswith(f"{LIBRARY}/")
         if present == wanted:
             self._digests[name] = wanted
@@ -344,17 +345,14 @@ def _read_lock(file: Path) -> tuple[dict[str, str], dict[str, str]]:
     """Return the digests of the files, and the `replace` lines, that the last run has written."""
     try:
         lock = json.loads(file.read_bytes())
-        return dict(lock["files"]), dict(lock["replace"])
+        if lock["format"] <= LOCK_FORMAT:
+            return dict(lock["files"]), dict(lock["replace"])
     except (ValueError, KeyError, TypeError) as error:
         raise UsageError(f"{file} is damaged ({error}); restore it from version control") from error
-
-
-def _digest(content: bytes | Path) -> str:
-    """Return the digest of a file's content or a link's target. Git may have changed the line ends."""
-    return hashlib.sha256(bytes(content).replace(b"\r\n", b"\n")).hexdigest()[:16]
+    raise UsageError(f"{file} has format {lock['format']}, and this raftframe reads {LOCK_FORMAT}; upgrade raftframe")
 
 
 def _digest_at(file: Path) -> str | None:
     if file.is_symlink():
-        return _digest(file.readlink())
-    return _digest(file.read_bytes()) if file.exists() else None
+        return digest_of(file.readlink())
+    return digest_of(file.read_bytes()) if file.exists() else None

@@ -7,6 +7,7 @@ import re
 import textwrap
 import tomllib
 from collections.abc import Iterator
+from contextlib import chdir
 from pathlib import Path
 from typing import Any, Final
 
@@ -16,7 +17,7 @@ from click.core import ParameterSource
 
 from checker.errors import UsageError
 from checker.pipes.build import missing_tool
-from scenarios.commands import go_module
+from scenarios.commands import cargo, go_module
 from scenarios.commands.common import json_option, print_json
 from scenarios.commands.installation import source_url, wheel, wheel_name
 from scenarios.commands.scaffold import (
@@ -24,13 +25,16 @@ from scenarios.commands.scaffold import (
     LIBRARY,
     SUFFIX,
     TEMPLATES,
+    compare_library,
     library_files,
+    nested_folder,
     place_workflow,
     repository_root,
     templates,
 )
 
 _SETTINGS: Final = "raftframe.toml"
+_COPY: Final = re.compile(rf"{re.escape(COPIES)}/raftframe-[\w.-]+\.whl")
 _REPEATED_SETTING: Final = re.compile(r"(?m)^    (app|system|properties) = .*\n")  # a test needs it without the table
 
 
@@ -81,45 +85,87 @@ _LANGUAGES: Final = {
 def command(subject: str, language: str, as_json: bool) -> None:
     """Write a small project into the current folder: code, scenarios, a test and a CI workflow.
 
-    Existing files are never changed. Beside an existing pyproject.toml, the settings go into raftframe.toml.
+    Your files are never changed. Beside an existing pyproject.toml, the settings go into raftframe.toml. After an
+    upgrade of raftframe, run the command again to update the SDK for Go, Rust or Java.
 
     In a Go module, `raftframe init --language go` adds the nested module simtest, with the SDK and a first test, and a
-    workflow. Run it again to update them. It keeps your edits, and never changes your go.mod.
+    workflow. It keeps your edits, and never changes your go.mod. In a Cargo project, `--language rust` adds the crate
+    simtest.
     """
-    if language == "go" and click.get_current_context().get_parameter_source("subject") is ParameterSource.DEFAULT:
-        _print_changes(go_module.set_up(Path.cwd()), as_json=as_json)
-        return
+    start = folder = Path.cwd()
+    if click.get_current_context().get_parameter_source("subject") is ParameterSource.DEFAULT:
+        if language == "go":
+            _print_changes(go_module.set_up(start), as_json=as_json)
+            return
+        subject = "raft" if language in _LANGUAGES else subject
     if language in _LANGUAGES:
-        _refuse_misfit(subject, language)
-    _check_existing_settings(subject)
-    files = dict(_files(subject, language))
-    written = [name for name, text in files.items() if _write(Path(name), text.encode())]
-    kept, copy = [name for name in files if name not in written], f"{COPIES}/{wheel_name()}"
-    if any(name.endswith(".yml") for name in written) and source_url() is None and _write(Path(copy), wheel()):
-        written.append(copy)
+        folder = _folder_of_program(subject, language)
+    try:
+        files, written, removed = _write_project(subject, language, folder, start)
+    except OSError as error:
+        raise UsageError(f"{error.filename} cannot be written: {error.strerror}; run this in another folder") from error
     if language in _LANGUAGES and (way_out := missing_tool(*_LANGUAGES[language].tools)) is not None:
         click.echo(f"warning: the project cannot be built yet: {way_out}", err=True)
+    prefix, kept = f"{folder.name}/" * (folder != start), [name for name in files if name not in written]
     if as_json:
-        print_json({"format": 1, "written": written, "kept": kept})
+        paths = [[os.path.normpath(prefix + name) for name in names] for names in (written, kept)]
+        print_json({"format": 1, "written": paths[0], "kept": paths[1]})
         return
-    library = [name for name in written if name.startswith(f"{LIBRARY}/")]
-    for name in (name for name in files if name not in library):
-        click.echo(f"wrote {name}" if name in written else f"kept  {name}, which exists")
-    if library:
-        click.echo(f"wrote {LIBRARY}/, raftframe's library for {language.title()}")
-    if copy in written:
-        click.echo(
-            f"wrote {copy}\n\nCommit this copy of raftframe too. The workflow installs it, for lack of a public URL."
-        )
-    if Path(".gitignore").is_file() and b"reports" not in Path(".gitignore").read_bytes():
+    for name in dict.fromkeys(name for name in (*files, *written, *removed) if not name.startswith(f"{LIBRARY}/")):
+        verb = "wrote" if name in written else "kept " if name in kept else "removed"
+        click.echo(f"{verb} {os.path.normpath(prefix + name)}{', which exists' * (name in kept)}")
+    if any(name.startswith(f"{LIBRARY}/") for name in written):
+        click.echo(f"wrote {prefix}{LIBRARY}/, raftframe's library for {language.title()}")
+    _print_advice(subject, language, prefix, written, kept)
+
+
+def _print_advice(subject: str, language: str, prefix: str, written: list[str], kept: list[str]) -> None:
+    """Print the next steps for a project whose paths begin with *prefix*."""
+    if any(name.endswith(".whl") for name in written):
+        click.echo("\nCommit this copy of raftframe too. The workflow installs it, for lack of a public URL.")
+    if (ignored := Path(prefix, ".gitignore")).is_file() and b"reports" not in ignored.read_bytes():
         click.echo("\nAdd reports/ to .gitignore: raftframe writes its traces there.")
     if subject == "raft" and "pyproject.toml" in kept and _SETTINGS in written:
         click.echo('\nTo run the conformance suite with `pytest` too, add "portable" to its `testpaths`.')
     suite = "raftframe run portable, " if subject == "raft" else ""
     tests = _LANGUAGES[language].test_command if language in _LANGUAGES else "pytest"
-    click.echo(f"\nNext: {tests}, raftframe run, {suite}raftframe check")
+    click.echo(f"\nNext: {prefix and f'cd {prefix}, '}{tests}, raftframe run, {suite}raftframe check")
     if language == "python" and Path("go.mod").is_file():
         click.echo("This project is in Python. To test the Go module here, run: raftframe init --language go")
+
+
+def _write_project(subject: str, language: str, folder: Path, start: Path) -> tuple[list[str], list[str], list[str]]:
+    """Write the missing and the outdated files. Return all files, the written and the removed ones, from *folder*."""
+    folder.mkdir(exist_ok=True)
+    with chdir(folder):
+        _check_existing_settings(subject)
+        files = dict(_files(subject, language, start))
+        outdated, edited = compare_library(folder, files) if language in _LANGUAGES else ([], [])
+        if edited:  # the files of two releases do not compile together, so the SDK changes as a whole or not at all
+            library = os.path.relpath(LIBRARY, start)
+            click.echo(
+                f"warning: {library} is not updated, because {os.path.relpath(edited[0], start)} is not as a release "
+                f"wrote it; to get this release's SDK, move {library} away, and run this again in {folder}",
+                err=True,
+            )
+            files = {
+                name: text for name, text in files.items() if not name.startswith(f"{LIBRARY}/") or Path(name).exists()
+            }
+            outdated = []
+        workflow, copy = next(name for name in files if name.endswith(".yml")), f"{COPIES}/{wheel_name()}"
+        if outdated and Path(workflow).is_file():  # CI must run the raftframe that the new SDK belongs to
+            text = Path(workflow).read_text(encoding="utf-8", errors="surrogateescape")
+            if (old := _COPY.search(text)) is None:
+                click.echo(f"warning: the SDK is updated; let {workflow} install this raftframe too", err=True)
+            elif old[0] != copy:
+                files[workflow] = text.replace(old[0], copy)
+                outdated += [workflow, old[0]]
+        for name in outdated:
+            Path(name).unlink(missing_ok=True)
+        written = [name for name, text in files.items() if _write(Path(name), text.encode(errors="surrogateescape"))]
+        if workflow in written and copy in files[workflow] and _write(Path(copy), wheel()):
+            written.append(copy)
+    return [*files], written, outdated
 
 
 def _print_changes(changes: go_module.SetupReport, *, as_json: bool) -> None:
@@ -140,25 +186,34 @@ def _print_changes(changes: go_module.SetupReport, *, as_json: bool) -> None:
         click.echo("Commit all new files. The guide is `raftframe help go`.")
 
 
-def _refuse_misfit(subject: str, language: str) -> None:
-    """Raise UsageError if there is no such project, or if its files would break the build of another one."""
+def _folder_of_program(subject: str, language: str) -> Path:
+    """Return the folder for a program. Raise UsageError if there is no such project, or if it would break another."""
     or_module = "; to add tests to your Go module, leave --for out" * (language == "go")
     if subject != "raft":
         raise UsageError(f"only a project for a Raft can be in {language.title()}; add --for raft{or_module}")
     manifest = Path(_LANGUAGES[language].manifest)
-    if manifest.is_file() and LIBRARY.encode() not in manifest.read_bytes():
-        raise UsageError(
-            f"this folder has a {manifest} of its own, and the new program needs another one; "
-            f"run this in a new subfolder, and let that program depend on your Raft{or_module}"
-        )
+    if not manifest.is_file() or LIBRARY.encode() in manifest.read_bytes():
+        return Path.cwd()
+    if language == "rust":
+        cargo.read_manifest(Path.cwd())  # an error must come before the new folder exists
+        return nested_folder(Path.cwd(), f"{LIBRARY}/{manifest}")
+    raise UsageError(
+        f"this folder has a {manifest} of its own, and the new program needs another one; "
+        f"run this in a new subfolder, and let that program depend on your Raft{or_module}"
+    )
 
 
-def _files(subject: str, language: str) -> Iterator[tuple[str, str]]:
-    """Yield the name and the text of each file of the project."""
+def _files(subject: str, language: str, start: Path) -> Iterator[tuple[str, str]]:
+    """Yield the name and the text of each file of the project in the current folder. The command ran in *start*."""
     texts, steps = templates(subject), ""
     if language in _LANGUAGES:
         del texts["my_raft.py"]
-        texts |= templates(f"raft_{language}")
+        # The template's tests need the template's program and dependencies, which an existing one may lack.
+        is_new = not Path(_LANGUAGES[language].manifest).exists()
+        program = templates(f"raft_{language}")
+        texts |= {name: text for name, text in program.items() if is_new or "test" not in name or Path(name).exists()}
+        if language == "rust":
+            texts[cargo.MANIFEST] = cargo.fit_manifest(texts[cargo.MANIFEST], Path.cwd(), start)
         texts |= library_files(language)
         steps = textwrap.indent(_LANGUAGES[language].workflow_steps, " " * 6)
     texts[".gitignore"] = texts.get(".gitignore", "") + "reports/\n"
@@ -181,7 +236,7 @@ def _files(subject: str, language: str) -> Iterator[tuple[str, str]]:
         workflow = workflow.replace(check, f"      - run: raftframe run portable --format github\n{check}")
     url, copy = source_url(), f"{COPIES}/{wheel_name()}"
     workflow = workflow.replace("SOURCE_OF_RAFTFRAME", f'"raftframe @ {url}"' if url else f"./{copy}")
-    yield place_workflow(workflow, Path.cwd(), repository_root(Path.cwd()))
+    yield place_workflow(workflow, Path.cwd(), repository_root(start))
 
 
 def _existing_table() -> dict[str, Any]:
@@ -235,12 +290,9 @@ def _with_headers(text: str, table: dict[str, str | list[str]]) -> str:
 
 def _write(path: Path, content: bytes) -> bool:
     """Write a new file. Return False if something has its name."""
-    try:
-        path.parent.mkdir(parents=True, exist_ok=True)
-        if path.exists() or path.is_symlink():
-            return False
-        with path.open("xb") as file:
-            file.write(content)
-    except OSError as error:
-        raise UsageError(f"{path} cannot be written: {error.strerror}; run this in another folder") from error
+    path.parent.mkdir(parents=True, exist_ok=True)
+    if path.exists() or path.is_symlink():
+        return False
+    with path.open("xb") as file:
+        file.write(content)
     return True

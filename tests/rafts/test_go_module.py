@@ -243,6 +243,7 @@ def test_the_workflow_of_a_module_in_a_subfolder_is_at_the_root(monkeypatch, tmp
         ({"go.mod": "go 1.18\n"}, "no module line"),
         ({"go.mod": "modul a\n"}, "unknown directive"),
         ({"go.mod": "module a\n", "simtest/raftframe.lock": "<<<"}, "is damaged"),
+        ({"go.mod": "module a\n", "simtest/raftframe.lock": '{"format": 2}'}, "has format 2.*upgrade raftframe"),
     ],
 )
 def test_a_refusal_writes_nothing(files, message):

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from tests.rafts.tools import check_sources, run
+from tests.rafts.tools import BIN, check_sources, run
 from tests.tidy.repository import ROOT
 
 SOURCES = {"go": "*.go", "rust": "src/*.rs", "java": "src/main/**/*.java"}
@@ -39,3 +39,28 @@ def test_a_new_project_passes_and_is_built_again_after_a_change(name, site, tmp_
     source.write_text(f"{source.read_text()}\nno code\n")
     done = subprocess.run([raftframe, "run"], cwd=tmp_path, capture_output=True, text=True, check=False)
     assert (done.returncode, f"{source.name}:" in done.stdout + done.stderr) == (2, True), done.stdout + done.stderr
+
+
+@pytest.mark.parametrize(
+    ("members", "start"), [('"store"', "."), ('"store"', "store"), ('"store", "sim*"', "."), ('"store"', "new")]
+)
+def test_a_rust_crate_builds_in_a_workspace_and_leaves_it_working(members, start, tmp_path):
+    files = {
+        "Cargo.toml": f'[workspace]\nresolver = "2"\nmembers = [{members}]\n[workspace.package]\nedition = "2021"\n',
+        "store/Cargo.toml": '[package]\nname = "my_raft"\nversion = "0.1.0"\nedition.workspace = true\n',
+        "store/src/lib.rs": "pub const SIZE: u8 = 3;\n",
+        "new/README.md": "",
+    }
+    for name, text in files.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(text)
+
+    run(tmp_path / start, BIN / "raftframe", "init", "--language", "rust")
+
+    crate = tmp_path / ("new" if start == "new" else f"{start}/simtest")
+    if start == "store":
+        with (crate / "src/main.rs").open("a") as file:
+            file.write("const _: u8 = my_raft::SIZE;\n")
+    run(crate, BIN / "raftframe", "run", "tests/vote.scenario")
+    run(tmp_path, "cargo", "build", "--quiet", "--package", "my_raft")
+    assert {name: (tmp_path / name).read_text() for name in files} == files

@@ -24,6 +24,7 @@ from raftframe.effects import Done
 from raftframe.server_state import Snapshot
 from raftframe.sessions import NO_SESSIONS
 from raftframe.storage import sqlite_file
+from scenarios.commands.go_module import LOCK_FORMAT
 from scenarios.language.header import NEWEST_FORMAT
 
 from .interface import PACKAGES
@@ -37,6 +38,7 @@ VERSIONS = {
     "scenario": NEWEST_FORMAT,
     "JSON of commands": 1,  # `test_interfaces.py` has its keys
     "known failures": baseline.FORMAT,
+    "`raftframe.lock` of a Go test module": LOCK_FORMAT,
     "event log": event_log.REVISION,
     "frames between servers": frames.VERSION,
     "protocol between servers": frames.PROTOCOL,

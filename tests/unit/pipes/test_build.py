@@ -1,5 +1,6 @@
 """Building a program, `init --language` and `lab` without a toolchain. `tests/rafts` has the real builds."""
 
+import tomllib
 from pathlib import Path
 
 import pytest
@@ -139,3 +140,35 @@ def test_the_lab_says_what_is_missing(folder, message):
 def test_the_lab_writes_no_reports_into_the_solution():
     with pytest.raises(UsageError, match="inside the solution"):
         invoke("lab", "raft1", "--reports", "raft1/out")
+
+
+@pytest.mark.parametrize(
+    ("workspace", "is_own_workspace"),
+    [
+        ("", False),
+        ("[workspace]", True),
+        ('[workspace]\nmembers = ["crates/*"]', True),
+        ('[workspace]\nmembers = ["./*/"]', False),
+        ('[workspace]\nmembers = ["."]\nexclude = ["simtest"]', False),
+    ],
+)
+def test_init_adds_a_crate_to_a_cargo_project(workspace, is_own_workspace):
+    Path("Cargo.toml").write_text(f'[package]\nname = "store"\n[lib]\n{workspace}\n')
+
+    first, second = invoke("init", "--language", "rust"), invoke("init", "--language", "rust")
+
+    manifest = tomllib.loads(Path("simtest/Cargo.toml").read_text())
+    workflow = yaml.safe_load(Path(".github/workflows/raftframe-simtest.yml").read_text())
+    assert (manifest["dependencies"]["store"], "workspace" in manifest) == ({"path": ".."}, is_own_workspace)
+    assert workflow["jobs"]["test"]["defaults"]["run"]["working-directory"] == "simtest"
+    assert sorted(path.name for path in Path().iterdir()) == [".github", "Cargo.toml", "simtest"]
+    assert "wrote simtest/Cargo.toml" in first.output and "wrote" not in second.output
+
+
+def test_init_names_a_damaged_cargo_manifest_and_writes_nothing():
+    Path("Cargo.toml").write_text("[package\n")
+
+    with pytest.raises(UsageError, match=r"Cargo\.toml cannot be read"):
+        invoke("init", "--language", "rust")
+
+    assert [path.name for path in Path().iterdir()] == ["Cargo.toml"]

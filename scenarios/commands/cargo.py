@@ -1,0 +1,50 @@
+"""Fits the crate of `raftframe init --language rust` into an existing Cargo project, whose files never change."""
+
+from __future__ import annotations
+
+import json
+import os
+import tomllib
+from pathlib import Path
+from typing import Any, Final
+
+from checker.errors import UsageError
+from scenarios.commands.scaffold import LIBRARY
+
+MANIFEST: Final = "Cargo.toml"
+_OWN_WORKSPACE: Final = f"""
+# This crate is no member of the workspace around it. If you add it to the members, delete this table.
+[workspace]
+exclude = ["{LIBRARY}"]
+"""
+
+
+def fit_manifest(text: str, folder: Path, project: Path) -> str:
+    """Return the manifest *text* for a crate in *folder*. If that lies in the user's *project*, it depends on it."""
+    if folder != project:
+        text = text.replace('name = "my_raft"', f'name = "{folder.name}"')  # the user's package may have that name
+        own = read_manifest(project)
+        has_library = "package" in own and ("lib" in own or (project / "src" / "lib.rs").exists())
+        advice = '# Add the package that you test, which needs a src/lib.rs: NAME = { path = "../FOLDER" }'
+        line = f'{json.dumps(own["package"].get("name"))} = {{ path = ".." }}' if has_library else advice
+        text = text.replace("[dependencies]\n", f"[dependencies]\n{line}\n")
+    # Cargo rejects a crate below a workspace that does not list it, unless the crate is a workspace itself. But such a
+    # crate breaks the user's own build if a pattern like "crates/*" does list it.
+    for above in folder.parents:
+        if (workspace := read_manifest(above).get("workspace")) is not None:
+            relative = folder.relative_to(above)
+            patterns = [Path(os.path.normpath(member)) for member in workspace.get("members", ())]
+            if any(relative.is_relative_to(excluded) for excluded in workspace.get("exclude", ())):
+                continue
+            is_member = any(len(one.parts) == len(relative.parts) and relative.match(str(one)) for one in patterns)
+            return text if is_member else text + _OWN_WORKSPACE
+    return text
+
+
+def read_manifest(folder: Path) -> dict[str, Any]:
+    """Return the manifest in *folder*, which is empty if there is none. Raise UsageError if it is damaged."""
+    file = folder / MANIFEST
+    try:
+        return tomllib.loads(file.read_text(encoding="utf-8-sig")) if file.is_file() else {}
+    except (OSError, ValueError) as error:
+        raise UsageError(f"{file} cannot be read ({error}); fix it, and run this again") from error
