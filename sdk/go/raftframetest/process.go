@@ -2,9 +2,9 @@ package raftframetest
 
 import (
 	"encoding/json"
-	"flag"
 	"fmt"
 	"os"
+	"raftframe/internal/shared"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -35,20 +35,6 @@ func init() {
 // startArguments is a copy, since a test may change os.Args.
 var startArguments = slices.Clone(os.Args[1:])
 
-// ownArguments returns the arguments without the flags of package testing, except -short.
-func ownArguments(arguments []string) (own []string) {
-	for i := 0; i < len(arguments); i++ {
-		name, _, hasValue := strings.Cut(strings.TrimLeft(arguments[i], "-"), "=")
-		known := flag.Lookup(name)
-		if known == nil || !strings.HasPrefix(name, "test.") || name == "test.short" {
-			own = append(own, arguments[i])
-		} else if _, isSwitch := known.Value.(interface{ IsBoolFlag() bool }); !hasValue && !isSwitch {
-			i++
-		}
-	}
-	return own
-}
-
 // testVariables returns the environment variables with which the command builds and starts this test as go test has.
 func testVariables() (variables []string) {
 	if info, ok := debug.ReadBuildInfo(); ok {
@@ -58,7 +44,7 @@ func testVariables() (variables []string) {
 			}
 		}
 	}
-	if own := ownArguments(startArguments); own != nil {
+	if own := shared.OwnArguments(startArguments); own != nil {
 		text, _ := json.Marshal(own) // strings have no error
 		variables = append(variables, argumentsVariable+"="+string(text))
 	}

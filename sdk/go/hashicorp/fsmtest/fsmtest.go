@@ -18,7 +18,9 @@
 //
 // A call that does not return for 30 to 60 seconds ends the process, with the stacks of all goroutines.
 //
-// Instances run in bubbles of testing/synctest, which have their own clocks.
+// Instances run in bubbles of testing/synctest, which have their own clocks. Go ends the process if two bubbles share a
+// channel, as they do through a package-level compressor. So Check first runs its test in a child process, up to the end
+// of that call, and uses the real clock where the child has crashed. The code before Check therefore runs more than once.
 package fsmtest
 
 import (
@@ -72,7 +74,7 @@ func Check[F raft.FSM](t *testing.T, machine Machine[F]) {
 	if err := shared.DisableTestCache(); err != nil {
 		t.Fatalf("go test would cache this result, and might show it when it is stale; add -count=1: %v", err)
 	}
-	if report := firstFailure(t, machine); report != "" {
+	if report := withIsolation(t, func(level isolation) string { return firstFailure(t, machine, level) }); report != "" {
 		t.Error(report)
 	}
 }
@@ -92,12 +94,12 @@ type failure struct {
 	isRefusal       bool   // Snapshot has returned an error, which ends a trial and breaks no rule
 }
 
-func firstFailure[F raft.FSM](t *testing.T, machine Machine[F]) string {
+func firstFailure[F raft.FSM](t *testing.T, machine Machine[F], level isolation) string {
 	if machine.New == nil || machine.Command == nil || machine.State == nil || machine.Logs < 0 {
 		return "fsmtest.Machine needs New, Command and State, and Logs must not be negative"
 	}
 	c := newChecker(t, func() raft.FSM { return machine.New() }, func(fsm raft.FSM) any { return machine.State(fsm.(F)) })
-	c.responseOf, c.restoreExits = machine.Response, machine.RestoreExits
+	c.responseOf, c.restoreExits, c.isolation = machine.Response, machine.RestoreExits, level
 	defer close(c.waits)
 	defer c.watchdog.start()()
 	trials, found := c.draw(machine.Command, machine.Logs)
@@ -113,6 +115,9 @@ func firstFailure[F raft.FSM](t *testing.T, machine Machine[F]) string {
 	}
 	if !hasChanged {
 		return "no command changes the state, so nothing was tested; check Command and State. The state is " + replays[0].states[0]
+	}
+	if level == noBubbles {
+		time.Sleep(time.Second) // an Apply that reads the Unix time then differs from the replay
 	}
 	return c.checkRules(trials, replays)
 }
@@ -155,7 +160,7 @@ func (c *checker) draw(command func(*rand.Rand) []byte, count int) (trials []tri
 					if index++; i > 0 && random.IntN(8) == 0 {
 						index, term = index+1, term+1
 					}
-					log[i] = raft.Log{Index: index, Term: term, AppendedAt: time.Now().Add(time.Duration(index) * time.Second)}
+					log[i] = raft.Log{Index: index, Term: term, AppendedAt: time.Now().Round(0).Add(time.Duration(index) * time.Second)}
 					if in.takesConfigurations() && (i == 0 || random.IntN(8) == 0) { // each real log begins with one
 						log[i].Type, log[i].Data = raft.LogConfiguration, configuration(1+random.IntN(3))
 					} else {
@@ -212,7 +217,7 @@ func (c *checker) failAgain(rule rule, one trial) *failure {
 		}
 		if found != nil && !found.isRefusal {
 			return found
-		} else if rule.injectsFaults { // each attempt is many runs already
+		} else if rule.injectsFaults || c.isolation != allInBubbles && rule.broken == readsClock { // each attempt is slow
 			break
 		}
 	}
@@ -232,6 +237,9 @@ func (one trial) without(place int) trial {
 
 func (c *checker) report(rule rule, one trial, found *failure) string {
 	one, found = c.shrink(rule, one, found)
+	if c.isolation != allInBubbles && rule.broken == notDeterministic { // no two replicas have had the same clock
+		rule.broken += ". It may also read the clock"
+	}
 	lines := []string{cmp.Or(found.headline, rule.broken)}
 	for i, entry := range one.log {
 		data := string(entry.Data)

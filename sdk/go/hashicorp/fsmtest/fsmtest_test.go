@@ -217,7 +217,7 @@ func reportOf(t *testing.T, trait string) string {
 			return fmt.Appendf(nil, "%s %c", []string{"set", "set", "delete"}[random.IntN(3)], 'a'+random.IntN(3))
 		},
 		State: func(fsm raft.FSM) any { return fsm.(interface{ items() any }).items() },
-	})
+	}, allInBubbles)
 }
 
 func TestCorrectMachinesPass(t *testing.T) {
@@ -313,7 +313,7 @@ func passesWith(t *testing.T, before, after any, asResponse bool) bool {
 			return []any{m.Count, m.value}
 		},
 		Logs: 3,
-	})
+	}, allInBubbles)
 }
 
 type (
@@ -437,7 +437,7 @@ func TestRestoreMustNotTakeAnErrorForTheEnd(t *testing.T) {
 			Command: func(*rand.Rand) []byte { return []byte("set a") },
 			State:   lenientTable.items,
 			Logs:    3,
-		})
+		}, allInBubbles)
 
 		isNamed := strings.HasPrefix(report, "Restore hides an error") && strings.Contains(report, end.Error())
 		if end == io.EOF && report != "" || end != io.EOF && !isNamed {

@@ -29,6 +29,7 @@ type checker struct {
 
 	responseOf   func(any) any // or nil
 	restoreExits bool
+	isolation    isolation
 	watchdog     watchdog
 }
 
@@ -67,6 +68,40 @@ func (c *checker) replay(one trial) (replay history, found *failure) {
 func (c *checker) with(offset time.Duration, use func(*instance)) {
 	c.watchdog.calls.Add(1)
 	c.watchdog.isAfterFail.Store(false)
+	life := func() {
+		in := &instance{checker: c, fsm: c.newFSM()}
+		ended := catch(func() { use(in) })
+		// After a panic, Close might wait for a lock.
+		if closer, ok := in.fsm.(io.Closer); ok && !in.hasStopped && (ended == nil || ended.isRefusal) {
+			_ = closer.Close()
+		}
+		if ended != nil {
+			panic(ended)
+		}
+	}
+	switch {
+	case c.isolation == allInBubbles:
+		c.inBubble(bubbleEpoch.Add(offset), life)
+	case offset == 0:
+		life()
+	default:
+		emptyPools()
+		defer emptyPools()
+		c.inBubble(time.Now().Round(0).Add(offset), life)
+	}
+}
+
+// bubbleEpoch is the time at which the clock of each bubble begins.
+var bubbleEpoch = time.Date(2000, time.January, 1, 0, 0, 0, 0, time.UTC)
+
+// emptyPools keeps the items of each sync.Pool from entering or leaving a bubble. An item survives one collection.
+func emptyPools() {
+	runtime.GC()
+	runtime.GC()
+}
+
+// inBubble calls f in a new bubble whose clock shows the start time, and passes its failure on.
+func (c *checker) inBubble(start time.Time, f func()) {
 	found := &failure{what: "the state machine waits forever"}
 	defer func() {
 		// synctest panics if goroutines stay blocked. Those that an instance leaves behind break no rule.
@@ -82,18 +117,8 @@ func (c *checker) with(offset time.Duration, use func(*instance)) {
 			c.bubbles++
 			overlay.SeedBubble(c.bubbles << 2)
 		}
-		time.Sleep(offset)
-		found = catch(func() {
-			in := &instance{checker: c, fsm: c.newFSM()}
-			ended := catch(func() { use(in) })
-			// After a panic, Close might wait for a lock.
-			if closer, ok := in.fsm.(io.Closer); ok && !in.hasStopped && (ended == nil || ended.isRefusal) {
-				_ = closer.Close()
-			}
-			if ended != nil {
-				panic(ended)
-			}
-		})
+		time.Sleep(time.Until(start))
+		found = catch(f)
 	})
 }
 

@@ -17,9 +17,14 @@ type rule struct {
 	injectsFaults bool
 }
 
+const (
+	notDeterministic = "Apply is not deterministic; look for map iteration order, a random number or a global variable"
+	readsClock       = "Apply is not deterministic; it may read the clock. Put the time into the command, or use Log.AppendedAt"
+)
+
 var rules = []rule{
-	{"Apply is not deterministic; look for map iteration order, a random number or a global variable", sameClock, false},
-	{"Apply is not deterministic; it may read the clock. Put the time into the command, or use Log.AppendedAt", laterClock, false},
+	{notDeterministic, sameClock, false},
+	{readsClock, laterClock, false},
 	{"ApplyBatch depends on where a batch ends", batches, false},
 	{"taking a snapshot changes the state machine", snapshotIsPassive, false},
 	{"a snapshot does not restore the whole state", snapshotIsWhole, false},
@@ -41,6 +46,9 @@ func sameClock(c *checker, one trial, replay history) {
 }
 
 func laterClock(c *checker, one trial, replay history) {
+	if c.isolation == noBubbles {
+		return
+	}
 	c.with(skew, func(in *instance) {
 		in.delay = time.Second + time.Millisecond
 		in.follow("a replica with a later clock", one, replay, 0)

@@ -45,7 +45,7 @@ func TestALeakedLockIsReported(t *testing.T) {
 		Command: func(*rand.Rand) []byte { return []byte("set a") },
 		State:   func(m leakingTable) any { return m.Items },
 		Logs:    3,
-	})
+	}, allInBubbles)
 
 	// Under the overlay of package goroutines, synctest sees the wait itself.
 	if len(messages) != 1 && !strings.Contains(report, "waits forever") {
@@ -65,7 +65,7 @@ func TestACancelledSinkHasItsOwnHeadline(t *testing.T) {
 		Command: func(*rand.Rand) []byte { return []byte("set a") },
 		State:   func(m cancellingTable) any { return m.Items },
 		Logs:    3,
-	})
+	}, allInBubbles)
 
 	if !strings.HasPrefix(report, "Persist stores no snapshot\n") {
 		t.Error(report)
