@@ -363,9 +363,36 @@ client c1 put x 3 to s1 => ok
     check("transfers", body)
 
 
-@pytest.mark.parametrize("trait", ["correct", "batches", "durable", "selected_response", "monotonic"])
+@pytest.mark.parametrize("trait", ["correct", "batches", "durable", "checkpoints", "selected_response", "monotonic"])
 def test_equal_replicas_pass(trait):
     check(trait, SNAPSHOTS)
+
+
+# s3 gets the entries 5 to 7 together, and saves itself after entry 6.
+RESTARTS_AFTER_A_CHECKPOINT = f"""{FIRST_WRITE}
+isolate s3
+client c1 put x 2 to s1 => ok
+client c1 put y 3 to s1 => ok
+client c1 put x 4 to s1 => ok
+heal
+repeat 2
+  repeat 4
+    heartbeat s1
+    settle
+  expect s3.applied == 7
+  restart s3
+"""
+
+
+@pytest.mark.parametrize("trait", ["checkpoints", "checkpoints_in_batches"])
+def test_a_replica_may_skip_the_entries_of_its_checkpoint(trait):
+    check(trait, RESTARTS_AFTER_A_CHECKPOINT)
+
+
+@pytest.mark.parametrize("bug", ["without_index", "with_a_later_index", "lose_a_key", "in_batches_lose_a_key"])
+def test_a_wrong_checkpoint_fails(bug):
+    with pytest.raises(AssertionError, match=r"(?s)replicas_match.*the state after entry"):
+        check(f"checkpoints_{bug}", RESTARTS_AFTER_A_CHECKPOINT)
 
 
 @pytest.mark.parametrize(

@@ -38,12 +38,12 @@ type disk struct {
 func openDisk(node *adapter.Node) *disk {
 	if node.Disk == nil {
 		d := &disk{InmemStore: raft.NewInmemStore(), snapshots: map[string]*raft.InmemSnapshotStore{}}
-		node.Disk, d.records.known = d, map[string]bool{}
+		node.Disk, d.records = d, records{known: map[string]bool{}, lastIndexOf: map[string]uint64{}}
 	}
 	d := node.Disk.(*disk)
 	d.life, d.hasTornVote = node, d.isVoting
 	d.writing, d.term, d.isVoting, d.isTruncated = nil, 0, false, false
-	d.records.beginLife()
+	d.records.machine = nil
 	return d
 }
 

@@ -1,6 +1,7 @@
 package hashicorp
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"raftframe/goroutines/adapter"
@@ -19,6 +20,9 @@ type watchedFSM struct {
 }
 
 func (f *watchedFSM) Snapshot() (raft.FSMSnapshot, error) {
+	if f.disk.records.mayBeAhead() { // a server that restores this snapshot would skip entries too, unknown to its records
+		return nil, errors.New("raftframe takes no snapshot until the log has caught up with the state machine's own storage")
+	}
 	f.hasTaken = true
 	snapshot, err := f.FSM.Snapshot()
 	if err != nil || !f.disk.records.hasStates() {
@@ -37,7 +41,7 @@ func (f *watchedFSM) Restore(source io.ReadCloser) error {
 	index := f.disk.newest.Index
 	err := f.FSM.Restore(source)
 	if err == nil {
-		f.disk.records.restored(index)
+		f.disk.records.addState(index, "Restore")
 	}
 	return err
 }
@@ -50,25 +54,23 @@ func (f *watchedFSM) await(entry *raft.Log) {
 
 func (f *watchedFSM) Apply(entry *raft.Log) any {
 	f.await(entry)
-	response := f.FSM.Apply(entry)
-	f.disk.records.applied([]*raft.Log{entry}, []any{response})
-	return response
+	return f.disk.records.apply([]*raft.Log{entry}, func() []any { return []any{f.FSM.Apply(entry)} })[0]
 }
 
 type watchedConfigurationStore struct{ *watchedFSM }
 
 func (f watchedConfigurationStore) StoreConfiguration(index uint64, configuration raft.Configuration) {
-	f.FSM.(raft.ConfigurationStore).StoreConfiguration(index, configuration)
-	f.disk.records.applied([]*raft.Log{{Index: index, Type: raft.LogConfiguration}}, nil)
+	f.disk.records.apply([]*raft.Log{{Index: index, Type: raft.LogConfiguration}}, func() []any {
+		f.FSM.(raft.ConfigurationStore).StoreConfiguration(index, configuration)
+		return nil
+	})
 }
 
 type watchedBatchingFSM struct{ *watchedFSM }
 
 func (f watchedBatchingFSM) ApplyBatch(entries []*raft.Log) []any {
 	f.await(entries[0])
-	responses := f.FSM.(raft.BatchingFSM).ApplyBatch(entries)
-	f.disk.records.applied(entries, responses)
-	return responses
+	return f.disk.records.apply(entries, func() []any { return f.FSM.(raft.BatchingFSM).ApplyBatch(entries) })
 }
 
 // withInterfaces returns f with the optional interface that the library would use on the state machine itself.

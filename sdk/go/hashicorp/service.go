@@ -83,10 +83,9 @@ func startService(node *adapter.Node, start Start) *service {
 		panic(shared.Unmodelled("this service; return a Handler, and the *raft.Raft that uses Node.Transport"))
 	}
 	s.watch(s.raft)
-	if s.records.machine = s.machine; s.machine == nil {
+	if s.records.start(s.machine, s.newest.Index); s.machine == nil {
 		warn(uncompared)
 	}
-	s.records.restored(s.newest.Index)
 	tuning := s.raft.ReloadableConfig()
 	s.ownTrailingLogs = tuning.TrailingLogs
 	timeout := max(tuning.HeartbeatTimeout, tuning.ElectionTimeout)

@@ -37,8 +37,14 @@ func (t *table) Apply(entry *raft.Log) any {
 		return "skipped"
 	}
 	key, value, _ := strings.Cut(string(entry.Data), "=")
+	if t.trait == "checkpoints_without_index" {
+		value = t.Values[key] + value // so it matters if an entry is applied twice
+	}
 	t.Values[key], t.Index = value, entry.Index
-	switch t.save(); t.trait {
+	if !strings.HasPrefix(t.trait, "checkpoints") || t.Index%2 == 0 {
+		t.save()
+	}
+	switch t.trait {
 	case "own_response", "selected_response", "batches_own_response":
 		return []any{value, t.server}
 	case "own_type":
@@ -161,7 +167,7 @@ func start(trait string, node hashicorp.Node) (*raft.Raft, hashicorp.Handler, er
 	var fsm raft.FSM = s.table
 	machine := hashicorp.Machine{State: func() any { return s.Values }}
 	switch trait {
-	case "batches", "batches_own_response":
+	case "batches", "batches_own_response", "checkpoints_in_batches", "checkpoints_in_batches_lose_a_key":
 		fsm = batchingTable{s.table}
 	case "selected_response":
 		machine.Response = func(response any) any { return response.([]any)[0] }
@@ -176,10 +182,20 @@ func start(trait string, node hashicorp.Node) (*raft.Raft, hashicorp.Handler, er
 	case "no_state":
 		machine.State = nil
 	case "durable":
+		node.Config.NoSnapshotRestoreOnStart = true
+	}
+	if trait == "durable" || strings.HasPrefix(trait, "checkpoints") {
 		s.file = filepath.Join(node.Folder(), "table")
 		data, _ := os.ReadFile(s.file)
 		json.Unmarshal(data, s.table)
-		node.Config.NoSnapshotRestoreOnStart = true
+	}
+	switch {
+	case trait == "checkpoints_without_index":
+		s.Index = 0
+	case trait == "checkpoints_with_a_later_index" && s.Index > 0:
+		s.Index++
+	case strings.HasSuffix(trait, "lose_a_key"):
+		delete(s.Values, "y")
 	}
 	if trait != "uncompared" {
 		node.Compare(machine)
