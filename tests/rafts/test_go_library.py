@@ -80,6 +80,20 @@ def test_a_global_map_and_a_global_hash_seed_are_the_same_in_each_process(probe)
     assert results(probe, "table") == first
 
 
+@pytest.mark.parametrize("event", ["uuid", "json_error"])
+def test_the_packages_of_go_1_27_keep_nothing_from_an_earlier_run(event, probe):
+    if "go1.27" not in run(ROOT, "go", "list", "-f", "{{context.ReleaseTags}}", "unsafe"):
+        pytest.skip("it needs Go 1.27")
+
+    def alone(seed):
+        probe.close()
+        return results(probe, event, seed=seed)
+
+    first = [alone(seed) for seed in range(8)]
+
+    assert [results(probe, event, seed=seed) for seed in range(8)] == first
+
+
 def test_a_temporary_name_in_a_shared_folder_avoids_those_of_earlier_runs(probe):
     nodes, names = probe.live(), set()
     for _ in range(3):

@@ -28,7 +28,7 @@
 //
 // # The standard library in a node
 //
-// The seed selects the results of math/rand, crypto/rand and hash/maphash, so a key that a node generates is no secret.
+// The seed selects the results of math/rand, crypto/rand, hash/maphash and uuid, so a generated key is no secret.
 // [os.MkdirTemp] and [os.CreateTemp] have seeded names, and by default a folder that is like [Node.Folder]. A sync.Pool
 // keeps the items of each life apart. No signal arrives, no finalizer of the service runs, and GOMAXPROCS and the
 // settings of the collector do not change.

@@ -9,6 +9,7 @@ import (
 	_ "embed"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,8 +17,9 @@ import (
 	"strings"
 )
 
-// The changes depend on the inside of the runtime, so each release of Go has to be tested.
-var knownReleases = []string{"go1.25", "go1.26"}
+// releases has the changes that a release of Go needs besides commonChanges. All changes depend on the inside of the
+// runtime. Before you add a release, also look for new randomness and new global state in its library.
+var releases = map[string][]change{"go1.25": untilGo126, "go1.26": untilGo126, "go1.27": sinceGo127}
 
 //go:embed bubbles.go.txt
 var bubbles string
@@ -37,7 +39,7 @@ var files string
 // change replaces a text that its file has once. In the replacement, @ stands for that text.
 type change struct{ file, text, replacement string }
 
-var changes = []change{
+var commonChanges = []change{
 	// A bubble has random numbers of its own: for math/rand, for select, and for timers that are due together.
 	{"runtime/synctest.go", "type synctestBubble struct {", "@\n\tbubbleControl\n\tlibraryControl"},
 	{"math/rand/rand.go", "//go:linkname runtime_rand runtime.rand", "//go:linkname runtime_rand runtime.userRand"},
@@ -49,7 +51,6 @@ var changes = []change{
 	{"crypto/internal/fips140/drbg/rand.go", "func Read(b []byte) {", "@\n\t" + seededBytes},
 	{"crypto/internal/sysrand/rand.go", "import (", "@\n\t\"runtime\""},
 	{"crypto/internal/sysrand/rand.go", "func Read(b []byte) {", "@\n\t" + seededBytes},
-	{"hash/maphash/maphash_runtime.go", "//go:linkname runtime_rand runtime.rand", "//go:linkname runtime_rand runtime.hashRand"},
 	{"runtime/rand.go", "func legacy_fastrand() uint32 {\n\treturn uint32(rand())", "func legacy_fastrand() uint32 {\n\treturn uint32(hashRand())"},
 	{"runtime/rand.go", "return randn(n)", "return uint32(uint64(uint32(hashRand())) * uint64(n) >> 32)"},
 	{"runtime/rand.go", "func legacy_fastrand64() uint64 {\n\treturn rand()", "func legacy_fastrand64() uint64 {\n\treturn hashRand()"},
@@ -62,9 +63,6 @@ var changes = []change{
 	{"os/tempfile.go", "func MkdirTemp(dir, pattern string) (string, error) {", "@\n\tdir = ownIfDefault(dir)"},
 	// The order of a map depends only on the seed. A stream would not do: caches make their maps only once a process.
 	{"runtime/rand.go", "func rand() uint64 {", "@\n\tif bubble := getg().bubble; bubble != nil {\n\t\treturn bubble.seed | 1\n\t} else if !hasInitialized {\n\t\treturn 1\n\t}\n\treturn realRand()\n}\n\n//go:nosplit\nfunc realRand() uint64 {"},
-	{"runtime/rand.go", "mp.cheaprand = rand()", "mp.cheaprand = realRand()"},
-	{"runtime/alg.go", "hashkey[i] = uintptr(bootstrapRand())", "hashkey[i] = uintptr(scramble(uint64(i + 1)))"},
-	{"runtime/alg.go", "key[i] = bootstrapRand()", "key[i] = scramble(uint64(i + 1))"},
 	// A map that is made outside of a bubble has the same order in each process. Each NaN needs a hash of its own.
 	{"runtime/rand.go", "func maps_rand() uint64 {", "@\n\tif getg().bubble == nil {\n\t\treturn 1\n\t}"},
 	{"runtime/proc.go", "fn := main_main", "hasInitialized = true\n\t@"},
@@ -144,6 +142,31 @@ var changes = []change{
 	{"math/rand/rand.go", "func (r *lockedSource) Uint64() (n uint64) {", "@\n\t" + sharedStream},
 }
 
+var untilGo126 = []change{
+	// Hash seeds follow the seed of the run, and the keys of the hash function are fixed. Threads keep real randomness.
+	{"hash/maphash/maphash_runtime.go", "//go:linkname runtime_rand runtime.rand", "//go:linkname runtime_rand runtime.hashRand"},
+	{"runtime/rand.go", "mp.cheaprand = rand()", "mp.cheaprand = realRand()"},
+	{"runtime/alg.go", "hashkey[i] = uintptr(bootstrapRand())", "hashkey[i] = uintptr(scramble(uint64(i + 1)))"},
+	{"runtime/alg.go", "key[i] = bootstrapRand()", "key[i] = scramble(uint64(i + 1))"},
+}
+
+var sinceGo127 = []change{
+	// These do the same as untilGo126, in the places to which that code has moved.
+	{"hash/maphash/maphash.go", "//go:linkname runtime_rand runtime.rand", "//go:linkname runtime_rand runtime.hashRand"},
+	{"runtime/rand.go", "mp.cheaprand = uint32(rand())", "mp.cheaprand = uint32(realRand())"},
+	{"runtime/rand.go", "mp.cheaprand64 = rand()", "mp.cheaprand64 = realRand()"},
+	{"runtime/bubbles.go", "func scramble(", "//go:linkname scramble internal/runtime/maps.scramble\n@"},
+	{"internal/runtime/maps/runtime_alg.go", "func AlgInit() {", "//go:linkname scramble\nfunc scramble(x uint64) uint64\n\n@"},
+	{"internal/runtime/maps/runtime_alg.go", "hashkey[i] = uintptr(bootstrapRand())", "hashkey[i] = uintptr(scramble(uint64(i + 1)))"},
+	{"internal/runtime/maps/runtime_alg.go", "key[i] = bootstrapRand()", "key[i] = scramble(uint64(i + 1))"},
+	// uuid.NewV7 counts on from its last timestamp, which must not be that of another node or run.
+	{"uuid/uuid.go", "import (", "@\n\t\"runtime\""},
+	{"uuid/uuid.go", "v7mu.Lock()", "@\n\truntime.SwapUUIDClock(&v7lastSecs, &v7lastTimestamp)"},
+	{"uuid/uuid.go", "v7mu.Unlock()", "runtime.SwapUUIDClock(&v7lastSecs, &v7lastTimestamp)\n\t@"},
+	// encoding/json/v2 draws the wording of its errors once in a process, so the first node to fail would decide it.
+	{"encoding/json/v2/errors.go", `{"cannot": {}, "unable to": {}}`, `{"cannot": {}}`},
+}
+
 const (
 	realSocket   = `runtime.NoteRealUse("socket", "")`
 	sharedStream = `runtime.NoteRealUse("seed", "")`
@@ -181,15 +204,17 @@ func run(arguments []string) (string, error) {
 
 // write puts the changed files of the library in source into folder, and returns the path of their list.
 func write(version, source, folder string) (string, error) {
-	if !slices.ContainsFunc(knownReleases, func(known string) bool { return strings.HasPrefix(version+".", known+".") }) {
-		const wayOut = "install one from https://go.dev/dl, or select one as in GOTOOLCHAIN=go1.26.3"
-		return "", fmt.Errorf("goroutines need %s, not %s; %s", strings.Join(knownReleases, " or "), version, wayOut)
+	known := slices.Sorted(maps.Keys(releases))
+	place := slices.IndexFunc(known, func(release string) bool { return strings.HasPrefix(version+".", release+".") })
+	if place < 0 {
+		const wayOut = "install one from https://go.dev/dl, or select one as in GOTOOLCHAIN=go1.27.3"
+		return "", fmt.Errorf("goroutines need %s, not %s; %s", strings.Join(known, " or "), version, wayOut)
 	}
 	texts := map[string]string{
 		"runtime/bubbles.go": bubbles, "runtime/callers.go": callers, "runtime/library.go": library,
 		"sync/locks.go": locks, "os/files.go": files,
 	}
-	for _, change := range changes {
+	for _, change := range slices.Concat(commonChanges, releases[known[place]]) {
 		if _, isRead := texts[change.file]; !isRead {
 			data, err := os.ReadFile(filepath.Join(source, change.file))
 			if err != nil {
