@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
@@ -11,8 +12,9 @@ from typing import Any, Final, cast
 
 from checker.engine.garbage import FREEZER
 from checker.maelstrom.preemption import SEEDS
-from checker.maelstrom.recovery import FinalReads
-from checker.maelstrom.script import BeginStep, CallStep, PartitionStep, ScriptPlayer, WaitStep
+from checker.maelstrom.protocol import JsonMessage
+from checker.maelstrom.recovery import PATIENT_EVERY, FinalReads
+from checker.maelstrom.script import BeginStep, CallStep, PartitionStep, ScriptPlayer, WaitStep, call_count
 from checker.maelstrom.system import MaelstromTest
 from checker.model.state_space import StateSpace
 from checker.objects.world.clocks import WALL_GAP
@@ -61,6 +63,7 @@ class MaelstromGuide(ServiceGuide):
         super().__init__(test)
         self.tests_recovery, self._test = test.workload.converges, test
         self.reach: dict[str, int] = {}  # the strategy of each run fills a new one
+        self.least_availability = test.least_availability
 
     def latest_reach(self) -> Mapping[str, int]:
         """Return the calls of the latest run, its duration and its longest partition, all before the final reads."""
@@ -69,6 +72,23 @@ class MaelstromGuide(ServiceGuide):
     def succeeded_operations(self, run: Run) -> Collection[str]:
         """Return the operations with a result in *run*."""
         return {end.request.name for end in run.outputs if isinstance(end, CallOutcome) and end.outcome == OK}
+
+    def call_outcomes(self, run: Run) -> Counter[bool]:
+        """Leave out the final reads, which would be a far larger share of a short run than of Maelstrom's test."""
+        ends = [end for end in run.outputs if isinstance(end, CallOutcome)]
+        return Counter(end.outcome == OK for end in ends[: self.reach.get("calls", 0)])
+
+    def message_counts(self, run: Run) -> tuple[int, int, int]:
+        """Count as Maelstrom does: lost messages, those of the setup, and the final reads are included."""
+        test = self._test
+        sent = [(move.message, move.actor) for move in run.moves if move.has_message]
+        sent += [(packet.message, packet.target) for packet in run.flight]
+        # Maelstrom goes by `src`, so a request that a node forwards in the client's name is a message of the client.
+        between_servers = sum(
+            isinstance(message, JsonMessage) and test.clients.keys().isdisjoint((message.src, test.actors[target]))
+            for message, target in sent
+        )
+        return call_count(run), len(sent) + 2 * len(test.setup_requests) * len(test.servers), between_servers
 
     def unreached(self, reach: Mapping[str, int]) -> Sequence[str]:
         """Return a warning unless runs and partitions were as long as in a test of Maelstrom."""
@@ -151,7 +171,7 @@ class ScriptStrategy(RandomStrategy):
         if self._has_long_partition:
             self._nemesis_rate = self._pause_rate = 0.0
         # The first run has a single write. If its messages multiply, no longer run would ever end.
-        self._is_first = test.workload.converges and number == 0
+        self._is_first = test.workload.converges and number == 0 and test.rate > 0
         self._scale, self._most_calls = scale, test.most_calls
         if not (scale and test.workload.is_unordered):  # checking a history takes quadratic time
             self._most_calls = min(test.most_calls, round(FIRST_LONG_CALLS * max(1, scale) ** 0.5))
@@ -160,7 +180,9 @@ class ScriptStrategy(RandomStrategy):
             self._nemesis_rate *= LEAST_CALLS / max(LEAST_CALLS, self._most_calls // 4)
 
     def adjust_ending(self, ending: Any) -> Any:
-        """Let the first run have the whole quiet period."""
+        """Give the first run the whole quiet period. Long runs get it too, since their messages are counted."""
+        if self._scale:
+            return ending._replace(seed=ending.seed - ending.seed % PATIENT_EVERY)
         return ending._replace(seed=0) if self._is_first else ending
 
     def sample_fault_phases(self) -> Sequence[int]:
@@ -183,16 +205,16 @@ class ScriptStrategy(RandomStrategy):
                 write = [template for template in self._templates if template[0] != "read"][-1]
                 self._play_and_measure(CallStep(player.clients[0], write, str(self._test.servers[0])))
                 return
-            while not self._test.workload.converges and not self._clients_with(OK) and self._has_time():
+            while count and not self._test.workload.converges and not self._clients_with(OK) and self._has_time():
                 self._call()
                 self._wait(0 if self._clients_with(OK) else RETRY_MS)
             steps = self._scale * FIRST_LONG_STEPS or max(FIRST_STEPS, self.run.counts.moves // 4)
             last_step = self.run.step_count + steps
             if self._has_long_partition:
                 self._take_long_partition(count, last_step)
-            else:
-                self._take_calls(count, last_step)
-            if self._scale:
+            else:  # with a rate of 0, phases of about a second have no call
+                self._take_calls(count or self._test.time_limit_ms // 1000, last_step)
+            if self._scale or not count:
                 self._idle_until(self._end_ms, last_step)
             wait_ms = 1
             while self._clients_with(WAITING) and wait_ms < 2 * self._test.client_timeout_ms:
@@ -242,13 +264,13 @@ class ScriptStrategy(RandomStrategy):
         player, test, random = self._player, self._test, self.random
         if self.chance(self._nemesis_rate):
             self._toggle_partition()
-        self._call()
+        if test.rate:
+            self._call()
         if self.run.cut and self.chance(self._pause_rate):
             wait_ms = 2 * test.nemesis_interval_ms * random.random() ** 3
         else:
-            wait_ms = (
-                0 if self.chance(self._burst_rate) else random.uniform(0, 2000 / test.rate) / (1 - self._burst_rate)
-            )
+            most_ms = 2000 / (test.rate or 1)
+            wait_ms = 0 if self.chance(self._burst_rate) else random.uniform(0, most_ms) / (1 - self._burst_rate)
         self._wait(round(wait_ms if self._scale else min(wait_ms, self._end_ms - player.clock.now_ms)))
 
     def _call(self) -> None:

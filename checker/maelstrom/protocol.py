@@ -4,18 +4,18 @@ from __future__ import annotations
 
 import json
 import zlib
-from collections.abc import Collection, Mapping, Sequence
-from typing import Any, Final, NoReturn
+from collections.abc import Collection, Mapping
+from typing import Any, Final, NamedTuple, NoReturn
 
 from attrs import frozen
 
 from checker.maelstrom.preemption import line_chooser
 from checker.model.description import shorten
 from checker.objects.ground.redirects import RUNNING
-from checker.objects.world.node import Node
+from checker.objects.world.node import Node, ProgramLaunch
 
-SETUP_CLIENT: Final = "c0"
-INIT, TOPOLOGY = SETUP_REQUESTS = "init", "topology"  # their `msg_id`s are 1 and 2
+INIT, TOPOLOGY = "init", "topology"
+SETUP_MSG_ID: Final = 1  # Maelstrom opens a new client for each of these requests
 SETUP_TIMEOUT: Final = "setup_timeout"
 KEY_DOES_NOT_EXIST, PRECONDITION_FAILED = 20, 22
 DEFINITE_ERRORS: Final = (1, 10, 11, 12, 14, 20, 21, 22, 30)  # after any other code, the operation may take effect
@@ -29,6 +29,39 @@ MOST_LOGGED: Final = 5  # lines
 
 class MaelstromProtocolError(Exception):
     """A node has exited, or has printed a line that Maelstrom rejects."""
+
+
+class RpcSchema(NamedTuple):
+    """The keys for the `arguments` of a request, and the key and the type of the `result` in its reply."""
+
+    arguments: tuple[str, ...] = ()
+    result: str | None = None
+    result_type: type | None = None
+
+
+def check_reply(kind: str, body: Mapping[str, Any], schema: RpcSchema | None) -> None:
+    """Raise ValueError unless *body* acknowledges the request *kind*, and has exactly the keys of its *schema*.
+
+    Maelstrom has no schema for `init_ok`. It has none for errors either, so callers handle those first.
+    """
+    if body.get("type") != f"{kind}_ok":
+        raise ValueError(f"the reply to {kind} must have the type {kind}_ok")
+    if schema is None:
+        return
+    _, key, result_type = schema
+    if key and key not in body:
+        raise ValueError(f"{kind}_ok lacks the key {key}")
+    if extra := [name for name in body if name not in ("type", "msg_id", "in_reply_to", key)]:
+        raise ValueError(f"Maelstrom allows no key {extra[0]} in {kind}_ok")
+    if type(body.get("msg_id", 0)) is not int:
+        raise ValueError(f"the msg_id of {kind}_ok must be an integer, or absent")
+    if key and result_type not in (None, type(body[key])) and (result_type, body[key]) != (list, None):
+        raise ValueError(f"{key} must be {'a list' if result_type is list else 'an integer'}")
+
+
+def integer_in(body: Mapping[str, Any], key: str) -> int | None:
+    """Return the value of *key* if it is an integer. Unlike Python, Maelstrom takes neither 1.0 nor true for 1."""
+    return body[key] if type(body.get(key)) is int else None
 
 
 @frozen(repr=False)
@@ -60,15 +93,18 @@ class JsonMessage:
 compact: Final = json.JSONEncoder(separators=(",", ":")).encode
 
 
-def start_node(command: Sequence[str], actors: Sequence[str], resolution_s: float, name: str, node: Node) -> Any:
+def start_node(command: tuple[str, ...], output: NodeOutput, resolution_s: float, name: str, node: Node) -> Any:
     """Start the program *command* as the node *name*, and return its namespace."""
     # Real processes share neither their random numbers nor the microsecond of their start.
     node.memory.stream, node.survives_errors, node.line_chooser = (0, 0), True, line_chooser
     # Maelstrom sends `init` while Python still starts. Here it comes after the seed, but before any time passes.
     node.expects_input = True
     node.resolution_s = resolution_s
-    _pass_time(node, actors.index(name) * NODE_OFFSET_S)
-    return node.run_program(list(command), on_stdout=_Output(tuple(actors)), on_exit=_report_exit)
+    _pass_time(node, output.actors.index(name) * NODE_OFFSET_S)
+    launch = ProgramLaunch(
+        command, {}, output, _report_exit, node.folder, copies_libraries=True, control="--control {}"
+    )
+    return node.launch(launch)
 
 
 def receive(_program: object, _sender: str, line: str) -> None:
@@ -81,11 +117,11 @@ def receive(_program: object, _sender: str, line: str) -> None:
 
 def _explain_silence(process: Any) -> str:
     stdin, stdout, stderr = process.pipes
-    if unflushed := process.streams[1].buffer.unflushed:
+    if unflushed := process.streams[1].buffer.data:
         reason = f"`{_last_line(unflushed)}` is still in the buffer of stdout; write print(..., flush=True)"
     elif stdout.tail.data and not stdout.tail.data.endswith(b"\n"):
         reason = f"it printed `{_last_line(stdout.tail.data)}` without a newline"
-    elif stdin.data:
+    elif stdin.data or process.streams[0].buffer.data:
         reason = "it has not read the request; read stdin line by line, since it never ends"
     elif stdout.tail.data:
         reason = f"it read the request, and its last message was `{_last_line(stdout.tail.data)}`"
@@ -108,12 +144,12 @@ def _pass_time(node: Node, seconds: float) -> None:
     node.now, node.memory.jumped_s = round(node.now + seconds, 6), round(node.memory.jumped_s + seconds, 6)
 
 
-def request_setup(kind: str, fields: Mapping[str, Any], _program: object) -> None:
+def request_setup(client: str, kind: str, fields: Mapping[str, Any], _program: object) -> None:
     """Give the request `init` or `topology` to the running node."""
     node = RUNNING.node
     own = {"node_id": node.name} if kind == INIT else {}
-    body = {"type": kind, **own, **fields, "msg_id": SETUP_REQUESTS.index(kind) + 1}
-    node.write_stdin(JsonMessage(SETUP_CLIENT, compact(body)).line_for(node.name))
+    body = {"type": kind, **own, **fields, "msg_id": SETUP_MSG_ID}
+    node.write_stdin(JsonMessage(client, compact(body)).line_for(node.name))
 
 
 def setup_output(kind: str, node: object) -> str:
@@ -122,22 +158,26 @@ def setup_output(kind: str, node: object) -> str:
 
 
 @frozen
-class _Output:
-    """Sends the lines that a node prints to the *actors*."""
+class NodeOutput:
+    """Sends the lines that a node prints to the *actors*, and checks its replies to the *setup_clients*."""
 
     IS_DATA = True  # a snapshot compares it by its fields
 
     actors: tuple[str, ...]
+    setup_clients: Mapping[str, str]  # the request that each sends
 
     def __call__(self, line: str) -> None:
         node = RUNNING.node
         try:
-            src, dest, body = _parse(line, self.actors)
-            if dest != SETUP_CLIENT:
+            src, dest, body = _parse(line, (*self.actors, *self.setup_clients))
+            if (kind := self.setup_clients.get(dest)) is None:
                 sent_ms = round(1000 * node.memory.jumped_s) if dest in LAGGING_SERVICES else 0
                 node.send(dest, f"{src} {sent_ms} {compact(body)}")
-            elif (kind := _acknowledged(body)) is not None:
+            elif integer_in(body, "in_reply_to") == SETUP_MSG_ID:
+                check_reply(kind, body, None if kind == INIT else RpcSchema())
                 node.reply(setup_output(kind, node.name))
+            elif body.get("type") == f"{kind}_ok":
+                raise ValueError(f"the reply to {kind} must have the msg_id of its request as in_reply_to")
         except ValueError as error:
             raise MaelstromProtocolError(f"{error}, but {node.name} printed `{shorten(line, MOST_QUOTED)}`") from None
 
@@ -156,23 +196,14 @@ def _parse(line: str, actors: Collection[str]) -> tuple[str, str, dict[str, Any]
         raise ValueError("stdout takes only JSON (logs go to stderr)") from None
     if not isinstance(message, dict) or message.keys() - {"id"} != {"src", "dest", "body"}:
         raise ValueError("a message has exactly the keys src, dest and body")
+    if type(message.get("id", 0)) is not int:
+        raise ValueError("the id of a message must be an integer, or absent")
     if not isinstance(message["body"], dict | None):
         raise ValueError("a body is a JSON object")
     for end in ("src", "dest"):
-        if message[end] != SETUP_CLIENT and message[end] not in actors:
+        if message[end] not in actors:
             raise ValueError(f"{end} must be a node, client or service")
     return message["src"], message["dest"], message["body"] or {}
-
-
-def _acknowledged(body: Mapping[str, Any]) -> str | None:
-    for number, kind in enumerate(SETUP_REQUESTS, 1):
-        if body.get("in_reply_to") == number:
-            if body.get("type") != f"{kind}_ok":
-                raise ValueError(f"the reply to {kind} must have the type {kind}_ok")
-            return kind
-        if body.get("type") == f"{kind}_ok":
-            raise ValueError(f"the reply to {kind} must have the msg_id of its request as in_reply_to")
-    return None
 
 
 def _report_exit(code: object, stderr: str) -> NoReturn:

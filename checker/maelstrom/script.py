@@ -13,7 +13,7 @@ from attrs import frozen
 
 from checker.errors import UsageError
 from checker.maelstrom.preemption import PREEMPTED_MS, SEEDS, WARM_UP_MS
-from checker.maelstrom.protocol import SETUP_TIMEOUT, setup_output
+from checker.maelstrom.protocol import INIT, SETUP_TIMEOUT, TOPOLOGY, setup_output
 from checker.maelstrom.system import CLIENT_TIMEOUT, MaelstromTest
 from checker.model.environment import Timeout, is_environment, seed_kind
 from checker.model.preemption import holds_thread
@@ -27,7 +27,7 @@ from checker.workloads.clients import WAITING, ClientState
 from checker.workloads.operations import Operation
 
 JITTERS_MS: Final = (0, 2, 5)  # one for each seed: the most that a busy receiver adds to the latency
-SETUP_TIMEOUT_MS: Final = 10_000
+SETUP_TIMEOUTS_MS: Final = {INIT: 10_000, TOPOLOGY: 5_000}
 MOST_PER_MS: Final = 20  # messages to one actor, so that time also passes in an endless exchange
 HOPS_PER_CALL, ENDLESS_HOP_MS = 20, 50
 """A chain of messages that is longer than all calls so far can explain is endless. Its further hops are slow."""
@@ -167,11 +167,12 @@ class ScriptPlayer:
         for kind in self.test.setup_requests:
             for node, event in product(self.run.rules.nodes, ("start", kind)):
                 self.fire(node, event)
+            timeout_ms = SETUP_TIMEOUTS_MS[kind]
             for name in self.test.servers:
-                if not self.advance(SETUP_TIMEOUT_MS, partial(self.run.outputs.__contains__, setup_output(kind, name))):
+                if not self.advance(timeout_ms, partial(self.run.outputs.__contains__, setup_output(kind, name))):
                     self.run.fire_event(self.run.rules.indexes[name], Local(SETUP_TIMEOUT))
                     raise UsageError(
-                        f"{name} did not reply to {kind} with {kind}_ok within {SETUP_TIMEOUT_MS // 1000} s: "
+                        f"{name} did not reply to {kind} with {kind}_ok within {timeout_ms // 1000} s: "
                         f"{self.run.outputs[-1]}{self._background_errors()}"
                     )
         self.advance(WARM_UP_MS)

@@ -137,6 +137,8 @@ def serve(name: str, state: StoreState, message: JsonMessage) -> Step:
     (handle, types), request = SERVICES[name], message.body
     if request.get("type") not in types:
         return Step(state)
+    if name == "lww-kv":  # in Maelstrom, only the other stores read this field
+        request.pop("create_if_not_exists", None)
     digest = hashlib.shake_128(f"{state.digest} {message.src} {request['type']}".encode()).digest(8)
     after, reply = handle(evolve(state, digest=int.from_bytes(digest), now_ms=message.sent_ms), message.src, request)
     is_stale = name in LAGGING_SERVICES and reply != _apply(state.versions[0], request)[0]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final
 
@@ -134,16 +135,21 @@ def _as_moves(script: Iterable[Any]) -> tuple[Move, ...]:
     return tuple(Move(ACT, 0, -1, wording=step) for step in script)
 
 
+def _name_in_line(actor: object) -> str:
+    """Quote any name that is not like n1. The user may have chosen an address, or a keyword of scenarios."""
+    return str(actor) if re.fullmatch(r"[a-z]+[0-9]+", str(actor)) else f'"{actor}"'
+
+
 def _lines_of(run: Run) -> Iterator[str]:
     """Yield the script of *run* as the lines of a scenario. The first one is a header."""
-    names, is_cut = [*map(str, run.rules.actors)], False
+    names, is_cut = [*map(_name_in_line, run.rules.actors)], False
     requests = (move.message for move in run.moves if isinstance(move.message, OperationRequest))
     for step in _script_in(run.moves):
         match step:
             case BeginStep(seed):
                 yield f"seed: {seed}"
             case CallStep(client, _, node) if (request := next(requests, None)) is not None:
-                yield f"client {names[client]} {operation_text(request.operation)} to {node}"
+                yield f"client {names[client]} {operation_text(request.operation)} to {_name_in_line(node)}"
             case CallStep(client):  # the run has failed while this client was still busy
                 yield f"await {names[client]}"
             case WaitStep(duration_ms):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Callable, Collection, Sequence
 from functools import cached_property, partial
 from pathlib import Path
@@ -49,7 +50,9 @@ _LANGUAGES: Final = {
 class MaelstromTest(Service):
     """The Python *program* with its *args* under a *workload*. The other arguments are Maelstrom's flags.
 
-    *hash_seed* is the PYTHONHASHSEED of the nodes.
+    *nodes* names the nodes; without it, there are *node_count* of them, from n0. *availability* is the fraction of
+    the requests of all runs that must succeed. *hash_seed* and *unbuffered* are the PYTHONHASHSEED and the
+    PYTHONUNBUFFERED of the nodes. *control* names large libraries whose global variables belong to each node.
     """
 
     GUIDE = "checker.maelstrom.guide:MaelstromGuide"
@@ -74,42 +77,64 @@ class MaelstromTest(Service):
         topology: str = "grid",
         total_availability: bool = False,
         hash_seed: int | None = None,
+        nodes: Sequence[str] | None = None,
+        availability: float = 0,
+        unbuffered: bool = False,
+        control: Sequence[str] = (),
     ) -> None:
         _expect_choice("workload", workload, WORKLOADS)
         _expect_choice("topology", topology, TOPOLOGIES)
         _expect_choice("latency distribution", latency_dist, LATENCY_DISTRIBUTIONS)
+        node_count = node_count if nodes is None else len(nodes)
         if concurrency is None:
             concurrency = 2 * node_count if workload == "lin-kv" else node_count
         _expect_positive("node count", node_count, MOST_NODES)
         _expect_positive("concurrency", concurrency, MOST_CLIENTS)
-        for name, number in (("rate", rate), ("time limit", time_limit_s), ("nemesis interval", nemesis_interval_s)):
+        for name, number in (
+            ("rate", rate or 1),
+            ("time limit", time_limit_s),
+            ("nemesis interval", nemesis_interval_s),
+        ):
             _expect_positive(name, number)
-        _expect_python(Path(program))
+        _expect_positive("availability", availability or 1, 1)  # like the rate, it may be 0
+        nodes = nodes or [f"n{number}" for number in range(node_count)]
+        _expect_names(nodes)
+        variables, options = _read_shebang(_python_shebang(Path(program)))
+        self._ignored_options = sorted(options.difference("uB"))
+        env = [] if hash_seed is None else [f"PYTHONHASHSEED={hash_seed}"]
+        env += variables + ["PYTHONUNBUFFERED=1"] * (unbuffered or "u" in options)
         self.rate, self.time_limit_ms = rate, math.ceil(1000 * time_limit_s)
         self.latency_ms, self.latency_dist = latency_ms, latency_dist
         self.has_partitions, self.nemesis_interval_ms = partitions and node_count > 1, 1000 * nemesis_interval_s
         self.longest_partition_ms = min(round(2 * self.nemesis_interval_ms), self.time_limit_ms)
         self.client_timeout_ms = max(1_000, 10 * latency_ms) if workload == "lin-kv" else 5_000
-        self.demands_availability = total_availability or workload == "echo"
+        self.demands_availability = total_availability or availability == 1 or workload == "echo"
+        self.least_availability = availability
         # Calls never share a clock reading. Ids are often made of milliseconds, so there they may share that much.
         self.call_ms = 0 if workload == "unique-ids" else 1
         self.most_calls = math.ceil(rate * time_limit_s)
-        nodes = [f"n{number}" for number in range(node_count)]
         actors = (*nodes, *(f"c{number + 1}" for number in range(concurrency)), *SERVICES)
         self.setup_requests: dict[str, dict[str, Any]] = {INIT: {"node_ids": nodes}}
         if workload == "broadcast":
             self.setup_requests[TOPOLOGY] = {"topology": neighbours_in(topology, nodes)}
-        env = [] if hash_seed is None else [f"PYTHONHASHSEED={hash_seed}"]
+        senders = {INIT: "c0", TOPOLOGY: f"c{concurrency + 1}"}  # the workload has the numbers in between
+        output = protocol.NodeOutput(actors, {senders[kind]: kind for kind in self.setup_requests})
         resolution_s = protocol.NODE_OFFSET_S if self.call_ms else protocol.DISJOINT_STEP_S
         system = ObjectSystem(
             nodes,
-            partial(protocol.start_node, (*env, str(Path(program).resolve()), *args), actors, resolution_s),
+            partial(protocol.start_node, (*env, str(Path(program).resolve()), *args), output, resolution_s),
             protocol.receive if self.call_ms else protocol.receive_later,
-            events={kind: partial(protocol.request_setup, kind, body) for kind, body in self.setup_requests.items()},
+            events={
+                kind: partial(protocol.request_setup, senders[kind], kind, fields)
+                for kind, fields in self.setup_requests.items()
+            },
+            control=control,
             interleave="none",
         )
         system.owner = self
         super().__init__(system, WORKLOADS[workload](), clients=concurrency, faults_at=())
+        if not rate:  # a test without requests can pass although none has succeeded
+            self.success_mark = None
         self.clients = {
             name: MaelstromClient(client.name, client.first_id, client.stride, self.workload)
             for name, client in self.clients.items()
@@ -160,6 +185,11 @@ class MaelstromTest(Service):
     def describe_message(self, message: Message) -> str:
         """Return one line, the message's type first."""
         return str(message)
+
+    def not_explored(self) -> str | None:
+        """Return the gaps of the nodes, and a warning for each option of Python that they did not get."""
+        own = [f"Python's option -{letter} in the node's first line had no effect" for letter in self._ignored_options]
+        return "\n".join(filter(None, (super().not_explored(), *own))) or None
 
     def validate_network(self, network: str, bounds: Bounds) -> None:
         """Raise UsageError for a change to the network."""
@@ -229,8 +259,23 @@ def _expect_positive(name: str, number: float, most: int = 1_000_000) -> None:
         raise UsageError(f"the {name} is {number}; write a number above 0, and at most {most:,}")
 
 
-def _expect_python(program: Path) -> None:
-    """Raise UsageError, which names the language, unless *program* may be a Python script."""
+def _expect_names(nodes: Sequence[str]) -> None:
+    for name in nodes:
+        if not re.fullmatch(r"(?!c\d+$)[\w.:@-]+", name) or name in SERVICES or nodes.count(name) > 1:
+            raise UsageError(
+                f"a node cannot be named {name!r}; write distinct names such as n1, which no client or service has"
+            )
+
+
+def _read_shebang(shebang: str) -> tuple[list[str], set[str]]:
+    """Return the variables, and the letters of Python's options, in `#!/usr/bin/env -S TZ=UTC python3 -uB`."""
+    launcher, *rest = re.split(r"python[\d.]*(?!\S)", shebang)
+    # The rest of a word after W or X is the value of that option.
+    return re.findall(r"\s(\w+=\S*)", launcher), set("".join(re.findall(r"\s-([a-zA-VYZ]*[WX]?)", "".join(rest))))
+
+
+def _python_shebang(program: Path) -> str:
+    """Return the `#!` line of *program*, if it has one. Raise UsageError if it is in another language than Python."""
     try:
         with program.open("rb") as file:
             head = file.read(256)
@@ -242,3 +287,4 @@ def _expect_python(program: Path) -> None:
     language = next(languages, "compiled" if b"\0" in head else None)
     if language is not None and "python" not in shebang:
         raise UsageError(f"{program} is a {language} program, and only Python nodes are supported: name the script")
+    return shebang

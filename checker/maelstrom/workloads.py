@@ -7,7 +7,7 @@ import math
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from random import Random
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 
 from attrs import frozen
 
@@ -18,7 +18,10 @@ from checker.maelstrom.protocol import (
     MOST_QUOTED,
     JsonMessage,
     MaelstromProtocolError,
+    RpcSchema,
+    check_reply,
     compact,
+    integer_in,
 )
 from checker.model.description import shorten
 from checker.model.system import Step
@@ -36,14 +39,6 @@ from checker.workloads.operations import NEW, OLD, Operation, operation_text
 from checker.workloads.workloads import GrowingSet, KeyValue, UniqueIds, Workload
 
 KEYS, SMALL_VALUES = range(5), range(3)  # of `lin-kv`
-
-
-class RpcSchema(NamedTuple):
-    """The keys for the `arguments` of a request, and the key and the type of the `result` in its reply."""
-
-    arguments: tuple[str, ...] = ()
-    result: str | None = None
-    result_type: type | None = None
 
 
 def _exact(value: Any) -> int | str | None:
@@ -73,18 +68,10 @@ class MaelstromWorkload(Workload):
         """Return the outcome of a reply, with its result or reason. Raise ValueError if its *body* is malformed."""
         if body.get("type") == "error":
             reason = f"error {body.get('code')} {shorten(str(body.get('text', '')), MOST_QUOTED)}".rstrip()
-            return FAILED if body.get("code") in DEFINITE_ERRORS else UNKNOWN, reason
-        _, key, result_type = self.rpcs[operation[0]]
-        if body.get("type") != f"{operation[0]}_ok":
-            raise ValueError(f"its type must be {operation[0]}_ok or error")
-        if key is not None and key not in body:
-            raise ValueError(f"it lacks the key {key}")
-        if extra := [name for name in body if name not in ("type", "msg_id", "in_reply_to", key)]:
-            raise ValueError(f"Maelstrom allows no key {extra[0]} in it")
-        result = None if key is None else body[key]
-        if result_type not in (None, type(result)) and (result_type, result) != (list, None):
-            raise ValueError(f"{key} must be {'a list' if result_type is list else 'an integer'}")
-        return OK, result
+            return FAILED if integer_in(body, "code") in DEFINITE_ERRORS else UNKNOWN, reason
+        schema = self.rpcs[operation[0]]
+        check_reply(operation[0], body, schema)
+        return OK, None if schema.result is None else body[schema.result]
 
 
 class EchoWorkload(MaelstromWorkload):
@@ -196,7 +183,7 @@ class RegisterWorkload(MaelstromWorkload, KeyValue):
 
     def outcome_of(self, operation: Operation, body: Mapping[str, Any]) -> tuple[str, Any]:
         """Take `key-does-not-exist` as the result of a read, which can be stale like any other."""
-        is_absent = operation[0] == "read" and (body.get("type"), body.get("code")) == ("error", KEY_DOES_NOT_EXIST)
+        is_absent = (operation[0], body.get("type"), integer_in(body, "code")) == ("read", "error", KEY_DOES_NOT_EXIST)
         return (OK, None) if is_absent else super().outcome_of(operation, body)
 
     def read_result(self, operation: Operation, result: Any) -> Any:
@@ -232,8 +219,8 @@ class MaelstromClient(WorkloadClient):
 
     def reply_in(self, message: JsonMessage) -> ClientReply:
         """Return *message* as a reply. Without `in_reply_to`, it belongs to no request."""
-        msg_id = message.body.get("in_reply_to")
-        return JsonReply(self.first_id + self.stride * (msg_id - 1) if type(msg_id) is int else 0, UNKNOWN, message)
+        msg_id = integer_in(message.body, "in_reply_to")
+        return JsonReply(0 if msg_id is None else self.first_id + self.stride * (msg_id - 1), UNKNOWN, message)
 
     def receive(self, state: ClientState, reply: ClientReply) -> Step:
         """End the latest call, if *reply* belongs to it. Raise MaelstromProtocolError if that is malformed."""
@@ -284,7 +271,9 @@ TOPOLOGIES: Final[Mapping[str, Callable[[int, int], list[int]]]] = {
 
 
 def neighbours_in(topology: str, nodes: Sequence[str]) -> dict[str, list[str]]:
-    """Return the neighbours of each of *nodes*."""
+    """Return the neighbours of each of *nodes*. As in Maelstrom, a line of one node has no entry for it."""
+    if topology == "line" and len(nodes) == 1:
+        return {}
     return {
         name: [nodes[other] for other in TOPOLOGIES[topology](index, len(nodes)) if 0 <= other < len(nodes)]
         for index, name in enumerate(nodes)

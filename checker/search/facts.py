@@ -112,6 +112,7 @@ class Shortfall(StrEnum):
     NO_EVENT = "no event"
     NO_SUCCESS = "no success"  # no command of a Raft was ever confirmed
     UNMEASURED_DEADLINE = "unmeasured deadline"
+    LOW_AVAILABILITY = "low availability"
 
 
 @frozen
@@ -152,6 +153,8 @@ class Sampling:
     no_live_nodes: why the runs saved a state at each step, which is slower. None if states are plain values anyway.
     least_runs: the runs that a pass needs.
     lost_workers: why there was only one worker, although the machine has more cores.
+    messages_per_operation: of a Maelstrom test, for `all` and between `servers`, in the run with the most `operations`.
+    availability: of a Maelstrom test, the fraction of the calls of all runs that succeeded.
     """
 
     seed: int
@@ -177,6 +180,8 @@ class Sampling:
     unchecked: Mapping[str, str] | None = None
     no_live_nodes: str | None = None
     least_runs: int = LEAST_RUNS
+    messages_per_operation: Mapping[str, float] | None = field(default=None, hash=False)
+    availability: float | None = None
 
 
 @frozen

@@ -104,6 +104,10 @@ _WHY: Final = {
     Why.NOT_ALLOWED: "not allowed",
     Why.OFF: "off",
 }
+_MESSAGE_RATES: Final = (
+    "messages per operation: {all:.2f} in all, {servers:.2f} between servers (operations in the longest run: "
+    "{operations:,})"
+)
 
 
 # --- the verdict -----------------------------------------------------------------------------------------------------
@@ -167,6 +171,8 @@ def shortfall(sampling: Sampling) -> str:
             return "no command was ever committed and confirmed"
         case Shortfall.UNMEASURED_DEADLINE:
             return _unmeasured(sampling)
+        case Shortfall.LOW_AVAILABILITY:
+            return f"only {sampling.availability:.2%} of the requests succeeded, which is below --availability"
     return "this is no proof"
 
 
@@ -251,6 +257,8 @@ def _first_notes(report: ReportFacts) -> Iterator[str]:
     if len(report.violations) > 1:
         yield from (f"{number}. {_finding(found)}" for number, found in enumerate(report.violations, 1))
     yield from report.system_info.lines()
+    if report.verdict != "fail" and report.sampling and (rates := report.sampling.messages_per_operation):
+        yield _MESSAGE_RATES.format_map(rates)
 
 
 def _last_notes(report: ReportFacts, doubts: Iterable[str]) -> Iterator[str]:
@@ -299,6 +307,8 @@ def next_without_bounds(report: ReportFacts, sampling: Sampling, limit: str = "-
     """Return what to try after too few sampled runs. *limit* is how the user asks for more."""
     if sampling.shortfall is Shortfall.NO_SUCCESS:
         return "see why a command fails, with `raftframe run portable/clients`"
+    if sampling.shortfall is Shortfall.LOW_AVAILABILITY:
+        return "see why a request fails, with --availability total"
     if sampling.shortfall is Shortfall.NO_EVENT:
         return "give the system an event that is possible in its initial state"
     if "interrupted" in report.limits_hit:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Collection, Mapping, Sequence
 from pkgutil import resolve_name
 from random import Random
@@ -62,6 +63,7 @@ class Guide(Hints):
     has_exhaustive_part: every order of events is legal, so exhaustive searches take turns with the runs.
     moot_gaps: the beginnings of those warnings of the nodes that do not apply to these runs.
     least_runs: the runs that a pass needs.
+    least_availability: the fraction of `call_outcomes` that must be successes for a pass.
     shows_earlier_states: the state before a step can be read after it, also on live nodes.
     """
 
@@ -73,6 +75,7 @@ class Guide(Hints):
     has_exhaustive_part = True
     moot_gaps: tuple[str, ...] = ()
     least_runs = LEAST_RUNS
+    least_availability: float = 0
 
     def strategy(self, run: Run) -> RandomStrategy:
         """Draw the habits of *run*."""
@@ -111,6 +114,14 @@ class Guide(Hints):
     def operations_without_success(self, events: Mapping[str, int], succeeded: Collection[str]) -> Mapping[str, int]:
         """Return the calls of each operation that is frequent among the *events*, but has never *succeeded*."""
         return {}
+
+    def call_outcomes(self, run: Run) -> Counter[bool]:
+        """Count the calls of *run* by whether they succeeded, if the report is to show the availability."""
+        return Counter()
+
+    def message_counts(self, run: Run) -> tuple[int, int, int]:
+        """Count the operations of *run*, all messages, and those between servers, if the report is to show them."""
+        return 0, 0, 0
 
     def latest_reach(self) -> Mapping[str, int]:
         """Return the measures of the latest run that `unreached` needs, such as its number of calls."""

@@ -86,6 +86,8 @@ class Tally:
     moves: int = 0
     longest: int = 0
     reach: Counter[str] = Factory(Counter)  # the maxima of `Guide.latest_reach`
+    messages: tuple[int, int, int] = (0, 0, 0)  # the `Guide.message_counts` of the run with the most operations
+    outcomes: Counter[bool] = Factory(Counter)  # see `Guide.call_outcomes`
     progressed: int = 0
     pending_failures: int = 0
     recoveries: int = 0
@@ -107,7 +109,7 @@ class Tally:
     def __add__(self, other: Tally) -> Tally:
         sums = {name: getattr(self, name) + getattr(other, name) for name in self.__match_args__}
         maxima = {"longest": max(self.longest, other.longest), "reach": self.reach | other.reach}
-        return Tally(**sums | maxima)
+        return Tally(**sums | maxima | {"messages": max(self.messages, other.messages)})
 
 
 class Sampler:
@@ -309,6 +311,8 @@ class Sampler:
         own.strategy_runs[recipe.strategy] += 1
         own.strategy_moves[recipe.strategy] += run.step_count
         own.reach |= Counter(variant.guide.latest_reach())
+        own.messages = max(own.messages, variant.guide.message_counts(run))
+        own.outcomes += variant.guide.call_outcomes(run)
         own.progressed += variant.guide.has_progress(run)
         own.succeeded.update(variant.guide.succeeded_operations(run))
         own.sizes[len(run.states)] += 1

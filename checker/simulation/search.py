@@ -472,6 +472,10 @@ class _UnboundedSearch:
         deadlines, measured = self._guide.deadlines(), {name for name, _ in tally.times}
         if deadlines.keys() - measured and self._strategy.recovery and self._guide.can_recover_in(self._problem.space):
             shortfall = shortfall or Shortfall.UNMEASURED_DEADLINE
+        availability = tally.outcomes[True] / tally.outcomes.total() if tally.outcomes else None
+        if availability is not None and availability < self._guide.least_availability:
+            shortfall = shortfall or Shortfall.LOW_AVAILABILITY
+        calls, sent, between = tally.messages
         timed = sorted({*deadlines, *measured})
         return Sampling(
             seed=self._strategy.seed if first is None else first.seed,
@@ -501,6 +505,10 @@ class _UnboundedSearch:
             slowest=self._alarm.slowest() if shortfall is Shortfall.FEW_RUNS else None,
             no_live_nodes=self._sampler.why_not_live,
             lost_workers=self._workers.excuse,
+            messages_per_operation={"all": sent / calls, "servers": between / calls, "operations": calls}
+            if calls
+            else None,
+            availability=availability,
         )
 
 

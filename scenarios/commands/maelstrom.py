@@ -14,6 +14,7 @@ import click
 from checker.errors import UsageError
 from checker.traces.files import write_file
 from scenarios.commands import check
+from scenarios.commands.common import json_option
 from scenarios.saved_reports import REPORTS
 
 _SYSTEM: Final = '''"""A Maelstrom test, for scenarios and --system. `raftframe maelstrom test` writes this file."""
@@ -51,6 +52,11 @@ def _with_ignored_flags(function: Callable[..., None]) -> Callable[..., None]:
     return function
 
 
+def _fraction(availability: str) -> float:
+    """Return the value of --availability. Click reports the ValueError of any other word."""
+    return 1 if availability == "total" else float(availability)
+
+
 @click.command("maelstrom")
 @click.argument("action", metavar="test")
 @click.argument("args", nargs=-1, metavar="[-- ARGUMENTS]")
@@ -62,8 +68,10 @@ def _with_ignored_flags(function: Callable[..., None]) -> Callable[..., None]:
     metavar="NAME",
     help="echo, unique-ids, broadcast, g-set, g-counter, pn-counter or lin-kv (the default).",
 )
-@click.option("--node-count", type=int, metavar="N", help="Number of nodes (default 5).")
-@click.option("-n", "--node", "--nodes", "nodes", multiple=True, hidden=True)
+@click.option("--node-count", type=int, metavar="N", help="Number of nodes, from n0.")
+@click.option(
+    "-n", "--node", "--nodes", "nodes", multiple=True, metavar="NAMES", help="Their names (default n1 to n5)."
+)
 @click.option("--nodes-file", type=click.File(), hidden=True)
 @click.option("--concurrency", metavar="N", help="Number of clients; 2n means two for each node.")
 @click.option("--rate", type=float, metavar="N", help="Requests per simulated second (default 5).")
@@ -77,14 +85,18 @@ def _with_ignored_flags(function: Callable[..., None]) -> Callable[..., None]:
     "--nemesis-interval", "nemesis_interval_s", type=float, metavar="S", help="Half the longest partition (default 10)."
 )
 @click.option("--topology", metavar="NAME", help="grid (the default), line, total, tree2, tree3 or tree4.")
-@click.option("--availability", metavar="total", help="Demand that every request succeeds.")
+@click.option(
+    "--availability", type=_fraction, metavar="FRACTION", help="The requests that must succeed: total, or 0 to 1."
+)
+@click.option("--control", multiple=True, metavar="LIBRARY", help="Give each node the globals of a large library.")
 @_with_ignored_flags
 @click.option("--limit", metavar="time=S", help="Seconds of the search (default 30).")
 @click.option("--runs", metavar="N", help="Stop after N runs.")
 @click.option("--seed", metavar="N", help="Seed of the search.")
 @click.option("--workers", metavar="N", help="Number of processes (default one per core).")
 @click.option("--shrink-time", metavar="S", help="CPU seconds for shrinking a failure (default 10).")
-def command(action: str, program: Path | None, **flags: Any) -> None:
+@json_option
+def command(action: str, program: Path | None, as_json: bool, **flags: Any) -> None:
     """Test an unchanged Python node of Maelstrom in simulation. A failure is shrunk, and saved in reports/.
 
     \b
@@ -101,39 +113,29 @@ def command(action: str, program: Path | None, **flags: Any) -> None:
     arguments = _arguments_of(flags)
     if (hash_seed := os.environ.get("PYTHONHASHSEED", "")).isdecimal():  # Maelstrom's nodes would inherit it
         arguments["hash_seed"] = int(hash_seed)
+    if os.environ.get("PYTHONUNBUFFERED", "").strip("0"):
+        arguments["unbuffered"] = True
     MaelstromTest(program, **arguments)  # it rejects wrong flags before any file is written
     words = [f"--{name.replace('_', '-')}={value}" for name, value in search.items() if value is not None]
-    words += ["--system", f"{_write_system(program, arguments)}:test"]
+    words += ["--system", f"{_write_system(program, arguments)}:test", *["--json"] * as_json]
     raise click.exceptions.Exit(check.command.main(words, "raftframe check", standalone_mode=False) or 0)
 
 
 def _arguments_of(flags: dict[str, Any]) -> dict[str, Any]:
     """Return the arguments of `MaelstromTest` for the *flags* that were given."""
     file, nemesis = flags.pop("nodes_file"), flags.pop("nemesis")
-    names = " ".join([*flags.pop("nodes"), *(file or ())]).replace(",", " ").split()
-    if names and flags["node_count"] is None:
-        click.echo(f"note: the {len(names)} nodes are named n0, n1 and so on", err=True)
-        flags["node_count"] = len(names)
+    names = " ".join([*(file or ()), *flags.pop("nodes")]).replace(",", " ").split()
+    if flags["node_count"] is None:
+        flags["nodes"] = names or [f"n{number}" for number in range(1, 6)]
     if (clients := flags["concurrency"]) is not None:
         if (match := re.fullmatch(r"([0-9]{1,9})(n?)", clients)) is None:
             raise UsageError(f"--concurrency {clients}: write a number, or a multiple of the nodes, such as 2n")
-        flags["concurrency"] = int(match[1]) * ((flags["node_count"] or 5) if match[2] else 1)
+        flags["concurrency"] = int(match[1]) * ((flags["node_count"] or len(flags.get("nodes", ()))) if match[2] else 1)
     for fault in (nemesis or "").replace(",", " ").split():
         if fault != "partition":
             raise UsageError(f"the nemesis {fault} is not supported; write --nemesis partition")
         flags["partitions"] = True
-    if _is_total(flags.pop("availability")):
-        flags["total_availability"] = True
     return {name: value for name, value in sorted(flags.items()) if value not in (None, ())}
-
-
-def _is_total(availability: str | None) -> bool:
-    if availability is None or re.fullmatch(r"total|1(\.0*)?", availability):
-        return availability is not None
-    if not re.fullmatch(r"0|0?\.[0-9]+", availability):
-        raise UsageError(f"--availability {availability}: write total, or a number from 0 to 1")
-    click.echo(f"note: --availability {availability} is not checked: runs are too short for a fraction", err=True)
-    return False
 
 
 def _write_system(program: Path, arguments: Mapping[str, Any]) -> Path:

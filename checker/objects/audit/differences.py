@@ -52,7 +52,7 @@ def outer_cause(runner: ObjectRunner) -> str:
     escaped = runner.control.survey.changed()
     if escaped:
         return (
-            f"state has escaped to {', '.join(escaped[:MAX_SHOWN])}: write control=[{escaped[0].partition('.')[0]!r}]"
+            f"state has escaped to {', '.join(escaped[:MAX_SHOWN])}: {runner.control.survey.advice(escaped[0])}"
             f", so that each node has its own"
         )
     of_threads = (

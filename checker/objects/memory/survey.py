@@ -16,8 +16,8 @@ from checker.objects.memory.paths import contents
 MAX_OBJECTS: Final = 200  # behind one variable
 MAX_MODULES: Final = 60  # of one package
 # Packages whose global variables are caches, or that only a test uses.
-_KNOWN: Final = frozenset(
-    {"attr", "attrs", "msgpack", "numpy", "pydantic", "pydantic_core", "typing_extensions"}
+HARMLESS_PACKAGES: Final = frozenset(
+    {"annotated_types", "attr", "attrs", "msgpack", "numpy", "pydantic", "pydantic_core", "typing_extensions"}
     | {"_pytest", "hypothesis", "mock", "numba", "pytest", "raftframe", "scenarios"}
 )
 
@@ -27,10 +27,15 @@ class Survey:
 
     def __init__(self) -> None:
         self._first: dict[str, dict[str, str]] = {}
+        self.form = "control=[{!r}]"  # a command has a flag instead
+
+    def advice(self, variable: str) -> str:
+        """Return the words that put the library of *variable* under control."""
+        return f"write {self.form.format(variable.partition('.')[0])}"
 
     def add(self, packages: Iterable[str]) -> None:
         """Look at those of *packages* that are libraries, and new."""
-        for package in set(packages) - self._first.keys() - _KNOWN:
+        for package in set(packages) - self._first.keys() - HARMLESS_PACKAGES:
             file = getattr(sys.modules.get(package), "__file__", None)
             if package and is_service_module(package) and not is_user_file(file):
                 self._first[package] = _texts_of(package)

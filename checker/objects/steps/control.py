@@ -149,8 +149,8 @@ class Control:
     def gaps(self) -> list[str]:
         """Return a sentence for all state outside of the nodes that is not saved."""
         escaped = [
-            f"steps have changed {name}, which all nodes and all runs shared: if it is more than a cache, write "
-            f"control=[{name.partition('.')[0]!r}]"
+            f"steps have changed {name}, which all nodes and all runs shared: if it is more than a cache, "
+            f"{self.survey.advice(name)}"
             for name in self.survey.changed()[:3]
         ]
         return escaped + [

@@ -17,6 +17,7 @@ EXAMPLE = Path(__file__).parents[3] / "examples" / "maelstrom_broadcast.py"
 def _in_empty_folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.delenv("PYTHONHASHSEED", raising=False)
+    monkeypatch.delenv("PYTHONUNBUFFERED", raising=False)
 
 
 def invoke(*words):
@@ -103,7 +104,8 @@ def test_the_scenario_of_the_example_is_short_and_passes_after_the_fix():
         ("kafka", "", "the workload kafka is not supported"),
         ("echo", "--nemesis kill", "the nemesis kill is not supported"),
         ("echo", "--concurrency many", "such as 2n"),
-        ("echo", "--rate 0", "the rate is 0"),
+        ("echo", "--rate -1", "the rate is -1"),
+        ("echo", "--availability 1.5", "the availability is 1.5"),
         ("echo", "--bin node.rb", "is a Ruby program"),
         ("echo", "--bin missing.py", "cannot read"),
         ("echo mute", "", "n0 did not reply to init .* flushed nothing"),

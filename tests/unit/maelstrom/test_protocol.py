@@ -6,6 +6,7 @@ from checker.linearizability.calls import ClientCall
 from checker.maelstrom.protocol import JsonMessage, compact
 from checker.maelstrom.services import CATCH_UP_MS, CATCH_UP_REPLIES, StoreState, serve
 from checker.maelstrom.workloads import WORKLOADS, neighbours_in
+from checker.workloads.clients import FAILED, UNKNOWN
 
 
 def client_of(service):
@@ -28,6 +29,11 @@ def test_cas_creates_a_key_only_on_request():
     assert [*replies, call("n1", "read")] == [20, "ok", 22, [2]]
 
 
+@pytest.mark.parametrize(("service", "reply"), [("seq-kv", "ok"), ("lww-kv", 20)])
+def test_lww_kv_creates_no_key_in_a_cas(service, reply):
+    assert client_of(service)("n0", "cas", to=1, create_if_not_exists=True) == reply
+
+
 @pytest.mark.parametrize(("service", "sees_own_writes"), [("seq-kv", True), ("lww-kv", False)])
 def test_a_weak_store_is_stale_and_catches_up(service, sees_own_writes):
     call, written, own, other = client_of(service), [*range(100, 140)], [], []
@@ -45,15 +51,24 @@ def test_a_weak_store_is_stale_and_catches_up(service, sees_own_writes):
 @pytest.mark.parametrize(
     ("body", "problem"),
     [
-        ({"type": "read"}, "must be read_ok"),
+        ({"type": "read"}, "must have the type read_ok"),
         ({"type": "read_ok"}, "lacks the key value"),
         ({"type": "read_ok", "value": "1"}, "must be an integer"),
         ({"type": "read_ok", "value": 1, "node": "n0"}, "no key node"),
+        ({"type": "read_ok", "value": 1, "msg_id": None}, "msg_id of read_ok must be an integer"),
+        ({"type": "read_ok", "value": 1, "msg_id": "n0-1"}, "msg_id of read_ok must be an integer"),
     ],
 )
 def test_a_malformed_reply_is_rejected(body, problem):
     with pytest.raises(ValueError, match=problem):
         WORKLOADS["g-counter"]().outcome_of(("read",), body)
+
+
+@pytest.mark.parametrize(("code", "outcome"), [(11, FAILED), (11.0, UNKNOWN), (True, UNKNOWN), ("11", UNKNOWN)])
+def test_an_error_has_no_schema_and_only_an_integer_code_is_definite(code, outcome):
+    body = {"type": "error", "code": code, "msg_id": None, "leader": "n0"}
+
+    assert WORKLOADS["g-counter"]().outcome_of(("read",), body)[0] == outcome
 
 
 def test_a_counter_may_include_any_indefinite_adds():
@@ -70,3 +85,7 @@ def test_a_counter_may_include_any_indefinite_adds():
 )
 def test_a_topology_has_these_neighbours(topology, expected):
     assert [*map("".join, neighbours_in(topology, "abcde").values())] == expected.split()
+
+
+def test_a_line_of_one_node_has_no_entry():
+    assert (neighbours_in("line", ["n0"]), neighbours_in("grid", ["n0"])) == ({}, {"n0": []})

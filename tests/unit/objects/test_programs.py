@@ -9,6 +9,7 @@ import io
 import logging
 import os
 import runpy
+import select
 import sys
 import threading
 import typing
@@ -528,11 +529,11 @@ READERS = [
     "while True: print(input())",
     "while True: os.write(1, os.read(0, 3))",
     "while True: say(sys.stdin.read(1))",
-    "while True:\n if select.select([sys.stdin], [], [], 0)[0]: say(sys.stdin.readline())",
-    "s = selectors.DefaultSelector(); s.register(sys.stdin, 1)\nwhile s.select(): say(sys.stdin.readline())",
+    "while True:\n if select.select([sys.stdin], [], [], 0)[0]: say(sys.stdin.buffer.raw.readline().decode())",
+    "s = selectors.DefaultSelector(); s.register(sys.stdin, 1)\nwhile s.select(): say(os.read(0, 99).decode())",
     IN_LOOP.format("for line in sys.stdin: say(line)"),
     IN_LOOP.format("while True: say(await asyncio.to_thread(sys.stdin.readline))"),
-    IN_LOOP.format("loop.add_reader(sys.stdin, lambda: say(sys.stdin.readline())); await asyncio.Future()"),
+    IN_LOOP.format("loop.add_reader(sys.stdin, lambda: say(os.read(0, 99).decode())); await asyncio.Future()"),
     IN_LOOP.format(
         "reader = asyncio.StreamReader()\n"
         " await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(reader), sys.stdin)\n"
@@ -552,6 +553,33 @@ def test_a_program_echoes_its_input(text):
 
     assert after(system, "feed", "feed").lines == ["é1", "two"] * 2
     assert after(system, "feed", "restart") is after(system, "restart") or "TextIOWrapper" in text
+
+
+@pytest.mark.parametrize(
+    "read",
+    [
+        "open(0).readline()",
+        "open(0).read(1)",
+        "open(0, 'rb').readline()",
+        "open(0, 'rb').readline(2)",
+        "open(0, 'rb').read(2)",
+        "open(0, 'rb').read1(2)",
+        "open(0, 'rb', 0).readline()",
+        "open(0, 'rb', 0).read(2)",
+    ],
+)
+def test_stdin_reads_ahead_like_a_real_pipe(read):
+    line = f"[{read}, bool(select.select([0], [], [], 0)[0])]"
+    write(f"import select\nprint(ascii({line}), flush=True){WAIT}")
+    reader, writer = os.pipe()
+    os.write(writer, "é1\ntwo\n".encode())
+    names = {"select": select, "open": lambda *given: open(*given, closefd=False)}  # noqa: SIM115  # the pipe is closed below
+
+    real = eval(line.replace("(0", f"({reader}").replace("[0], [], []", f"[{reader}], [], []"), names)
+    os.close(reader)
+    os.close(writer)
+
+    assert after(piped(), "feed").lines == [ascii(real)]
 
 
 @pytest.mark.parametrize(("command", "lines"), [("main.py", []), ("python -u main.py", ["ready"])])

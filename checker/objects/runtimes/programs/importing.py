@@ -1,4 +1,4 @@
-"""Imports the project's modules for one process. Libraries are imported once, and all processes share them.
+"""Imports the project's modules for one process. By default, all processes share one import of a library.
 
 Python's own machinery would read the real disk for each process, and hold a real lock while a module's code waits.
 """
@@ -11,6 +11,7 @@ import os
 import sys
 import types
 from collections.abc import Callable, Iterable
+from functools import cache
 from importlib.machinery import ModuleSpec, SourceFileLoader
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -20,6 +21,7 @@ from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.ground.redirects import RUNNING, outside
 from checker.objects.ground.sources import REAL_MODULES, SourceFile
+from checker.objects.memory.survey import HARMLESS_PACKAGES
 from checker.objects.runtimes.programs.hashing import ProcessHash
 from checker.objects.runtimes.programs.sharing import shared_changes
 from checker.objects.runtimes.threads.stacks import passes_on
@@ -29,6 +31,7 @@ from checker.objects.world.process import HIDDEN, REAL_HASH, NodeProcess
 from checker.own_code import PACKAGES
 
 _BOOTSTRAP: Final[Any] = vars(importlib)["_bootstrap"]
+_MOST_COPIED_BYTES: Final = 200_000  # of a library's source, since each node executes it again in each run
 
 
 class ModuleLocation(NamedTuple):
@@ -120,13 +123,26 @@ def _locate(name: str, path: list[str], *, is_top_level: bool) -> ModuleLocation
         sys.path = own
 
 
+@cache
+def _is_small_library(name: str, location: ModuleLocation) -> bool:
+    """Check whether a library is cheap to import again. A C extension can be loaded only once."""
+    if name in HARMLESS_PACKAGES or not is_service_module(name):
+        return False
+    with outside():
+        files = [file for folder in location.folders or () for file in Path(folder).rglob("*")] or [Path(location.path)]
+        size = sum(file.stat().st_size for file in files if file.suffix == ".py")
+    return size <= _MOST_COPIED_BYTES and not any(file.suffix == ".so" for file in files)
+
+
 class Importer:
     """The imports of one process. The *package* of `-m` belongs to the project even if it is installed."""
 
     IS_ENVIRONMENT = True  # all that it holds follows from the modules of the process
 
-    def __init__(self, process: NodeProcess, files: ProjectFiles, package: str, step: Any) -> None:
-        self._process, self._files, self._step = process, files, step
+    def __init__(
+        self, process: NodeProcess, files: ProjectFiles, package: str, step: Any, *, copies_libraries: bool
+    ) -> None:
+        self._process, self._files, self._step, self._copies_libraries = process, files, step, copies_libraries
         self._package = package if is_service_module(package) else ""
         self._sources: frozenset[SourceFile] = frozenset()
 
@@ -136,7 +152,10 @@ class Importer:
         if self._process.modules.get(top) is not HIDDEN:
             return True
         location = None if top in PACKAGES else self._files.locate(top, None)
-        return location is not None and (top == self._package or is_user_file(location.path))
+        if location is None:
+            return False
+        is_of_project = top == self._package or is_user_file(location.path)
+        return is_of_project or (self._copies_libraries and _is_small_library(top, location))
 
     @passes_on
     def load(self, name: str) -> Any:

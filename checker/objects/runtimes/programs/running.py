@@ -68,7 +68,7 @@ class RunningProgram(NodeProcess):
             vars(tempfile), "tempdir", None if env.keys() & {"TMPDIR", "TEMP", "TMP"} else tempfile.tempdir
         )
         package = command.target.partition(".")[0] if command.is_module else ""
-        self._importer = Importer(self, files, package, scheduler.step)
+        self._importer = Importer(self, files, package, scheduler.step, copies_libraries=launch.copies_libraries)
         self._main = self.modules["__main__"] = types.ModuleType("__main__")
         self._main.__file__ = command.target
         self._kept_frames: list[types.FrameType] = []  # main functions that started threads or ended the script

@@ -21,9 +21,25 @@ _TAIL_BYTES: Final = 2_000
 _POLLS_PER_PAUSE: Final = 8
 _PAUSES_S: Final = (0.002, 0.008, 0.032)
 _NAMES: Final = ("<stdin>", "<stdout>", "<stderr>")
+_READ_AHEAD_GAP: Final = (
+    "a node polls stdin, and reads it through a buffer: of two lines that arrive together, the second then waits "
+    "unseen until a third comes. Read with os.read, or from open(0, 'rb', buffering=0)"
+)
 
 
-class InputPipe:
+class _ByteQueue:
+    """The `data` in a pipe or a buffer."""
+
+    data: bytes
+
+    def take(self, count: int) -> bytes:
+        """Remove and return up to *count* bytes, or all for a negative count."""
+        taken = self.data if count < 0 else self.data[:count]
+        self.data = self.data[len(taken) :]
+        return taken
+
+
+class InputPipe(_ByteQueue):
     """Standard input. It never ends. `data` has arrived, and was not read."""
 
     number, is_blocking = 0, True
@@ -34,9 +50,11 @@ class InputPipe:
         self._is_reader_due = False
         self.idle_polls = 0  # since the last input
         self._is_input_due = scheduler.node.expects_input
+        self.has_reported_data = False  # to a poll or an event loop; only a node that `expects_input` keeps track
 
     def events(self) -> int:
         """Return the mask that `poll` would report."""
+        self.has_reported_data |= bool(self.data) and self.scheduler.node.expects_input
         return READABLE if self.data else 0
 
     def feed(self, data: bytes) -> None:
@@ -58,13 +76,9 @@ class InputPipe:
             self.idle_polls -= _POLLS_PER_PAUSE
         return _PAUSES_S[pauses - 1]
 
-    def has_line(self, most: int) -> bool:
-        """Check whether a whole line has arrived, or *most* bytes."""
-        return b"\n" in self.data or self.has_bytes(most)
-
     def has_bytes(self, count: int) -> bool:
-        """Check whether *count* bytes have arrived. A negative count means all, up to the end."""
-        return 0 <= count <= len(self.data)
+        """Check whether *count* bytes have arrived."""
+        return count <= len(self.data)
 
     def wait(self, is_ready: Callable[[], bool]) -> None:
         """Wait until is_ready(), unless the pipe is non-blocking."""
@@ -77,13 +91,7 @@ class InputPipe:
 
     def is_awaited_by(self, thread: NodeThread) -> bool:
         """Check whether *thread* is in a blocking read."""
-        return getattr(thread.is_ready, "func", None) in (self.has_line, self.has_bytes)
-
-    def take(self, count: int) -> bytes:
-        """Remove and return up to *count* bytes, or all for a negative count."""
-        taken = self.data if count < 0 else self.data[:count]
-        self.data = self.data[len(taken) :]
-        return taken
+        return getattr(thread.is_ready, "func", None) == self.has_bytes
 
     def read(self, count: int) -> bytes:
         """Do what `os.read` does."""
@@ -106,7 +114,7 @@ class InputPipe:
     def _call_reader(self) -> None:
         self._is_reader_due = False
         try:
-            if self.data and self._reader is not None:
+            if self._reader is not None and self.events():
                 self._reader[1]()
         finally:
             self._wake_reader()
@@ -213,11 +221,17 @@ class _PipeFile:
 
 
 @io.BufferedIOBase.register
-class BinaryPipeFile(_PipeFile):
-    """Does what `sys.stdin.buffer` and `sys.stdout.buffer` do. It never reads ahead."""
+class BinaryPipeFile(_PipeFile, _ByteQueue):
+    """Does what `sys.stdin.buffer` and `sys.stdout.buffer` do.
+
+    The classes of `io` cannot serve here: they hold a real lock while a read waits, and a snapshot cannot see their
+    buffers. `data` has the output that is not flushed, or the input that has left the pipe and was not returned.
+    """
+
+    _read_bytes: int = _BUFFER_BYTES
 
     def __init__(self, pipe: InputPipe | OutputPipe, *, is_buffered: bool) -> None:
-        self.pipe, self._unflushed = pipe, b""
+        self.pipe, self.data = pipe, b""
         self._is_buffered = is_buffered and isinstance(pipe, OutputPipe) and pipe.on_line is not None
         self.mode = "wb" if pipe.number else "rb"
 
@@ -226,32 +240,38 @@ class BinaryPipeFile(_PipeFile):
         """Return an unbuffered file on the same pipe."""
         return RawPipeFile(self.pipe, is_buffered=False)
 
-    @property
-    def unflushed(self) -> bytes:
-        """The contents of the buffer."""
-        return self._unflushed
-
     def _input(self) -> InputPipe:
         if not isinstance(self.pipe, InputPipe):
             raise io.UnsupportedOperation("not readable")
         return self.pipe
 
+    def _fill(self) -> bool:
+        """Move the waiting input into the buffer, where `select` does not see it. Return False if there is none."""
+        pipe = self._input()
+        if not (self.data and pipe.data):  # a line that has arrived whole needs one wait
+            pipe.wait(partial(pipe.has_bytes, 1))
+        # Computation takes no time here, so lines pile up less often than in a real pipe, and a search can miss this.
+        if pipe.has_reported_data and pipe.is_blocking and self._read_bytes > 1:
+            pipe.scheduler.node.gaps.add(_READ_AHEAD_GAP)
+        self.data += (chunk := pipe.take(self._read_bytes))
+        return bool(chunk)
+
     def readline(self, size: int = -1) -> bytes:
         """Return the next line."""
-        pipe = self._input()
-        pipe.wait(partial(pipe.has_line, size))
-        end = pipe.data.find(b"\n") + 1 or len(pipe.data)
-        return pipe.take(end if size < 0 else min(size, end))
+        while b"\n" not in self.data and not 0 <= size <= len(self.data) and self._fill():
+            pass
+        return self.take(self.data.find(b"\n", 0, None if size < 0 else size) + 1 or size)
 
     def read(self, size: int | None = -1) -> bytes:
         """Return *size* bytes."""
-        pipe, count = self._input(), -1 if size is None else size
-        pipe.wait(partial(pipe.has_bytes, count))
-        return pipe.take(count)
+        count = -1 if size is None else size
+        while not 0 <= count <= len(self.data) and self._fill():
+            pass
+        return self.take(count)
 
     def read1(self, size: int = -1) -> bytes:
         """Return the bytes that have arrived."""
-        return self._input().read(size)
+        return self.take(size) if self.data else self._input().read(size)
 
     def write(self, data: Any) -> int:
         """Write *data*, or keep it until the buffer is full."""
@@ -259,8 +279,8 @@ class BinaryPipeFile(_PipeFile):
             raise io.UnsupportedOperation("not writable")
         data = data if type(data) is bytes else bytes(memoryview(data))
         if self._is_buffered and RUNNING.is_here:
-            self._unflushed += data
-            if len(self._unflushed) > _BUFFER_BYTES:
+            self.data += data
+            if len(self.data) > _BUFFER_BYTES:
                 self.flush()
         else:
             self.pipe.write(data)
@@ -268,13 +288,14 @@ class BinaryPipeFile(_PipeFile):
 
     def flush(self) -> None:
         """Write the buffer into the pipe."""
-        if self._unflushed and RUNNING.is_here:
-            data, self._unflushed = self._unflushed, b""
-            self.pipe.write(data)
+        if self.data and self.pipe.number and RUNNING.is_here:
+            self.pipe.write(self.take(-1))
 
 
 class RawPipeFile(BinaryPipeFile):
     """Does what `sys.stdin.buffer.raw` does."""
+
+    _read_bytes = 1  # so a line leaves the rest in the pipe
 
     def read(self, size: int | None = -1) -> bytes:
         """Return up to *size* bytes."""
@@ -313,8 +334,8 @@ class TextPipeFile(_PipeFile):
         return text
 
     def _decode(self, data: bytes) -> str:
-        while b"\x80" <= self.pipe.data[:1] < b"\xc0":  # the rest of a character
-            data += self.pipe.take(1)
+        while b"\x80" <= (self.buffer.data or self.pipe.data)[:1] < b"\xc0":  # the rest of a character
+            data += self.buffer.read(1)
         return data.decode()
 
     def write(self, text: str) -> int:
