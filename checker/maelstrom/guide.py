@@ -171,7 +171,7 @@ class ScriptStrategy(RandomStrategy):
         if self._has_long_partition:
             self._nemesis_rate = self._pause_rate = 0.0
         # The first run has a single write. If its messages multiply, no longer run would ever end.
-        self._is_first = test.workload.converges and number == 0 and test.rate > 0
+        self._is_first = test.workload.converges and number == 0 and test.rate
         self._scale, self._most_calls = scale, test.most_calls
         if not (scale and test.workload.is_unordered):  # checking a history takes quadratic time
             self._most_calls = min(test.most_calls, round(FIRST_LONG_CALLS * max(1, scale) ** 0.5))

@@ -14,7 +14,6 @@ import click
 from checker.errors import UsageError
 from checker.traces.files import write_file
 from scenarios.commands import check
-from scenarios.commands.common import json_option
 from scenarios.saved_reports import REPORTS
 
 _SYSTEM: Final = '''"""A Maelstrom test, for scenarios and --system. `raftframe maelstrom test` writes this file."""
@@ -95,7 +94,7 @@ def _fraction(availability: str) -> float:
 @click.option("--seed", metavar="N", help="Seed of the search.")
 @click.option("--workers", metavar="N", help="Number of processes (default one per core).")
 @click.option("--shrink-time", metavar="S", help="CPU seconds for shrinking a failure (default 10).")
-@json_option
+@click.option("--json", "as_json", is_flag=True, help="Print only the JSON object of `check`.")
 def command(action: str, program: Path | None, as_json: bool, **flags: Any) -> None:
     """Test an unchanged Python node of Maelstrom in simulation. A failure is shrunk, and saved in reports/.
 
@@ -125,12 +124,12 @@ def _arguments_of(flags: dict[str, Any]) -> dict[str, Any]:
     """Return the arguments of `MaelstromTest` for the *flags* that were given."""
     file, nemesis = flags.pop("nodes_file"), flags.pop("nemesis")
     names = " ".join([*(file or ()), *flags.pop("nodes")]).replace(",", " ").split()
-    if flags["node_count"] is None:
+    if (node_count := flags["node_count"]) is None:
         flags["nodes"] = names or [f"n{number}" for number in range(1, 6)]
     if (clients := flags["concurrency"]) is not None:
         if (match := re.fullmatch(r"([0-9]{1,9})(n?)", clients)) is None:
             raise UsageError(f"--concurrency {clients}: write a number, or a multiple of the nodes, such as 2n")
-        flags["concurrency"] = int(match[1]) * ((flags["node_count"] or len(flags.get("nodes", ()))) if match[2] else 1)
+        flags["concurrency"] = int(match[1]) * ((node_count or len(names) or 5) if match[2] else 1)
     for fault in (nemesis or "").replace(",", " ").split():
         if fault != "partition":
             raise UsageError(f"the nemesis {fault} is not supported; write --nemesis partition")

@@ -152,10 +152,11 @@ class Importer:
         if self._process.modules.get(top) is not HIDDEN:
             return True
         location = None if top in PACKAGES else self._files.locate(top, None)
-        if location is None:
-            return False
-        is_of_project = top == self._package or is_user_file(location.path)
-        return is_of_project or (self._copies_libraries and _is_small_library(top, location))
+        return location is not None and (
+            top == self._package
+            or is_user_file(location.path)
+            or (self._copies_libraries and _is_small_library(top, location))
+        )
 
     @passes_on
     def load(self, name: str) -> Any:
