@@ -90,12 +90,9 @@ class MaelstromTest(Service):
             concurrency = 2 * node_count if workload == "lin-kv" else node_count
         _expect_positive("node count", node_count, MOST_NODES)
         _expect_positive("concurrency", concurrency, MOST_CLIENTS)
-        for name, number in (
-            ("rate", rate or 1),
-            ("time limit", time_limit_s),
-            ("nemesis interval", nemesis_interval_s),
-        ):
-            _expect_positive(name, number)
+        _expect_positive("time limit", time_limit_s)
+        _expect_positive("nemesis interval", nemesis_interval_s)
+        _expect_positive("rate", rate or 1)
         _expect_positive("availability", availability or 1, 1)  # like the rate, it may be 0
         nodes = nodes or [f"n{number}" for number in range(node_count)]
         _expect_names(nodes)
@@ -117,21 +114,7 @@ class MaelstromTest(Service):
         self.setup_requests: dict[str, dict[str, Any]] = {INIT: {"node_ids": nodes}}
         if workload == "broadcast":
             self.setup_requests[TOPOLOGY] = {"topology": neighbours_in(topology, nodes)}
-        senders = {INIT: "c0", TOPOLOGY: f"c{concurrency + 1}"}  # the workload has the numbers in between
-        output = protocol.NodeOutput(actors, {senders[kind]: kind for kind in self.setup_requests})
-        resolution_s = protocol.NODE_OFFSET_S if self.call_ms else protocol.DISJOINT_STEP_S
-        system = ObjectSystem(
-            nodes,
-            partial(protocol.start_node, (*env, str(Path(program).resolve()), *args), output, resolution_s),
-            protocol.receive if self.call_ms else protocol.receive_later,
-            events={
-                kind: partial(protocol.request_setup, senders[kind], kind, fields)
-                for kind, fields in self.setup_requests.items()
-            },
-            control=control,
-            interleave="none",
-        )
-        system.owner = self
+        system = self._node_system((*env, str(Path(program).resolve()), *args), nodes, actors, concurrency, control)
         super().__init__(system, WORKLOADS[workload](), clients=concurrency, faults_at=())
         if not rate:  # a test without requests can pass although none has succeeded
             self.success_mark = None
@@ -145,6 +128,32 @@ class MaelstromTest(Service):
             self.properties = (IndexedKeeper(self.keeper).as_monitor(),)
         if self.demands_availability:
             self.properties += (StepRule("availability", _failed_call),)
+
+    def _node_system(
+        self,
+        command: tuple[str, ...],
+        nodes: Sequence[str],
+        actors: tuple[str, ...],
+        concurrency: int,
+        control: Sequence[str],
+    ) -> ObjectSystem:
+        """Return the *nodes* alone, each running *command*."""
+        senders = {INIT: "c0", TOPOLOGY: f"c{concurrency + 1}"}  # the workload has the numbers in between
+        output = protocol.NodeOutput(actors, {senders[kind]: kind for kind in self.setup_requests})
+        resolution_s = protocol.NODE_OFFSET_S if self.call_ms else protocol.DISJOINT_STEP_S
+        system = ObjectSystem(
+            nodes,
+            partial(protocol.start_node, command, output, resolution_s),
+            protocol.receive if self.call_ms else protocol.receive_later,
+            events={
+                kind: partial(protocol.request_setup, senders[kind], kind, fields)
+                for kind, fields in self.setup_requests.items()
+            },
+            control=control,
+            interleave="none",
+        )
+        system.owner = self
+        return system
 
     @cached_property
     def local_kinds(self) -> tuple[EventKind, ...]:
