@@ -234,7 +234,7 @@ def _file_of(kind: type) -> Path:
 
 
 def _headers_of(kind: type[ClusterMachine]) -> Iterator[str]:
-    yield f"scenario: a run of {kind.__name__}\n"
+    yield f"scenario: a run of {kind.__name__}\nformat: 2\n"  # the rules and commands of users have these meanings
     for key in ("system", "app", "properties", "state_map", "options", "network", "servers"):
         if value := getattr(kind, key):
             text = ", ".join(value) if isinstance(value, list | tuple) else value

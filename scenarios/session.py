@@ -100,10 +100,17 @@ class ScenarioSession:
 
     @classmethod
     def begin(
-        cls, *, servers: int = 3, app: str = "bank", state_map: str | None = None, seed: int | None = None
+        cls,
+        *,
+        servers: int = 3,
+        app: str = "bank",
+        state_map: str | None = None,
+        seed: int | None = None,
+        format: int | None = None,
     ) -> ScenarioSession:
-        """Return a session with new servers. *app* and *state_map* are those of a scenario's header."""
-        text = f"scenario: {servers} servers that have just started\nservers: {servers}\napp: {app}\n\n"
+        """Return a session with new servers. *app*, *state_map* and *format* are those of a scenario's header."""
+        line = f"format: {format}\n" if format else ""
+        text = f"scenario: {servers} servers that have just started\n{line}servers: {servers}\napp: {app}\n\n"
         return cls(_first_instance(_loaded(UNTITLED, text)), text, state_map=state_map, seed=seed)
 
     @classmethod
@@ -115,10 +122,11 @@ class ScenarioSession:
         network: str | None = None,
         servers: int | None = None,
         settings: Sequence[tuple[str, str]] = (),
+        format: int | None = None,
     ) -> ScenarioSession:
         """Return a session with the actors of *system*. The arguments are those of a scenario's header."""
-        lines = {"system": system, "servers": servers, "network": network, "invariant": ", ".join(invariants)}
-        lines["settings"] = settings_text(settings)
+        lines = {"format": format, "system": system, "servers": servers, "network": network}
+        lines |= {"invariant": ", ".join(invariants), "settings": settings_text(settings)}
         header = "".join(f"{key}: {value}\n" for key, value in lines.items() if value)
         text = f"scenario: {system} has just started\n{header}\n"
         return cls(_first_instance(_loaded(UNTITLED, text)), text)

@@ -25,6 +25,7 @@ from checker.traces.trace import SCRIPT, FieldChange, SentMessage, StepKind, Tra
 
 MOST_LINES: Final = 3
 SHORT_RUN: Final = 40  # steps; reports and pages repeat each step of such a run, to name its lines
+RAISING_LINE: Final = re.compile(r"\(([^\s(]+\.py):(\d+) in ([\w<>]+)")  # as `place_in_user_code` writes it
 _HANDLER_LINES: Final = 4
 _MOST_REPEATED_STEPS: Final = 8  # in a search for earlier changes; each can cost a replay of its node
 _MOST_SUSPECTS: Final = 2  # of each kind: lost fields, earlier replies, and the conditions of one step
@@ -383,7 +384,7 @@ def _file_writes(source: StepSource) -> list[PythonLine]:
 
 def _lines_before_exception(trace: Trace, violation: Violation) -> dict[int, list[PythonLine]]:
     """Return the last change that another line has made to a variable of the line that raised."""
-    places = re.findall(r"\(([^\s(]+\.py):(\d+) in ([\w<>]+)", violation.reason)
+    places = RAISING_LINE.findall(violation.reason)
     for _, step in _changes_before(trace, violation.step)[:_MOST_REPEATED_STEPS]:
         paths = {Path(line.path).name: line.path for line in step.source().executed}
         if raising := [PythonLine(paths[file], int(line), name) for file, line, name in places if file in paths]:

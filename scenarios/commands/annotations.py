@@ -5,7 +5,9 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterable, Iterator, Mapping
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from attrs import evolve, frozen
@@ -72,9 +74,15 @@ def annotations_of_run(results: Iterable[FileResult]) -> list[Annotation]:
 
 
 def _of_instance(instance: InstanceResult) -> Iterator[Annotation]:
-    trace = instance.trace
+    from scenarios.raft.adapter.portable import is_in_suite
+
+    trace = whole = instance.trace_with_sources
     for failure in instance.failures:
-        yield _of_diagnostic(failure.diagnostic, failure.check, instance.id, trace)
+        annotation = _of_diagnostic(failure.diagnostic, failure.check, instance.id, trace)
+        # A failed line of the user's own scenario is the best place. A conformance scenario is not in the repository.
+        if whole is not None and failure is instance.cause and (failure.is_property or is_in_suite(instance.id)):
+            annotation = evolve(annotation, place=_suspect_line(whole.blamed or whole) or annotation.place)
+        yield annotation
         trace = None  # one picture has all failures of a run
     if instance.unmet_premise is not None:
         place = Span(instance.id.partition("[")[0], instance.unmet_premise.line, 1, 0)
@@ -87,6 +95,31 @@ def _of_instance(instance: InstanceResult) -> Iterator[Annotation]:
         yield Annotation(
             rule=instance.verdict, subject=instance.id, headline=instance.reason, place=place, is_error=False
         )
+
+
+def _suspect_line(trace: Trace) -> Span | None:
+    """Return the line of the repository that raises, that the report quotes first for its cause, or that hangs."""
+    from checker.model.step_runner import NO_HANDLER_ERROR
+    from checker.traces.blame import RAISING_LINE, blamed_step, source_excerpts, waiting_lines
+
+    root, step, violation = repository_root(), blamed_step(trace), trace.violation
+    if violation and violation.property == NO_HANDLER_ERROR:  # the step is not repeated, so its file has only a name
+        lines = RAISING_LINE.findall(violation.reason)[:1]
+        places = [(path, int(number)) for name, number, _ in lines for path in root.rglob(name)]
+    else:
+        quoted = source_excerpts(trace).get(step, ()) if step else waiting_lines(trace)
+        places = [(Path(line.path).resolve(), line.number) for line in quoted]
+    own = (
+        Span(str(path), line, 1, 0)
+        for path, line in places
+        if root in path.parents and "site-packages" not in path.parts
+    )
+    return next(own, None)
+
+
+def repository_root() -> Path:
+    """Return the folder that the paths of annotations start from."""
+    return Path(os.environ.get("GITHUB_WORKSPACE") or Path.cwd()).resolve()
 
 
 def _of_diagnostic(diagnostic: Diagnostic, rule: str, subject: str, trace: Trace | None = None) -> Annotation:
@@ -135,7 +168,7 @@ def _of_counterexample(failure: Counterexample, place: Span | None, options: Che
         subject=command,
         headline=failure.reason,
         notes=(which, *shown, f"reproduce: {command}"),
-        place=place,
+        place=_suspect_line(trace) or place,
         trace=trace,
         signature=str(failure.signature()),
         count=failure.count,

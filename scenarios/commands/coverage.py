@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 
 from scenarios.commands.common import json_option, print_json
-from scenarios.commands.loading import load_all, refuse_errors
+from scenarios.commands.loading import load_all, print_header_warnings, refuse_errors
 
 if TYPE_CHECKING:
     from scenarios.runner import FileResult
@@ -34,6 +34,7 @@ def command(paths: tuple[str, ...], as_json: bool) -> None:
 
     selections = load_all(paths)
     refuse_errors(selections)
+    print_header_warnings(instance for each in selections for instance in each.file.instances)
     covers = {instance.id: instance.header.covers for each in selections for instance in each.file.instances}
     results, is_interrupted = [], False
     try:

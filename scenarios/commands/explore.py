@@ -63,9 +63,13 @@ def command(
     """
     from scenarios.dialects import STANDARD_SYSTEM
     from scenarios.explorer.server import ExplorerServer
-    from scenarios.language.settings import settings_of
+    from scenarios.language.settings import project_system, settings_of
 
     project = settings_of(Path.cwd()) if file is None and reference in (None, STANDARD_SYSTEM) and not app else None
+    if file is None and reference is None and (app or state_map) and (own := project_system()):
+        click.echo(
+            f"warning: --app, --mutant and --state-map select the built-in Raft, so {own} is not explored", err=True
+        )
     if project is not None:  # the run is a scenario, which takes the rest from the table itself
         app, system = (one and project.seen_from(Path.cwd(), one) for one in (project.app, project.system))
         reference = reference or (system if state_map is None else None)
@@ -110,9 +114,10 @@ def _explore_new(servers: int, app: str, state_map: str | None, seed: int | None
     from scenarios.explorer.explorer import Explorer
     from scenarios.explorer.scenario_position import ScenarioPosition
     from scenarios.explorer.tree import RunTree
+    from scenarios.language.header import NEWEST_FORMAT
     from scenarios.session import ScenarioSession
 
-    session = ScenarioSession.begin(servers=servers, app=app, state_map=state_map, seed=seed)
+    session = ScenarioSession.begin(servers=servers, app=app, state_map=state_map, seed=seed, format=NEWEST_FORMAT)
     session.copy().execute("settle")  # builds the parser now, which would delay the first click
     title = f"{servers} servers that have just started"
     return Explorer(RunTree.of(ScenarioPosition(session, title)), Path.cwd())
@@ -149,9 +154,10 @@ def _explore_system(
     from scenarios.explorer.explorer import Explorer
     from scenarios.explorer.scenario_position import ScenarioPosition
     from scenarios.explorer.tree import RunTree
+    from scenarios.language.header import NEWEST_FORMAT
     from scenarios.session import ScenarioSession
 
     session = ScenarioSession.of_system(
-        reference, invariants=invariants, network=network, servers=servers, settings=settings
+        reference, invariants=invariants, network=network, servers=servers, settings=settings, format=NEWEST_FORMAT
     )
     return Explorer(RunTree.of(ScenarioPosition(session, reference)), Path.cwd())

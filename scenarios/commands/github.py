@@ -16,7 +16,7 @@ from urllib.parse import quote
 import click
 
 from checker.model.system_info import SystemInfo, summarize_systems
-from scenarios.commands.annotations import Annotation
+from scenarios.commands.annotations import Annotation, repository_root
 from scenarios.commands.output import print_command, printable
 from scenarios.language.terms import Span
 
@@ -54,8 +54,7 @@ def workflow_command(annotation: Annotation) -> str:
 
 def path_in_repository(place: Span) -> str:
     """Return the path of *place* from the root of the repository, which may be above the current folder."""
-    path = Path(place.path).resolve()
-    root = Path(os.environ.get("GITHUB_WORKSPACE") or Path.cwd()).resolve()
+    path, root = Path(place.path).resolve(), repository_root()
     return path.relative_to(root).as_posix() if path.is_relative_to(root) else path.as_posix()
 
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import click
 
 from scenarios.commands.common import counted, json_option, print_json
-from scenarios.commands.loading import load_each
+from scenarios.commands.loading import load_each, print_header_warnings
 
 if TYPE_CHECKING:
     from scenarios.language.diagnostics import Diagnostic
@@ -31,7 +31,8 @@ skip_others_option = click.option(
 def command(paths: tuple[str, ...], mode: str, skip_others: bool, as_json: bool, system: str | None = None) -> None:
     """Report errors and warnings of scenario files without running them.
 
-    Exits 2 if there are errors, 1 if there are only warnings.
+    Exits 2 if there are errors, 1 if there are only warnings. Warnings about an older format or about the
+    project's system go to standard error, and do not change the exit code.
     """
     from scenarios.language.diagnostics import render
     from scenarios.language.project import is_of_another_tool
@@ -48,9 +49,10 @@ def command(paths: tuple[str, ...], mode: str, skip_others: bool, as_json: bool,
         is_interrupted = True
     warnings = [diagnostic for file in loaded for diagnostic in file.warnings]
     warnings += [diagnostic for file in loaded if system for diagnostic in _unfit_warnings(file)]
+    about_headers = print_header_warnings(instance for file in loaded for instance in file.instances)
     if as_json:
         texts = {"errors": [*map(render, errors)], "warnings": [*map(render, warnings)]}
-        print_json({"format": 1, "files": len(loaded), **texts})
+        print_json({"format": 1, "files": len(loaded), **texts, "header_warnings": about_headers})
     else:
         for diagnostic in (*errors, *warnings):
             click.echo(render(diagnostic))

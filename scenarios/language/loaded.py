@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 from attrs import field, frozen
 
@@ -91,7 +91,8 @@ class Instance:
     """One binding of the parameters, ready to run when *skip_reason* is None.
 
     An *id* is for instance `file.scenario[N=3,point=after]`. *needs* has the features that the header requires or the
-    statements use, *missing* those of them that the system lacks.
+    statements use, *missing* those of them that the system lacks. *header_warnings* say that the file may test
+    something else than its author expects. They are no diagnostics of the file, which would make `lint` fail.
     """
 
     id: str
@@ -105,6 +106,7 @@ class Instance:
     unfit: str | None = None
     vocabulary: Vocabulary = field(factory=Vocabulary, eq=False, repr=False)
     ignored: tuple[str, ...] = field(default=(), kw_only=True)  # the properties that `--ignore` names
+    header_warnings: tuple[str, ...] = field(default=(), kw_only=True)
 
     @property
     def skip_reason(self) -> str | None:
@@ -114,6 +116,11 @@ class Instance:
         if self.mode not in self.header.modes:
             return f"mode {self.mode} is not in its `modes:`"
         return self.unfit
+
+
+def header_warnings(instances: Iterable[Instance]) -> list[tuple[str, str]]:
+    """Return the file and the message of each header warning of those *instances* that can run."""
+    return [(one.path, text) for one in instances if not one.skip_reason for text in one.header_warnings]
 
 
 @frozen

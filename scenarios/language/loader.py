@@ -12,7 +12,7 @@ share is shown once, with the parameters of the first. A file with an error has 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import pairwise
@@ -29,6 +29,7 @@ from scenarios.language.checks import check, needed_features
 from scenarios.language.diagnostics import Diagnostic, Severity, suggest
 from scenarios.language.files import read_text, reading_problem
 from scenarios.language.header import (
+    NEWEST_FORMAT,
     builtin_parameters,
     check_keys,
     header_text,
@@ -50,13 +51,18 @@ from scenarios.language.parameters import (
     instance_id,
     read_factor,
 )
-from scenarios.language.project import NO_SCENARIO, is_scenario
+from scenarios.language.project import LIBRARY, NO_SCENARIO, is_scenario
 from scenarios.language.reader import LineContext, LineReader
-from scenarios.language.settings import with_settings
+from scenarios.language.settings import unused_settings, with_settings
 from scenarios.language.terms import Span
 from scenarios.language.vocabulary import MODES, Vocabulary
 
 _NO_PATH = "<text>"
+_GET = re.compile(r"(?m)^[^#\n]*?\bclient +\S+ +get\b")
+_OLDER_FORMAT = (
+    "without `format: 3`, words keep their older meanings, and `get x` can be a write; "
+    "add that header or run `raftframe fmt --upgrade`, and see `raftframe help upgrading`"
+)
 _SUBJECT = ("system", "servers", "settings", "app", "recovered", "generated", "format")  # these decide the vocabulary
 
 VocabularyOf: TypeAlias = Callable[[str, Header], Vocabulary]
@@ -322,7 +328,21 @@ class _Loader:
             tuple(sorted(needs - vocabulary.built)) if not vocabulary.is_open else (),
             self._mode,
             vocabulary=vocabulary,
+            header_warnings=tuple(self._header_warnings(header)),
         )
+
+    def _header_warnings(self, header: Header) -> Iterator[str]:
+        """Yield a warning about an older format, and one about a project's system or invariants that go unused."""
+        path = Path(self._path)
+        # A file that names its format has chosen it, and needs a warning only for `get`. No word of a plain system,
+        # which has no grammar of its own, has changed its meaning.
+        may_surprise = "format" not in header.texts or (not header.app and _GET.search(self._text))
+        is_users = not header.generated and LIBRARY not in path.resolve().parents
+        if header.format < NEWEST_FORMAT and may_surprise and is_users and self._last_vocabulary.grammar:
+            yield _OLDER_FORMAT
+        is_chosen = self._path == _NO_PATH or STANDARD_SYSTEM in (self._system, header.texts.get("system"))
+        if not is_chosen and (text := unused_settings(header, path)):
+            yield text
 
     def _vocabulary_for(self, headers: Sequence[HeaderText]) -> Vocabulary:
         """Return the words of the instance with these *headers*. Report a system that cannot be made."""

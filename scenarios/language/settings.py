@@ -197,6 +197,25 @@ def with_settings(header: Header, path: Path, is_fit: Callable[[Header], bool] =
     )
 
 
+def unused_settings(header: Header, path: Path) -> str | None:
+    """Return a warning if *header*, after `with_settings`, leaves out the project's system, application or invariants.
+
+    A header that names another system or application has asked for that. A file outside of any project is compared
+    with the project of the current folder.
+    """
+    own = None if _PACKAGE in path.resolve().parents else settings_of(path.parent)
+    settings = own or settings_of(Path.cwd())
+    if settings and settings.system and header.system in (None, *NAMED_SYSTEMS):
+        way_out = "write `format: 3` and `system: raft` for yours or `system: builtin` for ours, or pass --system"
+        return f"the built-in Raft runs, and the project's {settings.system} is not tested; {way_out}"
+    if own and header.texts.get("system") in NAMED_SYSTEMS and not header.generated:
+        if own.app and not header.app:
+            return f"with `system: raft`, the project's {own.app} is not tested; remove that header"
+        if own.invariants and header.app:
+            return "with `app:`, the project's invariants are not checked; remove that header"
+    return None
+
+
 def project_system() -> str | None:
     """Return the system of the project in the current folder, as a command line names it. Raise UsageError."""
     settings = settings_of(Path.cwd())

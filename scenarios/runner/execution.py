@@ -24,7 +24,7 @@ from checker.programs import programs_of
 from checker.traces.departures import without_rules
 from checker.traces.trace import Trace
 from scenarios.language.diagnostics import Diagnostic, Severity
-from scenarios.language.loaded import Instance, KnownBug
+from scenarios.language.loaded import Instance, KnownBug, header_warnings
 from scenarios.language.tree import walk_all
 from scenarios.runner.cluster.trace_recorder import TraceRecorder
 from scenarios.runner.dialect import Dialect, Handlers, Overrides
@@ -130,7 +130,7 @@ def begin_run(
     run = ScenarioRun(instance, dialect, cluster, reporter, handlers, to_line=to_line, keep_going=overrides.keep_going)
     run.runs_to_end = overrides.runs_to_end
     dialect.begin(run)
-    record_for_pytest(_system_info(run))
+    record_for_pytest(_system_info(run), header_warnings([instance]))
     return run
 
 

@@ -314,8 +314,8 @@ class CheckOptions:
             options=tuple(pairs(self.options, "--option", "noop=off").items()),
             invariants=self.invariants,
         )
-        if settings is not None and settings.system and wants_ours:
-            flags = "--mutant, --state-map, --option and --command"
+        if settings is not None and settings.system and (wants_ours or given.app):
+            flags = "--app, --mutant, --state-map, --option and --command"
             click.echo(f"warning: {flags} select the built-in Raft, so {settings.system} is not checked", err=True)
         if settings is None or not settings.is_about(given, here) or (settings.system and wants_ours):
             return self

@@ -27,6 +27,7 @@ from checker.search.report import Counterexample
 from checker.simulation import RECOVERS
 from scenarios.commands.check.flags import CheckOptions, SearchKind, Source
 from scenarios.commands.common import deadline_pairs, pairs, setting_pairs
+from scenarios.commands.loading import print_header_warnings
 from scenarios.language.loaded import Header
 from scenarios.runner.importing import importing_from
 from scenarios.runner.user_code import folders_of_files, load_name, load_system, reported_name
@@ -142,7 +143,9 @@ def _after_scenario(options: CheckOptions, path: Path) -> Iterator[Subject]:
     from scenarios.runner.unbounded import open_arguments
     from scenarios.session import LineError, ScenarioSession
 
-    if (count := len(load_to_run(path).instances)) > 1:
+    instances = load_to_run(path).instances
+    print_header_warnings(instances)
+    if (count := len(instances)) > 1:
         raise UsageError(
             f"{path} has {count} parameter combinations, but a search needs exactly one: leave `param:` out"
         )

@@ -63,7 +63,8 @@ func (c command) run(result any, variables []string, subcommand string, argument
 // scenarioRuns is the result of raftframe run.
 type scenarioRuns struct {
 	Passed, Skipped int
-	KnownBug        int `json:"known_bug"`
+	KnownBug        int      `json:"known_bug"`
+	HeaderWarnings  []string `json:"header_warnings"`
 	Results         []struct {
 		Path        string
 		Diagnostics []string

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 import re
+import subprocess
+import sys
 from pathlib import Path
 from typing import Any
 
@@ -114,7 +116,7 @@ def test_a_summary_that_cannot_be_written_changes_no_verdict(call: Call, summary
     assert code == 0 and "summary.md cannot be written: Is a directory" in errors
 
 
-def test_github_shows_a_broken_property_where_it_is_defined(call: Call, summary: Path) -> None:
+def test_github_shows_a_broken_property_at_the_line_that_breaks_it(call: Call, summary: Path) -> None:
     """The annotation has the steps to the violation, and the summary a link to the commit."""
     Path("pong.py").write_text(PONG, encoding="utf-8")
     check = ("check", "--system", "pong.py:players", "--invariant", "pong.py:no_ball", "--bound", "serve=1")
@@ -122,7 +124,7 @@ def test_github_shows_a_broken_property_where_it_is_defined(call: Call, summary:
     code, output, _ = call(*check, "--format", "github")
 
     ((kind, properties, message),) = as_the_runner_reads(output)
-    line = PONG.splitlines().index("def no_ball(players):") + 1
+    line = PONG.splitlines().index("        self.has_ball = True") + 1
     assert code == 1 and "fail: found after" in output
     assert (kind, properties["file"], properties["line"]) == ("error", "pong.py", str(line))
     assert properties["title"] == "raftframe: no_ball"
@@ -219,3 +221,37 @@ def test_two_formats_are_refused(call: Call) -> None:
     code, _, errors = call("run", "vote.scenario", "--json", "--format", "github")
 
     assert code == 2 and "leave out --json or --format github" in errors
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("form", ["github", "sarif"])
+@pytest.mark.parametrize(
+    "command", ["check --bound timeouts=2 --bound commands=1", "run portable/elections/refusals_are_no_votes"]
+)
+def test_a_bug_of_a_raft_is_annotated_at_its_line(call: Call, command: str, form: str) -> None:
+    call("init", "--for", "raft")
+    code, guard = Path("my_raft.py"), "        if self.vote in (None, sender):"
+    code.write_text(code.read_text().replace(" and self.is_up_to_date(index, log_term):", ":"))
+
+    words = [Path(sys.executable).with_name("raftframe"), *command.split(), "--format", form]
+    output = subprocess.run(words, capture_output=True, text=True, check=False).stdout
+
+    assert first_place(output, form) == ("my_raft.py", code.read_text().splitlines().index(guard) + 1)
+
+
+@pytest.mark.extended
+def test_an_exception_is_annotated_where_it_is_raised(call: Call) -> None:
+    Path("raising.py").write_text(PONG.replace("self.has_ball = True", "self.has_ball = 1 / 0"), encoding="utf-8")
+
+    _, output, _ = call("check", "--system", "raising.py:players", "--bound", "serve=1", "--format", "sarif")
+
+    assert first_place(output, "sarif") == ("raising.py", PONG.splitlines().index("        self.has_ball = True") + 1)
+
+
+def first_place(output: str, form: str) -> tuple[str, int]:
+    """Return the file and the line of the first annotation in *output*."""
+    if form == "github":
+        properties = as_the_runner_reads(output)[0][1]
+        return properties["file"], int(properties["line"])
+    place = json.loads(output)["runs"][0]["results"][0]["locations"][0]["physicalLocation"]
+    return place["artifactLocation"]["uri"], place["region"]["startLine"]

@@ -50,7 +50,7 @@ def run_step(step: dict[str, Any], project: Path) -> subprocess.CompletedProcess
 
 
 def test_the_workflow_runs_tests_and_finds_the_bug(project: Path) -> None:
-    """The scenario passes, the search fails, and the folder that is uploaded has the page."""
+    """The scenario passes, the search fails, and the folder that is uploaded has the page and the scenario."""
     (tests, search, upload), _ = workflows()
     written = yaml.safe_load((project / ".github" / "workflows" / "raftframe.yml").read_text())
 
@@ -61,7 +61,7 @@ def test_the_workflow_runs_tests_and_finds_the_bug(project: Path) -> None:
     assert searched.returncode == 1, searched.stdout + searched.stderr
     assert "::error file=inventory.py,line=" in searched.stdout
     assert "never\\_oversold" in (project / "summary.md").read_text("utf-8")
-    assert (project / upload["with"]["path"] / "check.html").exists()
+    assert {"never_oversold.html", "never_oversold.scenario"} <= {*os.listdir(project / upload["with"]["path"])}
 
 
 def test_the_steps_for_code_scanning_write_their_file(project: Path) -> None:
