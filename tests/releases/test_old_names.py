@@ -202,7 +202,7 @@ def test_an_old_flag_is_replaced_with_one_line(old, new, capsys):
 
 def test_old_words_of_a_scenario_work_with_one_line_each(tmp_path):
     (tmp_path / "old.scenario").write_text(
-        "scenario: stayed_loyal\nservers: 3\nstate_map: boasts_of_its_log\nparam: N = 1, 2\n\n"
+        "scenario: stayed_loyal\nformat: 2\nstate_map: boasts_of_its_log\nparam: N = 1, 2\n\n"
         "expect not mark stayed_loyal at s1  # stayed_loyal\n"
         "explore\n  vary timeout s1\n  limit memory 9, timeouts $N\n  limit messages 3\n  symmetry s2 s3\n"
         "  strategy bfs\n  fair deliver\n  sometimes s1.term == $N\n"

@@ -15,7 +15,7 @@ from scenarios.editor.connection import serve
 from scenarios.editor.server import ScenarioServer
 
 PARTS = "scenario: parts\ndefine lead\n  elect s1\n"
-USER = 'scenario: a\nuse "parts.scenario"\ncall lead\n'
+USER = 'scenario: a\nformat: 3\nuse "parts.scenario"\ncall lead\n'
 EDITS = {"textDocument": {"codeAction": {"codeActionLiteralSupport": {"codeActionKind": {"valueSet": []}}}}}
 
 
@@ -161,7 +161,7 @@ def test_the_editors_text_of_a_used_file_counts_until_it_is_closed(editor, tmp_p
     editor.open(parts, PARTS)
     editor.open(user, USER)
     assert editor.diagnostics(user) == []
-    assert editor.ask("definition", user, position=at(2, 6))["uri"] == parts.as_uri()
+    assert editor.ask("definition", user, position=at(3, 6))["uri"] == parts.as_uri()
 
     editor.tell("didClose", parts)
 

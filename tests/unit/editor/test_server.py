@@ -18,7 +18,7 @@ from scenarios.editor.document import ScenarioDocument
 
 from .client import PATIENCE_S, WHOLE, Editor
 
-VOTE = "scenario: a vote\nservers: 3\n\ntimeout s1\nsettle\n\ncrash s2\nexpect s1 is leader\n"
+VOTE = "scenario: a vote\nformat: 3\n\ntimeout s1\nsettle\n\ncrash s2\nexpect s1 is leader\n"
 LAMPS = """
 import pathlib
 from checker import ObjectSystem

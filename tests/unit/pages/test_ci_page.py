@@ -61,7 +61,8 @@ def test_the_workflow_runs_tests_and_finds_the_bug(project: Path) -> None:
     assert searched.returncode == 1, searched.stdout + searched.stderr
     assert "::error file=inventory.py,line=" in searched.stdout
     assert "never\\_oversold" in (project / "summary.md").read_text("utf-8")
-    assert {"never_oversold.html", "never_oversold.scenario"} <= {*os.listdir(project / upload["with"]["path"])}
+    assert (project / upload["with"]["path"] / "never_oversold.html").exists()
+    assert (project / upload["with"]["path"] / "never_oversold.scenario").exists()
 
 
 def test_the_steps_for_code_scanning_write_their_file(project: Path) -> None:
