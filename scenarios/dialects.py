@@ -32,6 +32,9 @@ NAMED_SYSTEMS: Final[Mapping[str, tuple[str, str]]] = {
 """The bare names that `system:` takes: a function from the number of servers to the vocabulary of such a file, and
 the system that runs it without `--system`."""
 
+CHOOSING_A_SYSTEM: Final = "write `format: 3` with `system: raft` for yours or `system: builtin`, or pass --system"
+"""The way out if the standard system runs instead of the project's."""
+
 _RAFT_VOCABULARY: Final = "scenarios.raft.adapter.vocabulary:NAMED_RAFT"
 CONSTRUCTORS: Final[Mapping[str, str]] = dict.fromkeys(("RaftAdapter", "lab_adapter"), _RAFT_VOCABULARY)
 """The vocabulary of a system that its file assigns from one of these calls. `lint` reads that without an import."""

@@ -15,7 +15,7 @@ from attrs import evolve, frozen
 from checker.errors import UsageError, did_you_mean
 from checker.input_files import read_limited
 from checker.traces.system_names import is_same_place, place_of
-from scenarios.dialects import NAMED_SYSTEMS, STANDARD_SYSTEM
+from scenarios.dialects import CHOOSING_A_SYSTEM, NAMED_SYSTEMS, STANDARD_NAME, STANDARD_SYSTEM
 from scenarios.language.header import NETWORKS
 from scenarios.language.loaded import Header
 
@@ -206,11 +206,10 @@ def unused_settings(header: Header, path: Path) -> str | None:
     own = None if _PACKAGE in path.resolve().parents else settings_of(path.parent)
     settings = own or settings_of(Path.cwd())
     if settings and settings.system and header.system in (None, *NAMED_SYSTEMS):
-        way_out = "write `format: 3` and `system: raft` for yours or `system: builtin` for ours, or pass --system"
-        return f"the built-in Raft runs, and the project's {settings.system} is not tested; {way_out}"
+        return f"the {STANDARD_NAME} runs, and the project's {settings.system} is not tested; {CHOOSING_A_SYSTEM}"
     if own and header.texts.get("system") in NAMED_SYSTEMS and not header.generated:
         if own.app and not header.app:
-            return f"with `system: raft`, the project's {own.app} is not tested; remove that header"
+            return f"with `system: {header.texts['system']}`, the project's {own.app} is not tested; remove that header"
         if own.invariants and header.app:
             return "with `app:`, the project's invariants are not checked; remove that header"
     return None

@@ -131,7 +131,8 @@ def test_names_in_the_header_are_looked_up_in_the_project_without_an_import(tmp_
     file = tmp_path / "scenarios" / "a.scenario"
 
     right, wrong = (
-        ScenarioDocument(file, f"scenario: a\ninvariant: own:{name}\nformat: 3\n\nsettle\n") for name in ("holds", "hold")
+        ScenarioDocument(file, f"scenario: a\ninvariant: own:{name}\nformat: 3\n\nsettle\n")
+        for name in ("holds", "hold")
     )
 
     assert (right.problems(), [problem.span.line for problem in wrong.problems()]) == ([], [2])
