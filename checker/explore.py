@@ -40,7 +40,7 @@ from checker.model.properties import (
     properties_for,
 )
 from checker.model.sample import Sample
-from checker.model.state_space import NETWORKS, Channel, EventFilter, GlobalState, StateSpace
+from checker.model.state_space import FAULTS, NETWORKS, Channel, EventFilter, GlobalState, StateSpace
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT
 from checker.model.system import (
     ActorId,
@@ -130,7 +130,7 @@ def check(
     `SearchProgress` twice a second. *stop* ends the search when it returns True. *clock* replaces the real time.
     """
     limits, strategy = _with_pytest_options(limits, strategy)
-    network = _default_network(system, initial) if network is None else network
+    network = _default_network(system, initial, bounds) if network is None else network
     known = _known_findings(known_failures, system)
     predicates, stop_at_first = Predicates.of(goal, sometimes, prune), stop_at_first and not known
     plain, liveness = _split_properties(() if properties is None else properties, fairness, predicates)
@@ -165,10 +165,19 @@ def _flag_empty_pass(system: System, bounds: Bounds | None, report: Report) -> N
     warn_in_tests(report)
 
 
-def _default_network(system: System, initial: GlobalState | None) -> str:
-    """Return the network of *system*. The channels of an *initial* state are those of the default of `make_state`."""
+def _default_network(system: System, initial: GlobalState | None, bounds: Bounds | None) -> str:
+    """Return the network of *system*. The channels of an *initial* state are those of the default of `make_state`.
+
+    A system without an edition gets `unordered` if *bounds* ask for drops or duplicates that its own network lacks.
+    Programs for 0.5.0 rely on that.
+    """
     own = hook(system, "network")
-    return own if initial is None and isinstance(own, str) and own in NETWORKS else "unordered"
+    if initial is not None or not isinstance(own, str) or own not in NETWORKS:
+        return "unordered"
+    if edition_of(system).name or not isinstance(bounds, Bounds):
+        return own
+    lacking = {fault for fault in FAULTS["unordered"] if bounds.of(fault) and fault not in FAULTS[own]}
+    return "unordered" if lacking and lacking - {kind.budget for kind in system.local_kinds} else own
 
 
 def _with_own_properties(

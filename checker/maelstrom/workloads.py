@@ -160,6 +160,7 @@ class RegisterWorkload(MaelstromWorkload, KeyValue):
     _GET, _PUT = "read", "write"
     reads = ("read",)
     without_result = ("write",)
+    _has_edition = True  # Maelstrom's clients call `cas` on absent keys too
 
     def __init__(self) -> None:
         calls = [("read", ""), ("write", NEW), ("cas", f"{OLD} {NEW}")]

@@ -13,6 +13,7 @@ from checker.linearizability.calls import ClientCall
 from checker.linearizability.judge import judge
 from checker.linearizability.models import SequentialModel, as_plain, model_of_class
 from checker.model.description import show
+from checker.model.editions import Edition
 from checker.model.properties import as_tuple
 from checker.model.tracebacks import with_condition
 from checker.objects.ground.values import thaw
@@ -159,15 +160,16 @@ class KeyValue(_Sequential):
     `get KEY` returns the value, or None. `cas KEY OLD NEW` returns whether the value was OLD. The results of
     `put KEY VALUE`, `append KEY VALUE` and `delete KEY` are ignored. Values are compared as texts.
 
-    A client that has seen no value calls `cas` with an OLD that another call may write later. The operation
-    `cas-none` has the calls of `cas`, and also those whose OLD is None. They must create an absent key.
+    A client calls `cas` with a value that it has seen. With an edition, a client that has seen none also calls it, with
+    an OLD that another call may write later. The operation `cas-none` has all those calls, and also calls whose OLD is
+    None. They must create an absent key.
     """
 
     _GET, _PUT = "get", "put"
     reads = ("get",)
     _probes_all, _may_refuse = True, False
     without_result: tuple[str, ...] = ("put", "append", "delete")
-    _creates = _has_cas = False
+    _creates = _has_cas = _has_edition = False
     _ARGUMENTS: Final = {"put": NEW, "get": "", "cas": f"{OLD} {NEW}", "append": NEW, "delete": ""}
 
     def __init__(self, operations: Iterable[str] = ("get", "put", "cas"), keys: Iterable[str] = ("x", "y")) -> None:
@@ -189,19 +191,21 @@ class KeyValue(_Sequential):
         """Return the key."""
         return value_text(operation[1])
 
-    def _with_cas_none(self) -> KeyValue:
-        """Return this workload with `cas-none` in place of `cas`."""
+    def _with_edition(self, edition: Edition) -> KeyValue:
+        """Return this workload with the calls that *edition* adds to `cas`."""
         other = copy.copy(self)
-        creating = [("cas", template[1], None, NEW) for template in self.templates if template[0] == "cas"]
-        other.templates, other._creates = tuple(dict.fromkeys((*self.templates, *creating))), True
+        other._has_edition = True
+        if _CAS_NONE in edition.opt_ins:
+            creating = [("cas", template[1], None, NEW) for template in self.templates if template[0] == "cas"]
+            other.templates, other._creates = tuple(dict.fromkeys((*self.templates, *creating))), True
         return other
 
     def _missing_opt_ins(self) -> dict[str, str]:
         return {_CAS_NONE: ""} if self._has_cas and not self._creates else {}
 
     def may_guess_old(self, template: Operation) -> bool:
-        """Check whether *template* is a `cas`."""
-        return bool(template[0] == "cas")
+        """Check whether *template* is a `cas` that may meet an absent key. Many stores answer that with an error."""
+        return template[0] == "cas" and (self._has_edition or self._creates)
 
     def read_result(self, operation: Operation, result: Any) -> Any:
         """Return a number for the text of a number, and None for an empty text."""

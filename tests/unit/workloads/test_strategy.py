@@ -16,7 +16,7 @@ from checker.workloads.history import CallHistory, HistoryKeeper
 from examples import primary_backup
 
 
-def store(matches, cas):
+def store(matches, cas, **options):
     def start(values, request):
         key, *rest = request.args
         writes = request.name == "put" or (request.name == "cas" and matches(values.get(key), rest[0]))
@@ -25,7 +25,7 @@ def store(matches, cas):
         request.ok(values.get(key) if request.name == "get" else writes)
 
     system = ObjectSystem(["a"], lambda _name, _node: {})
-    return Service(system, KeyValue(["get", "put", cas], keys=["x"]), start=start, clients=1, faults_at=[])
+    return Service(system, KeyValue(["get", "put", cas], keys=["x"]), start=start, clients=1, faults_at=[], **options)
 
 
 @pytest.mark.parametrize(
@@ -39,7 +39,9 @@ def store(matches, cas):
     ],
 )
 def test_cas_is_called_on_an_absent_key(matches, cas, verdict):
-    assert check(store(matches, cas), bounds=Bounds({"calls": 1})).verdict == verdict
+    options = {"edition": "0.6", "opt_out": ["cas-none"]} if cas == "cas" else {}
+
+    assert check(store(matches, cas, **options), bounds=Bounds({"calls": 1})).verdict == verdict
 
 
 def test_a_client_that_knows_a_value_also_calls_cas_with_none():
