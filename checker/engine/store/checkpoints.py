@@ -10,6 +10,9 @@ The tables contain answers of the system's code and of the properties. A search 
 answer differs, the checkpoint is *stale*: the code has changed, or it is not the same in every process. The search then
 says so, leaves the files alone, and begins again with checkpoints in the subfolder `again`.
 
+The system may have other kinds of events than it had, for example after an upgrade. The checkpoint is stale if the
+bounds allow one of them, because its finished levels would lack that event.
+
 A checkpoint of format 7 lacks the calls of invariants, so it relies on their names. One of format 3 is always stale:
 its search took equal values of different types, such as 1 and True, for one state, and may have skipped states.
 
@@ -24,6 +27,8 @@ import pickle
 import re
 import time
 from collections.abc import Callable
+from functools import cache
+from importlib.metadata import distributions
 from pathlib import Path
 from typing import Any, Final
 
@@ -125,7 +130,7 @@ class CheckpointWriter:
             files["learnt"].write_bytes(pickle.dumps(learnt, pickle.HIGHEST_PROTOCOL))
             for name, array in store.arrays().items():
                 np.save(files[name], array)
-            latest = {"format": FORMAT, "number": number, "asked": self._description}
+            latest = {"format": FORMAT, "release": _release(), "number": number, "asked": self._description}
             write_file(self._place.folder / LATEST, json.dumps(latest, indent=2))
         except OSError as error:
             raise UsageError(f"{self._place.folder}: the checkpoint cannot be written: {error.strerror}") from error
@@ -147,7 +152,7 @@ class CheckpointWriter:
         """
         if self._latest is None:
             return None
-        self._compare(self._latest["asked"], self._latest["format"])
+        self._compare(self._latest["asked"], self._latest["format"], self._latest.get("release"))
         try:
             learnt = pickle.loads(self._files(self._latest["number"])["learnt"].read_bytes())
         except StaleCheckpointError:
@@ -172,25 +177,34 @@ class CheckpointWriter:
         why = f"{describe_error(error)}; start again in another folder"
         return UsageError(f"{self._place.folder}: the checkpoint cannot be read: {why}")
 
-    def _compare(self, made_for: dict[str, str], version: int) -> None:
-        """Check that the checkpoint is of this search. Another release may have other budgets and properties."""
+    def _compare(self, made_for: dict[str, str], version: int, release: str | None) -> None:
+        """Check that the checkpoint is of this search.
+
+        For the same call, another *release* may have other budgets, other properties and another default network.
+        """
         names = made_for.keys() & self._description.keys()
         differing = {
             name: f"{name} was {made_for[name]}, and is {self._description[name]}"
             for name in sorted(names)
             if _without_zeros(made_for[name]) != _without_zeros(self._description[name])
         }
-        if differing.keys() - ({"properties"} if version != FORMAT else set()):
-            told = "; ".join(differing.values())
+        told, is_own = "; ".join(differing.values()), (version, release) == (FORMAT, _release())
+        if differing.keys() - (set() if is_own else {"properties", "network"}):
             raise UsageError(f"{self._place.folder} has the checkpoint of another search: {told}")
         if version not in CONTINUED_FORMATS:
             raise StaleCheckpointError(f"it has format {version}, and the code that compares states has changed since")
         if differing:
-            raise StaleCheckpointError(f"the checked code has changed: {differing['properties']}")
+            raise StaleCheckpointError(f"the checked code has changed: {told}")
 
     def _files(self, number: int) -> dict[str, Path]:
         names = {"learnt": f"learnt-{number}.pickle"} | {name: f"{name}-{number}.npy" for name in HashStore.ARRAYS}
         return {what: self._place.folder / name for what, name in names.items()}
+
+
+@cache
+def _release() -> str:
+    """Return the version of raftframe, or an empty string if it is not installed."""
+    return next((found.version for found in distributions(name="raftframe")), "")
 
 
 def _without_zeros(description: str) -> list[str]:

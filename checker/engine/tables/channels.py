@@ -18,7 +18,7 @@ from checker.engine.layout import CODE_MASK, IMPOSSIBLE, UNKNOWN, Cells, Int32s,
 from checker.engine.tables.arrays import Column
 from checker.engine.tables.sparse import Sparse
 from checker.engine.tables.zobrist import WORD, zobrist_key
-from checker.errors import LimitError, UsageError
+from checker.errors import LimitError, StaleCheckpointError, UsageError
 from checker.model.copies import copy_of
 from checker.model.identity import MUTABLE, Interner
 from checker.model.network import is_acceptance
@@ -262,6 +262,27 @@ class ChannelTables:
         elif self.notices.isdisjoint(back):  # else it goes to the old connection, and is lost
             forth = (*forth, message)
         return Connection(forth, back) if source <= target else Connection(back, forth)
+
+    def _check_connections(self) -> None:
+        """Raise StaleCheckpointError if restored connections follow other rules than these, as those of 0.5.0 can."""
+        if not self._connects:
+            return
+        sends = (
+            (*self.contents[before], index, self.contents[after][1])
+            for before, index, after in zip(*self._add.known_cells(), strict=True)
+        )
+        has_same_sends = all(
+            isinstance(held, Connection)
+            and self._sent(held, self._channel_messages[slot - self.first_channel][index]) == after
+            for slot, held, index, after in sends
+        )
+        options = [
+            message
+            for number, (slot, held) in enumerate(self.contents)
+            for message, _after, _fault in self._options(slot, number, held)
+        ]
+        if not has_same_sends or options != self.option_message:
+            raise StaleCheckpointError("the model of lost connections has changed")
 
     def _fill_after(self, option: int, _column: int) -> None:
         slot, held = self.contents[self._option_content[option]]

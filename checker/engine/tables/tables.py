@@ -26,7 +26,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from itertools import starmap
+from itertools import pairwise, starmap
 from typing import Any, TypeAlias
 
 import numpy as np
@@ -559,14 +559,47 @@ class Tables(ChannelTables):
 
     def restore(self, kept: Mapping[str, Any]) -> None:
         """Restore what `to_checkpoint` returned. Raises StaleCheckpointError if the code now answers differently."""
+        events = self._events_of_kinds()
         vars(self).update(kept, _lookup=None)
+        self._adopt_kinds(events)
         known = self.interner.count
-        for _owner, value in (*self.states, *self.messages, *self.monitor_states):
+        for _owner, value in (*self.states, *self.messages):
             self.interner.number_of_part(value)
         if self.interner.count != known:  # the search would take a state that it has visited for a new one
             raise StaleCheckpointError("the code has changed: a class of the states or messages has other fields")
+        # A monitor's state may have gained a field. `has_same_answers` repeats all moves between these states.
+        self.monitor_ids = {
+            (monitor, self.interner.number(state)): number
+            for number, (monitor, state) in enumerate(self.monitor_states)
+        }
+        self._check_connections()
         for state, column, number in zip(*(of_each.tolist() for of_each in self._step.known_cells()), strict=True):
             self._run_again(state, column, number)
+
+    def _events_of_kinds(self) -> list[tuple[str | None, list[Event]]]:
+        """Return the budget and the events of each local kind. A kind whose budget is 0 has no events here."""
+        spans = pairwise((*self._first_column, self.local_columns))
+        return [
+            (budget, self.columns[0][first:end] if budget is None or self.space.bounds.of(budget) else [])
+            for budget, (first, end) in zip(self._spent_by, spans, strict=False)
+        ]
+
+    def _adopt_kinds(self, current: list[tuple[str | None, list[Event]]]) -> None:
+        """Index the restored tables by the *current* kinds. Raise StaleCheckpointError if other events can happen.
+
+        The columns and the numbers of budgets stay as they are, because stored states and action codes refer to them.
+        """
+        stored = self._events_of_kinds()
+        added = [kind for kind, at in zip(current, self._allowed, strict=True) if at.any() and kind not in stored]
+        for _budget, events in (*added, *(kind for kind in stored if kind not in current)):
+            if events:
+                raise StaleCheckpointError(f"the event {event_name(events[0])} was added, removed or changed")
+        # The search never takes a kind that the checkpoint lacks, so any column will do for it.
+        self._first_column = [self._first_column[stored.index(kind)] if kind in stored else 0 for kind in current]
+        budgets = [dict(zip(self._budget_names, left, strict=True)) for left in self.budgets]
+        self._start_budgets()
+        for left in budgets:
+            self.budget_id(tuple(left.get(name, 0) for name in self._budget_names))
 
     def _run_again(self, state: int, column: int, number: int) -> None:
         actor = self.states[state][0]

@@ -1,0 +1,84 @@
+"""A checkpoint of an older release resumes if its finished levels are still right. Otherwise the search restarts."""
+
+import json
+import os
+import subprocess
+import sys
+import tarfile
+
+import pytest
+
+from checker import Bounds, Checkpoint, Full, Limits, ObjectSystem, check
+
+from .examples import EXAMPLES, copy_examples
+
+RESTARTS = {
+    "3ac34021": {
+        "used_events": "the event power_failure after write 1",
+        "default_properties": "properties was none",
+        "default_network": "network was unordered",
+        "lost_sockets": "lost connections",
+    },
+    # These services have no edition, but 0.6.0 has called their `cas` on absent keys.
+    "01fab0af": {"service": "cas x to a", "default_network": "cas x to a"},
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("commit", RESTARTS)
+def test_a_resumed_search_ends_as_a_fresh_one(commit, tmp_path):
+    environment = {"PYTHONPATH": str(copy_examples("3ac34021", tmp_path)), "RAFTFRAME_SECOND_PROCESS": "off"}
+    with tarfile.open(EXAMPLES / commit / "checkpoints.tar.xz") as archive:
+        archive.extractall(tmp_path, filter="data")
+
+    command = [sys.executable, EXAMPLES / "searches.py", "resume"]
+    done = subprocess.run(command, cwd=tmp_path, env=os.environ | environment, capture_output=True, text=True)
+
+    assert done.returncode == 0, done.stderr
+    results = json.loads(done.stdout)
+    assert {name for name, (_, _, notice) in results.items() if notice} == RESTARTS[commit].keys(), results
+    for name, (resumed, fresh, notice) in results.items():
+        assert resumed == fresh and RESTARTS[commit].get(name, "") in notice, name
+
+
+class Counter:
+    value = 0
+
+    def add(self):
+        self.value += 1
+
+    def double(self):
+        self.value *= 2
+
+
+def system_with(*names):
+    return ObjectSystem(["a"], lambda _name, _node: Counter(), events={name: getattr(Counter, name) for name in names})
+
+
+def is_small(nodes):
+    return nodes["a"].value < 4
+
+
+system = None  # a checkpoint finds the system of its states by this name
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    ("before", "after", "bounds", "verdict"),
+    [
+        (["add"], ["double", "add"], {"add": 3}, "pass"),
+        (["double", "add"], ["add"], {"add": 3}, "pass"),
+        (["add"], ["double", "add"], {"add": 4}, "fail"),
+    ],
+)
+def test_a_checkpoint_resumes_if_the_same_events_can_happen(before, after, bounds, verdict, tmp_path, monkeypatch):
+    def search(events, checkpoint, depth=None):
+        monkeypatch.setitem(globals(), "system", system_with(*events))
+        options = {"bounds": Bounds(bounds), "strategy": Full(checkpoint), "limits": Limits(depth=depth)}
+        return check(system, properties=[is_small], **options)
+
+    search(before, Checkpoint(folder=tmp_path, every_s=0), depth=2)
+
+    resumed, fresh = search(after, Checkpoint(folder=tmp_path, resume=True)), search(after, None)
+
+    assert (resumed.verdict, resumed.states, resumed.not_resumed) == (verdict, fresh.states, ())
