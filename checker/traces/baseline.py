@@ -14,9 +14,9 @@ from checker.input_files import read_limited
 from checker.model.tracebacks import without_operands
 from checker.traces.files import write_file
 
-FORMAT: Final = 3
+FORMAT: Final = 4  # a baseline without `suite_additions` is written in format 3, which 0.6.0 reads too
 MOST_BYTES: Final = 256 << 20
-_KEYS: Final = ("format", "failures", "not_exercised", "findings", "systems")
+_KEYS: Final = ("format", "failures", "not_exercised", "findings", "systems", "suite_additions")
 _ENTRY_KEYS: Final = frozenset({"signatures", "system", "by_flag"})
 
 
@@ -44,6 +44,8 @@ class Baseline:
     not_exercised: the reason for each scenario whose premise does not hold. None if no run has recorded this list.
     findings: the reason for each signature that `check` has found.
     systems: the systems that have each of these findings. A finding of format 2 has none, and no condition.
+    suite_additions: the conformance scenarios that were added after 0.5.0, and that `not_exercised` covers. None
+    stands for those of 0.6.0.
     """
 
     path: Path
@@ -51,6 +53,7 @@ class Baseline:
     not_exercised: dict[str, str] | None = None
     findings: dict[str, str] = field(factory=dict)
     systems: dict[str, list[str]] = field(factory=dict)
+    suite_additions: list[str] | None = None
 
     @classmethod
     def read(cls, path: Path, *, missing_ok: bool = False) -> Baseline:
@@ -61,7 +64,10 @@ class Baseline:
         failures = {name: _read_failure(path, name, row) for name, row in content["failures"].items()}
         not_exercised, findings = (_read_reasons(path, content, key) for key in ("not_exercised", "findings"))
         findings = {_upgrade(signature): why for signature, why in (findings or {}).items()}
-        return cls(path, failures, not_exercised, findings, _read_systems(path, content))
+        additions = content.get("suite_additions", [] if not_exercised is not None and content["format"] == 2 else None)
+        if additions is not None and not _is_list_of_texts(additions):
+            raise UsageError(f'{path}: write `suite_additions` as ["portable/TOPIC/NAME"]')
+        return cls(path, failures, not_exercised, findings, _read_systems(path, content), additions)
 
     def write(self) -> None:
         """Write the file, sorted so that its diffs are small."""
@@ -73,7 +79,10 @@ class Baseline:
         tables = {"failures": failures, "not_exercised": self.not_exercised, "findings": self.findings or None}
         tables["systems"] = {one: sorted(names) for one, names in self.systems.items() if one in self.findings} or None
         content = {key: dict(sorted(table.items())) for key, table in tables.items() if table is not None}
-        write_file(self.path, json.dumps({"format": FORMAT, **content}, indent=2, ensure_ascii=False) + "\n")
+        whole: dict[str, object] = {"format": 3, **content}
+        if self.suite_additions is not None:
+            whole |= {"format": FORMAT, "suite_additions": sorted(self.suite_additions)}
+        write_file(self.path, json.dumps(whole, indent=2, ensure_ascii=False) + "\n")
 
 
 def outdated_hint(path: Path | str) -> str:
@@ -113,7 +122,7 @@ def _read_json(path: Path) -> dict[str, Any]:
         raise UsageError(f"{path} has no object `failures`; name a file that --record-failures has written")
     if content.get("format") == 1:  # this format allows other keys, and gives them no meaning
         return {"failures": content["failures"]}
-    if content.get("format") not in (2, FORMAT):
+    if content.get("format") not in (2, 3, FORMAT):
         raise UsageError(f"{path} has format {content.get('format')!r}, and this raftframe reads formats 1 to {FORMAT}")
     if unknown := sorted(content.keys() - _KEYS):
         raise UsageError(f"{path} has the unknown key {unknown[0]!r}; {did_you_mean(unknown[0], _KEYS)}")

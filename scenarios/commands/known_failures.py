@@ -1,8 +1,8 @@
 """Compares the results of scenarios with a baseline, so that `raftframe run` and pytest fail only on something new.
 
 A failed scenario is a known bug if its entry for that system has the signature of each of its failures, at each point
-of its sweeps and with each setting. A scenario that is not exercised fails, unless the baseline lists it. A mistake in
-a scenario, such as a typo, is never known.
+of its sweeps and with each setting. A scenario that is not exercised fails, unless the baseline lists it, or it joined
+the conformance suite after the recording. A mistake in a scenario, such as a typo, is never known.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from attrs import evolve
 from checker.traces.baseline import Baseline, KnownFailure
 from checker.traces.signature import SHARED_SIGNATURE
 from checker.traces.system_names import is_same_system
-from scenarios.baseline import name_in
+from scenarios.baseline import add_to_covered, is_newer_than, name_in
 from scenarios.commands.common import counted
 from scenarios.language.diagnostics import Diagnostic, Severity
 from scenarios.language.loaded import Instance
@@ -184,6 +184,8 @@ class KnownFailures:
         self._is_outdated |= listed is None
         if listed is None or name in listed or premise is None:
             return result
+        if is_newer_than(self._baseline, result.id) and not self._entries_of(name):
+            return result
         span = Span(split_instance_id(result.id)[0], premise.line, 1, 1)
         note = f"{self._baseline.path} does not list it; make the premise hold, or {self._record_hint}"
         diagnostic = Diagnostic(
@@ -198,6 +200,7 @@ class KnownFailures:
         bugs = [run for run in (result, *result.other_runs) if run.is_bug]
         if result.verdict is not Verdict.PASS and not bugs and not _is_unexercised(result):
             return
+        add_to_covered(self._baseline, result.id)
         before, reason = failures.pop(key, None), not_exercised.pop(name, None)
         if bugs:
             system = name_in(self._baseline, result.system)

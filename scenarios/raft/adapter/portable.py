@@ -50,8 +50,11 @@ def short_name(instance_id: str) -> str:
 
     Return the name of any other instance as it is.
     """
-    if not is_in_suite(instance_id) or Path(NAME).exists():
-        return instance_id
+    return name_in_suite(instance_id) if is_in_suite(instance_id) and not Path(NAME).exists() else instance_id
+
+
+def name_in_suite(instance_id: str) -> str:
+    """Return the short name of an instance of the suite, even if a folder of the user's hides that name."""
     file, binding = split_instance_id(instance_id)
     name = (NAME / Path(file).resolve().relative_to(FOLDER)).with_suffix("").as_posix()
     return name if binding is None else f"{name}[{binding}]"
