@@ -61,7 +61,8 @@ def store_with_retries(*, forgets_refusals):
         request.ok(result)
 
     system = ObjectSystem(["a"], lambda _name, _node: {"value": None, "results": {}})
-    return Service(system, KeyValue(keys=["x"]), start=start, retries=True, faults_at=[])
+    options = {"edition": "0.6", "opt_out": ["cas-none"]}
+    return Service(system, KeyValue(keys=["x"]), start=start, retries=True, faults_at=[], **options)
 
 
 @pytest.mark.parametrize(("forgets_refusals", "runs"), [(True, 300), (False, 30)])
