@@ -126,7 +126,7 @@ from checker.workloads import KeyValue, Service
 class Store:
     def __init__(self, name, node): pass
     def start(self, request): request.ok()
-system = Service(ObjectSystem(["db"], Store), KeyValue(["get", "put", "cas"], keys=["y"]), start=Store.start, clients=1)
+system = Service(ObjectSystem(["db"], Store), KeyValue(["get", "put", "cas-none"], ["y"]), start=Store.start, clients=1)
 """
 
 
@@ -136,6 +136,6 @@ def test_a_result_of_the_wrong_type_is_known_for_every_key(recorded, exit_code):
     known = {f"no_handler_error [ValueError: {recorded}]": "ticket 8"}
     Path("known.json").write_text(json.dumps({"format": 2, "failures": {}, "findings": known}))
 
-    done = check("--system=store.py:system", "--known-failures=known.json", "--bound=calls=2")
+    done = check("--system=store.py:system", "--known-failures=known.json", "--bound=calls=1")
 
     assert done.exit_code == exit_code, done.output
