@@ -124,6 +124,7 @@ class Cluster:
         self.write_fault: Any = None  # a `WriteFault`, within the block of a `sweep`
         self.follow_step: Callable[[Cluster, str, StepCause, Sequence[str]], None] | None = None  # it may take steps
         self.observers: list[Callable[[], None]] = []
+        self._redeliveries: dict[Envelope, Wording | None] = {}  # the line of each copy that `deliver` has made
         self._turn = (0, 0)  # the time and the number of the next local event that the scheduler tries
 
     def _initial_states(self) -> dict[str, State]:
@@ -357,7 +358,9 @@ class Cluster:
         handled before arrives again, as the network `ever-sent` allows.
         """
         if not envelope.live:
-            envelope = self._copy(envelope)
+            # A replay selects the message before the copy exists, which would change its `nth`.
+            wording, envelope = self._wording_of("deliver", envelope), self._copy(envelope)
+            self._redeliveries[envelope] = wording
         if envelope.stage == "sent" and not self.leave(envelope):
             return
         if envelope.stage == "in-flight" and not self.arrive(envelope):
@@ -671,6 +674,8 @@ class Cluster:
 
     def _wording_of(self, verb: str, envelope: Envelope) -> Wording | None:
         """Return the wording of the move that is about to do *verb* to *envelope*."""
+        if verb == "deliver" and envelope in self._redeliveries:
+            return self._redeliveries.pop(envelope)
         others = self.messages.deliverable if verb == "deliver" else self.messages.live
         return Wording(verb, message=name_of(self.setup, envelope, others))
 
