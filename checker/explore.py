@@ -52,6 +52,7 @@ from checker.model.system import (
     expect_events,
 )
 from checker.model.temporal import Strength, TemporalProperty, split_properties
+from checker.search.counterexample import search_bounds
 from checker.search.known import KnownFindings, entry_of, without_known
 from checker.search.problem import LivenessProblem, Predicates, SearchProblem
 from checker.search.report import Counterexample, Report, SometimesResult, Witness
@@ -152,6 +153,8 @@ def check(
         problem = SearchProblem(space, checked, predicates, watchdog, stop_at_first, workers, sample, liveness=liveness)
         report = _solve(problem, strategy, reuse_steps=reuse_steps, test_every_step=test_every_step)
         report = with_scope(report, problem)
+    kept = search_bounds(space)
+    report = evolve(report, violations=tuple(evolve(found, search_bounds=kept) for found in report.violations))
     report = without_known(report, known, has_goal=goal is not None, is_interrupted=bool(known) and stop())
     _flag_empty_pass(system, bounds, report)
     return report

@@ -13,7 +13,7 @@ from attrs import evolve
 from checker.errors import NondeterminismError, UsageError, did_you_mean
 from checker.liveness.endless_run import EndlessRun
 from checker.model.debugging import DEBUGGING
-from checker.model.properties import AnyProperty, ExactProperties, properties_for
+from checker.model.properties import AnyProperty, ExactProperties, as_property, properties_for
 from checker.model.state_space import GlobalState, StateSpace
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.system import Bounds, System
@@ -43,6 +43,7 @@ def check_schedule(
     fairness: Mapping[str, Strength] = MappingProxyType({}),
     test_every_step: bool = False,
     violates: str | None = None,
+    signature: str = "",
 ) -> None:
     """Raise AssertionError if a property is violated when *system* follows *schedule*.
 
@@ -52,8 +53,12 @@ def check_schedule(
     line still applies. Without it, an exhaustive search follows an impossible step too, with the events that are left.
     If that search has no result within a minute, the warning says so.
 
-    *bounds* and *fairness* are for temporal properties. Below a line `repeat forever`, *schedule* has the loop of a run
-    that never ends. If this run violates nothing any more, search every run within *bounds*, in the same way.
+    With the *signature* of the saved failure, only the property *violates* is checked, and the search near the schedule
+    only warns of its other bugs. That search then stays within *bounds*, which do not limit a budget that
+    they leave out.
+
+    Otherwise, *bounds* and *fairness* are for temporal properties. Below a line `repeat forever`, *schedule* has the
+    loop of a run that never ends. If this run violates nothing any more, search every run within *bounds*.
 
     With *test_every_step*, search every run with the events of *schedule* instead, and repeat each step. Only that
     shows a step which is not deterministic, or changes its arguments.
@@ -62,6 +67,8 @@ def check_schedule(
     record_for_pytest(SystemInfo(system_name(system), describe_fault_model(system, network)))
     properties, temporal = split_properties(properties)
     properties = properties_for(system, properties, adds_own=not temporal)
+    if signature:
+        properties = tuple(one for one in properties if as_property(one).name == violates)
     try:
         parsed = Schedule.parse(system, schedule)
     except UsageError as error:
@@ -85,15 +92,30 @@ def check_schedule(
             raise AssertionError(render_text(trace, width=PRINTED_WIDTH, brief=True))
         if DEBUGGING.is_on:
             print_output_of(run.trace(""))
-    _check_near(parsed, run, properties, network, violates)
+    nearby, note = search_near(
+        parsed,
+        run,
+        properties=properties,
+        network=network,
+        violates=violates,
+        signature=signature,
+        bounds=bounds if signature else {},
+    )
+    _judge_nearby(parsed, run, nearby, note, properties=properties, network=network, violates=violates)
 
 
-def _check_near(
-    schedule: Schedule, run: Execution, properties: Iterable[AnyProperty], network: str, violates: str | None
+def _judge_nearby(
+    schedule: Schedule,
+    run: Execution,
+    nearby: Execution,
+    note: str,
+    *,
+    properties: Iterable[AnyProperty],
+    network: str,
+    violates: str | None,
 ) -> None:
-    """Raise AssertionError if a run near *run*, the replay of *schedule*, fails. Otherwise warn if it has diverged."""
+    """Raise AssertionError if *nearby*, a run near the replay *run* of *schedule*, fails. Otherwise warn of *note*."""
     __tracebackhide__ = True
-    nearby, note = search_near(schedule, run, properties=properties, network=network, violates=violates)
     trace, done = nearby.trace(""), len(run.transitions)
     if trace.violation is None and violates is None and done < len(schedule.lines):
         report = _search_on(run.system, schedule.budgets(done), run.states[-1], properties, network)
@@ -134,9 +156,12 @@ def search_near(
     network: str,
     violates: str | None,
     reason: str = "",
+    signature: str = "",
+    bounds: Mapping[str, int] = MappingProxyType({}),
 ) -> tuple[Execution, str]:
     """Search near *schedule*, whose replay *run* violates nothing. It has violated *violates*, for this *reason*.
 
+    *signature* is that of the saved failure, and *bounds* are those of the search that found it.
     Return the run that fails, or else *run*. Also return where the replay diverges and what the search has found, which
     is empty if there is nothing to report. Raise UsageError if *violates* is not among the *properties*.
     """
@@ -152,10 +177,10 @@ def search_near(
     system, names = run.system, known if violates is None else [violates]
     steps = [step for line in schedule.lines if (step := saved_step(system, line))]
     space = StateSpace(system=system, network=network, start=run.states[0])
-    search = NearbySearch(space=space, properties=checked, steps=steps, matcher=StepMatcher(system))
-    found = search.find_violation(names, reason, has_diverged=bool(divergence))
+    search = NearbySearch(space=space, properties=checked, steps=steps, matcher=StepMatcher(system), bounds=bounds)
+    found = search.find_violation(names, reason, signature, has_diverged=bool(divergence))
     if found.actions is None:
-        return run, divergence and f"{divergence}; {found}"
+        return run, f"{divergence}; {found}" if divergence else found.other and str(found)
     again = replay_in_space(found.space, checked.only(names), found.actions)
     if again.violation is None:
         raise NondeterminismError("a run near the saved one has failed, but its replay passes")

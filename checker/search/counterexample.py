@@ -15,6 +15,8 @@ from checker.model.state_space import Action, StateSpace
 from checker.model.step_runner import DETERMINISTIC_STEP, UNCHANGED_INPUT
 from checker.model.system import System
 from checker.model.temporal import Strength, TemporalProperty
+from checker.runs import NO_BOUND
+from checker.simulation import CLOCK_BUDGETS
 from checker.traces.files import write_file
 from checker.traces.pytest_file import ImportableName, attribute_with, render_pytest
 from checker.traces.replay import replay_schedule
@@ -42,6 +44,7 @@ class Counterexample:
     found_by: str = ""  # the strategy that chose its moves, if the system has several
     is_cut_short: bool = False  # a time limit or an interrupt ended the shrinking
     is_over_budget: bool = False  # its count of moves did; unlike the above, that is the same on every machine
+    search_bounds: Mapping[str, int] = field(factory=dict, repr=False, eq=False)  # `space` may have less
 
     def signature(self) -> Signature:
         """Return the signature, which other runs to the same bug share."""
@@ -73,15 +76,17 @@ class Counterexample:
         text = partial(render_pytest, self.trace, path, system=system, violated=violated, own=own, found_by=found_by)
         if isinstance(self.violated, TemporalProperty):
             self._replay_loop(self.violated)
-            return text(options={"bounds": self.space.bounds.budgets, "fairness": self.fairness})
+            return text(options={"bounds": {**self.space.bounds.budgets}, "fairness": {**self.fairness}})
         if self.property in (DETERMINISTIC_STEP, UNCHANGED_INPUT):  # the test searches
-            return text(options={"bounds": self.space.bounds.budgets})
+            return text(options={"bounds": {**self.space.bounds.budgets}})
         schedule = Schedule.parse(self.space.system, "\n".join(self.trace.schedule))
         properties = [] if self.violated is None else [self.violated]
-        run = replay_schedule(self.space.system, schedule, properties=properties, network=self.space.network)
+        run = replay_schedule(
+            self.space.system, schedule, properties=properties, network=self.space.network, violates=self.property
+        )
         if run.violation is None or run.violation.property != self.property:
             raise UsageError(f"no test can show that {self.property} is violated: write a scenario instead")
-        return text()
+        return text(options={"signature": str(self.signature()), "bounds": self.search_bounds})
 
     def _replay_loop(self, violated: TemporalProperty) -> None:
         """Raise UsageError if a test would not find that this run violates a temporal property."""
@@ -90,6 +95,11 @@ class Counterexample:
         run = EndlessRun.replay(violated, schedule, network=network, bounds=bounds, fairness=self.fairness)
         if run is None or not run.is_violation():
             raise UsageError(f"no test can show that {self.property} is violated: search without blocked= and allow=")
+
+
+def search_bounds(space: StateSpace) -> Mapping[str, int]:
+    """Return the bounds that a counterexample keeps of the search of *space*."""
+    return {name: n for name in space.budgets if (n := space.bounds.of(name)) < NO_BOUND and name not in CLOCK_BUDGETS}
 
 
 def distinct(counterexamples: Iterable[Counterexample]) -> tuple[Counterexample, ...]:

@@ -11,15 +11,16 @@ the cause of a divergence can lie before the line that shows it. The search has 
 5. Run an ordinary random simulation, with the budgets that the saved steps use.
 
 No run has more crashes, disk faults or duplicates than the counterexample, because a system may tolerate only so many.
-Only a repeated retry may lose more messages or connections. The search is seeded and counts steps, so its result is the
-same on every machine.
+Only a repeated retry may lose more messages or connections. All runs stay within the bounds of the search that found
+the counterexample, and only a failure with its signature counts. The search is seeded and counts steps, so its result
+is the same on every machine.
 """
 
 from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import chain, islice, repeat
@@ -30,11 +31,13 @@ from attrs import evolve, field, frozen
 
 from checker.model.debugging import DEBUGGING
 from checker.model.environment import is_environment
+from checker.model.forward import FORWARD
 from checker.model.preemption import HELD, holds_thread
 from checker.model.state_space import DISCONNECTS, DROPS, DUPLICATES, Action, StateSpace
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT
 from checker.model.system import Bounds, Event, Local, replayable_kinds, scripted_kinds
 from checker.model.system_info import crash_effects_of
+from checker.model.tracebacks import failure_kind
 from checker.objects.runtimes.base import LOOP_TURN, TIMER
 from checker.runs.checks import CoverageCounts
 from checker.runs.moves import LOCAL, Move
@@ -58,15 +61,14 @@ from checker.traces.matching import (
     StepMatcher,
 )
 from checker.traces.replay import Properties
+from checker.traces.signature import is_other_bug
 
 GUIDED_STEPS, RANDOM_STEPS = 3_000, 1_000
 UNCHANGED_STEPS: Final = 300  # if every line still applies; the violation may only come a few steps later
 SIMULATED_PHASES: Final = (4, 8, 16)  # one for each run
 WAITING_STEPS, COUNT_STEPS, SIMULATED_STEPS = 1_500, 1_500, 500
 MOST_HOLDS: Final = 12  # places at which a saved hold of a thread is tried, after a new wait
-SLOW_STEP_COST: Final = (
-    5  # steps that a new one on asyncio or threads adds in these stages; it replays a node's history
-)
+SLOW_STEP_COST: Final = 5  # steps that a new one on asyncio or threads adds at least; it replays a node's history
 MOST_COUNTED_RUNS: Final = 16  # that a caller continues with a recovery check
 MOST_REPEATS: Final = 100  # of an event, until the next saved step applies
 LEAST_COST: Final = 20  # steps that a run counts as, or a tiny system would repeat the same runs a thousand times
@@ -97,21 +99,25 @@ _WAIT_PLANS: Final = [
 
 @frozen
 class NearbyResult:
-    """The `actions` of the run that was found in `space`, or None, and the number of `steps` of all runs."""
+    """The `actions` of the run that was found in `space`, or None, and the number of `steps` of all runs.
+
+    `other` tells of another failure of the same property, if a run had one.
+    """
 
     actions: tuple[Action, ...] | None
     steps: int
     space: StateSpace
+    other: str = ""
 
     def __str__(self) -> str:
         if self.actions is None:
-            return f"a search of {self.steps:,} steps near the saved run has not found the violation"
+            return f"a search of {self.steps:,} steps near the saved run has not found the violation{self.other}"
         return "a run near the saved one still fails"
 
 
 @frozen(kw_only=True)
 class NearbySearch:
-    """The runs of `space` near the saved `steps`, which also decide the bounds.
+    """The runs of `space` near the saved `steps`, which decide the budgets as far as `bounds` allow.
 
     Some checks can fail correct code in other runs. For those, a search `only_waits_longer`: its runs with other
     counts lack no saved step, and repeat no event with a budget unless that is a timer.
@@ -121,6 +127,7 @@ class NearbySearch:
     properties: Properties
     steps: Sequence[SavedStep]
     matcher: StepMatcher
+    bounds: Mapping[str, int] = field(factory=dict)
     only_waits_longer: bool = False
     actors: SavedNodes = field(init=False)
     fixed_events: frozenset[str] = field(init=False)
@@ -138,9 +145,15 @@ class NearbySearch:
             named |= {kind.name for kind in system.local_kinds if kind.budget and not _TIMER_NAME.search(kind.name)}
         return frozenset(kind.name for kind in system.local_kinds if kind.name in named or kind.budget in _NODE_FAULTS)
 
-    def find_violation(self, names: Iterable[str], reason: str = "", *, has_diverged: bool) -> NearbyResult:
-        """Search for a violation of a property in *names*. An exception must have the type in the saved *reason*."""
-        muted, counts = self._checked() - {*names}, MoveCounts()
+    def find_violation(
+        self, names: Iterable[str], reason: str = "", signature: str = "", *, has_diverged: bool
+    ) -> NearbyResult:
+        """Search for a violation of a property in *names* that has the saved *signature*, if the file has one.
+
+        An exception must have the type in the saved *reason*.
+        """
+        muted, counts, other = self._checked() - {*names}, MoveCounts(), ""
+        excused = set[tuple[str, str]]()  # Later runs continue past these failures, which could hide the saved one.
 
         def follow(run: Run) -> None:
             follower = _Follower(run, self.steps, self, run.random.choice(DETOUR_RATES))
@@ -158,26 +171,31 @@ class NearbySearch:
             cast(Guide, run.rules.guide).strategy(run).take_phases(run.random.choice(SIMULATED_PHASES))
 
         def violates(choose: _Strategy, run: Run) -> bool:
+            nonlocal other
+            run.checks.excused = excused
             try:
                 choose(run)
             except Found as found:
-                return found.name != NO_HANDLER_ERROR or _exception_in(reason) in ("", _exception_in(found.reason))
+                if not is_other_bug(found.reason, signature):
+                    return found.name != NO_HANDLER_ERROR or _exception_in(reason) in ("", _exception_in(found.reason))
+                excused.add((found.name, kind := failure_kind(found.reason)))
+                other = f", only {found.name} [{kind}]; if that is the same bug, put it into the file's signature"
             return False
 
         has_runtime = any(kind.name == LOOP_TURN for kind in self.space.system.local_kinds)
-        cost = SLOW_STEP_COST * has_runtime
-        stages: list[tuple[Iterable[_Strategy], StateSpace, int, int]] = [
-            (repeat(follow), self._bounded(1 + has_diverged), GUIDED_STEPS if has_diverged else UNCHANGED_STEPS, 0),
-            (self._with_waits(), self._bounded(1, unbounded=[TIMER] * has_diverged), WAITING_STEPS * has_runtime, cost),
-            (self._with_other_counts(), self._bounded(NO_BOUND, losses=NO_BOUND), COUNT_STEPS, cost),
-            (repeat(simulate), self._bounded(1), RANDOM_STEPS if has_diverged else 0, 0),
-            (repeat(simulate_anew), self._bounded(NO_BOUND), SIMULATED_STEPS, cost),
+        cost = max(SLOW_STEP_COST, len(self.steps) // 2) * has_runtime  # a longer run has longer histories
+        stages: list[tuple[Iterable[_Strategy], StateSpace, int]] = [
+            (repeat(follow), self._bounded(1 + has_diverged), GUIDED_STEPS if has_diverged else UNCHANGED_STEPS),
+            (self._with_waits(), self._bounded(1, unbounded=[TIMER] * has_diverged), WAITING_STEPS * has_runtime),
+            (self._with_other_counts(), self._bounded(NO_BOUND, losses=NO_BOUND), COUNT_STEPS),
+            (repeat(simulate), self._bounded(1), RANDOM_STEPS if has_diverged else 0),
+            (repeat(simulate_anew), self._bounded(NO_BOUND), SIMULATED_STEPS),
         ]
-        for strategies, space, budget, new_step_cost in stages:
+        for strategies, space, budget in stages:
             attempts = (partial(violates, choose) for choose in strategies)
-            if (actions := self._sample(space, attempts, budget, muted, counts, new_step_cost)) is not None:
+            if (actions := self._sample(space, attempts, budget, muted, counts, cost)) is not None:
                 break
-        return NearbyResult(actions, counts.moves, space)
+        return NearbyResult(actions, counts.moves, space, other)
 
     def find_whole_run(self) -> NearbyResult:
         """Search for a run in which every saved step applies, for a check that only the caller can make.
@@ -284,6 +302,7 @@ class NearbySearch:
         """Return the space with the budgets of the saved steps: once for faults, and else *repeats* times.
 
         The budgets of lost messages and connections are there *losses* times. The *unbounded* events are free.
+        None of this exceeds `bounds`.
         """
         system, faults = self.space.system, self.space.network_rules.faults
         budgets = {kind.name: kind.budget for kind in replayable_kinds(system, (step.kind for step in self.steps))}
@@ -293,8 +312,12 @@ class NearbySearch:
         bounds = {name: min(NO_BOUND, count * factors.get(name, repeats)) for name, count in local.items()}
         free = [*unbounded, *guide_of(system).background, *([HEARTBEAT] if repeats > 1 else [])]
         bounds |= {budgets.get(kind): NO_BOUND for kind in free}
-        named, checked = Bounds({name: count for name, count in bounds.items() if name is not None}), self.properties
-        return evolve(self.space, bounds=named, monitors=checked.monitors, step_rules=checked.step_rules)
+        # The saved steps always fit. Those that a scenario took before its search may exceed the bounds.
+        named = {
+            name: min(count, max(self.bounds.get(name, count), local[name])) for name, count in bounds.items() if name
+        }
+        checked = self.properties
+        return evolve(self.space, bounds=Bounds(named), monitors=checked.monitors, step_rules=checked.step_rules)
 
     def _sample(
         self,
@@ -307,12 +330,12 @@ class NearbySearch:
     ) -> tuple[Action, ...] | None:
         """Return the actions of the first run for which its attempt returns True, within a *budget* of steps.
 
-        A step that no earlier run has taken spends *new_step_cost* more.
+        A step that no earlier run has taken spends *new_step_cost* more, once there have been as many as are saved.
         """
-        variant, random, known = self._variant(space), Random(0), self.actors.computed
+        variant, random, known = self._variant(space), Random(0), max(self.actors.computed, len(self.steps))
 
         def is_spent() -> bool:
-            return budget <= new_step_cost * (self.actors.computed - known)
+            return budget <= new_step_cost * max(0, self.actors.computed - known)
 
         def end_if_spent(*_step: object) -> None:
             if is_spent():
@@ -323,7 +346,7 @@ class NearbySearch:
                 break
             run = variant.new_run(Mode.STEPPED, 0, random, muted, counts, CoverageCounts())
             run.on_step = end_if_spent
-            with suppress(RunEnds), DEBUGGING.quietly():
+            with suppress(RunEnds), DEBUGGING.quietly(), FORWARD:
                 run.begin()
                 if is_found(run):
                     return tuple(run.actions())

@@ -118,7 +118,7 @@ def render_pytest(
     violated: ImportableName | None,
     own: str | None = None,
     found_by: str = "",
-    options: Mapping[str, Mapping[str, object]] = MappingProxyType({}),
+    options: Mapping[str, object] = MappingProxyType({}),
 ) -> str:
     """Return the text of the test in the file *path*. *violated* is None for a property that is always checked.
 
@@ -138,9 +138,9 @@ def render_pytest(
     if violated is None and own is not None:
         arguments += [f"properties=[one for one in {subject}.{own} if one.name == {json.dumps(name)}]"]
     arguments += [f'network="{network}"'] if network != "unordered" else []
-    arguments += [f"{option}={_as_dict(value)}" for option, value in options.items() if value]
+    arguments += [f"{option}={json.dumps(value, ensure_ascii=False)}" for option, value in options.items() if value]
     arguments += ["test_every_step=True"] if name in (DETERMINISTIC_STEP, UNCHANGED_INPUT) else []
-    is_replayed = "bounds" not in options and name not in (DETERMINISTIC_STEP, UNCHANGED_INPUT)
+    is_replayed = "signature" in options or not (options or name in (DETERMINISTIC_STEP, UNCHANGED_INPUT))
     arguments += [f"violates={json.dumps(name)}"] if is_replayed else []
     reason = textwrap.fill(one_line(trace.title), _WIDTH, subsequent_indent="    ")
     return _TEMPLATE.format(
@@ -171,11 +171,6 @@ def _schedule_lines(trace: Trace) -> Iterator[str]:
         if number == trace.loop:
             yield REPEAT
         yield line if trace.loop is None or number < trace.loop else f"  {line}"
-
-
-def _as_dict(value: Mapping[str, object]) -> str:
-    """Return *value* as ruff formats it."""
-    return "{" + ", ".join(f"{json.dumps(name)}: {json.dumps(one)}" for name, one in value.items()) + "}"
 
 
 def _as_literal(text: str) -> str:

@@ -12,6 +12,7 @@ from typing import Final
 
 from attrs import evolve, frozen
 
+from checker.model.properties import PropertyMistake
 from checker.model.sentences import sentences_of
 from checker.model.tracebacks import condition_of, exception_of
 from checker.traces.trace import Trace, Violation
@@ -97,6 +98,16 @@ class Signature:
         waits, after = self.waits_for and f"waits for {self.waits_for}", self.rule and f"after {self.rule}"
         details = ", ".join(filter(None, (self.exception, self.condition, waits, after)))
         return f"{self.check} [{details}]" if details else self.check
+
+
+def is_other_bug(reason: str, saved: str) -> bool:
+    """Check whether the *reason* of a violation shows that it is not the bug with the signature *saved*.
+
+    A run that is not shrunk can mix several bugs. So one common sentence is enough, and broken rules do not count.
+    A property that cannot be evaluated shows nothing, and neither does a signature without details.
+    """
+    is_same = exception_of(reason) in saved and any(text in saved for text in sentences_of(condition_of(reason)))
+    return " [" in saved and not is_same and not isinstance(reason, PropertyMistake)
 
 
 def text_of_rules(names: Iterable[str]) -> str:

@@ -49,6 +49,8 @@ KEYS: Mapping[str, str] = {
     "generated": "the command that wrote the file",
     "from": "the source of a counterexample",
     "minimised": "how a counterexample was shortened",
+    "signature": "the failure that a counterexample guards against",
+    "bounds": "the bounds of the search that found a counterexample, as NAME=N",
 }
 REPEATABLE = frozenset({"param", "assume", "known-bug"})
 OPTIONAL_KEYS = frozenset(
@@ -307,6 +309,14 @@ def _read_settings(header: HeaderText, _context: _Context) -> dict[str, Any]:
     return {"settings": tuple(map(tuple, pairs))}
 
 
+def _read_bounds(header: HeaderText, _context: _Context) -> dict[str, Any]:
+    pairs = [item.rpartition("=")[::2] for item in split_at(header.text, ",")]
+    if not all(name and re.fullmatch("[0-9]{1,15}", count) for name, count in pairs):
+        header.error("`bounds:` has a wrong form", "write: NAME=N, NAME=N")
+        return {}
+    return {"bounds": {unquoted(name.strip()): int(count) for name, count in pairs}}
+
+
 def settings_text(settings: Iterable[tuple[str, str]]) -> str:
     """Return the text behind `settings:`."""
     return ", ".join(f"{name_in_line(name)}={name_in_line(value)}" for name, value in settings)
@@ -375,6 +385,8 @@ _READERS: Mapping[str, Read] = {
     "generated": _text("generated"),
     "from": _text("origin"),
     "minimised": _text("minimised"),
+    "signature": lambda header, _context: {"signature": unquoted(header.text.strip())},
+    "bounds": _read_bounds,
 }
 
 

@@ -64,6 +64,8 @@ class Header:
     generated: str = ""
     origin: str = ""
     minimised: str = ""
+    signature: str = field(default="", kw_only=True)  # of the failure that a counterexample was saved for
+    bounds: Mapping[str, int] = field(factory=dict, kw_only=True, hash=False)  # of the search that found it
     texts: Mapping[str, str] = field(factory=dict, eq=False, repr=False)  # by key, also of a dialect's own headers
     lines: Mapping[str, SourceLine] = field(factory=dict, eq=False, repr=False)  # by key, for errors about them
 

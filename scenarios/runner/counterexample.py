@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property, partial
 from pathlib import Path
+from types import MappingProxyType
 
 from attrs import evolve, field, frozen
 
@@ -21,8 +22,9 @@ from checker.model.state_space import Action
 from checker.traces.lines import one_line
 from checker.traces.minimise import Attempt, minimise
 from checker.traces.recording import describe_state
+from checker.traces.signature import Signature, is_other_bug
 from checker.traces.trace import Trace, Violation
-from scenarios.language.header import builtin_parameters
+from scenarios.language.header import builtin_parameters, settings_text
 from scenarios.language.layout import split_lines, variables
 from scenarios.language.loader import load
 from scenarios.language.terms import Condition
@@ -65,8 +67,12 @@ def replay(
     *,
     looking_for: str | None = None,
     properties: Sequence[Property] | None = None,
+    signature: str = "",
 ) -> Replay:
-    """Run *events* on a fresh cluster, up to the first violation of the property *looking_for* (None: to the end)."""
+    """Run *events* on a fresh cluster, up to the first violation of the property *looking_for* (None: to the end).
+
+    With a *signature*, the replay continues past the other bugs of this property.
+    """
     cluster = setup.new_cluster("sim", "replay", properties)
     replayer = setup.replayer_class(cluster)
     executed: list[ReplayableEvent] = []
@@ -74,7 +80,8 @@ def replay(
         count = len(cluster.run.moves)
         if event is not None and replayer.execute(event):
             executed.append(_as_it_happened(event, cluster.recorder.events_since(count)))
-        violation = next((each for each in cluster.violations if each.property == looking_for), None)
+        own = (each for each in cluster.violations if each.property == looking_for)
+        violation = next((each for each in own if not is_other_bug(each.reason, signature)), None)
         if violation is None and looking_for in cluster.late_properties:
             violation = cluster.late_violation(str(looking_for))
         if violation is not None:
@@ -94,7 +101,7 @@ def _as_it_happened(event: ReplayableEvent, recorded: Sequence[ReplayableEvent])
 
 
 def replay_attempt(
-    setup: Dialect, looking_for: str, properties: Sequence[Property] | None = None
+    setup: Dialect, looking_for: str, properties: Sequence[Property] | None = None, signature: str = ""
 ) -> Callable[[Sequence[ReplayableEvent]], tuple[ReplayableEvent, ...] | None]:
     """Return the function that `minimise` calls.
 
@@ -102,7 +109,7 @@ def replay_attempt(
     """
 
     def attempt(events: Sequence[ReplayableEvent]) -> tuple[ReplayableEvent, ...] | None:
-        result = replay(setup, events, looking_for=looking_for, properties=properties)
+        result = replay(setup, events, looking_for=looking_for, properties=properties, signature=signature)
         return result.events if result.failed else None
 
     return attempt
@@ -177,8 +184,8 @@ class CounterexampleFile:
         saved = self.setup.headers_of_saved(self._replayed[0])
         written = {"format": saved["format"], "tags": "counterexample", **saved, **self.headers}
         for key, text in sorted(written.items(), key=lambda line: line[0] == "servers"):
-            tidy = text if key == "settings" else " ".join(text.split())  # blanks in a quoted value count
-            yield f"{key}: {_free_text(text) if key in ('generated', 'from') else tidy}"
+            tidy = text if key in ("settings", "bounds") else " ".join(text.split())  # blanks in a quoted value count
+            yield f"{key}: {_free_text(text) if key in ('generated', 'from', 'signature') else tidy}"
 
     @property
     def _steps(self) -> tuple[str, ...]:
@@ -240,11 +247,14 @@ def counterexample_of(
     place: Path | None = None,
     watch: SavedCondition | None = None,
     is_minimal: bool = False,
+    signature: Signature | None = None,
+    bounds: Mapping[str, int] = MappingProxyType({}),
 ) -> CounterexampleFile:
     """Minimise *events* to a scenario file that violates the property. *place* is the file that it is for.
 
     *watch* stands for the property, if that is an `always` or `never` of a search.
     A run that *is_minimal* keeps all its events: the search knows better which ones a real cluster needs.
+    The file keeps the *signature* of the failure, and the *bounds* of the search that found it.
     The file is run once, with *handlers*, which are `scenarios.runner.verbs.HANDLERS`.
     Raise ValueError if the events, or the file, do not violate the property on a new cluster.
     """
@@ -263,6 +273,10 @@ def counterexample_of(
         )
         verify(compared, property_name, place, handlers)
         return compared
+    if signature is not None:
+        headers["signature"] = str(evolve(signature, check=watch.verb if watch else property_name))
+    if bounds:
+        headers["bounds"] = settings_text((n, str(c)) for n, c in bounds.items())
     shrink = partial(_minimised_file, setup, numbered, property_name, checked_properties, headers, is_minimal)
     if watch is None:
         example = shrink()
@@ -294,7 +308,9 @@ def _minimised_file(
     is_minimal: bool,
 ) -> CounterexampleFile:
     """Return the file with those events that the violation needs. Raise ValueError if there is no violation."""
-    attempt = replay_attempt(setup, property_name, checked_properties)
+    signature = headers.get("signature", "")
+    attempt = replay_attempt(setup, property_name, checked_properties, signature)
+    repeat = partial(replay, setup, looking_for=property_name, properties=checked_properties, signature=signature)
     replayed: list[int] = []
     injections, is_minimal = sum(event.verb == "inject" for event in numbered), is_minimal or not setup.may_shrink()
 
@@ -305,9 +321,9 @@ def _minimised_file(
 
     minimised = None if is_minimal else minimise(numbered, counted, lambda: sum(replayed) > MOST_REPLAYED)
     shortest = tuple(numbered) if minimised is None else minimised.events
-    repeated = replay(setup, shortest, looking_for=property_name, properties=checked_properties)
+    repeated = repeat(shortest)
     if repeated.failed and (plainer := _with_plain_crashes(repeated.events, attempt)) is not repeated.events:
-        repeated = replay(setup, plainer, looking_for=property_name, properties=checked_properties)
+        repeated = repeat(plainer)
     if repeated.violation is None:
         raise ValueError("the run does not fail when it is replayed")
     return CounterexampleFile(

@@ -487,6 +487,8 @@ def _written(run: AnyRun, plan: Plan, folder: str, violated: Violated, statement
                 violated.property,
                 properties=plan.properties,
                 watch=plan.watches.get(violated.property),
+                signature=violated.signature(),
+                bounds=violated.search_bounds,
                 **where,
             )
         write_file(path, str(example))

@@ -94,6 +94,8 @@ def _judge_nearby(
     has_run = found is not None and found.actions is not None
     if found is not None and fails:
         result, outcome = again, str(found)
+    elif found is not None and found.other and not has_run:
+        outcome = str(found)
     elif run.failures or (run.divergence is None and not search.has_broken_off and not has_run):
         return evolve(result, seconds=seconds)
     elif found is None or (has_run and search.name is not None):
@@ -154,7 +156,7 @@ class _ScenarioSearch:
         run.handlers = with_matcher(evolve(run.instance, statements=tuple(self.lines)), run.handlers)
         run.execute_all(self.lines[:first])
         run.current, run.cluster.recorder.line = statement, statement.span.line
-        plan = plan_of(run, (), ())
+        plan, header = plan_of(run, (), ()), run.instance.header
         search = _search_of(plan, self.lines[first:])
         wanted = plan.lines if is_watched(self.lines) and self.name is None else [self.name or ""]
         names = [name for name in wanted if name == NO_HANDLER_ERROR or search.properties.named(name)]
@@ -166,7 +168,7 @@ class _ScenarioSearch:
             self.result = search.find_counted_run(self.counted_run)
         elif is_reachable and names:
             self.name, self.has_varied_counts = names[0], True
-            self.result = search.find_violation(names, run.instance.header.title, has_diverged=self.has_diverged)
+            self.result = search.find_violation(names, header.title, header.signature, has_diverged=self.has_diverged)
         elif self.has_diverged:
             self.name, self.result = None, search.find_whole_run()
         self.has_broken_off = False
@@ -184,7 +186,13 @@ def _search_of(plan: Plan, lines: Sequence[tree.Statement]) -> NearbySearch:
     given = plan.arguments()
     space = StateSpace(system=given["system"], network=setup.network, start=given["initial"], blocked=given["blocked"])
     properties = Properties.by_shape(given["properties"])
-    return NearbySearch(space=space, properties=properties, steps=steps, matcher=ScenarioMatcher(setup))
+    return NearbySearch(
+        space=space,
+        properties=properties,
+        steps=steps,
+        matcher=ScenarioMatcher(setup),
+        bounds=plan.run.instance.header.bounds,
+    )
 
 
 def _steps_of(plan: Plan, lines: Sequence[tree.Statement]) -> tuple[int, list[SavedStep]]:

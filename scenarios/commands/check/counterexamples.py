@@ -94,6 +94,8 @@ def scenario_of_run(
             properties=properties,
             watch=watch,
             is_minimal=is_shrunk or _obeys_rules(failure),
+            signature=failure.signature(),
+            bounds=failure.search_bounds,
             **where,
         )
     )
@@ -132,9 +134,9 @@ def _name_in_header(setup: Dialect, violated: str) -> str:
 
 
 def _needed(setup: Dialect, violated: str) -> list[tuple[str, str]]:
-    """Return the references of *setup* without other temporal properties, which only a search would check."""
-    name = _name_in_header(setup, violated)
-    return [(key, one) for key, one in setup.references if key != "eventually" or property_name(one) == name]
+    """Return the references of *setup* without the user's other properties, whose bugs must not fail this file."""
+    name, keys = _name_in_header(setup, violated), ("eventually", "invariant")
+    return [(key, one) for key, one in setup.references if key not in keys or property_name(one) == name]
 
 
 def scenario_of_raft(

@@ -114,9 +114,9 @@ CASES = {
     "fewer writes": (STORE, f"system {HOLDS} --bound=save=1 --bound=tears=1", 2, 0),
     "more writes in a call": (STORE, f"service {HOLDS} {WRITES} --ignore=recovers", 0, 1),
     "more writes before recovery": (STORE, f"system --recovered=program.py:holds --fairness=save=none {WRITES}", 0, 2),
-    "more ticks before a message": (LEASE, f"system {HOLDS} --bound=tick=3", 3, 70),
-    "more ticks without a message": (LEASE, f"silent {HOLDS} --bound=tick=3 --bound=take=1", 3, 28),
-    "more lost retries": (RETRY, f"system {HOLDS} --network=fifo --bound=timer=3 --bound=drops=2", 2, 4),
+    "more ticks before a message": (LEASE, f"system {HOLDS} --bound=tick=70", 3, 70),
+    "more ticks without a message": (LEASE, f"silent {HOLDS} --bound=tick=28 --bound=take=1", 3, 28),
+    "more lost retries": (RETRY, f"system {HOLDS} --network=fifo --bound=timer=5 --bound=drops=4", 2, 4),
     "more refused retries": (RETRY, f"caller {HOLDS} --bound=timer=1", 2, 15),
 }
 
