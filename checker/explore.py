@@ -153,7 +153,7 @@ def check(
         problem = SearchProblem(space, checked, predicates, watchdog, stop_at_first, workers, sample, liveness=liveness)
         report = _solve(problem, strategy, reuse_steps=reuse_steps, test_every_step=test_every_step)
         report = with_scope(report, problem)
-    kept = search_bounds(space)
+    kept = search_bounds(space, is_pruned=bool(predicates.prune))
     report = evolve(report, violations=tuple(evolve(found, search_bounds=kept) for found in report.violations))
     report = without_known(report, known, has_goal=goal is not None, is_interrupted=bool(known) and stop())
     _flag_empty_pass(system, bounds, report)

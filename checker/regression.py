@@ -21,7 +21,7 @@ from checker.model.system_info import SystemInfo, describe_fault_model, record_f
 from checker.model.temporal import Strength, TemporalProperty, split_properties
 from checker.model.write_faults import late_write_warning
 from checker.traces.fitting import PRINTED_WIDTH
-from checker.traces.matching import StepMatcher
+from checker.traces.matching import SavedBounds, StepMatcher
 from checker.traces.recorder import print_output_of, stop_before_blamed_step
 from checker.traces.replay import Execution, Properties, replay_in_space, replay_schedule
 from checker.traces.schedule import Schedule, exact_transition, saved_step
@@ -39,7 +39,7 @@ def check_schedule(
     *,
     properties: Iterable[AnyProperty | TemporalProperty] = (),
     network: str = "unordered",
-    bounds: Mapping[str, int] = MappingProxyType({}),
+    bounds: SavedBounds = MappingProxyType({}),
     fairness: Mapping[str, Strength] = MappingProxyType({}),
     test_every_step: bool = False,
     violates: str | None = None,
@@ -53,9 +53,9 @@ def check_schedule(
     line still applies. Without it, an exhaustive search follows an impossible step too, with the events that are left.
     If that search has no result within a minute, the warning says so.
 
-    With the *signature* of the saved failure, only the property *violates* is checked, and the search near the schedule
-    only warns of its other bugs. That search then stays within *bounds*, which do not limit a budget that
-    they leave out.
+    With the *signature* of the saved failure, only the property *violates* is checked, and its other bugs only cause
+    a warning. The search near the schedule then stays within *bounds*, which do not limit a budget that
+    they leave out. `bounds="saved"` allows only the links and the local events of *schedule*.
 
     Otherwise, *bounds* and *fairness* are for temporal properties. Below a line `repeat forever`, *schedule* has the
     loop of a run that never ends. If this run violates nothing any more, search every run within *bounds*.
@@ -69,21 +69,24 @@ def check_schedule(
     properties = properties_for(system, properties, adds_own=not temporal)
     if signature:
         properties = tuple(one for one in properties if as_property(one).name == violates)
+    budgets = {} if bounds == "saved" else bounds
     try:
         parsed = Schedule.parse(system, schedule)
     except UsageError as error:
         raise AssertionError(error) from None
     if test_every_step:
-        report = search_every_step(parsed, properties, network, bounds)
+        report = search_every_step(parsed, properties, network, budgets)
         if report.violations or {*report.limits_hit} - {"max_depth"}:
             raise AssertionError(str(report))
         return
     for one in temporal:
-        _check_endless_run(one, parsed, network, bounds, fairness)
+        _check_endless_run(one, parsed, network, budgets, fairness)
     if temporal and not properties:
         return
     with DEBUGGING.session_of_pytest() as stops:
-        run = replay_schedule(system, parsed, properties=properties, network=network, violates=violates)
+        run = replay_schedule(
+            system, parsed, properties=properties, network=network, violates=violates, signature=signature
+        )
         if run.violation is not None:
             trace = run.trace(f"{run.violation.property}: {run.violation.reason}")  # pytest draws what is in a variable
             print_output_of(trace)
@@ -157,7 +160,7 @@ def search_near(
     violates: str | None,
     reason: str = "",
     signature: str = "",
-    bounds: Mapping[str, int] = MappingProxyType({}),
+    bounds: SavedBounds = MappingProxyType({}),
 ) -> tuple[Execution, str]:
     """Search near *schedule*, whose replay *run* violates nothing. It has violated *violates*, for this *reason*.
 
@@ -181,7 +184,7 @@ def search_near(
     found = search.find_violation(names, reason, signature, has_diverged=bool(divergence))
     if found.actions is None:
         return run, f"{divergence}; {found}" if divergence else found.other and str(found)
-    again = replay_in_space(found.space, checked.only(names), found.actions)
+    again = replay_in_space(found.space, checked.only(names), found.actions, signature=signature)
     if again.violation is None:
         raise NondeterminismError("a run near the saved one has failed, but its replay passes")
     return again, f"{divergence or 'the violation no longer follows the last step'}; {found}"

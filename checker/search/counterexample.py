@@ -18,6 +18,7 @@ from checker.model.temporal import Strength, TemporalProperty
 from checker.runs import NO_BOUND
 from checker.simulation import CLOCK_BUDGETS
 from checker.traces.files import write_file
+from checker.traces.matching import SavedBounds
 from checker.traces.pytest_file import ImportableName, attribute_with, render_pytest
 from checker.traces.replay import replay_schedule
 from checker.traces.schedule import Schedule
@@ -44,7 +45,7 @@ class Counterexample:
     found_by: str = ""  # the strategy that chose its moves, if the system has several
     is_cut_short: bool = False  # a time limit or an interrupt ended the shrinking
     is_over_budget: bool = False  # its count of moves did; unlike the above, that is the same on every machine
-    search_bounds: Mapping[str, int] = field(factory=dict, repr=False, eq=False)  # `space` may have less
+    search_bounds: SavedBounds = field(factory=dict, repr=False, eq=False)  # `space` may have only what the run spends
 
     def signature(self) -> Signature:
         """Return the signature, which other runs to the same bug share."""
@@ -97,9 +98,15 @@ class Counterexample:
             raise UsageError(f"no test can show that {self.property} is violated: search without blocked= and allow=")
 
 
-def search_bounds(space: StateSpace) -> Mapping[str, int]:
-    """Return the bounds that a counterexample keeps of the search of *space*."""
-    return {name: n for name in space.budgets if (n := space.bounds.of(name)) < NO_BOUND and name not in CLOCK_BUDGETS}
+def search_bounds(space: StateSpace, *, is_pruned: bool) -> SavedBounds:
+    """Return the bounds that a counterexample keeps of the search of *space*. They count from the initial state."""
+    system, allow, start = space.system, space.allow, space.start
+    events = ((kind.name, actor) for kind in filter(space.bounds.allow, system.local_kinds) for actor in system.actors)
+    is_open = allow.deliver and all(allow.allows(*event) for event in events)
+    if is_pruned or space.blocked or space.state_constraint or not is_open:
+        return "saved"
+    bounds = {name: space.bounds.of(name) + (start.used_of(name) if start else 0) for name in space.budgets}
+    return {name: count for name, count in bounds.items() if count < NO_BOUND and name not in CLOCK_BUDGETS}
 
 
 def distinct(counterexamples: Iterable[Counterexample]) -> tuple[Counterexample, ...]:

@@ -20,7 +20,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import chain, islice, repeat
@@ -57,6 +57,7 @@ from checker.traces.matching import (
     DUPLICATE,
     EVENT,
     MESSAGE_VERBS,
+    SavedBounds,
     SavedStep,
     StepMatcher,
 )
@@ -127,7 +128,7 @@ class NearbySearch:
     properties: Properties
     steps: Sequence[SavedStep]
     matcher: StepMatcher
-    bounds: Mapping[str, int] = field(factory=dict)
+    bounds: SavedBounds = field(factory=dict)
     only_waits_longer: bool = False
     actors: SavedNodes = field(init=False)
     fixed_events: frozenset[str] = field(init=False)
@@ -191,7 +192,7 @@ class NearbySearch:
             (repeat(simulate), self._bounded(1), RANDOM_STEPS if has_diverged else 0),
             (repeat(simulate_anew), self._bounded(NO_BOUND), SIMULATED_STEPS),
         ]
-        for strategies, space, budget in stages:
+        for strategies, space, budget in stages[:1] if self.bounds == "saved" else stages:
             attempts = (partial(violates, choose) for choose in strategies)
             if (actions := self._sample(space, attempts, budget, muted, counts, cost)) is not None:
                 break
@@ -202,10 +203,7 @@ class NearbySearch:
 
         Such a check may rely on a partition, so the run uses only the links of the saved steps.
         """
-        used = [{step.source, step.target} for step in self.steps if step.verb == DELIVER]
-        actors, counts = self.space.system.actors, MoveCounts()
-        blocked = [(a, b) for a in actors for b in actors if a != b and {str(a), str(b)} not in used]
-        space = evolve(self._bounded(1), blocked=[*self.space.blocked, *blocked])
+        space, counts = self._bounded(1, has_saved_links=True), MoveCounts()
 
         def applies(run: Run) -> bool:
             return _Follower(run, self.steps, self, 0.0).follow()
@@ -298,11 +296,13 @@ class NearbySearch:
         always = {NO_HANDLER_ERROR, DETERMINISTIC_STEP, UNCHANGED_INPUT}
         return always | {checked.name for checked in every_property(self.properties)}
 
-    def _bounded(self, repeats: int, *, losses: int = 1, unbounded: Iterable[str] = ()) -> StateSpace:
+    def _bounded(
+        self, repeats: int, *, losses: int = 1, unbounded: Iterable[str] = (), has_saved_links: bool = False
+    ) -> StateSpace:
         """Return the space with the budgets of the saved steps: once for faults, and else *repeats* times.
 
         The budgets of lost messages and connections are there *losses* times. The *unbounded* events are free.
-        None of this exceeds `bounds`.
+        None of this exceeds `bounds`. If the space *has_saved_links*, all others are blocked.
         """
         system, faults = self.space.system, self.space.network_rules.faults
         budgets = {kind.name: kind.budget for kind in replayable_kinds(system, (step.kind for step in self.steps))}
@@ -312,12 +312,18 @@ class NearbySearch:
         bounds = {name: min(NO_BOUND, count * factors.get(name, repeats)) for name, count in local.items()}
         free = [*unbounded, *guide_of(system).background, *([HEARTBEAT] if repeats > 1 else [])]
         bounds |= {budgets.get(kind): NO_BOUND for kind in free}
+        most, blocked = self.bounds, self.space.blocked
+        if most == "saved" or has_saved_links:
+            used, actors = [{step.source, step.target} for step in self.steps if step.verb == DELIVER], system.actors
+            blocked |= {(a, b) for a in actors for b in actors if a != b and {str(a), str(b)} not in used}
+        if most == "saved":
+            most = {name: 0 for name in bounds if name}
         # The saved steps always fit. Those that a scenario took before its search may exceed the bounds.
-        named = {
-            name: min(count, max(self.bounds.get(name, count), local[name])) for name, count in bounds.items() if name
-        }
+        named = {name: min(count, max(most.get(name, count), local[name])) for name, count in bounds.items() if name}
         checked = self.properties
-        return evolve(self.space, bounds=Bounds(named), monitors=checked.monitors, step_rules=checked.step_rules)
+        return evolve(
+            self.space, bounds=Bounds(named), blocked=blocked, monitors=checked.monitors, step_rules=checked.step_rules
+        )
 
     def _sample(
         self,
@@ -386,7 +392,8 @@ class _Follower:
         self._copies: Counter[Packet] = Counter()
         self._last_events: dict[int, str] = {}
         kinds, background = run.rules.kinds.values(), (*run.rules.guide.background, HEARTBEAT)
-        self._free = [kind.name for kind in kinds if kind.budget is None or kind.name in background]
+        is_open = search.bounds != "saved"
+        self._free = [kind.name for kind in kinds if (is_open and kind.budget is None) or kind.name in background]
         self._free = [name for name in self._free if name not in ("crash", "restart")]
         self._reserved = Counter(self._kinds[step.kind].budget for step in steps if step.verb == EVENT)
 

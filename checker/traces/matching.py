@@ -9,9 +9,9 @@ A line that applies as it is written needs no matcher. For any other line:
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from difflib import get_close_matches
-from typing import Final, Protocol, TypeVar
+from typing import Final, Literal, Protocol, TypeAlias, TypeVar
 
 from attrs import frozen
 
@@ -20,6 +20,13 @@ from checker.model.system import Message, System
 
 EVENT, DELIVER, DROP, DUPLICATE, DISCONNECT = "event", "deliver", "drop", "duplicate", "disconnect"
 MESSAGE_VERBS: Final = (DELIVER, DROP, DUPLICATE)
+
+SavedBounds: TypeAlias = Mapping[str, int] | Literal["saved"]
+"""The bounds of the search that found a counterexample. A budget that they do not name had no bound.
+
+"saved" stands for restrictions that no number expresses, such as blocked links or a state constraint. The runs near
+the counterexample then keep to its links and its local events.
+"""
 
 
 class _HasMessage(Protocol):

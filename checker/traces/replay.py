@@ -26,9 +26,10 @@ from checker.model.state_space import (
 )
 from checker.model.step_runner import NO_HANDLER_ERROR, StepViolation, describe_error
 from checker.model.system import ActorId, Bounds, State, System
-from checker.model.tracebacks import condition_of, with_condition
+from checker.model.tracebacks import condition_of, failure_kind, with_condition
 from checker.traces.recorder import trace_of
 from checker.traces.schedule import Schedule, exact_transition, schedule_of, similar_transition
+from checker.traces.signature import is_other_bug
 from checker.traces.trace import Trace, Violation
 
 
@@ -146,10 +147,12 @@ def replay_schedule(
     network: str = "unordered",
     initial: GlobalState | None = None,
     violates: str | None = None,
+    signature: str = "",
 ) -> Execution:
     """Return the execution of *schedule*, up to the first violation or the first line that is impossible.
 
     If the run violates the property *violates* at all, it continues past other violations up to that one.
+    *signature* is that of `replay_in_space`.
     """
     checked = Properties.by_shape(properties)
     space = StateSpace(
@@ -161,10 +164,10 @@ def replay_schedule(
         step_rules=checked.step_rules,
     )
     actions = actions_of(space, schedule)
-    run = replay_in_space(space, checked, actions)
+    run = replay_in_space(space, checked, actions, signature=signature)
     if violates is None or run.violation is None or run.violation.property == violates:
         return run
-    own = replay_in_space(space, checked.only([violates]), actions)
+    own = replay_in_space(space, checked.only([violates]), actions, signature=signature)
     return run if own.violation is None else own
 
 
@@ -187,11 +190,24 @@ def replay_in_space(
     *,
     tolerant: bool = False,
     stop_at_first: bool = True,
+    signature: str = "",
 ) -> Execution:
-    """Replay *events* in *space*, in the same way as `replay`."""
+    """Replay *events* in *space*, in the same way as `replay`.
+
+    With the *signature* of a saved failure, continue past other bugs. A failure that first shows in the last step
+    always counts, because an edit of the property may have changed the signature.
+    """
+    others = set[tuple[str, str]]()
+
+    def counts(found: Violation) -> bool:
+        kind = found.property, failure_kind(found.reason)
+        if found.step < len(events) and found.property != NO_HANDLER_ERROR and is_other_bug(found.reason, signature):
+            others.add(kind)
+        return kind not in others
+
     state = space.initial()
     states, transitions = [state], list[Transition]()
-    violation = next(_violations(space, properties, state, transitions), None)
+    violation = next(filter(counts, _violations(space, properties, state, transitions)), None)
     for number, event in enumerate(events, start=1):
         if violation is not None and stop_at_first:
             break
@@ -207,7 +223,7 @@ def replay_in_space(
         state = transition.state
         states.append(state)
         transitions.append(transition)
-        violation = violation or next(_violations(space, properties, state, transitions), None)
+        violation = violation or next(filter(counts, _violations(space, properties, state, transitions)), None)
     return Execution(space.system, tuple(states), tuple(transitions), violation)
 
 

@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from checker.model.properties import AnyProperty
     from checker.model.system import System
     from checker.model.temporal import TemporalProperty
+    from checker.traces.matching import SavedBounds
     from checker.traces.replay import Execution
     from checker.traces.schedule import Schedule
     from checker.traces.trace import Trace
@@ -211,15 +212,19 @@ def _follow_schedule(
     from checker.traces.schedule import Schedule
     from scenarios.commands.check.searching import bounds_and_limits
 
-    network, bounds, start = subject.network, bounds_and_limits(options, subject)[0], subject.start.get("initial")
+    (bounds, sizes, _), signature = bounds_and_limits(options, subject), trace.about.get("signature", "")
+    network, start = subject.network, subject.start.get("initial")
     name, (plain, temporal) = _violated(trace), split_properties(checked)
     properties = properties_for(system, plain, adds_own=start is None)
     schedule = evolve(Schedule.parse(system, "\n".join(trace.schedule)), loop=trace.loop)
     if is_stuck := name == RECOVERS:
         schedule = evolve(schedule, lines=schedule.lines[: trace.faults_end], loop=None)
-    run = replay_schedule(system, schedule, properties=properties, network=network, initial=start, violates=name)
+    run = replay_schedule(
+        system, schedule, properties=properties, network=network, initial=start, violates=name, signature=signature
+    )
     has_own_check = name in ("", RECOVERS, *FOUND_BY_COMPARING, *(given.name for given in temporal))
-    run, verdict, reason = _judge(trace, schedule, run, properties, network, has_own_check=has_own_check)
+    kept: SavedBounds = "saved" if sizes or subject.start.get("blocked") else bounds.budgets
+    run, verdict, reason = _judge(trace, schedule, run, properties, network, bounds=kept, has_own_check=has_own_check)
     again = run.trace(reason or trace.title, trace.about)
     about = {"network": network, "bounds": bounds.budgets, "fairness": pairs(options.fairness, "--fairness", "")}
     if verdict != "fail" and (
@@ -244,6 +249,7 @@ def _judge(
     properties: Sequence[AnyProperty],
     network: str,
     *,
+    bounds: SavedBounds,
     has_own_check: bool,
 ) -> tuple[Execution, str, str]:
     """Return the run to show, its verdict and the reason. If the replay *run* violates nothing, search near it.
@@ -260,7 +266,14 @@ def _judge(
         if name != NO_HANDLER_ERROR and Properties.by_shape(properties).named(name) is None:
             return run, "unknown", f"the trace violates {name}, which this system does not check: search again"
         run, note = search_near(
-            schedule, run, properties=properties, network=network, violates=name, reason=saved.reason
+            schedule,
+            run,
+            properties=properties,
+            network=network,
+            violates=name,
+            reason=saved.reason,
+            signature=trace.about.get("signature", ""),
+            bounds=bounds,
         )
     note = note and f"the trace no longer fits the code: {note}"
     if run.violation is not None:

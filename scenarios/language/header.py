@@ -50,7 +50,7 @@ KEYS: Mapping[str, str] = {
     "from": "the source of a counterexample",
     "minimised": "how a counterexample was shortened",
     "signature": "the failure that a counterexample guards against",
-    "bounds": "the bounds of the search that found a counterexample, as NAME=N",
+    "bounds": "the bounds of the search that found a counterexample, as NAME=N, or `saved`",
 }
 REPEATABLE = frozenset({"param", "assume", "known-bug"})
 OPTIONAL_KEYS = frozenset(
@@ -310,9 +310,11 @@ def _read_settings(header: HeaderText, _context: _Context) -> dict[str, Any]:
 
 
 def _read_bounds(header: HeaderText, _context: _Context) -> dict[str, Any]:
+    if header.text.strip() == "saved":
+        return {"bounds": "saved"}
     pairs = [item.rpartition("=")[::2] for item in split_at(header.text, ",")]
     if not all(name and re.fullmatch("[0-9]{1,15}", count) for name, count in pairs):
-        header.error("`bounds:` has a wrong form", "write: NAME=N, NAME=N")
+        header.error("`bounds:` has a wrong form", "write: NAME=N, NAME=N, or only: saved")
         return {}
     return {"bounds": {unquoted(name.strip()): int(count) for name, count in pairs}}
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from typing import Any
 
 from attrs import field, frozen
 
@@ -65,7 +66,7 @@ class Header:
     origin: str = ""
     minimised: str = ""
     signature: str = field(default="", kw_only=True)  # of the failure that a counterexample was saved for
-    bounds: Mapping[str, int] = field(factory=dict, kw_only=True, hash=False)  # of the search that found it
+    bounds: Any = field(factory=dict, kw_only=True, hash=False)  # Any: the `SavedBounds` of the checker
     texts: Mapping[str, str] = field(factory=dict, eq=False, repr=False)  # by key, also of a dialect's own headers
     lines: Mapping[str, SourceLine] = field(factory=dict, eq=False, repr=False)  # by key, for errors about them
 

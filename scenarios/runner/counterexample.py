@@ -20,6 +20,7 @@ from checker.model.description import shorten
 from checker.model.properties import Property
 from checker.model.state_space import Action
 from checker.traces.lines import one_line
+from checker.traces.matching import SavedBounds
 from checker.traces.minimise import Attempt, minimise
 from checker.traces.recording import describe_state
 from checker.traces.signature import Signature, is_other_bug
@@ -248,7 +249,7 @@ def counterexample_of(
     watch: SavedCondition | None = None,
     is_minimal: bool = False,
     signature: Signature | None = None,
-    bounds: Mapping[str, int] = MappingProxyType({}),
+    bounds: SavedBounds = MappingProxyType({}),
 ) -> CounterexampleFile:
     """Minimise *events* to a scenario file that violates the property. *place* is the file that it is for.
 
@@ -276,7 +277,7 @@ def counterexample_of(
     if signature is not None:
         headers["signature"] = str(evolve(signature, check=watch.verb if watch else property_name))
     if bounds:
-        headers["bounds"] = settings_text((n, str(c)) for n, c in bounds.items())
+        headers["bounds"] = bounds if bounds == "saved" else settings_text((n, str(c)) for n, c in bounds.items())
     shrink = partial(_minimised_file, setup, numbered, property_name, checked_properties, headers, is_minimal)
     if watch is None:
         example = shrink()

@@ -30,6 +30,7 @@ from scenarios.runner.saved_steps import (
     expected_property,
     is_about_recovery,
     is_watched,
+    other_bugs,
     saved_lines,
     saved_step,
     with_matcher,
@@ -61,6 +62,11 @@ def search_seeds(result: InstanceResult, run: AnyRun, seeds: Sequence[int], over
 def search_nearby(result: InstanceResult, run: AnyRun, overrides: Overrides) -> InstanceResult:
     """Return the result of a saved counterexample whose *run* `needs_search`."""
     lines = saved_lines(run.instance)
+    if others := other_bugs(run):
+        text = f"the saved steps show another bug than this file's: {result.signature_of(others[0])}"
+        warning = run.reporter.warning(text, others[0].diagnostic.span)
+        result = evolve(result, verdict=Verdict.PASS, failures=(), warnings=(*result.warnings, warning))
+        run.failures = []
     result = _judge_nearby(result, run, lines, overrides)
     if result.verdict is not Verdict.PASS:
         return result

@@ -14,13 +14,16 @@ from typing import Any, Final
 
 from attrs import evolve
 
+from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.simulation import RECOVERS
 from checker.traces.matching import DELIVER, DISCONNECT, DROP, DUPLICATE, EVENT, SavedStep
+from checker.traces.signature import is_other_bug
 from scenarios.language import tree
 from scenarios.language.loaded import Instance
 from scenarios.language.terms import InvariantHolds, Pattern, Selector
 from scenarios.runner.dialect import Handlers
 from scenarios.runner.errors import NothingToActOn, OpenChoice
+from scenarios.runner.results import Failure
 from scenarios.runner.run import AnyRun
 
 _VERBS: Final = {tree.Deliver: DELIVER, tree.Drop: DROP, tree.Duplicate: DUPLICATE}
@@ -78,8 +81,25 @@ def needs_search(run: AnyRun) -> bool:
     name = next(map(expected_property, run.instance.statements[len(lines) :]), None)
     if name is None:
         has_check = _is_about_liveness(run.instance) or is_watched(lines) or is_about_recovery(run.instance)
-        return (run.divergence is not None or has_check) and not run.failures
-    return all(failure.check != name for failure in run.failures)  # a baseline may excuse the other failures
+        return (run.divergence is not None or has_check) and run.failures == other_bugs(run)
+    # A baseline may excuse the failures of other properties.
+    return bool(other_bugs(run)) or all(failure.check != name for failure in run.failures)
+
+
+def other_bugs(run: AnyRun) -> list[Failure]:
+    """Return the failures of a saved counterexample with a `signature:`, if all are other bugs than the saved one.
+
+    An exception is never among them: its step has not happened, so the run says nothing about the saved bug. Neither is
+    a failure of the saved property in the last step, because an edit of the property may have changed the signature.
+    """
+    header, named = run.instance.header, {NO_HANDLER_ERROR, *map(expected_property, run.instance.statements)}
+    for found in run.cluster.violations:
+        is_early = run.divergence is None and found.step < run.cluster.step_count and found.property != NO_HANDLER_ERROR
+        if found.property in named and not (is_early and is_other_bug(found.reason, header.signature)):
+            return []
+    violated = {found.property for found in run.cluster.violations}
+    are_others = all(failure.check in violated and not failure.is_mistake for failure in run.failures)
+    return run.failures if header.signature and not header.known_bug and are_others else []
 
 
 def _is_added(run: AnyRun, statement: tree.Statement, steps: Iterable[tree.Statement]) -> bool:

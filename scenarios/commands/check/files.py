@@ -152,7 +152,9 @@ def _write_failure(
     from checker.views import render_html
 
     command, written = options.command_line(), {}
-    trace = evolve(failure.trace, about={**failure.trace.about, FOUND_BY: command})
+    trace = evolve(
+        failure.trace, about={**failure.trace.about, FOUND_BY: command, "signature": str(failure.signature())}
+    )
     if (options.html_file or options.trace_file) and (options.reference or options.app):
         trace = _with_output(trace, failure)
     is_test = options.scenario_file is not None and options.scenario_file.suffix == ".py"

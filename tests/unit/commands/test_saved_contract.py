@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from checker import Bounds
-from checker.model.state_space import FAULTS, StateSpace
+from checker import Bounds, check
+from checker.model.state_space import FAULTS, EventFilter, StateSpace
 from scenarios.language.loaded import Header
 from scenarios.runner.counterexample import replay, replayable_events_of
 from scenarios.runner.files import run_file
@@ -42,7 +42,7 @@ def small(sold):
     return sum(sold.values()) < THIRD and sold["b"] < OF_B
 """
 NEVER = {"first": -1, "second": -1, "third": 999, "of_b": 999}
-FORMS = {"scenario": "--write=saved.scenario", "pytest": "--write=test_saved.py"}
+FORMS = {"scenario": "--write=saved.scenario", "pytest": "--write=test_saved.py", "trace": "--trace=saved.json"}
 _numbers = itertools.count()
 
 
@@ -69,7 +69,7 @@ def save(call, name, *flags, invariant="sound"):
 def outcome(call, form):
     """Return whether the saved file fails, and its output."""
     if form != "pytest":
-        code, output, *_ = call("run", "saved.scenario")
+        code, output, *_ = call(*(("run", "saved.scenario") if form == "scenario" else ("replay", "saved.json")))
         assert code in (0, 1), output
         return bool(code), " ".join(output.split())
     (test,) = (value for name, value in runpy.run_path("test_saved.py").items() if name.startswith("test_"))
@@ -118,6 +118,16 @@ def test_the_saved_steps_fail_after_an_edit_of_the_assertion(call, form):
     assert outcome(call, form)[0]
 
 
+@pytest.mark.parametrize("form", FORMS)
+def test_the_saved_steps_may_pass_through_another_bug(call, form):
+    save(call, shop(second=3), "--bound=sales=3", FORMS[form])
+    shop(first=1, second=3)
+    assert outcome(call, form)[0]
+    shop(first=1)
+
+    assert not outcome(call, form)[0]
+
+
 def test_a_file_has_none_of_the_other_invariants(call):
     name = shop(first=2, third=2)
     save(call, name, f"--invariant={name}.py:small", "--bound=sales=2", "--write=saved.scenario")
@@ -133,16 +143,37 @@ def test_shrinking_keeps_the_signature(call):
     assert sorted(file.read_text().count("sell a") for file in Path().glob("*.scenario")) == [1, 3]
 
 
-def test_a_scenario_keeps_the_options_of_its_explore(call):
+@pytest.mark.parametrize(
+    "setting",
+    [
+        {"allow": EventFilter([("sell", "a")])},
+        {"state_constraint": lambda actor, sold: actor == "a" or not sold},
+        {"prune": [lambda sold: sold["b"] > 0]},
+    ],
+)
+def test_a_test_keeps_to_the_events_of_a_restricted_search(call, setting):
+    module = __import__(shop("sum(sold.values())", 'sold["a"]', third=2, of_b=2))
+    report = check(module.system, properties=[module.small], bounds=Bounds({"sales": 9}), **setting)
+    report.violations[0].write("test_saved.py")
+    assert outcome(call, "pytest")[0]
+    shop(of_b=2)
+
+    assert not outcome(call, "pytest")[0]
+
+
+@pytest.mark.parametrize(
+    ("options", "fixed"), [("vary sell\n  limit sales 2", {"third": 3}), ("vary sell a\n  limit sales 9", {"of_b": 1})]
+)
+def test_a_scenario_keeps_the_options_of_its_explore(call, options, fixed):
     name = shop(third=2)
-    block = 'explore\n  vary sell\n  limit sales 2\n  on violation write "found"\n'
+    block = f'explore\n  {options}\n  on violation write "found"\n'
     Path("pyproject.toml").touch()
     Path("e.scenario").write_text(f"scenario: e\nsystem: {name}.py:system\ninvariant: {name}.py:small\n\n{block}")
     run_file("e.scenario")
     (found,) = Path("found").iterdir()
     Path("saved.scenario").write_text(found.read_text().replace("../", ""))
     assert outcome(call, "scenario")[0]
-    shop(third=3)
+    shop(**fixed)
 
     assert not outcome(call, "scenario")[0]
 
@@ -150,7 +181,7 @@ def test_a_scenario_keeps_the_options_of_its_explore(call):
 def test_wrong_bounds_are_an_error(call):
     Path("wrong.scenario").write_text("scenario: wrong\nbounds: sales=many\n\ntimeout s1\n")
 
-    assert "write: NAME=N, NAME=N" in "".join(map(str, call("run", "wrong.scenario")))
+    assert "write: NAME=N, NAME=N, or only: saved" in "".join(map(str, call("run", "wrong.scenario")))
 
 
 GOSSIP = '''
