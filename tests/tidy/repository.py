@@ -17,6 +17,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 SAMPLES = ROOT / "tests" / "releases" / "files"
+CORPUS = ROOT / "benchmarks" / "corpus" / "programs"
 PACKAGES = ("raftframe", "checker", "scenarios", "bank_app")
 
 
@@ -44,8 +45,8 @@ def unignored_files(root: Path) -> Iterator[Path]:
 
 
 def python_files() -> tuple[Path, ...]:
-    """Every Python file, tests and examples too, but not the samples of users' programs."""
-    return tuple(path for path in files() if path.suffix == ".py" and not path.is_relative_to(SAMPLES))
+    """Every Python file, tests and examples too, but not those that stand for users' programs."""
+    return tuple(path for path in files() if path.suffix == ".py" and {SAMPLES, CORPUS}.isdisjoint(path.parents))
 
 
 def text_files() -> Iterator[tuple[Path, str]]:
