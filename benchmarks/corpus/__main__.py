@@ -92,12 +92,12 @@ def _cells(trials: Sequence[SearchTrial]) -> list[str]:
     """Take the rates from the correct program alone, because an early find would leave little but start-up."""
     correct = [trial for trial in trials if trial.bug is None]
     events = sum((trial.events for trial in correct), Counter[str]())
-    seconds = sum((trial.seconds for trial in trials), Counter[str]())
+    seconds = {name: sum(trial.seconds.get(name, 0) for trial in trials) for name in (*PHASES, *PARTS)}
     return [
         f"{sum(trial.result == 'found' for trial in trials)}/{len(trials) - len(correct)}",
         _ratio(sum(trial.runs for trial in correct), sum(trial.search_end_s for trial in correct), ".1f"),
         _ratio(events[FAULTS], events[FAULTS] + events[RECOVERY], ".0%"),
-        *(_ratio(seconds[name], sum(trial.total_s for trial in trials), ".0%") for name in (*PHASES, *PARTS)),
+        *(_ratio(part, sum(trial.total_s for trial in trials), ".0%") for part in seconds.values()),
     ]
 
 

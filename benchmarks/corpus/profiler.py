@@ -46,7 +46,7 @@ class Profiler:
     def __init__(self, limit_s: float) -> None:
         self._limit_s, self._folder = limit_s, str(Path.cwd())
         self._phase, self._since_s = START_UP, 0.0
-        self._seconds: Counter[str] = Counter()
+        self._seconds = dict.fromkeys(PHASES, 0.0)
         self._events: Counter[str] = Counter()
         self._samples: Counter[str | None] = Counter()
         self._search_end_s: float | None = None

@@ -8,6 +8,7 @@ import shutil
 import subprocess
 import sys
 from collections import Counter
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final, Literal
 
@@ -41,7 +42,7 @@ class SearchTrial:
     runs: int = 0
     search_end_s: float = 0.0
     total_s: float = 0.0
-    seconds: Counter[str] = Factory(Counter)
+    seconds: Mapping[str, float] = Factory(dict)
     events: Counter[str] = Factory(Counter)
 
 
@@ -77,7 +78,7 @@ def search(
         result = "alarm" if violated else "quiet"
     else:
         result = "found" if violated and times["search_end_s"] <= limit_s else "missed"
-    times |= {key: Counter(times[key]) for key in ("seconds", "events")}
+    times["events"] = Counter(times["events"])
     return SearchTrial(name, bug, seed, result, violated, report["sampling"]["runs"], **times)
 
 
