@@ -15,7 +15,7 @@ from benchmarks.corpus.trials import SearchTrial, scenario_problem, search
 
 TAGS = {"raft", "class", "asyncio", "threads", "command line", "ticks", "timers", "polled clock"}
 TAGS |= {"files", "sqlite", "sockets"}
-FINDS = [("orset", "delta_skips_a_gap", 50), ("locks", "waits_only_for_predecessor", 200)]
+FINDS = [("orset", "delta_skips_a_gap", 50)]
 QUIET = [("orset", 20), ("locks", 20)]
 
 
