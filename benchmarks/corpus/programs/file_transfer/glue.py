@@ -25,7 +25,11 @@ class Terminal:
         return True
 
 
-system = ObjectSystem(list(COMMANDS), make, events={"upload": Terminal.upload}, files=FILES, edition="0.6")
+def upload(node):
+    return isinstance(node, Terminal) and node.upload()
+
+
+system = ObjectSystem(list(COMMANDS), make, events={"upload": upload}, files=FILES, edition="0.6")
 
 
 def delivered_intact(nodes):
