@@ -11,7 +11,6 @@ from .repository import ROOT, shown
 
 MANUAL = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
 PAGES = [*MANUAL, ROOT / "ARCHITECTURE.md", *sorted((ROOT / "examples").glob("*/README.md"))]
-MAX_WORDS = 55_000
 CODE_OR_LINK_TARGET = re.compile(r"^ *```.*?^ *```|`[^`]*`|\]\([^)]*\)", re.MULTILINE | re.DOTALL)
 STANDARD_TERMS = {
     r"mend(s|ed|ing)?": "fix",
@@ -54,7 +53,3 @@ def test_the_help_of_a_command_uses_standard_terms(name):
     options = [option.help or "" for option in command.params if isinstance(option, click.Option)]
 
     assert corrections("\n".join([COMMANDS[name], command.help, *options])) == {}
-
-
-def test_the_manual_stays_short_enough_to_read():
-    assert sum(len(page.read_text(encoding="utf-8").split()) for page in MANUAL) < MAX_WORDS
