@@ -39,7 +39,7 @@ JAVA_OPTIONS: Final = (
     "-XX:hashCode=2",  # all identity hashes are equal, so the order of a HashMap of enums is the same in each process
 )
 INSTALLATIONS: Final = {
-    "go": "Go 1.26 from https://go.dev/dl",
+    "go": "Go 1.27 from https://go.dev/dl",
     "cargo": "Rust from https://rustup.rs",
     "javac": "a JDK of Java 17 or later, such as with `apt install default-jdk`",
     "mvn": "Maven, such as with `apt install maven`",

@@ -52,7 +52,7 @@ _LANGUAGES: Final = {
     "go": _Language(
         "go.mod",
         ("go",),
-        '- uses: actions/setup-go@v6\n  with:\n    go-version: "1.26"\n    cache: false\n',
+        '- uses: actions/setup-go@v6\n  with:\n    go-version: "1.27"\n    cache: false\n',
         "go test",
     ),
     "rust": _Language(

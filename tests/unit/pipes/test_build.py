@@ -51,7 +51,7 @@ def invoke(*words):
 
 
 @pytest.mark.parametrize(
-    ("manifest", "way_out"), [("go.mod", "Go 1.26"), ("Cargo.toml", "rustup"), ("pom.xml", "JDK.*Maven")]
+    ("manifest", "way_out"), [("go.mod", "Go 1.27"), ("Cargo.toml", "rustup"), ("pom.xml", "JDK.*Maven")]
 )
 def test_a_missing_toolchain_is_named_with_what_to_install(manifest, way_out):
     Path(manifest).touch()
@@ -127,7 +127,7 @@ def test_init_refuses_a_project_that_would_not_build_and_writes_nothing(subject,
 
 @pytest.mark.parametrize(
     ("folder", "message"),
-    [("src/raft1", "install Go 1.26"), (".", r"name \S*src/raft1$"), ("src/raft1/raft.go", "is not a folder")],
+    [("src/raft1", "install Go 1.27"), (".", r"name \S*src/raft1$"), ("src/raft1/raft.go", "is not a folder")],
 )
 def test_the_lab_says_what_is_missing(folder, message):
     Path("src/raft1").mkdir(parents=True)
