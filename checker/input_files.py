@@ -245,7 +245,7 @@ _DECODER: Final = json.JSONDecoder(object_pairs_hook=_without_duplicates, parse_
 
 def _depth(beginning: str) -> int:
     """Return how many brackets are open after the *beginning* of a JSON value."""
-    bare = re.sub(r'"(?:[^"\\]|\\.)*+"?', "", beginning)
+    bare = re.sub(r'"(?>(?:[^"\\]|\\.)*)"?', "", beginning)
     return bare.count("[") + bare.count("{") - bare.count("]") - bare.count("}")
 
 

@@ -33,7 +33,7 @@ __all__ = [
 
 _LIMIT: Final = CountLimit(MOST_RECORDS, "calls and faults", (":invoke", '"invoke"', '"call"', '"fault"'))
 _JSON: Final = re.compile(r'\s*+(?:\[\s*+)?\{\s*+["}]')
-_EDN: Final = re.compile(r"(?:[\s,]++|;[^\n]*+)*+(?:\{|\#_|\#[\w.]++\s*+\{|[\[(][\s,]*+(?:[{#;\[(\])]|\Z))")
+_EDN: Final = re.compile(r"(?>(?:[\s,]++|;[^\n]*+)*)(?:\{|\#_|\#[\w.]++\s*+\{|[\[(][\s,]*+(?:[{#;\[(\])]|\Z))")
 
 
 def load_history(path: Path) -> RecordedHistory:

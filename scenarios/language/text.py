@@ -11,20 +11,21 @@ import re
 from collections.abc import Collection
 from typing import Final
 
-STRING: Final = r'"(?:\\.|[^"\\])*+"'
+# Repeated groups are atomic, and not possessive: before Python 3.11.5, `(?:a|bc)++` ends at a wrong place.
+STRING: Final = r'"(?>(?:\\.|[^"\\])*)"'
 _MOST_BRACKETS: Final = 8  # inside each other; regular expressions cannot count
 
 
 def _bracketed(depth: int) -> str:
     inner = f"|{_bracketed(depth - 1)}" if depth else ""
-    return rf'[(\[{{](?:{STRING}|[^()\[\]{{}}"]{inner})*+[)\]}}]'
+    return rf'[(\[{{](?>(?:{STRING}|[^()\[\]{{}}"]{inner})*)[)\]}}]'
 
 
 _GLUED: Final = rf"{STRING}|{_bracketed(_MOST_BRACKETS)}"
-WORD: Final = rf"(?:{_GLUED}|(?<!\w)'[^']*'|[^\s,()\[\]{{}}])++"
+WORD: Final = rf"(?>(?:{_GLUED}|(?<!\w)'[^']*'|[^\s,()\[\]{{}}])+)"
 """A word inside a line of the language. It also ends at a comma, and at a bracket that it did not open."""
 
-_FREE_WORD: Final = re.compile(rf"(?:{_GLUED}|\S)++")
+_FREE_WORD: Final = re.compile(rf"(?>(?:{_GLUED}|\S)+)")
 _PIECE: Final = re.compile(rf"{_GLUED}|=>|.")
 _ESCAPE: Final = re.compile(r'\\(?:(["\\$])|u\{([0-9a-f]{1,5})\})')
 _NAME: Final = re.compile(r"\w+(-\w+)*")

@@ -126,3 +126,15 @@ def test_a_check_that_passes_loads_no_runner_of_scenarios() -> None:
 
     assert "checker.explore" in loaded
     assert "scenarios.runner.execution" not in loaded
+
+
+def test_no_pattern_repeats_a_group_possessively():
+    """Debian 12 has Python 3.11.2, where such a pattern can match nothing, and the lexer then never ends."""
+    wrong = [
+        shown(path)
+        for path, text in text_files()
+        if path.suffix in (".py", ".lark") and path.relative_to(ROOT).parts[0] in PACKAGES
+        if any(re.search(r"(?<!\\)\)[*+?]\+", line) for line in text.splitlines() if not line.startswith("#"))
+    ]
+
+    assert wrong == [], "write (?>(?:...)*) instead"
