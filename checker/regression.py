@@ -65,27 +65,26 @@ def check_schedule(
     """
     __tracebackhide__ = True  # pytest then shows the test, not this function
     record_for_pytest(SystemInfo(system_name(system), describe_fault_model(system, network)))
-    properties, temporal = split_properties(properties)
-    properties = properties_for(system, properties, adds_own=not temporal)
-    if signature:
-        properties = tuple(one for one in properties if as_property(one).name == violates)
+    plain, temporal = split_properties(properties)
+    every = properties_for(system, plain, adds_own=not temporal)
+    checked = tuple(one for one in every if not signature or as_property(one).name == violates)
     budgets = {} if bounds == "saved" else bounds
     try:
         parsed = Schedule.parse(system, schedule)
     except UsageError as error:
         raise AssertionError(error) from None
     if test_every_step:
-        report = search_every_step(parsed, properties, network, budgets)
+        report = search_every_step(parsed, checked, network, budgets)
         if report.violations or {*report.limits_hit} - {"max_depth"}:
             raise AssertionError(str(report))
         return
     for one in temporal:
         _check_endless_run(one, parsed, network, budgets, fairness)
-    if temporal and not properties:
+    if temporal and not checked:
         return
     with DEBUGGING.session_of_pytest() as stops:
         run = replay_schedule(
-            system, parsed, properties=properties, network=network, violates=violates, signature=signature
+            system, parsed, properties=checked, network=network, violates=violates, signature=signature
         )
         if run.violation is not None:
             trace = run.trace(f"{run.violation.property}: {run.violation.reason}")  # pytest draws what is in a variable
@@ -98,13 +97,13 @@ def check_schedule(
     nearby, note = search_near(
         parsed,
         run,
-        properties=properties,
+        properties=checked,
         network=network,
         violates=violates,
         signature=signature,
         bounds=bounds if signature else {},
     )
-    _judge_nearby(parsed, run, nearby, note, properties=properties, network=network, violates=violates)
+    _judge_nearby(parsed, run, nearby, note, properties=checked, network=network, violates=violates)
 
 
 def _judge_nearby(
