@@ -90,10 +90,12 @@ def _fraction(availability: str) -> float:
 @click.option("--control", multiple=True, metavar="LIBRARY", help="Give each node the globals of a large library.")
 @_with_ignored_flags
 @click.option("--limit", metavar="time=S", help="Seconds of the search (default 30).")
-@click.option("--runs", metavar="N", help="Stop after N runs.")
-@click.option("--seed", metavar="N", help="Seed of the search.")
+@click.option("--runs", type=click.IntRange(1), metavar="N", help="Stop after N runs.")
+@click.option("--seed", type=click.IntRange(0), metavar="N", help="Seed of the search.")
 @click.option("--workers", metavar="N", help="Number of processes (default one per core).")
-@click.option("--shrink-time", metavar="S", help="CPU seconds for shrinking a failure (default 10).")
+@click.option(
+    "--shrink-time", type=click.IntRange(1), metavar="S", help="Whole CPU seconds for shrinking a failure (default 10)."
+)
 @click.option("--json", "as_json", is_flag=True, help="Print only the JSON object of `check`.")
 def command(action: str, program: Path | None, as_json: bool, **flags: Any) -> None:
     """Test an unchanged Python node of Maelstrom in simulation. A failure is shrunk, and saved in reports/.

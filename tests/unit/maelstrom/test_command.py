@@ -123,6 +123,15 @@ def test_wrong_usage_is_named(arguments, flags, sentence):
         run_node(arguments, flags)
 
 
+@pytest.mark.parametrize("flag", ["--shrink-time=0.3", "--runs=0", "--seed=x"])
+def test_a_wrong_flag_of_the_search_shows_the_usage_of_this_command(flag):
+    Path("node.py").touch()
+
+    result = CliRunner().invoke(raftframe, ["maelstrom", "test", "--bin", "node.py", flag])
+
+    assert (result.exit_code, "Usage: raftframe maelstrom" in result.output) == (2, True), result.output
+
+
 def test_a_long_run_finds_a_counter_that_wraps():
     code, output = run_node("unique-ids wraps", "--node-count 1 --shrink-time 1", runs=9)
 
