@@ -29,7 +29,8 @@ RESTARTS = {
 def test_a_resumed_search_ends_as_a_fresh_one(commit, tmp_path):
     environment = {"PYTHONPATH": str(copy_examples("3ac34021", tmp_path)), "RAFTFRAME_SECOND_PROCESS": "off"}
     with tarfile.open(EXAMPLES / commit / "checkpoints.tar.xz") as archive:
-        archive.extractall(tmp_path, filter="data")
+        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # Python 3.11.4 added filters
+        archive.extractall(tmp_path)
 
     command = [sys.executable, EXAMPLES / "searches.py", "resume"]
     done = subprocess.run(command, cwd=tmp_path, env=os.environ | environment, capture_output=True, text=True)
