@@ -30,15 +30,17 @@ def fit_manifest(text: str, folder: Path, project: Path) -> str:
         text = text.replace("[dependencies]\n", f"[dependencies]\n{line}\n")
     # Cargo rejects a crate below a workspace that does not list it, unless the crate is a workspace itself. But such a
     # crate breaks the user's own build if a pattern like "crates/*" does list it.
+    return text + _OWN_WORKSPACE * (is_member(folder) is False)
+
+
+def is_member(folder: Path) -> bool | None:
+    """Check whether the workspace around *folder* lists it. Return None if there is no workspace that concerns it."""
     for above in folder.parents:
-        if (workspace := read_manifest(above).get("workspace")) is not None:
-            relative = folder.relative_to(above)
+        workspace, relative = read_manifest(above).get("workspace"), folder.relative_to(above)
+        if workspace is not None and not any(map(relative.is_relative_to, workspace.get("exclude", ()))):
             patterns = [Path(os.path.normpath(member)) for member in workspace.get("members", ())]
-            if any(relative.is_relative_to(excluded) for excluded in workspace.get("exclude", ())):
-                continue
-            is_member = any(len(one.parts) == len(relative.parts) and relative.match(str(one)) for one in patterns)
-            return text if is_member else text + _OWN_WORKSPACE
-    return text
+            return any(len(one.parts) == len(relative.parts) and relative.match(str(one)) for one in patterns)
+    return None
 
 
 def read_manifest(folder: Path) -> dict[str, Any]:

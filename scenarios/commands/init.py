@@ -106,6 +106,8 @@ def command(subject: str, language: str, as_json: bool) -> None:
         raise UsageError(f"{error.filename} cannot be written: {error.strerror}; run this in another folder") from error
     if language in _LANGUAGES and (way_out := missing_tool(*_LANGUAGES[language].tools)) is not None:
         click.echo(f"warning: the project cannot be built yet: {way_out}", err=True)
+    if language == "rust" and cargo.is_member(repository_root(start) / ".github"):
+        click.echo('warning: Cargo takes .github for a crate; add exclude = [".github"] to your [workspace]', err=True)
     prefix, kept = f"{folder.name}/" * (folder != start), [name for name in files if name not in written]
     if as_json:
         paths = [[os.path.normpath(prefix + name) for name in names] for names in (written, kept)]

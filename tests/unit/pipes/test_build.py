@@ -162,6 +162,7 @@ def test_init_adds_a_crate_to_a_cargo_project(workspace, is_own_workspace):
     assert (manifest["dependencies"]["store"], "workspace" in manifest) == ({"path": ".."}, is_own_workspace)
     assert workflow["jobs"]["test"]["defaults"]["run"]["working-directory"] == "simtest"
     assert sorted(path.name for path in Path().iterdir()) == [".github", "Cargo.toml", "simtest"]
+    assert ('add exclude = [".github"]' in first.output) == ("./*/" in workspace)
     assert "wrote simtest/Cargo.toml" in first.output and "wrote" not in second.output
 
 
