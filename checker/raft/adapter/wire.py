@@ -97,6 +97,8 @@ class _Pickled:
 
 class _MessageUnpickler(pickle.Unpickler):
     def find_class(self, module: str, name: str) -> Any:
+        if (module, name) == ("builtins", "getattr"):  # early releases of Python 3.11 store an enum member by its name
+            return lambda owner, member: getattr(owner, member, member)
         try:
             return super().find_class(module, name)
         except (AttributeError, ImportError):  # each node has its own modules, `__main__` among them

@@ -28,6 +28,15 @@ from checker.objects.world.network.sockets import (
     StreamEnd,
 )
 
+# In later releases, asyncio passes the exception of a stream server's handler to `call_exception_handler`.
+_LEAVES_HANDLERS_ALONE = sys.version_info < (3, 11, 7) or sys.version_info[:3] == (3, 12, 0)
+
+
+def _forgive_lost_client(handler: asyncio.Task[Any]) -> None:
+    """Retrieve a ConnectionError of a stream server's *handler*, so that it is no violation: a client may go away."""
+    if isinstance(handler._exception, ConnectionError):
+        handler.exception()
+
 
 def _as_bytes(data: Any) -> bytes:
     if not isinstance(data, bytes | bytearray | memoryview):
@@ -159,6 +168,10 @@ class StreamConnection(TransportBase, StreamEnd, asyncio.Transport):
         """Hand the connection to *protocol*."""
         self.protocol, was_lost = protocol, self.was_closed
         protocol.connection_made(self)
+        if isinstance(protocol, asyncio.StreamReaderProtocol) and _LEAVES_HANDLERS_ALONE:
+            handler = getattr(protocol, "_task", None)
+            if handler is not None:
+                handler.add_done_callback(_forgive_lost_client)
         if was_lost:  # between the answer of the peer and this turn of the loop
             self.lose(ConnectionResetError(errno.ECONNRESET, f"the connection to {self.peer} was lost"))
         self._read_soon()
