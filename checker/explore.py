@@ -152,12 +152,16 @@ def check(
         sample, workers = _sample_of(system, test_every_step=test_every_step), strategy.workers or 1
         problem = SearchProblem(space, checked, predicates, watchdog, stop_at_first, workers, sample, liveness=liveness)
         report = _solve(problem, strategy, reuse_steps=reuse_steps, test_every_step=test_every_step)
-        report = with_scope(report, problem)
-    kept = search_bounds(space, is_pruned=bool(predicates.prune))
-    report = evolve(report, violations=tuple(evolve(found, search_bounds=kept) for found in report.violations))
+        report = _with_search_bounds(with_scope(report, problem), space, predicates)
     report = without_known(report, known, has_goal=goal is not None, is_interrupted=bool(known) and stop())
     _flag_empty_pass(system, bounds, report)
     return report
+
+
+def _with_search_bounds(report: Report, space: StateSpace, predicates: Predicates) -> Report:
+    """Return *report* with counterexamples that know the bounds to which their saved files must keep."""
+    kept = search_bounds(space, is_pruned=bool(predicates.prune))
+    return evolve(report, violations=tuple(evolve(found, search_bounds=kept) for found in report.violations))
 
 
 def _flag_empty_pass(system: System, bounds: Bounds | None, report: Report) -> None:

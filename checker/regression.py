@@ -86,14 +86,7 @@ def check_schedule(
         run = replay_schedule(
             system, parsed, properties=checked, network=network, violates=violates, signature=signature
         )
-        if run.violation is not None:
-            trace = run.trace(f"{run.violation.property}: {run.violation.reason}")  # pytest draws what is in a variable
-            print_output_of(trace)
-            if stops:
-                stop_before_blamed_step(trace)
-            raise AssertionError(render_text(trace, width=PRINTED_WIDTH, brief=True))
-        if DEBUGGING.is_on:
-            print_output_of(run.trace(""))
+        _judge_replay(run, stops=stops)
     nearby, note = search_near(
         parsed,
         run,
@@ -104,6 +97,19 @@ def check_schedule(
         bounds=bounds if signature else {},
     )
     _judge_nearby(parsed, run, nearby, note, properties=checked, network=network, violates=violates)
+
+
+def _judge_replay(run: Execution, *, stops: bool) -> None:
+    """Raise AssertionError if *run* has a violation. If pytest *stops* at failures, first enter the debugger."""
+    __tracebackhide__ = True
+    if run.violation is not None:
+        trace = run.trace(f"{run.violation.property}: {run.violation.reason}")  # pytest draws what is in a variable
+        print_output_of(trace)
+        if stops:
+            stop_before_blamed_step(trace)
+        raise AssertionError(render_text(trace, width=PRINTED_WIDTH, brief=True))
+    if DEBUGGING.is_on:
+        print_output_of(run.trace(""))
 
 
 def _judge_nearby(

@@ -5,3 +5,6 @@ RECOVERS = "recovers"
 
 NO_BOUND = 1_000_000
 """The amount of a budget that has no bound."""
+
+CLOCK_BUDGETS = frozenset({"time_jumps"})
+"""Budgets that stay 0 unless bounds name them. Correct code may rely on clocks that do not jump."""

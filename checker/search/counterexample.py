@@ -15,8 +15,7 @@ from checker.model.state_space import Action, StateSpace
 from checker.model.step_runner import DETERMINISTIC_STEP, UNCHANGED_INPUT
 from checker.model.system import System
 from checker.model.temporal import Strength, TemporalProperty
-from checker.runs import NO_BOUND
-from checker.simulation import CLOCK_BUDGETS
+from checker.runs import CLOCK_BUDGETS, NO_BOUND
 from checker.traces.files import write_file
 from checker.traces.matching import SavedBounds
 from checker.traces.pytest_file import ImportableName, attribute_with, render_pytest

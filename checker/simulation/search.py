@@ -24,13 +24,13 @@ from checker.model.system import Bounds, SupportsGaps, SupportsNetworkValidation
 from checker.model.system_info import system_name
 from checker.objects.world.randomness import FIXED_GAP
 from checker.objects.world.time_jumps import CLOCK_GAP
+from checker.runs import CLOCK_BUDGETS, NO_BOUND
 from checker.search.counterexample import distinct
 from checker.search.evidence import sampled_fields
 from checker.search.facts import LEAST_RUNS, Gap, GapKind, MeasuredTime, Shortfall
 from checker.search.problem import SearchProblem
 from checker.search.report import Counterexample, Report, SometimesResult, Verdict
 from checker.search.strategy import Unbounded
-from checker.simulation import CLOCK_BUDGETS, NO_BOUND
 from checker.simulation.alarm import Alarm
 from checker.simulation.findings import Confirmations, labelled, witness_of
 from checker.simulation.portfolio import TIMED
