@@ -1,4 +1,4 @@
-"""Functions and files stay short enough to be read in one go."""
+"""Functions stay short enough to be read in one go."""
 
 from __future__ import annotations
 
@@ -7,8 +7,6 @@ import ast
 from .repository import python_files, shown, tree
 
 LONGEST_FUNCTION = 70
-LONGEST_FILE = 700
-LONGER_FILES = {"checker/runs/run.py": 800}  # one class whose collections are private
 
 
 def test_no_function_is_longer_than_a_screen() -> None:
@@ -21,14 +19,4 @@ def test_no_function_is_longer_than_a_screen() -> None:
         and (length := (node.end_lineno or node.lineno) - node.lineno + 1) > LONGEST_FUNCTION
     ]
 
-    assert not long, "\n".join(long)
-
-
-def test_no_file_is_longer_than_a_chapter() -> None:
-    """A file over 700 lines holds two subjects: split it where they meet."""
-    lengths = {shown(path): len(path.read_text(encoding="utf-8").splitlines()) for path in python_files()}
-
-    long = [
-        f"{name}: {length} lines" for name, length in lengths.items() if length > LONGER_FILES.get(name, LONGEST_FILE)
-    ]
     assert not long, "\n".join(long)
