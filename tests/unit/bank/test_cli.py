@@ -190,8 +190,9 @@ def test_a_server_that_is_served_from_one_start_to_the_next(tmp_path: Path, key_
 
 def test_serve_puts_the_handlers_of_signals_back(tmp_path: Path, key_file: Path) -> None:
     before = signal.getsignal(signal.SIGINT), signal.getsignal(signal.SIGTERM)
+    servers = "s1={}:{}".format(*loopback_addresses(["s1"])["s1"])  # only root may listen at the port of NOBODY
 
-    result = bank("serve", "--identity", "s1", "--servers", NOBODY, "--key-file", key_file, "--data", tmp_path)
+    result = bank("serve", "--identity", "s1", "--servers", servers, "--key-file", key_file, "--data", tmp_path)
 
     assert "mount the disk with its log" in result.output
     assert (signal.getsignal(signal.SIGINT), signal.getsignal(signal.SIGTERM)) == before

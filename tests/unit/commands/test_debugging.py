@@ -543,7 +543,7 @@ def replay_application(call, monkeypatch):
     def run(lines, *flags, typed=()):
         module = f"totals{next(NUMBERS)}.py"
         Path(module).write_text(APPLICATION)
-        Path("a.scenario").write_text(f"scenario: a\nservers: 1\napp: {module}:Total\nelect s1\n{lines}\n")
+        Path("a.scenario").write_text(f"scenario: a\nformat: 2\nservers: 1\napp: {module}:Total\nelect s1\n{lines}\n")
         monkeypatch.setattr("sys.stdin", io.StringIO("\n".join(typed)))
         code, output, errors = call("replay", "a.scenario", *flags)
         return code, output + errors

@@ -106,7 +106,7 @@ def test_only_a_few_shared_programs_stay(folder):
 
 
 def test_a_child_that_has_outlived_its_program_is_ended(folder):
-    system = PipeSystem(["sh", "-c", f"yes '\"hang\"' | {sys.executable} -S {folder}/node.py &"])
+    system = PipeSystem(["sh", "-c", """yes '"hang"' | "$0" -S "$1" &""", sys.executable, f"{folder}/node.py"])
 
     system.close()
 

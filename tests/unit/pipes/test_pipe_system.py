@@ -228,7 +228,7 @@ def test_a_program_below_a_shell_is_ended(tmp_path: Path) -> None:
         open({str(tmp_path / "survived")!r}, "w")
     """
     python, path = _program(tmp_path, program)
-    system = PipeSystem(["sh", "-c", f"{python} {path}; exit 3"], timeout_s=0.5)
+    system = PipeSystem(["sh", "-c", '"$0" "$1"; exit 3', python, path], timeout_s=0.5)
     with pytest.raises(ProgramError, match=r"has not printed a line for 0\.5 s"):
         system.initial("a")
 
