@@ -27,9 +27,9 @@ from checker.model.state_space import FAULTS
 from checker.model.system import Bounds, expect_events
 from checker.model.temporal import AlwaysEventually, Eventually
 from checker.model.write_faults import disk_budget_hint
+from checker.runs import CLOCK_BUDGETS, RECOVERS
 from checker.search.facts import GapKind
 from checker.search.strategy import RandomWalks, Strategy
-from checker.simulation import CLOCK_BUDGETS, RECOVERS
 from checker.simulation.search import time_limit_s
 from checker.traces.signature import Signature
 from scenarios.commands.check.flags import CheckOptions, SearchKind, Source
