@@ -13,7 +13,7 @@ from checker.traces.baseline import Baseline
 from scenarios.baseline import is_newer_than
 from scenarios.raft.adapter.portable import FOLDER, TOPICS, name_in_suite
 from tests.rafts.tools import BIN
-from tests.releases.examples import EXAMPLES
+from tests.releases.old_examples import EXAMPLES
 from tests.tidy.repository import ROOT
 
 

@@ -12,7 +12,7 @@ from scenarios.commands.run import command
 from scenarios.raft.adapter import portable
 from tests.tidy.commands import run_raftframe
 
-from .examples import copy_examples
+from .old_examples import copy_examples
 
 OF_0_5, OF_0_6 = "portable/elections/first_election", "portable/snapshots/snapshot_overtakes_the_acknowledgements"
 LATER = "portable/elections/later"

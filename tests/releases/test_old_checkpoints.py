@@ -10,7 +10,7 @@ import pytest
 
 from checker import Bounds, Checkpoint, Full, Limits, ObjectSystem, check
 
-from .examples import EXAMPLES, copy_examples
+from .old_examples import EXAMPLES, copy_examples
 
 RESTARTS = {
     "3ac34021": {
