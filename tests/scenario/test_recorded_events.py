@@ -7,6 +7,7 @@ from contextlib import suppress
 
 import pytest
 
+from checker.raft.properties import state_machine_safety
 from scenarios.language import tree
 from scenarios.language.loaded import Instance
 from scenarios.language.loader import load, load_if_fit
@@ -35,7 +36,7 @@ def _differences(instance: Instance) -> Iterator[str]:
 def _cluster_after(instance: Instance) -> SimCluster:
     """The cluster after all lines of *instance* but `explore`, which leaves it as it is."""
     setup = dialect_of(instance)
-    cluster = setup.new_cluster(properties=())
+    cluster = setup.new_cluster(properties=[state_machine_safety])  # `has` reads the history of this property
     reporter = Reporter(Sources({}), cluster, instance.binding, instance.id, ())
     run = ScenarioRun(instance, setup, cluster, reporter, {**HANDLERS, **setup.handlers})
     with suppress(StopRun):
