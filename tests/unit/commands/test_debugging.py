@@ -573,7 +573,7 @@ def test_pdb_opens_at_the_exception_of_an_application(replay_application):
 
 
 def test_pdb_stops_in_the_application_at_a_line(replay_application):
-    _, output = replay_application("client c1 4 => ok 0", "--pdb", "--to", "5", typed=["p command * 3", "continue"])
+    _, output = replay_application("client c1 4 => ok 0", "--pdb", "--to", "6", typed=["p command * 3", "continue"])
 
     assert "'444'" in output
 
