@@ -14,6 +14,8 @@ from checker.objects.steps.runner import FIRST_COMPARED
 from checker.objects.world.node import Node
 
 SAVED_APART: Final = 1_024  # of the events of one kind, every so many is saved: that takes as long as thirty steps
+PROPERTY_CALL: Final = "a call by a property"  # is sampled like the events
+CALLS_APART: Final = 32  # of those calls, every so many is saved
 
 
 class SavedNode:
@@ -65,7 +67,7 @@ class EffectSample:
     """Selects the events of the user before which a node is saved, in case that they change it and return False."""
 
     def __init__(self, kinds: Iterable[str]) -> None:
-        self._counts = dict.fromkeys(kinds, 0)
+        self._counts = dict.fromkeys((*kinds, PROPERTY_CALL), 0)
         self._wanted: dict[str, int] = {}  # of each kind that has returned False: how many more are saved in a row
         self.with_effects: set[str] = set()  # all events of these kinds are saved
 
@@ -85,7 +87,8 @@ class EffectSample:
 
     def _is_saved(self, kind: str, count: int) -> bool:
         is_early = count <= FIRST_COMPARED or self._wanted.get(kind, 0) > 0
-        return is_early or count % SAVED_APART == 0 or kind in self.with_effects
+        apart = CALLS_APART if kind == PROPERTY_CALL else SAVED_APART
+        return is_early or count % apart == 0 or kind in self.with_effects
 
     def note_impossible(self, kind: str) -> None:
         """Count an event that has returned False."""

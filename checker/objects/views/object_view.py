@@ -11,7 +11,6 @@ import copy
 import operator
 import types
 from collections.abc import Callable, Iterator
-from contextlib import suppress
 from functools import lru_cache, partial
 from typing import Any, Final, Protocol
 
@@ -23,6 +22,7 @@ from checker.objects.memory.paths import identity
 from checker.objects.memory.snapshots import Snapshotter
 from checker.objects.views.frozen_copies import CONTAINERS, copy_as, copy_data
 from checker.objects.views.pure_methods import is_pure
+from checker.objects.views.rows import FetchedRows
 
 Question = Callable[[Any], Any]
 ABSENT: Final = object()
@@ -31,6 +31,9 @@ _LIST_ITERATOR: Final[type] = type(iter([]))
 _NOT_FORWARDED: Final = ("__deepcopy__", "__copy__", "__getstate__", "__setstate__", "__getnewargs__", "__wrapped__")
 _ORDERS: Final = ("lt", "le", "gt", "ge")
 _ARITHMETIC: Final = ("add", "sub", "mul", "truediv", "floordiv", "mod", "pow", "and", "or", "xor", "lshift", "rshift")
+_CURSOR: Final = "a cursor, with its connection, description and rows"  # No value of the user is this object.
+_ON_VIEWS: Final[list[Any]] = []  # the pure methods that are running on views
+_NEED_OBJECTS: Final[set[Any]] = set()  # those that have called a method which needs its real object
 _with_real_types: Final = lru_cache(maxsize=1024)(with_real_types)
 
 
@@ -128,7 +131,8 @@ class ObjectView(_View):
         return int(_special(self, "__len__"))
 
     def __iter__(self) -> Iterator[Any]:
-        if hasattr(self._view_parts.kind, "__iter__"):
+        kind = self._view_parts.kind
+        if hasattr(kind, "__iter__") and not hasattr(kind, "__next__"):  # an iterator would return this view again
             return iter(_special(self, "__iter__"))
         return iter(_remembered(self, "list", list))
 
@@ -202,9 +206,8 @@ def _attribute(view: ObjectView, name: str) -> Any:
             return partial(_call_method, view, name)
         if not parts.reader.peek(view, lambda thing: name in getattr(thing, "__dict__", ())):
             return partial(_call_method, view, name)
-    if is_plain and type(member) is property and parts.reader.is_slow and is_pure(member.fget):
-        with suppress(Exception):
-            return copy_data(member.fget(view), _keep)  # type: ignore[misc]  # it is pure, so it is a function
+    if is_plain and type(member) is property and (value := _run_on_views(member.fget, view, (), {})) is not ABSENT:
+        return value
     is_stored = type(member) is types.MemberDescriptorType or not hasattr(type(member), "__get__")
     if is_plain and is_stored and not hasattr(parts.kind, "__getattr__"):
         return parts.reader.peek(view, operator.attrgetter(name))
@@ -220,11 +223,26 @@ def _call_method(view: ObjectView, name: str, /, *given: Any, **named: Any) -> A
     if isinstance(member, types.FunctionType):
         if _has_foreign_view(parts.reader, (*given, *named.values())):
             return copy_data(_with_real_types(member)(view, *given, **named), _keep)
-        if parts.reader.is_slow and is_pure(member):
-            with suppress(Exception):
-                result = member(view, *given, **named)
-                return iter(list(result)) if isinstance(result, Iterator) else copy_data(result, _keep)
+        if (result := _run_on_views(member, view, given, named)) is not ABSENT:
+            return result
     return _ask(view, _call_by_name, (name, *given), named)
+
+
+def _run_on_views(method: Any, view: ObjectView, given: tuple[Any, ...], named: dict[str, Any]) -> Any:
+    """Return the result of a pure *method* on *view*, or ABSENT if it has to run on the real object.
+
+    An exception is not lost: if the method is at fault, it raises it again on the real object.
+    """
+    if not view._view_parts.reader.is_slow or not is_pure(method) or method in _NEED_OBJECTS:
+        return ABSENT
+    _ON_VIEWS.append(method)
+    try:
+        result = method(view, *given, **named)
+        return iter(list(result)) if isinstance(result, Iterator) else copy_data(result, _keep)
+    except Exception:
+        return ABSENT
+    finally:
+        _ON_VIEWS.pop()
 
 
 def _special(view: ObjectView, name: str, *given: Any) -> Any:
@@ -297,6 +315,11 @@ def _remembered(view: ObjectView, key: str, question: Question) -> Any:
 
 def _ask(view: ObjectView, function: Callable[..., Any], given: tuple[Any, ...], named: dict[str, Any]) -> Any:
     """Return function(real object, *given, **named). Views of the same state among the arguments become real too."""
+    if _ON_VIEWS:
+        # Each of these calls is slow, and does not see the effect of the one before it, as `fetchone` needs to. So the
+        # method that makes them runs as a whole on its real object.
+        _NEED_OBJECTS.update(_ON_VIEWS)
+        raise TypeError("this call needs the real object")
     parts, values = view._view_parts, [as_view(value) for value in (*given, *named.values())]
     is_simple = ATOMS.issuperset(map(type, values))
     key = (function, repr(given), repr(named)) if is_simple else None
@@ -308,7 +331,10 @@ def _ask(view: ObjectView, function: Callable[..., Any], given: tuple[Any, ...],
         real = list(values)
         for place, one in zip(own, things, strict=True):
             real[place] = one
-        return function(thing, *real[: len(given)], **dict(zip(named, real[len(given) :], strict=True)))
+        result = function(thing, *real[: len(given)], **dict(zip(named, real[len(given) :], strict=True)))
+        is_cursor = isinstance(result, Iterator) and hasattr(type(result), "fetchall")
+        cursor: Any = result
+        return (_CURSOR, cursor.connection, cursor.description, cursor.fetchall()) if is_cursor else result
 
     answer = parts.reader.ask((view, *(values[place] for place in own)), question)
     if is_simple:
@@ -318,6 +344,8 @@ def _ask(view: ObjectView, function: Callable[..., Any], given: tuple[Any, ...],
 
 def _anew(answer: Any) -> Any:
     """Return *answer*. An iterator over a frozen list is copied, so that the kept one is never used up."""
+    if type(answer) is tuple and answer and answer[0] is _CURSOR:
+        return FetchedRows(*answer[1:])
     return copy.copy(answer) if type(answer) is _LIST_ITERATOR else answer
 
 
