@@ -54,7 +54,7 @@ class MaelstromGuide(ServiceGuide):
 
     portfolio = "checker.maelstrom.guide:ScriptPortfolio"
     shrinker = "checker.maelstrom.shrink:ScriptShrinker"
-    has_exhaustive_part = False
+    has_exhaustive_part = begins_with_short_runs = False
     # All runs are timed, and the fault model says where threads are preempted.
     moot_gaps = (CLOCK_GAP, WALL_GAP, PLAIN_TIME_GAP, CLOCK_RESET_WARNING, "threads were switched")
     least_runs = 5  # together they have about as many calls as a short test of Maelstrom
@@ -120,6 +120,10 @@ class MaelstromGuide(ServiceGuide):
     def draw_ending(self, random: Random, *, is_last: bool) -> FaultEnding:
         """Return an end of the faults that loses no message."""
         return FaultEnding(loses_messages=False, gone=None, seed=random.randrange(SEEDS))
+
+    def recovers_quickly(self, run: Run, ending: Any) -> bool:
+        """Return False: the early reads of `FinalReads` are its short form."""
+        return False
 
     def recovery_problem(self, run: Run, ending: Any, *, is_hasty: bool = False) -> Stuck | None:
         """Return what is wrong with the final reads after *run*, or None."""

@@ -44,7 +44,10 @@ OPT_INS: Final[Mapping[str, OptIn]] = {
     "disk_faults": OptIn("0.6", _ALL, "a write can fail"),
     "slow_apply": OptIn("0.6", (RAFT,), "the state machine can lag behind the commit index"),
     "clock": OptIn("0.6", _ALL, "time passes in every role, and recovery is timed"),
-    "strict_recovery": OptIn("0.6", (RAFT,), "idle members catch up, transfers succeed, and every voter can campaign"),
+    # In a service, the conditions must then hold before any call and stay true, and every operation is probed.
+    "strict_recovery": OptIn(
+        "0.6", (RAFT, SERVICE), "idle members catch up, transfers succeed, and every voter can campaign"
+    ),
     "answers": OptIn("0.6", (RAFT,), "after faults, the field `open_requests` becomes empty"),
     "forward_only": OptIn("0.6", (RAFT,), "ignored timeouts and refused commands stay in the run"),
     "lasting_faults": OptIn("0.6", (RAFT,), "a majority makes progress while the rest stay faulty", is_feature=False),

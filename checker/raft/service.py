@@ -72,6 +72,8 @@ class RaftService(Service):
 class RaftServiceGuide(ServiceGuide):
     """The guide of a `RaftService`."""
 
+    begins_with_short_runs = False  # an election alone takes several phases
+
     def __init__(self, service: Service) -> None:
         super().__init__(service)
         self.weights = {**WEIGHTS, **self.weights}

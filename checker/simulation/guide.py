@@ -61,6 +61,7 @@ class Guide(Hints):
     portfolio: names a subclass of `RunPortfolio` as `module:Class`, if the system has several strategies.
     shrinker: names a subclass of `Shrinker` in the same way, if single moves must not be left out.
     has_exhaustive_part: every order of events is legal, so exhaustive searches take turns with the runs.
+    begins_with_short_runs: the first runs have few phases, and no slow recovery check.
     moot_gaps: the beginnings of those warnings of the nodes that do not apply to these runs.
     least_runs: the runs that a pass needs.
     least_availability: the fraction of `call_outcomes` that must be successes for a pass.
@@ -72,7 +73,7 @@ class Guide(Hints):
     warnings: Sequence[StepRule] = ()
     looking_ahead: Collection[str] = ()
     portfolio = shrinker = ""
-    has_exhaustive_part = True
+    has_exhaustive_part = begins_with_short_runs = True
     moot_gaps: tuple[str, ...] = ()
     least_runs = LEAST_RUNS
     least_availability: float = 0
@@ -184,6 +185,10 @@ class Guide(Hints):
     def describe_ending(self, ending: Any, stuck: Stuck) -> Mapping[str, str]:
         """Return what a trace must say, so that the test which has found *stuck* can be repeated."""
         return {}
+
+    def recovers_quickly(self, run: Run, ending: Any) -> bool:
+        """Try a short form of `recovery_problem`, which may miss a hang. After False, that one continues *run*."""
+        return False
 
     def recovery_problem(self, run: Run, ending: Any, *, is_hasty: bool = False) -> Stuck | None:
         """End the faults of *run*, and continue it. Return how it is stuck then, or None. Raise Inconclusive.

@@ -25,6 +25,7 @@ class Hints(RunGuide):
     redundant: those of them that random runs leave out, because another event does the same without going back.
     deadline_kinds: the events that fire timers with known deadlines.
     ticks: the other events that let time pass, each with the number of periods between two of them.
+    tick_period_ms: the length of such a period, if the user has stated it.
     """
 
     weights: Mapping[str, float] = {"crashes": 0.3}  # an actor that is down does nothing
@@ -34,6 +35,7 @@ class Hints(RunGuide):
     redundant: Collection[str] = ()
     deadline_kinds: Collection[str] = ()
     ticks: Mapping[str, int] = {}
+    tick_period_ms: int | None = None
 
     def __init__(self, system: System) -> None:
         self.budgets: dict[str, list[EventKind]] = {}  # a kind without a budget stands alone

@@ -47,8 +47,6 @@ class MessageFlow:
 class QuorumStrategy(RandomStrategy):
     """Chooses the moves of one such run. The guide's own strategy chooses the requests."""
 
-    is_brief = True
-
     def __init__(self, guide: Guide, run: Run) -> None:
         super().__init__(guide, run)
         self._requests, choice = guide.strategy(run), self.random.choice
@@ -125,6 +123,7 @@ class QuorumStrategy(RandomStrategy):
 
     def _time_out(self, node: int) -> bool:
         """Fire the timers of *node* alone, until it sends something. Return False if it has none."""
+        self._requests.pass_time()
         for count in range(MOST_SILENT_TIMERS):
             if not any(self.run.fire(node, kind) for kind in self.shuffled(self._timers)):
                 return count > 0

@@ -51,6 +51,11 @@ FIRST_TIMED: Final = 2  # such checks are free, so that a short search reports t
 UNSEEDED_EVERY: Final = (
     4  # runs, in which all nodes draw the same random numbers, or `explore_random` takes the extremes
 )
+# Each run samples its own rates of faults, so many short runs try more kinds of faults than a few long ones. Run number
+# n has at most FIRST_PHASES + n / 2 phases between two recovery checks.
+FIRST_PHASES: Final = 8
+FIRST_TIMED_RUN: Final = 8  # the runs before it have only quick recovery checks, if they are to be short
+FIRST_AUDIT_AFTER_MOVES: Final = 1_000  # unless the search ends sooner; many bugs are found in less than an audit takes
 TYPES_EVERY: Final = 16  # runs, whose types of messages the report lists; describing a message is slower than a step
 FIRST_AUDIT, AUDIT_FACTOR, FIRST_AUDITED, MOST_AUDITED = 2, 4, 30, 100
 """The beginnings of the runs 2, 8, 32 ... are repeated through `System.step`, which tests what live nodes cannot.
@@ -267,8 +272,10 @@ class Sampler:
             self._audit(self._audits.pop(0))
 
     def _can_afford(self, audit: PendingFailure) -> bool:
+        if not self._audited_moves:
+            return self.is_spent or self._counts.moves >= FIRST_AUDIT_AFTER_MOVES
         cost = (self._audited_moves + len(audit.moves)) * self._audit_factor
-        return not self._audited_moves or cost <= FREE_AUDIT_MOVES + AUDIT_SHARE * self._counts.moves
+        return cost <= FREE_AUDIT_MOVES * self.is_spent + AUDIT_SHARE * self._counts.moves
 
     # Runs
 
@@ -336,6 +343,8 @@ class Sampler:
     def _follow(self, blank: PendingFailure, strategy: RandomStrategy) -> None:
         """Let *strategy* choose the moves of its run, with recovery checks. *blank* is the template of its suspects."""
         fault_phases = strategy.sample_fault_phases()
+        if self.guide.begins_with_short_runs:
+            fault_phases = [min(phases, FIRST_PHASES + self._begun // 2) for phases in fault_phases]
         if not self._tests_recovery:
             strategy.take_phases(sum(fault_phases))
             strategy.finish()
@@ -345,11 +354,11 @@ class Sampler:
             if strategy.is_brief:
                 self._test_recovery(blank, strategy, is_last=strategy.chance(FULL_RECOVERY_RATE))
             elif self._recovery_moves <= RECOVERY_SHARE * (self._counts.moves - self._brief_moves):
-                before = strategy.run.step_count
+                before = strategy.run.step_count + strategy.run.sibling_steps
                 try:
                     self._test_recovery(blank, strategy, is_last=number == len(fault_phases))
                 finally:
-                    self._recovery_moves += strategy.run.step_count - before
+                    self._recovery_moves += strategy.run.step_count + strategy.run.sibling_steps - before
             elif number == len(fault_phases):
                 strategy.finish()
         self._brief_moves += strategy.run.step_count if strategy.is_brief else 0
@@ -386,14 +395,16 @@ class Sampler:
         run, variant = strategy.run, blank.variant
         if run.checks.is_pruned:
             return
-        moves = run.moves_with_losses()
         ending = strategy.adjust_ending(variant.guide.draw_ending(run.random, is_last=is_last))
         # A demand that always fails would hide the later ones.
         if skipped := [one for one in sorted(self._conditions) if one and strategy.chance(SKIPPING_RATE)]:
             ending = variant.guide.without_demands(ending, skipped)
         try:
-            with self._timing(variant.guide, run, ending, is_last=is_last) as ending:
-                stuck = variant.guide.recovery_problem(run, ending)
+            with self._timing(variant.guide, run, ending, is_last=is_last) as timed:
+                ending, stuck = timed or ending, None
+                if timed or not variant.guide.recovers_quickly(run, ending):
+                    moves = run.moves_with_losses()  # an attempt that has failed counts among the faults
+                    stuck = variant.guide.recovery_problem(run, ending)
         except FoundAtDemand as found:
             self._note_condition(found.condition)
             raise
@@ -416,19 +427,20 @@ class Sampler:
 
     @contextmanager
     def _timing(self, guide: Guide, run: Run, ending: object, *, is_last: bool) -> Iterator[object]:
-        """Give *ending* a measurement if their share allows one."""
+        """Yield *ending* with a measurement if their share allows one, and else None."""
         is_due = self._timed_checks < FIRST_TIMED or self._timed_moves <= TIMED_SHARE * self._counts.moves
-        timed = guide.timed(ending, self._timed_checks) if is_last and is_due else None
+        is_early = guide.begins_with_short_runs and self._begun < FIRST_TIMED_RUN
+        timed = guide.timed(ending, self._timed_checks) if is_last and is_due and not is_early else None
         if timed is None:
-            yield ending
+            yield None
             return
-        first = len(run.moves)
+        first = len(run.moves) + run.sibling_steps
         self._timed_moves += TIMED_MOVES
         self._timed_checks += 1
         try:
             yield timed
         finally:
-            self._timed_moves += len(run.moves) - first - TIMED_MOVES
+            self._timed_moves += len(run.moves) + run.sibling_steps - first - TIMED_MOVES
 
     def _audit(self, audited: PendingFailure) -> None:
         self._audited_moves += len(audited.moves)

@@ -33,7 +33,6 @@ from checker.search.report import Counterexample, Report, SometimesResult, Verdi
 from checker.search.strategy import Unbounded
 from checker.simulation.alarm import Alarm
 from checker.simulation.findings import Confirmations, labelled, witness_of
-from checker.simulation.portfolio import TIMED
 from checker.simulation.report import SampledReport, Sampling
 from checker.simulation.rounds import Explore, Rounds
 from checker.simulation.sampler import Sampler, Tally, Task
@@ -44,6 +43,9 @@ from checker.simulation.workers import SamplerPool
 
 DEFAULT_TIME_S: Final = 30.0
 COMPLETE_SHARE: Final = 0.1  # of the time of the first worker; it buys the part of the answer that is certain
+# Unless they can end the simulation, complete searches wait so long, or for a third of the time limit. The first one
+# has to load the engine, and random runs find nearly all bugs sooner.
+COMPLETE_AFTER_S: Final = 10.0
 COMPARE_AFTER_S: Final = 10.0  # the other process takes seconds to start, and most bugs are found earlier
 WORKERS_AFTER_S: Final = 1.0  # unless they were asked for; they take a second to start, and many searches less
 TURN_S: Final = 0.1
@@ -259,7 +261,9 @@ class _UnboundedSearch:
         if not self._workers.has_started and (now_s - self._begin_s > WORKERS_AFTER_S or self._strategy.runs):
             self._start_workers()
         share = self._complete_share()
-        is_due = rounds.is_due(share * (now_s - self._begin_s), is_aside=share == COMPLETE_SHARE)
+        is_aside, spent_s = share == COMPLETE_SHARE, now_s - self._begin_s
+        is_early = is_aside and spent_s < min(COMPLETE_AFTER_S, self._time_s / 3)
+        is_due = not is_early and rounds.is_due(share * spent_s, is_aside=is_aside)
         if self._sampler.should_shrink:
             self._alarm.end_s = math.inf  # nothing may interrupt the last replay of a finding
             self._sampler.shrink(self._is_interrupted)
@@ -353,7 +357,7 @@ class _UnboundedSearch:
         named = hook(self._system, "_named_environment", tuple)()
         if "random" in named and tally.runs > 1:  # those had seeds
             lines = [line for line in lines if line != FIXED_GAP]
-        if "clock" in named and "clock" in edition_of(self._system).opt_ins and tally.strategy_runs[TIMED]:
+        if "clock" in named and "clock" in edition_of(self._system).opt_ins and tally.runs:
             lines = [line for line in lines if line != CLOCK_GAP]
         elif tally.recoveries or tally.inconclusive:
             narrower = CLOCK_GAP.replace("but", "but outside of recovery checks", 1)

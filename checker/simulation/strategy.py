@@ -13,6 +13,8 @@ from functools import cached_property
 from itertools import accumulate, product
 from typing import Any, Final, TypeAlias, TypeVar
 
+from checker.model.editions import edition_of
+from checker.model.environment import elapse_kind
 from checker.model.preemption import holds_thread
 from checker.model.searched_events import is_searched
 from checker.model.state_space import DISCONNECTS, DUPLICATES
@@ -37,11 +39,13 @@ COSTLY_RATE: Final = 1 / 32  # of the attempts at a costly event; each takes as 
 OVERTAKING_RATE: Final = 0.5  # of the steps that hold a thread
 _RESTARTS: Final = ("restart", "power_failure")
 _HANDSHAKES: Final = ("connect", "accept", "end")  # the segments that open and close a connection
+PACE_MS: Final = (100, 100_000)  # of a run: the longest time before a request or a tick, on a logarithmic scale
 MOST_IDLE: Final = 3  # phases in a row without a move; the run has then come to its end
 
 # The probabilities that are the same in every run.
 OFF_RATE: Final = 0.35  # a budget of weight 1 is nearly off in a run
 DOMINANT_RATE: Final = 0.3  # one budget of a run outweighs all others
+ELAPSE_RATE: Final = 0.5  # time passes before a phase, a request or a round of ticks
 SLOW_RATE: Final = 0.7  # a background event of a slow actor lags behind
 PREPARATION_RATE: Final = 0.8  # the preparations of an event happen
 FOLLOW_UP_RATE: Final = 0.7  # the follow-up of an event happens at once
@@ -76,6 +80,7 @@ class RandomStrategy:
     """
 
     is_brief = False
+    has_own_clock = False  # another strategy moves the clocks of this run
 
     def __init__(self, guide: Hints, run: Run) -> None:
         self.guide, self.run, self.random = guide, run, run.random
@@ -108,6 +113,18 @@ class RandomStrategy:
     def chance(self, rate: float) -> bool:
         """Return True with the probability *rate*."""
         return self.random.random() < rate
+
+    @cached_property
+    def _pace_ms(self) -> float:
+        """The scale of time in this run, or 0 if no code could notice that time passes between its timers."""
+        rules = self.run.rules
+        is_polled = "clock" in rules.named_environment and "clock" in edition_of(rules.system).opt_ins
+        return math.exp(self.random.uniform(*map(math.log, PACE_MS))) if is_polled else 0.0
+
+    def pass_time(self) -> None:
+        """Advance all clocks. A lease that the code polls has no timer, so it would never end otherwise."""
+        if not self.has_own_clock and self._pace_ms and self.chance(ELAPSE_RATE):
+            self.run.set_environment(elapse_kind(math.ceil(self._pace_ms * (1 - self.random.random()))))
 
     def _draw_weights(self) -> list[float]:
         """Return a weight for each budget. Some are nearly off, and one may outweigh all others together."""
@@ -181,6 +198,7 @@ class RandomStrategy:
         random = self.random
         if random.random() < self.link_rate:
             self.change_links()
+        self.pass_time()
         if random.random() < self.old_rate or not self.local_event():
             self.old_messages(random.choice(self.actors))
         self.spread()

@@ -41,8 +41,10 @@ class TimedStrategy(RandomStrategy):
     def __init__(self, guide: Guide, run: Run) -> None:
         super().__init__(guide, run)
         self.requests, choice = guide.strategy(run), self.random.choice
-        self.requests.crash_rate = 0.0
+        self.requests.crash_rate, self.requests.has_own_clock = 0.0, True
         self.timeout_ms, self.ticks_per_timeout = self._log_uniform(*UNKNOWN_TIMEOUT_MS), choice((2, 5, 10))
+        if guide.tick_period_ms:
+            self.timeout_ms = guide.tick_period_ms * self.ticks_per_timeout
         self.background = guide.prompt_kinds(run)
         self.clocked: Collection[str] = {*guide.deadline_kinds, *guide.ticks, *self.background}
         self._latency, self._disk_latency = choice(LATENCIES), choice(LATENCIES)
@@ -99,10 +101,9 @@ class TimedStrategy(RandomStrategy):
         if lengths_ms := [left for left in self._timers.remaining_ms() if left]:
             self.timeout_ms = max(self.random.choices(lengths_ms, k=2))
         last = run.step_count + 2 * MOST_MESSAGES * len(self.actors)
-        end_ms = self.clock.now_ms + self._phase_ms(GAP_TIMEOUTS)
-        self.clock.advance(end_ms - self.clock.now_ms, lambda: run.step_count > last or run.checks.is_pruned)
+        self.clock.advance(self._duration_ms(GAP_TIMEOUTS), lambda: run.step_count > last or run.checks.is_pruned)
         if self._polled_ms and not run.checks.is_pruned:  # frequent timers would take too many steps to get there
-            self.clock.jump(end_ms - self.clock.now_ms)
+            self.clock.jump(self._phase_ms(GAP_TIMEOUTS))
 
     def finish(self) -> None:
         """Let the open requests end."""
@@ -159,7 +160,8 @@ class TimedStrategy(RandomStrategy):
     def _tick(self, node: int, number: int) -> None:
         if node not in self._timers.paused:
             self.tick(node, number)
-        period_ms = self.timeout_ms / self.ticks_per_timeout / self._timers.speeds.get(node, 1)
+        period_ms = self.guide.tick_period_ms or self.timeout_ms / self.ticks_per_timeout
+        period_ms /= self._timers.speeds.get(node, 1)
         self.clock.after(math.ceil(period_ms * self.random.uniform(0.8, 1.2)), partial(self._tick, node, number + 1))
 
     def _schedule_effects(self, _until: Condition) -> None:

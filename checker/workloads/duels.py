@@ -20,6 +20,7 @@ from checker.workloads.service import CALLS, RETRY
 
 DUELS: Final = "dueling writes"
 MOST_ELECTIONS: Final = 6  # until the first write succeeds
+PLAIN_PHASES: Final = 8  # of a run that cannot have a duel
 SAME_NODE_RATE: Final = 0.3  # the rival arrives at the node of the first write
 READING_RIVAL_RATE: Final = 0.25
 RESTART_RATE: Final = 0.4  # the nodes between the two restart
@@ -62,8 +63,10 @@ class DuelStrategy(QuorumStrategy):
         """Take *count* duels."""
         self.start_nodes()
         for _ in range(count):
-            if self._write_without_faults():
-                self._duel()
+            if not self._write_without_faults():  # it needs no other node, or none of them is ready
+                self._requests.take_phases(PLAIN_PHASES)
+                return
+            self._duel()
 
     def _call(self, templates: list[Operation], node: int) -> MessageFlow | None:
         """Call one of *templates* at *node*, or elsewhere if it refuses."""

@@ -47,6 +47,7 @@ class ServiceGuide(Guide):
         self.ticks = {
             name: gap for name, gap in service.timers.items() if name not in (*self.deadline_kinds, FAIL_CALL)
         }
+        self.tick_period_ms = service.tick_period_ms
         faults = {kind.budget or kind.name: FAULT_WEIGHT for kind in service.local_kinds if kind.name in service.faults}
         self.weights = {**faults, CALLS: CALL_WEIGHT, RETRIES: RETRY_WEIGHT, **service.weights}
 
@@ -107,6 +108,14 @@ class ServiceGuide(Guide):
     def describe_ending(self, ending: FaultEnding, stuck: Stuck) -> Mapping[str, str]:
         """Return the scenario line that repeats the check."""
         return {"recovery check": f"recovers{' losing messages' * ending.loses_messages} seed {ending.seed}"}
+
+    def timed(self, ending: FaultEnding, number: int) -> FaultEnding | None:
+        """Return *ending*. The whole check takes as long as several runs, so it gets the share of timed checks."""
+        return ending
+
+    def recovers_quickly(self, run: Run, ending: Any) -> bool:
+        """End the faults of *run*, and check whether it recovers while the clock jumps far."""
+        return ServiceRecovery(self.service, run, ending).passes_quickly()
 
     def recovery_problem(self, run: Run, ending: Any, *, is_hasty: bool = False) -> Stuck | None:
         """End the faults of *run*, and continue it. Return how it is stuck then, or None."""
@@ -179,6 +188,7 @@ class ServiceStrategy(RandomStrategy):
         # Timers matter most while a link is closed or a call waits. Otherwise they tend to send idle heartbeats.
         is_calm = not (self.closed or self.ailing or self._awaited())
         for _ in range(min(self.random.choices(ROUNDS_OF_TIME, k=2 if is_calm else 1))):
+            self.pass_time()
             for node, name in due_ticks(self._service, self.random, bool):
                 if self.run.fire(node, name):
                     self.work(node)
@@ -223,6 +233,7 @@ class ServiceStrategy(RandomStrategy):
         run, has_retries = self.run, self._service.has_retries
         if actor not in self._clients:
             return super().begin_at(actor, kind, group)
+        self.pass_time()
         count = len(run.sent)
         if not run.fire(actor, kind.name):
             return False

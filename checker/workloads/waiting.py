@@ -1,7 +1,12 @@
 """Lets a service run on the virtual clock without faults, and decides when a wait has been long enough.
 
-Messages take no time. Time is counted in *rounds*. A round has one tick, and lasts until the latest pending deadline
-of any node, or until one node has had `MOST_TIMERS`. So a wait is long compared with the service's own timeouts.
+Messages take no time. A *round* has one tick, and lasts for the period of ticks. If that is unknown, it lasts until the
+latest pending deadline of any node, or until one node has had `MOST_TIMERS`.
+
+A wait allows a day, which has too many heartbeats to simulate. So it takes `recovery_rounds` on the real schedule, then
+lets the clock jump between the rounds, and then takes as many rounds again. A jump is like a pause of all nodes. After
+it, the tick comes first and the overdue timers follow by deadline, so no timer fires that a tick would have restarted.
+A deadline that the code polls has no such protection, and `ServiceRecovery` repeats that wait with shorter jumps.
 """
 
 from __future__ import annotations
@@ -11,6 +16,7 @@ from collections.abc import Callable, Iterable, Iterator
 from random import Random
 from typing import Final
 
+from checker.model.editions import edition_of
 from checker.objects.world.network.calls import FAIL_CALL
 from checker.runs.clock import PERIOD_MS, Condition, NodeTimers, VirtualClock
 from checker.runs.run import MOST_MESSAGES, Run
@@ -24,7 +30,12 @@ MOST_MOVES_PER_NODE: Final = 100  # between two timers; after so many, the messa
 MOST_IN_FLIGHT: Final = 2_000  # beyond that, messages multiply, and a probe would never get its turn
 LONG_TIMER_SHARE: Final = 1 / 20  # of a wait; a timer that is longer has had too few turns
 LONGEST_POLLED_MS: Final = 86_400_000
-LONGEST_TICK_MS: Final = 10_000  # between two ticks, until the clocks jump
+LONGEST_TICK_MS: Final = 10_000  # between two ticks without a stated period, until the clocks jump
+USUAL_TICK_MS: Final = 1_000  # the same while a condition must stay true, where a long pause could end it for good
+LASTING_MS: Final = 60_000  # for which a condition must stay true, unless a pending timer is longer
+MOST_LASTING_TICKS: Final = 600  # in that time; each `recovers` that passes has to take them all
+SHORT_ROUND: Final = 2  # the number of a round with few timers, in which no RPC fails
+QUICK_JUMPS_MS: Final = (0, *(100 * 3**power for power in range(10)))  # they add up to almost an hour
 GRADUAL_MARGIN: Final = 4  # a client backs off, so it may call long after a timeout has ended
 MOST_EXTENSIONS: Final = 60  # of a wait, each by a quarter, while a backlog shrinks
 
@@ -50,8 +61,8 @@ class ServiceClock(VirtualClock):
     """The clock of *service*. *fire* tries a local event at a node.
 
     tick_ms: the longest round of a service with ticks, if it has one.
-    rare_ms: if its code also reads the clock, a round does not wait for a timer that is further away than this. An
-        hour between two ticks would end a timeout that each tick restarts.
+    rare_ms: such a round does not wait for a timer that is further away than this. An hour between two ticks would end
+        a timeout that each tick restarts.
     """
 
     tick_ms: int | None = None
@@ -69,6 +80,7 @@ class ServiceClock(VirtualClock):
         self._service, self.timers, self._random, self._fire, self._fails_calls = service, timers, random, fire, False
         self.is_polled = "clock" in timers.run.rules.named_environment
         self.has_ticks = service._has_ticks
+        self.period_ms = service.tick_period_ms if self.has_ticks else None
 
     def _fire_ticks(self, _number: int) -> Iterator[bool]:
         def is_due(kind: str) -> bool:
@@ -80,19 +92,21 @@ class ServiceClock(VirtualClock):
     def take_round(self, number: int, until: Condition) -> None:
         """Take the round with this *number* in its wait, from 0, or stop when *until* holds.
 
-        A tick and an RPC's patience have no known length. So they change every ten rounds, and neither always wins
-        against a timer. The first rounds are short, because a counterexample shows them.
+        An RPC's patience has no known length, nor has a tick without a period. So they change every ten rounds, and
+        neither always wins against a timer. The first rounds are short, because a counterexample shows them.
         """
         fired, remaining_ms = self.timers.fired, self.timers.remaining_ms()
         self._fails_calls = number < 2 or (number // 10).bit_count() == 1
-        for _ in range(MOST_TIMERS if remaining_ms and number // 10 % 2 else 1):
+        for _ in range(MOST_TIMERS if remaining_ms and number // 10 % 2 and not self.period_ms else 1):
             self.tick_after(0)
         fired.clear()
         if not self.advance(0, lambda: until() or fired.total() > MOST_MOVES_PER_NODE):
             most = min(MOST_TIMERS, number + 1)
-            rare_ms = self.rare_ms if self.has_ticks and self.is_polled else math.inf
+            rare_ms = self.rare_ms if self.has_ticks else math.inf
             length_ms = max((left_ms for left_ms in self.timers.remaining_ms() if left_ms <= rare_ms), default=0)
-            if self.has_ticks and self.tick_ms is not None:
+            if self.period_ms:
+                length_ms, most = self.period_ms, MOST_MOVES_PER_NODE
+            elif self.has_ticks and self.tick_ms is not None:
                 length_ms = min(length_ms, self.tick_ms)
             elif self.has_ticks and self.is_polled and number // 10 % 2:  # or a timer sets the period of ticks
                 length_ms = min(length_ms, PERIOD_MS << number % 10)
@@ -155,6 +169,34 @@ class ServiceWaits:
                 yield from self._after_jumps([longest_ms])
         if has_jumped:
             yield from self._with_backlog(count)
+
+    def quick_rounds(self) -> Iterator[None]:
+        """Do `rounds`, but let the clock jump far from the start. Most services that recover at all do so soon then."""
+        clock = self.clock
+        may_jump = not clock.is_polled or "clock" in edition_of(self._service).opt_ins
+        for jump_ms in QUICK_JUMPS_MS:
+            if may_jump and (clock.has_ticks or not clock.timers.remaining_ms()):
+                clock.jump(jump_ms)
+            yield
+        yield from [None] * min(self._service.recovery_rounds, 2 * HASTY_ROUNDS)
+
+    def outlast(self, until: Condition) -> None:
+        """Let the timeouts that are running come to their end, or stop when *until* holds.
+
+        A lease that nobody renews is still valid when the faults end. Its end may be a timer, a deadline that the code
+        polls, or a number of ticks.
+        """
+        clock = self.clock
+        # Only code that reads the clock can tell a jump from waiting. Any other code can skip to its latest timer.
+        end_ms = clock.now_ms + max([LASTING_MS, *([] if clock.is_polled else clock.timers.remaining_ms())])
+        gap_ms = max(clock.period_ms or USUAL_TICK_MS, LASTING_MS // MOST_LASTING_TICKS)
+        ticks = min(self._service.recovery_rounds, MOST_LASTING_TICKS) * clock.has_ticks
+        while (clock.now_ms < end_ms or ticks > 0) and not until():
+            next_ms, ticks = min(clock.now_ms + gap_ms, end_ms), ticks - 1
+            clock.take_round(SHORT_ROUND, until)
+            clock.jump(next_ms - clock.now_ms)
+            gap_ms *= 1 if clock.is_polled else 2
+        clock.take_round(SHORT_ROUND, until)
 
     def gradual_rounds(self, duration_ms: int) -> Iterator[None]:
         """Do `rounds`, but let several times *duration_ms* pass in equal jumps, shorter than its last ones."""

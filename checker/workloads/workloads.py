@@ -31,7 +31,8 @@ class Workload:
     *templates* are the operations that a search calls, as in `put x {new}`. `{new}` is a number that no other call has,
     and `{old}` is the client's last `value_seen` with the same `key_of`.
     *probes* are those of them that must succeed after the faults, one after the other. By default that is the first
-    one, and each other operation must get an answer.
+    one, and with an edition each other operation must get an answer. While one waits or is refused, clients call the
+    others, since `dequeue` may need an `enqueue`.
     """
 
     name = "linearizable"
@@ -43,6 +44,7 @@ class Workload:
 
     _probes_all = False  # the operations outside the probes must get an answer too
     _may_refuse = True  # and a refusal counts, as for an empty queue
+    _has_preconditions = True  # an operation may wait or be refused until another one is called
 
     def __init__(self, templates: Iterable[str], probes: Iterable[str] | None = None) -> None:
         texts = as_tuple("operations", templates)
@@ -70,6 +72,10 @@ class Workload:
             if self._probes_all and template[0] not in probed:
                 others.setdefault(str(template[0]), []).append(template)
         return others
+
+    def _may_be_impossible(self, calls: Sequence[ClientCall], operation: Operation) -> bool:
+        """Check whether a correct service may be unable to run *operation* after *calls*, as when it is sold out."""
+        return False
 
     def check_operation(self, operation: Operation) -> None:
         """Raise UsageError unless a scenario may call *operation*."""
@@ -132,6 +138,7 @@ class _Sequential(Workload):
     """A workload whose calls must be linearizable: they behave like those of one object with `initial` and `apply`."""
 
     initial: Hashable = None
+    _has_preconditions = False
     reads: tuple[str, ...] = ()  # the operations that never change the state
 
     def apply(self, state: Any, operation: Operation) -> tuple[Any, Any]:
@@ -303,7 +310,7 @@ class Transfers(Workload):
 
     name = "total_balance"
     without_result = ("transfer",)
-    _probes_all = True
+    _probes_all, _has_preconditions = True, False
 
     def __init__(self, balances: Mapping[str, int] | None = None) -> None:
         self.balances = {"x": 10, "y": 10} if balances is None else dict(balances)
@@ -348,6 +355,7 @@ class GrowingSet(Workload):
     name = "only_added_elements"
     without_result = ("add",)
     converges = True
+    _has_preconditions = False
 
     def __init__(self) -> None:
         # The nodes must agree before the write too, because it may spread the elements that lost messages had.
@@ -384,6 +392,7 @@ class UniqueIds(Workload):
     """`generate` returns any value that no other call returns."""
 
     name = "unique_ids"
+    _has_preconditions = False
 
     def __init__(self) -> None:
         super().__init__(["generate"])
@@ -406,6 +415,8 @@ class Linearizable(_Sequential):
     *model* may also be an application with `initial_state` and `apply`. It then gets the text of each operation.
     """
 
+    _has_preconditions = True
+
     def __init__(self, model: Any, operations: Iterable[str], probes: Iterable[str] | None = None) -> None:
         super().__init__(operations, probes)
         self._class = model
@@ -426,6 +437,23 @@ class Linearizable(_Sequential):
 
     def _model(self) -> SequentialModel:
         return SequentialModel(self._specification.initial, self.apply)
+
+    def _may_be_impossible(self, calls: Sequence[ClientCall], operation: Operation) -> bool:
+        """Check whether some order of *calls* leaves the model so that *operation* raises or declines to change it."""
+        now = max((call.returned or call.called for call in calls), default=0) + 1
+        question = ClientCall("", ("is impossible",), now, now + 1, True)
+
+        def apply(state: Any, called: Any) -> tuple[Any, Any]:
+            if called != question.operation:
+                return self.apply(state, called)
+            try:
+                after, answer = self.apply(state, operation)
+            except Exception:
+                return state, True
+            return state, after == state and (answer is None or answer is False)
+
+        model = SequentialModel(self._specification.initial, apply)
+        return judge([*calls, question], lambda given: (list(given), model)).verdict == "pass"
 
     def apply(self, state: Any, operation: Operation) -> tuple[Any, Any]:
         """Call the method of the model."""

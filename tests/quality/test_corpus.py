@@ -4,13 +4,16 @@ Runs are counted, not seconds, so the result is the same on every machine.
 """
 
 import shutil
+from collections import Counter
 
 import pytest
 from attrs import evolve
 
+from benchmarks.corpus import strategies
 from benchmarks.corpus.__main__ import measure, select, summary, verify
 from benchmarks.corpus.catalog import NAMES, PROGRAMS, CorpusProgram
 from benchmarks.corpus.profiler import FAULTS, PHASES, RECOVERY
+from benchmarks.corpus.strategies import StrategyCounts
 from benchmarks.corpus.trials import SearchTrial, scenario_problem, search
 
 TAGS = {"raft", "class", "asyncio", "threads", "command line", "ticks", "timers", "polled clock"}
@@ -93,6 +96,23 @@ def test_a_short_search_of_a_correct_program_is_quiet_and_has_a_profile(name, ru
     assert (trial.result, trial.runs) == ("quiet", runs), trial.remark
     assert trial.events[FAULTS] and trial.events[RECOVERY]
     assert sum(trial.seconds[phase] for phase in PHASES) == pytest.approx(trial.total_s)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("name", "runs"), [("lease", 60), ("deltaset", 60), ("outbox", 40)])
+def test_most_events_of_a_search_have_faults(name, runs, tmp_path):
+    events = search(read(name), None, tmp_path / "search", seed=0, runs=runs).events
+
+    assert events[FAULTS] >= 0.6 * (events[FAULTS] + events[RECOVERY])
+
+
+def test_a_bug_counts_as_a_strategys_own_if_no_other_finds_it():
+    seconds = {"timed": 1.0, "random": 2.0}
+    searches = [StrategyCounts(Counter(found), seconds) for found in ({"timed": 3}, {"timed": 1, "random": 5}, {})]
+
+    rows = [row.split() for row in strategies.summary(searches).splitlines()]
+
+    assert rows[1:3] == [["random", "6", "5", "1", "0"], ["timed", "3", "4", "2", "1"]]
 
 
 @pytest.mark.slow

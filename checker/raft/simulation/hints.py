@@ -46,6 +46,7 @@ class RaftHints(Guide, ABC):
     has_strict_recovery = True
     has_lasting_faults = False
     slow_disks_rate = 0.0  # such a run would hardly elect a leader
+    begins_with_short_runs = False  # an election alone takes several phases
     spares = 0
     followers_answer_reads = False
 

@@ -56,6 +56,7 @@ def search(seed, *, is_correct):
 def mostly_duels(monkeypatch):
     monkeypatch.setattr("checker.simulation.portfolio.SHARES", {"random events": 0.01})
     monkeypatch.setattr("checker.simulation.portfolio.FIRST_RANDOM_RUNS", 1)
+    monkeypatch.setattr("checker.simulation.sampler._is_audited", lambda _number: False)  # those runs are no duels
 
 
 @pytest.mark.parametrize("seed", range(3))

@@ -68,7 +68,8 @@ class Store:
 @pytest.mark.parametrize("broken", ["get", "put", "cas", "delete"])
 def test_each_operation_must_succeed(broken, way):
     workload = KeyValue(["get", "put", "cas", "delete"])
-    service = service_of(lambda _, node: Store(node, broken, way), workload, events=["damage"], recovery_rounds=8)
+    options = {"events": ["damage"], "recovery_rounds": 8, "edition": "0.6"}
+    service = service_of(lambda _, node: Store(node, broken, way), workload, **options)
 
     assert [recover(service)[0], recover(service, "damage")[0]] == [None, broken]
 
@@ -93,7 +94,7 @@ class Backup:
 
 
 def test_a_refusal_counts_although_a_backup_is_silent():
-    service = service_of(lambda name, _: Teller() if name == "a" else Backup(), Bank(), names=["a", "b"])
+    service = service_of(lambda name, _: Teller() if name == "a" else Backup(), Bank(), names=["a", "b"], edition="0.6")
 
     assert recover(service)[0] is None
 
@@ -466,7 +467,10 @@ class Pool:
 
 @pytest.mark.parametrize("seed", [5, 8])
 def test_a_hang_after_earlier_message_loss_is_shrunk(seed, monkeypatch):
-    monkeypatch.setattr("checker.workloads.guide.ServiceGuide.portfolio", None)  # these seeds then have such a loss
+    # Each run has many recovery checks, which lose the messages in flight.
+    monkeypatch.setattr("checker.simulation.strategy.FAULT_PHASES", [(8,) * 20])
+    monkeypatch.setattr("checker.simulation.sampler.RECOVERY_SHARE", 1)
+    monkeypatch.setattr("checker.workloads.guide.ServiceGuide.draw_ending", lambda *_, **__: FaultEnding(True, None, 0))
     service = service_of(Pool, UniqueIds(), names=["a", "b"], nodes=["a"], recovery_rounds=8)
 
     (violation,) = check(service, strategy=Unbounded(seed=seed, runs=300)).violations
@@ -527,10 +531,14 @@ def is_fresh(nodes):
     return not nodes["a"].is_stale
 
 
-def test_a_condition_is_judged_before_a_probe_repairs_it():
-    service = service_of(lambda *_: RepairedByWrites(), UniqueIds(), events=["damage"], recovered=is_fresh)
+@pytest.mark.parametrize(
+    ("options", "demand"),
+    [({"edition": "0.6"}, "is_fresh"), ({}, None), ({"edition": "0.6", "opt_out": ["strict_recovery"]}, None)],
+)
+def test_an_edition_judges_a_condition_before_a_probe_repairs_it(options, demand):
+    service = service_of(lambda *_: RepairedByWrites(), UniqueIds(), events=["damage"], recovered=is_fresh, **options)
 
-    assert [recover(service)[0], recover(service, "damage")[0]] == [None, "is_fresh"]
+    assert [recover(service)[0], recover(service, "damage")[0]] == [None, demand]
 
 
 def test_the_warning_about_the_clock_excepts_recovery_checks():

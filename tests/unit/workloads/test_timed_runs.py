@@ -10,7 +10,7 @@ import pytest
 from checker import ObjectSystem, Unbounded, check
 from checker.errors import NondeterminismError
 from checker.runs.run import Found, Run
-from checker.simulation.portfolio import QUORUMS, TIMED
+from checker.simulation.portfolio import QUORUMS, RANDOM, TIMED
 from checker.workloads import Linearizable, Service, UniqueIds
 from tests.unit.workloads.test_service_recovery import Front, front_service, gossip
 
@@ -147,7 +147,10 @@ def paxos(adopt):
     return Service(system, Linearizable(WriteOnce, ["propose {new}"]), start=Paxos.start, faults_at=[])
 
 
-def test_contested_quorums_find_a_proposer_that_adopts_the_first_value():
+def test_contested_quorums_find_a_proposer_that_adopts_the_first_value(monkeypatch):
+    monkeypatch.setattr("checker.simulation.portfolio.SHARES", {RANDOM: 1e-9, QUORUMS: 1})
+    monkeypatch.setattr("checker.workloads.guide.ServiceGuide.portfolio", None)
+
     report = check(paxos(lambda accepted: accepted[0]), strategy=Unbounded(runs=1_500))
 
     assert (report.verdict, report.sampling.found_by) == ("fail", QUORUMS)

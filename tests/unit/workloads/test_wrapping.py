@@ -92,7 +92,7 @@ def test_each_optional_member_is_passed_on_or_withheld_for_a_reason():
 def test_the_fault_model_names_the_races_that_the_system_lacks(wrap):
     service = wrap(Service(Able(), UniqueIds(), clients=1))
 
-    assert describe_fault_model(service, "unordered").endswith("; no races at atomics")
+    assert "no races at atomics" in describe_fault_model(service, "unordered").split("; ")
 
 
 def test_the_details_and_the_reference_of_a_system_know_the_clients():
