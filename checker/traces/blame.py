@@ -25,7 +25,7 @@ from checker.traces.trace import SCRIPT, FieldChange, SentMessage, StepKind, Tra
 
 MOST_LINES: Final = 3
 SHORT_RUN: Final = 40  # steps; reports and pages repeat each step of such a run, to name its lines
-RAISING_LINE: Final = re.compile(r"\(([^\s(]+\.py):(\d+) in ([\w<>]+)")  # as `place_in_user_code` writes it
+RAISING_LINE: Final = re.compile(r"\(([^\s(]+\.\w+):(\d+) in ([\w<>]*)")  # see `place_in_user_code`, `failure_text`
 _HANDLER_LINES: Final = 4
 _MOST_REPEATED_STEPS: Final = 8  # in a search for earlier changes; each can cost a replay of its node
 _MOST_SUSPECTS: Final = 2  # of each kind: lost fields, earlier replies, and the conditions of one step

@@ -103,18 +103,19 @@ def _suspect_line(trace: Trace) -> Span | None:
     from checker.traces.blame import RAISING_LINE, blamed_step, source_excerpts, waiting_lines
 
     root, step, violation = repository_root(), blamed_step(trace), trace.violation
-    if violation and violation.property == NO_HANDLER_ERROR:  # the step is not repeated, so its file has only a name
+    # A step that raises is not repeated, so its file has only a name.
+    if has_raised := violation and violation.property == NO_HANDLER_ERROR:
         lines = RAISING_LINE.findall(violation.reason)[:1]
         places = [(path, int(number)) for name, number, _ in lines for path in root.rglob(name)]
     else:
         quoted = source_excerpts(trace).get(step, ()) if step else waiting_lines(trace)
         places = [(Path(line.path).resolve(), line.number) for line in quoted]
-    own = (
+    own = [
         Span(str(path), line, 1, 0)
         for path, line in places
         if root in path.parents and "site-packages" not in path.parts
-    )
-    return next(own, None)
+    ]
+    return own[0] if own and not (has_raised and own[1:]) else None  # Many projects have several files `main.go`.
 
 
 def repository_root() -> Path:

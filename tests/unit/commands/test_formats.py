@@ -248,6 +248,37 @@ def test_an_exception_is_annotated_where_it_is_raised(call: Call) -> None:
     assert first_place(output, "sarif") == ("raising.py", PONG.splitlines().index("        self.has_ball = True") + 1)
 
 
+PANICS = """
+import json, sys
+print(json.dumps({"nodes": ["a"], "events": [{"name": "go"}]}), flush=True)
+for request in map(json.loads, sys.stdin):
+    is_start = request["event"]["name"] == "start"
+    print(json.dumps({"state": {}} if is_start else {"error": "panic: no key", "stack": sys.argv[1]}), flush=True)
+"""
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    ("files", "function", "place"),
+    [
+        (["kv/store.go"], "kv.(*Store).Get", ("kv/store.go", 40)),
+        (["src/store.rs"], "<kv::Store as kv::Read>::get", ("src/store.rs", 40)),
+        (["src/Store.java"], "kv.Store.get", ("src/Store.java", 40)),
+        (["kv/main.go", "cli/main.go"], "main.get", ("glue.py", 3)),
+    ],
+)
+def test_a_panic_is_annotated_at_its_line_if_only_one_file_has_that_name(call: Call, files, function, place) -> None:
+    for file in map(Path, files):
+        file.parent.mkdir()
+        file.touch()
+    command = [sys.executable, "-c", PANICS, f"{Path(files[0]).resolve()}:40 in {function}"]
+    Path("glue.py").write_text(f"from checker import PipeSystem\n\nsystem = PipeSystem({command})\n", encoding="utf-8")
+
+    _, output, _ = call("check", "--system", "glue.py:system", "--runs", "1", "--format", "github")
+
+    assert first_place(output, "github") == place
+
+
 def first_place(output: str, form: str) -> tuple[str, int]:
     """Return the file and the line of the first annotation in *output*."""
     if form == "github":
