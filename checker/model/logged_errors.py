@@ -1,7 +1,7 @@
 """Decides whether an exception that asyncio only logs fails its step, for `--ignore no_handler_error`.
 
-Nodes repeat their histories, also in other processes and for the report. So the choice holds for a whole command, and
-child processes inherit it.
+Nodes repeat their histories, also in other processes and for the report. So the choice holds for a whole command, or
+for a scenario with its report, and child processes inherit it. An `ObjectSystem` forgets its states when it changes.
 """
 
 from __future__ import annotations

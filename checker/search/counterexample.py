@@ -78,7 +78,7 @@ class Counterexample:
             self._replay_loop(self.violated)
             return text(options={"bounds": {**self.space.bounds.budgets}, "fairness": {**self.fairness}})
         if self.property in (DETERMINISTIC_STEP, UNCHANGED_INPUT):  # the test searches
-            return text(options={"bounds": {**self.space.bounds.budgets}})
+            return text(options={"signature": self.property, "bounds": {**self.space.bounds.budgets}})
         schedule = Schedule.parse(self.space.system, "\n".join(self.trace.schedule))
         properties = [] if self.violated is None else [self.violated]
         run = replay_schedule(

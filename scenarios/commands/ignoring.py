@@ -33,15 +33,10 @@ ignore_option = click.option(
 
 def refuse_unknown_rules(names: Iterable[str], instances: Iterable[Instance]) -> None:
     """Raise UsageError if one of *names* is a property of none of *instances*."""
-    known = sorted({name for instance in instances for name in ignorable_rules(instance)})
+    known = sorted({name for instance in instances for name in instance.vocabulary.ignorable})
     for name in names:
         if name not in known:
             raise UsageError(f"--ignore {name}: no property has this name; {did_you_mean(name, known)}")
-
-
-def ignorable_rules(instance: Instance) -> set[str]:
-    """Return the names that `--ignore` accepts. No result means anything without deterministic steps."""
-    return {*instance.vocabulary.invariants, "recovers"} - {"deterministic_step", "unchanged_input"}
 
 
 def ignoring(instance: Instance, names: Iterable[str]) -> Instance:

@@ -327,12 +327,13 @@ def _check_recovery(
         raise UsageError("the trace is about a Raft that does not recover, and this system is no Raft: name an adapter")
     steps = [step for line in faults.lines if (step := saved_step(faults.system, line))]
     question = recovery_config(faults.system, map(as_property, properties), **space)
+    check = RecoveryCheck.of(trace)
     try:
-        found = stuck_after(steps, RecoveryCheck.of(trace), question)
+        found = stuck_after(steps, check, question)
     except Inconclusive:
         return "unknown", "the cluster never settles after the saved faults: search again", None
     if found is None:
-        return "pass", "the cluster recovers from the saved faults", None
+        return "pass", "; ".join(check.other_bugs.values()) or "the cluster recovers from the saved faults", None
     return "fail", f"{found.property}: {found.reason}", found.trace
 
 

@@ -51,6 +51,7 @@ KEYS: Mapping[str, str] = {
     "minimised": "how a counterexample was shortened",
     "signature": "the failure that a counterexample guards against",
     "bounds": "the bounds of the search that found a counterexample, as NAME=N, or `saved`",
+    "ignore": "properties that the file does not check, as with `--ignore`",
 }
 REPEATABLE = frozenset({"param", "assume", "known-bug"})
 OPTIONAL_KEYS = frozenset(
@@ -328,6 +329,12 @@ def _read_requires(header: HeaderText, context: _Context) -> dict[str, Any]:
     return _closed("feature", "requires", context.vocabulary.features)(header, context)
 
 
+def _read_ignored(header: HeaderText, context: _Context) -> dict[str, Any]:
+    # The properties of a system that is not loaded yet are unknown. The file is read again before it runs.
+    known = context.vocabulary
+    return {} if known.is_open else _closed("property", "ignored", known.ignorable)(header, context)
+
+
 def _read_invariants(header: HeaderText, context: _Context) -> dict[str, Any]:
     found: dict[str, str] = {}
     for item, start, end in _items(header):
@@ -389,6 +396,7 @@ _READERS: Mapping[str, Read] = {
     "minimised": _text("minimised"),
     "signature": lambda header, _context: {"signature": unquoted(header.text.strip())},
     "bounds": _read_bounds,
+    "ignore": _read_ignored,
 }
 
 

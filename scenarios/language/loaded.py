@@ -67,6 +67,7 @@ class Header:
     minimised: str = ""
     signature: str = field(default="", kw_only=True)  # of the failure that a counterexample was saved for
     bounds: Any = field(factory=dict, kw_only=True, hash=False)  # Any: the `SavedBounds` of the checker
+    ignored: tuple[str, ...] = field(default=(), kw_only=True)  # the properties that `ignore:` names
     texts: Mapping[str, str] = field(factory=dict, eq=False, repr=False)  # by key, also of a dialect's own headers
     lines: Mapping[str, SourceLine] = field(factory=dict, eq=False, repr=False)  # by key, for errors about them
 

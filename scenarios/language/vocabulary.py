@@ -146,6 +146,11 @@ class Vocabulary:
                 return kind
         return "role" if word in self.role_selectors else None
 
+    @property
+    def ignorable(self) -> set[str]:
+        """The names that `--ignore` and `ignore:` accept. No result means anything without deterministic steps."""
+        return {*self.invariants, "recovers"} - {"deterministic_step", "unchanged_input"}
+
     def extended(self, *, invariants: Iterable[str]) -> Vocabulary:
         """Return this vocabulary with more invariants."""
         added = tuple(invariants)

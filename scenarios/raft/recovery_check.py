@@ -16,6 +16,7 @@ from scenarios.raft.plan import RaftPlan
 from scenarios.runner.errors import ActionError
 from scenarios.runner.exploration import Plan, fail_with, plan_of
 from scenarios.runner.run import AnyRun
+from scenarios.runner.saved_steps import is_about_recovery
 from scenarios.runner.unbounded import open_arguments
 
 
@@ -28,6 +29,7 @@ def check_recovery(run: AnyRun, statement: raft.Recovers) -> None:
         keeps_faults=statement.keeps_faults,
         is_strict=statement.is_strict,
         seed=statement.seed,
+        signature=run.instance.header.signature if is_about_recovery(run.instance) else "",
     )
     plan = plan_of(run, (), ())
     if statement.commands:
@@ -54,7 +56,7 @@ def _failure_of(run: AnyRun, statement: raft.Recovers, plan: Plan, check: Recove
         return None
     run.measured |= recheck.measured
     run.recovery_moves += recheck.move_count
-    for warning in recheck.warnings.values():
+    for warning in (*recheck.warnings.values(), *check.other_bugs.values()):
         run.warn(warning, statement)
     if found is None and not check.skipped:
         run.record_pass()
@@ -63,9 +65,12 @@ def _failure_of(run: AnyRun, statement: raft.Recovers, plan: Plan, check: Recove
 
 def _config(plan: Plan) -> SimulationConfig:
     """Return the runs from the state of *plan*, with every link healed and no server paused."""
-    has_lost_disk = any(event.verb == "wipe" for event in plan.run.cluster.recorder.replayable_events)
+    cluster = plan.run.cluster
+    has_lost_disk = any(event.verb == "wipe" for event in cluster.recorder.replayable_events)
     plan.kinds |= {"wipe"} if has_lost_disk else set()
     plan.temporal.clear()
+    if (saved := plan.run.instance.header.bounds) != "saved":  # these bounds count from the first line of the file
+        plan.limits |= {name: max(0, most - cluster.run.used.get(name, 0)) for name, most in saved.items()}
     given = open_arguments(plan)
     system, network, start = given["system"], given["network"], given["initial"]
     if has_lost_disk:

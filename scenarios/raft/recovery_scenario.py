@@ -29,7 +29,6 @@ def recovery_scenario(
 ) -> EndlessFile:
     """Return a scenario that repeats the recovery check of *failure*. Raise ValueError if it does not fail."""
     trace, system = failure.trace, failure.space.system
-    assert trace.violation is not None, "a counterexample has one"
     events = replayable_events_of(setup, failure.schedule[: trace.faults_end], given=given)
     check, starts = str(RecoveryCheck.of(trace)), []
     if isinstance(system, RaftSystem) and (parts := getattr(setup, "parts", None)) is not None:
@@ -38,7 +37,7 @@ def recovery_scenario(
         starts = list(_starts_of_spares(parts, events))
     lines = (*starts, *_comments(trace), check)
     return endless_counterexample(
-        setup, events, len(events), trace.violation, lines, handlers=handlers, headers=headers, place=place
+        setup, events, len(events), failure, lines, handlers=handlers, headers=headers, place=place
     )
 
 

@@ -185,6 +185,8 @@ class CounterexampleFile:
         saved = self.setup.headers_of_saved(self._replayed[0])
         written = {"format": saved["format"], "tags": "counterexample", **saved, **self.headers}
         for key, text in sorted(written.items(), key=lambda line: line[0] == "servers"):
+            if not text:
+                continue
             tidy = text if key in ("settings", "bounds") else " ".join(text.split())  # blanks in a quoted value count
             yield f"{key}: {_free_text(text) if key in ('generated', 'from', 'signature') else tidy}"
 
@@ -260,7 +262,8 @@ def counterexample_of(
     Raise ValueError if the events, or the file, do not violate the property on a new cluster.
     """
     checked_properties = setup.properties if properties is None else tuple(properties)
-    headers = {**(headers or {}), **headers_of(setup, place)}
+    contract = contract_headers(watch.verb if watch else property_name, signature, bounds)
+    headers = {**(headers or {}), **headers_of(setup, place), **contract}
     numbered = [evolve(event, serial=0) for event in events]  # a file's clients number their own
     if property_name in ONLY_IN_SEARCHES:
         if not numbered:
@@ -269,15 +272,11 @@ def counterexample_of(
             setup=setup,
             events=tuple(numbered[:-1]),
             violation=Violation(property_name, "the next step is no pure function of its arguments", len(numbered)),
-            headers=headers,
+            headers=headers | {"signature": property_name},
             last=numbered[-1],
         )
         verify(compared, property_name, place, handlers)
         return compared
-    if signature is not None:
-        headers["signature"] = str(evolve(signature, check=watch.verb if watch else property_name))
-    if bounds:
-        headers["bounds"] = bounds if bounds == "saved" else settings_text((n, str(c)) for n, c in bounds.items())
     shrink = partial(_minimised_file, setup, numbered, property_name, checked_properties, headers, is_minimal)
     if watch is None:
         example = shrink()
@@ -342,6 +341,12 @@ def headers_of(setup: Dialect, place: Path | None) -> dict[str, str]:
     for key, reference in setup.references:
         named.setdefault(key, []).append(reference_for(place or Path("untitled"), reference))
     return {key: ", ".join(references) for key, references in named.items()} | setup.headers
+
+
+def contract_headers(check: str, signature: Signature | None, bounds: SavedBounds) -> dict[str, str]:
+    """Return the header lines with the *signature* of a failed *check*, and the *bounds* of its search."""
+    text = bounds if bounds == "saved" else settings_text((name, str(count)) for name, count in bounds.items())
+    return {"signature": str(evolve(signature, check=check)) if signature else "", "bounds": text}
 
 
 def _free_text(text: str) -> str:

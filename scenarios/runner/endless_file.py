@@ -17,7 +17,14 @@ from checker.traces.schedule import Schedule
 from checker.traces.trace import Violation
 from scenarios.language.text import name_in_line
 from scenarios.runner.cluster.trace_recorder import ReplayableEvent
-from scenarios.runner.counterexample import ONLY_IN_SEARCHES, CounterexampleFile, headers_of, in_a_line, verify
+from scenarios.runner.counterexample import (
+    ONLY_IN_SEARCHES,
+    CounterexampleFile,
+    contract_headers,
+    headers_of,
+    in_a_line,
+    verify,
+)
 from scenarios.runner.dialect import Dialect, Handlers
 
 _CERTAIN: Final = frozenset({"crash", "restart", "start", "inject"})
@@ -49,26 +56,29 @@ def endless_counterexample(
     setup: Dialect,
     events: Sequence[ReplayableEvent],
     loop: int,
-    violation: Violation,
+    found: Counterexample,
     checks: Sequence[str],
     *,
     handlers: Handlers,
     headers: Mapping[str, str],
     place: Path | None,
 ) -> EndlessFile:
-    """Return the file of a run whose *events* from the number *loop* on repeat for ever. The last of *checks* fails.
+    """Return the file of the run *found*, whose *events* from the number *loop* on repeat for ever.
 
-    The file is run once, with *handlers*. Raise ValueError if it does not fail there.
+    The file is run once, with *handlers*. Raise ValueError if the last of its *checks* does not fail.
     """
+    assert found.trace.violation is not None, "a counterexample has one"
+    check = checks[-1].partition(" ")[0]
+    contract = contract_headers(check, found.signature(), found.search_bounds)
     example = EndlessFile(
         setup=setup,
         events=tuple(events),
-        violation=violation,
-        headers={**headers, **headers_of(setup, place)},
+        violation=found.trace.violation,
+        headers={**headers, **headers_of(setup, place), **contract},
         loop=loop,
         checks=tuple(checks),
     )
-    verify(example, checks[-1].partition(" ")[0], place, handlers)
+    verify(example, check, place, handlers)
     return example
 
 
@@ -76,7 +86,7 @@ def endless_counterexample(
 class SearchingFile(CounterexampleFile):
     """A search for a run that violates liveness or determinism, with the run that was found as comments.
 
-    Only a search knows whether a run of mended code is fair. *bounds* are the budgets that the run has spent.
+    Only a search knows whether a run of mended code is fair. *bounds* are the budgets of that search.
     """
 
     run: tuple[str, ...]
@@ -98,17 +108,18 @@ def searching_counterexample(
     lines, loop = list(found.trace.schedule), found.trace.loop
     if loop is not None and loop < len(lines):
         lines[loop:] = ["repeat forever", *(f"  {line}" for line in lines[loop:])]
-    # The trace of a nondeterministic run ends where its replay diverged, so it may lack events.
+    # The trace of a nondeterministic run ends where its replay diverged, so it may lack events. Fixed code may also
+    # need a fair event that the run lacks. In both cases the file keeps the bounds of the search.
     spent = (
         found.space.bounds.budgets
-        if name in ONLY_IN_SEARCHES
+        if name in ONLY_IN_SEARCHES or found.fairness
         else Schedule(setup.system, found.trace.schedule).budgets()
     )
     example = SearchingFile(
         setup=setup,
         events=(),
         violation=Violation(name, found.reason, len(found.schedule)),
-        headers={**headers, **headers_of(setup, place)},
+        headers={**headers, **headers_of(setup, place), "signature": name},
         run=tuple(lines),
         bounds={budget: count for budget, count in spent.items() if count},
     )

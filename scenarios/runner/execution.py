@@ -35,7 +35,7 @@ from scenarios.runner.importing import Folders, importing_from
 from scenarios.runner.reporting import Reporter, Sources
 from scenarios.runner.results import EXPECTATIONS, Failure, InstanceResult, RunInterrupt, Verdict, cause_of, in_order
 from scenarios.runner.run import AnyRun, ScenarioRun
-from scenarios.runner.saved_steps import saved_lines, with_matcher
+from scenarios.runner.saved_steps import ignored_by_header, saved_lines, with_matcher
 from scenarios.runner.setting_up import (
     NO_OVERRIDES,
     code_folders,
@@ -122,6 +122,7 @@ def begin_run(
     options = tuple(word for flag, value in given.items() if value is not None for word in (flag, str(value)))
     options += tuple(word for pair in header.replaced_settings for word in ("--setting", "=".join(pair)))
     options += tuple(word for name in instance.ignored for word in ("--ignore", name))
+    instance = evolve(instance, ignored=(*instance.ignored, *ignored_by_header(instance)))
     # An exception that asyncio does not log leaves no state to continue from, so it still fails.
     cluster.ignored |= {name: 0 for name in instance.ignored if name != NO_HANDLER_ERROR}
     cluster.violations[:] = [found for found in cluster.violations if found.property not in cluster.ignored]

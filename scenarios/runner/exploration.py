@@ -41,7 +41,13 @@ from scenarios.runner.cluster.trace_recorder import ReplayableEvent
 from scenarios.runner.cluster.values import shown
 from scenarios.runner.cluster_state import ClusterState, capture_state
 from scenarios.runner.conditions import Conditions
-from scenarios.runner.counterexample import CounterexampleFile, SavedCondition, counterexample_of, replayable_events_of
+from scenarios.runner.counterexample import (
+    ONLY_IN_SEARCHES,
+    CounterexampleFile,
+    SavedCondition,
+    counterexample_of,
+    replayable_events_of,
+)
 from scenarios.runner.crashed import Down, WithCrashed, seeing_through, unwrapped
 from scenarios.runner.endless_file import endless_counterexample
 from scenarios.runner.errors import ActionError, NeedsRun, NotReached, Unresolved
@@ -301,7 +307,9 @@ def explore(run: AnyRun, statement: tree.Explore) -> None:
         report = plan.search(None, progress)
     name = statement.name or "explore"
     run.has_checked_temporal |= bool(plan.temporal)
-    note_search(run, statement, name, plan, report, complete=report.complete)
+    # A saved test of determinism limits the depth to its last step, so it is done when it reaches that limit.
+    is_done = run.instance.header.signature in ONLY_IN_SEARCHES and report.limits_hit == ("max_depth",)
+    note_search(run, statement, name, plan, report, complete=report.complete or is_done)
     for violated in report.violations:
         fail_with(run, statement, plan, violated)
     if plan.free_timers and run.setup.own_properties:
@@ -466,7 +474,7 @@ def _discovery(run: AnyRun, plan: Plan, violated: Violated) -> ExploredRun:
 
 def _written(run: AnyRun, plan: Plan, folder: str, violated: Violated, statement: tree.Statement) -> str:
     """Write the minimised run as a scenario file. Return its path, or the reason why there is none."""
-    headers = {"from": f"{run.instance.id}:{statement.span.line}"}
+    headers = {"from": f"{run.instance.id}:{statement.span.line}", "ignore": ", ".join(run.instance.ignored)}
     name = file_names([violated.signature()])[0] if run.keep_going else violated.property
     path = Path(folder) / f"{report_name(run.instance.id)}_{name}.scenario"
     project = project_of(Path(run.instance.path))
@@ -509,8 +517,7 @@ def _endless_example(
     always = "always " if isinstance(ending, tree.Eventually) and ending.lasting else ""
     has_stopped = loop == len(events) and not plan.free_timers  # and no timer may fire any more
     checks = ["settle", f"expect {condition}"] if has_stopped else [f"eventually {always}{condition}"]
-    assert violated.trace.violation is not None, "a counterexample has one"
-    return endless_counterexample(run.setup, events, loop, violated.trace.violation, checks, **where)
+    return endless_counterexample(run.setup, events, loop, violated, checks, **where)
 
 
 def search_from(

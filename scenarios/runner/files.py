@@ -12,10 +12,13 @@ from warnings import warn
 from attrs import evolve
 
 from checker.model.debugging import DEBUGGING, without_breakpoints
+from checker.model.logged_errors import LOGGED_ERRORS
+from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.write_faults import LATE_WRITE
 from checker.programs import programs_of
 from checker.traces.files import write_file
 from checker.traces.recorder import print_output_of, stop_before_blamed_step
+from checker.traces.signature import OTHER_BUG
 from checker.traces.trace import Trace
 from scenarios.language.diagnostics import render_all
 from scenarios.language.editing import renumber
@@ -163,6 +166,10 @@ def execute_guarded(
     to_line: int | None = None,
 ) -> tuple[InstanceResult, AnyRun | None]:
     """Do `execute_instance`. If a saved counterexample no longer fails, search the runs near it too."""
+    if NO_HANDLER_ERROR in instance.header.ignored and not LOGGED_ERRORS.are_ignored:
+        with LOGGED_ERRORS.ignored_if(True):  # A report repeats steps, so its parts must be made in here too.
+            result, run = execute_guarded(instance, sources, handlers, overrides, to_line=to_line)
+            return result.detached(keeps_trace=True), run
     result, run = execute_instance(instance, sources, handlers, overrides, to_line=to_line)
     if run is None or to_line is not None or result.verdict is Verdict.SKIP:
         return result, run
@@ -236,7 +243,7 @@ def check_scenario(text: str, *, beside: str | Path) -> None:
         if result.verdict not in (Verdict.PASS, Verdict.KNOWN_BUG):
             raise AssertionError(result.report() or f"{result.verdict}: {result.reason}")
         for warning in result.warnings:
-            if warning.message.startswith(LATE_WRITE):
+            if warning.message.startswith((LATE_WRITE, OTHER_BUG)):
                 warn(warning.message, stacklevel=2)
 
 

@@ -18,6 +18,7 @@ from checker.simulation import RECOVERS
 from checker.simulation.nearby import NearbyResult, NearbySearch
 from checker.traces.matching import EVENT, SavedStep
 from checker.traces.replay import Properties
+from checker.traces.signature import OTHER_BUG
 from scenarios.language import tree
 from scenarios.language.loaded import Instance
 from scenarios.runner.dialect import Overrides
@@ -63,8 +64,7 @@ def search_nearby(result: InstanceResult, run: AnyRun, overrides: Overrides) -> 
     """Return the result of a saved counterexample whose *run* `needs_search`."""
     lines = saved_lines(run.instance)
     if others := other_bugs(run):
-        text = f"the saved steps show another bug than this file's: {result.signature_of(others[0])}"
-        warning = run.reporter.warning(text, others[0].diagnostic.span)
+        warning = run.reporter.warning(f"{OTHER_BUG}: {result.signature_of(others[0])}", others[0].diagnostic.span)
         result = evolve(result, verdict=Verdict.PASS, failures=(), warnings=(*result.warnings, warning))
         run.failures = []
     result = _judge_nearby(result, run, lines, overrides)
@@ -153,7 +153,7 @@ class _ScenarioSearch:
             (self.execute if statement is block else HANDLERS[tree.Case])(second, statement)
 
         again, second = execute_instance(searching, run.reporter.sources, {**HANDLERS, tree.Case: case}, overrides)
-        return again, again.failures if second is None else second.failures
+        return again, again.failures if second is None else () if other_bugs(second) else second.failures
 
     def execute(self, run: AnyRun, statement: tree.Statement) -> None:
         """Search, and let the cluster take the run that is found. Raise StopRun if there is none."""

@@ -14,11 +14,12 @@ from typing import Any, Final
 
 from attrs import evolve
 
-from checker.model.step_runner import NO_HANDLER_ERROR
+from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT
 from checker.simulation import RECOVERS
 from checker.traces.matching import DELIVER, DISCONNECT, DROP, DUPLICATE, EVENT, SavedStep
 from checker.traces.signature import is_other_bug
 from scenarios.language import tree
+from scenarios.language.header import property_name
 from scenarios.language.loaded import Instance
 from scenarios.language.terms import InvariantHolds, Pattern, Selector
 from scenarios.runner.dialect import Handlers
@@ -71,6 +72,14 @@ def _is_about_liveness(instance: Instance) -> bool:
         case [*_, tree.Eventually()] | [*_, tree.Settle(), tree.Expect()]:
             return True
     return False
+
+
+def ignored_by_header(instance: Instance) -> Sequence[str]:
+    """Return the properties in `ignore:`. A saved search for liveness or determinism ignores every invariant too."""
+    header = instance.header
+    if header.signature in (DETERMINISTIC_STEP, UNCHANGED_INPUT, *map(property_name, header.temporal)):
+        return sorted(instance.vocabulary.ignorable - {NO_HANDLER_ERROR, header.signature})
+    return header.ignored
 
 
 def needs_search(run: AnyRun) -> bool:

@@ -8,13 +8,14 @@ from contextlib import closing, nullcontext, suppress
 from random import Random
 from typing import Final, cast
 
-from attrs import evolve, frozen
+from attrs import evolve, field, frozen
 
 from checker.errors import UsageError
 from checker.model.live import StaleState
 from checker.model.properties import Property
 from checker.model.state_space import GlobalState, StateSpace
 from checker.model.system import Bounds, System
+from checker.model.tracebacks import condition_of, with_condition
 from checker.raft.simulation.hints import RaftHints
 from checker.runs.checks import CoverageCounts
 from checker.runs.run import Found, MoveCounts, Run, RunEnds
@@ -30,6 +31,7 @@ from checker.simulation.shrink import FailedRun, Finding, confirming
 from checker.simulation.variants import Mode, SimulationConfig, Variant, Variation, every_property
 from checker.traces.matching import SavedStep, StepMatcher
 from checker.traces.replay import Properties
+from checker.traces.signature import OTHER_BUG, is_other_bug
 from checker.traces.trace import Trace
 
 RECOVERY_CHECK: Final = "recovery check"  # in `Trace.about`
@@ -46,6 +48,8 @@ class RecoveryCheck:
     reads_at_followers: followers must answer reads. Otherwise they must only after one has.
     is_strict: a warning counts as a failure.
     skipped: the conditions of failures that are reported already. No line has these.
+    signature: that of a saved counterexample. A failure with another one does not count.
+    other_bugs: a warning for each such failure, by its condition. All copies of a check share this dictionary.
     """
 
     gone: str | None = None
@@ -55,6 +59,8 @@ class RecoveryCheck:
     is_strict: bool = False
     seed: int = 0
     skipped: tuple[str, ...] = ()
+    signature: str = ""
+    other_bugs: dict[str, str] = field(factory=dict)
 
     @classmethod
     def of(cls, trace: Trace) -> RecoveryCheck:
@@ -69,6 +75,7 @@ class RecoveryCheck:
             reads_at_followers="reading anywhere" in words,
             is_strict="strictly" in words,
             seed=int(seed[1]) if seed else 0,
+            signature=trace.about.get("signature", ""),
         )
 
     def __str__(self) -> str:
@@ -83,7 +90,11 @@ class RecoveryCheck:
 
     def attempts(self) -> Iterator[RecoveryCheck]:
         """Yield this check with its own seed, and with the next ones."""
-        return (evolve(self, seed=self.seed + offset) for offset in range(SEEDS))
+        for offset in range(SEEDS):
+            # Another bug can end the check before the saved demand. The same seed is then tried without its demand.
+            known = -1
+            while known < (known := len(self.other_bugs)):
+                yield evolve(self, seed=self.seed + offset)
 
     def failure_after(self, run: Run) -> FailedRun | None:
         """Continue *run*, and return how it is stuck, or None if it recovers. Raise Inconclusive or Found."""
@@ -92,13 +103,18 @@ class RecoveryCheck:
             guide.followers_answer_reads = True
         gone = None if self.gone is None else run.rules.indexes.get(self.gone)
         ending = guide.without_demands(
-            FaultEnding(self.loses_messages, gone, self.seed, keeps_faults=self.keeps_faults), self.skipped
+            FaultEnding(self.loses_messages, gone, self.seed, keeps_faults=self.keeps_faults),
+            (*self.skipped, *self.other_bugs),
         )
         try:
             stuck = guide.recovery_problem(run, ending)
         except RunEnds:
             raise Inconclusive from None
         if stuck is None:
+            return None
+        condition = condition_of(stuck.reason) or f"waits for {stuck.demand}"  # as a signature has it
+        if is_other_bug(with_condition(stuck.reason, condition), self.signature):
+            self.other_bugs[condition] = f"{OTHER_BUG}: {RECOVERS} [{condition}]"
             return None
         return FailedRun(run, stuck.reason, length, evolve(stuck, is_excused=stuck.is_excused and not self.is_strict))
 

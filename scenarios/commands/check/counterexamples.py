@@ -40,10 +40,10 @@ from scenarios.runner.user_code import load_name
 from scenarios.runner.verbs import HANDLERS
 
 
-def scenario_of_system(failure: Counterexample, header: Header, place: Path, generated: str) -> str:
+def scenario_of_system(failure: Counterexample, header: Header, place: Path, origin: Mapping[str, str]) -> str:
     """Return the scenario for the file *place*. *header* names the system and its properties as the command line does.
 
-    Raise ValueError if no scenario can show the run.
+    *origin* has the header lines about the command. Raise ValueError if no scenario can show the run.
     """
     drawn = len(failure.space.system.actors) if isinstance(failure.space.system, RaftAdapter) else None
     if failure.original is not None:
@@ -52,16 +52,14 @@ def scenario_of_system(failure: Counterexample, header: Header, place: Path, gen
         header = evolve(header, settings=tuple(texts.items()))
     setup = own_dialect(evolve(header, is_system_replaced=True, server_count=drawn or header.server_count), "")
     setup.references = _needed(setup, failure.property)
-    where: dict[str, Any] = {"handlers": HANDLERS, "headers": {"generated": generated}, "place": place}
     name = _name_in_header(setup, failure.property)
-    if (failure.trace.loop is not None and name != RECOVERS) or name in (one.name for one in setup.temporal_properties):
-        return str(searching_counterexample(setup, failure, name, **where))
-    try:
-        return scenario_of_run(setup, failure, name, place, generated)
-    except ValueError:
-        if name not in ONLY_IN_SEARCHES:
-            raise
-        return str(searching_counterexample(setup, failure, name, **where))  # the run itself does not repeat
+    if (failure.trace.loop is None or name == RECOVERS) and name not in (one.name for one in setup.temporal_properties):
+        try:
+            return scenario_of_run(setup, failure, name, place, origin)
+        except ValueError:
+            if name not in ONLY_IN_SEARCHES:  # A nondeterministic run may not repeat, so its file searches instead.
+                raise
+    return str(searching_counterexample(setup, failure, name, handlers=HANDLERS, headers=origin, place=place))
 
 
 def scenario_of_run(
@@ -69,18 +67,18 @@ def scenario_of_run(
     failure: Counterexample,
     name: str,
     place: Path,
-    generated: str,
+    origin: Mapping[str, str],
     *,
     given: Iterable[ReplayableEvent] = (),
     properties: Iterable[Property] | None = None,
     watch: SavedCondition | None = None,
 ) -> str:
     """Return the scenario of the events *given* and then those of *failure*, which violate the property *name*."""
-    where: dict[str, Any] = {"handlers": HANDLERS, "headers": {"generated": generated}, "place": place}
+    where: dict[str, Any] = {"handlers": HANDLERS, "headers": origin, "place": place}
     if name == CONTRACT:
         raise ValueError("`checker.check_application` repeats a breach of the contract, given these commands")
     if SCRIPT in failure.trace.about:
-        return _scenario_of_script(setup, failure, name, place, generated)
+        return _scenario_of_script(setup, failure, name, place, origin)
     if name == RECOVERS:
         return str(recovery_scenario(setup, failure, given=given, **where))
     events = replayable_events_of(setup, failure.schedule, given=given)
@@ -101,17 +99,19 @@ def scenario_of_run(
     )
 
 
-def _scenario_of_script(setup: Dialect, failure: Counterexample, name: str, place: Path, generated: str) -> str:
+def _scenario_of_script(
+    setup: Dialect, failure: Counterexample, name: str, place: Path, origin: Mapping[str, str]
+) -> str:
     """Return the scenario of a run whose steps all follow from a script. Its first line is a header.
 
     The file has no tag `counterexample`: its lines apply to changed code too, and need no search of nearby runs.
     """
     seed, *lines = failure.trace.about[SCRIPT].split("; ")
     title = f"counterexample - {name} - {in_a_line(failure.reason)}"
-    headers = {"scenario": title, "format": "3", "generated": generated, **headers_of(setup, place)}
+    headers = {"scenario": title, "format": "3", **origin, **headers_of(setup, place)}
     if not lines or not lines[-1].startswith(RECOVERS):
         lines.append(f"expect {name}")
-    return "\n".join([*(f"{key}: {text}" for key, text in headers.items()), seed, "", *lines, ""])
+    return "\n".join([*(f"{key}: {text}" for key, text in headers.items() if text), seed, "", *lines, ""])
 
 
 def _obeys_rules(failure: Counterexample) -> bool:
@@ -148,7 +148,7 @@ def scenario_of_raft(
     network: str,
     properties: Iterable[Property] | None,
     place: Path,
-    generated: str,
+    origin: Mapping[str, str],
 ) -> str:
     """Return the scenario for the file *place*. *headers* build *system*, whose client sends *commands* in turn.
 
@@ -160,7 +160,6 @@ def scenario_of_raft(
     spares = tuple(str(actor) for actor in failure.space.system.actors if actor not in parts.servers)
     parts = evolve(parts, joining=spares, are_spares_running=True)
     setup = BuiltInRaft(evolve(parts, commands=tuple(commands), delivers_twice=network == "ever-sent"))
-    where: dict[str, Any] = {"handlers": HANDLERS, "headers": {"generated": generated}, "place": place}
     if properties is None:
-        return str(recovery_file(setup, failure, **where))
-    return scenario_of_run(setup, failure, failure.property, place, generated, properties=properties)
+        return str(recovery_file(setup, failure, handlers=HANDLERS, headers=origin, place=place))
+    return scenario_of_run(setup, failure, failure.property, place, origin, properties=properties)

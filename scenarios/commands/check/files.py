@@ -16,6 +16,7 @@ from attrs import evolve, frozen
 from checker.errors import CheckerError, UsageError
 from checker.model.abilities import hook
 from checker.model.debugging import DEBUGGING
+from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.temporal import TemporalProperty
 from checker.search.report import Counterexample
 from checker.simulation import RECOVERS
@@ -157,10 +158,17 @@ def _write_failure(
     )
     if (options.html_file or options.trace_file) and (options.reference or options.app):
         trace = _with_output(trace, failure)
+    origin = {"generated": command, "ignore": ", ".join(options.ignore)}
     is_test = options.scenario_file is not None and options.scenario_file.suffix == ".py"
     texts: dict[str, tuple[Path | None, Callable[[Path], str]]] = {
-        "test": (options.scenario_file if is_test else None, lambda path: _test(options, subject, failure, path)),
-        "scenario": (None if is_test else options.scenario_file, lambda path: subject.write(failure, path, command)),
+        "test": (
+            options.scenario_file if is_test else None,
+            lambda path: _test(options, subject, failure, path, origin),
+        ),
+        "scenario": (
+            None if is_test else options.scenario_file,
+            lambda path: subject.write(failure, path, origin),
+        ),
         "html": (options.html_file, lambda _path: render_html(trace)),
         "trace": (options.trace_file, lambda _path: to_json(trace)),
     }
@@ -197,11 +205,14 @@ def _with_output(trace: Trace, failure: Counterexample) -> Trace:
     return trace
 
 
-def _test(options: CheckOptions, subject: Subject, failure: Counterexample, path: Path) -> str:
+def _test(
+    options: CheckOptions, subject: Subject, failure: Counterexample, path: Path, origin: Mapping[str, str]
+) -> str:
     """Return the counterexample as a file for pytest."""
     assert options.reference is not None, "the built-in Raft has scenarios"
-    if failure.property == RECOVERS:  # only a scenario has the recovery check
-        return render_scenario_test(subject.write(failure, path, options.command_line()), RECOVERS)
+    # Only a scenario has the recovery check, or ignores logged exceptions.
+    if failure.property == RECOVERS or NO_HANDLER_ERROR in options.ignore:
+        return render_scenario_test(subject.write(failure, path, origin), failure.property)
     system = importable_name(options.reference, "" if options.servers is None else f"servers={options.servers}")
     is_resized = system.arguments is None and hook(subject.system, "with_servers")  # else a function has the size
     system = evolve(system, calls=TraceVariant(options.servers if is_resized else None, subject.pinned).calls)
@@ -209,4 +220,4 @@ def _test(options: CheckOptions, subject: Subject, failure: Counterexample, path
     violated = None if reference is None else importable_name(reference)
     if violated and reference in options.eventually and not isinstance(load_name(reference, ""), TemporalProperty):
         violated = evolve(violated, wrapper="Eventually")
-    return failure.as_test(path, system, violated, found_by=options.command_line())
+    return failure.as_test(path, system, violated, found_by=origin["generated"])

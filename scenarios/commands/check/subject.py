@@ -40,15 +40,16 @@ STEADY: Final = {"noop": "off", "announce_commit": "off"}  # for `--eventually`;
 class Subject:
     """The system and the properties of a search.
 
-    `write(failure, file, command)` returns a scenario, or raises ValueError. `start` has the arguments of `check` for a
-    search that begins at the end of a scenario. `references` has the reference of each property that a flag has named.
+    `write(failure, file, origin)` returns a scenario with the header lines *origin*, or raises ValueError. `start` has
+    the arguments of `check` for a search that begins at the end of a scenario. `references` has the reference of each
+    property that a flag has named.
     """
 
     system: System
     name: str  # in the verdict
     properties: Sequence[Property | TemporalProperty]
     network: str
-    write: Callable[[Counterexample, Path, str], str]
+    write: Callable[[Counterexample, Path, Mapping[str, str]], str]
     start: Mapping[str, Any] = field(factory=dict)
     references: Mapping[str, str] = field(factory=dict)
     missed: Sequence[Missed] = ()  # the events that a scenario holds back
@@ -117,10 +118,10 @@ def _own(options: CheckOptions) -> Subject:
         raise UsageError(f"--setting {name}: runs would still sample it; `with_settings` must leave it only one value")
     own: list[Property | TemporalProperty] = [*setup.own_properties, *setup.temporal_properties]
 
-    def write(failure: Counterexample, place: Path, command: str) -> str:
+    def write(failure: Counterexample, place: Path, origin: Mapping[str, str]) -> str:
         from scenarios.commands.check.counterexamples import scenario_of_system  # slow to import: the whole runner
 
-        return scenario_of_system(failure, header, place, command)
+        return scenario_of_system(failure, header, place, origin)
 
     return Subject(
         system=setup.system,
@@ -169,11 +170,11 @@ def _after_scenario(options: CheckOptions, path: Path) -> Iterator[Subject]:
             raise UsageError(f"{path}: {error}") from error
         given, properties = session.cluster.recorder.replayable_events, _without_ignored(options, start["properties"])
 
-        def write(failure: Counterexample, place: Path, command: str) -> str:
+        def write(failure: Counterexample, place: Path, origin: Mapping[str, str]) -> str:
             watch = plan.watches.get(failure.property)
             checked = None if watch is None else _stepwise(plan.properties)
             return scenario_of_run(
-                session.setup, failure, failure.property, place, command, given=given, properties=checked, watch=watch
+                session.setup, failure, failure.property, place, origin, given=given, properties=checked, watch=watch
             )
 
         yield Subject(
@@ -265,7 +266,7 @@ def _write_built_in(
     properties: Sequence[Property],
     failure: Counterexample,
     place: Path,
-    command: str,
+    origin: Mapping[str, str],
 ) -> str:
     from checker.raft.simulation.cluster import reference_of
     from scenarios.commands.check.counterexamples import scenario_of_raft
@@ -283,5 +284,5 @@ def _write_built_in(
         network=options.network or "unordered",
         properties=None if options.eventually else _stepwise(properties),
         place=place,
-        generated=command,
+        origin=origin,
     )

@@ -28,7 +28,6 @@ def recovery_file(
     Servers that take no step in the loop are gone. The file crashes them before.
     """
     trace = found.trace
-    assert trace.violation is not None, "a counterexample has one"
     events = replayable_events_of(setup, found.schedule)
     loop = len(replayable_events_of(setup, found.schedule[: trace.loop]))
     acting = {step.actor for step in trace.steps[trace.loop :]}
@@ -38,8 +37,8 @@ def recovery_file(
         setup,
         [*events[:loop], *gone, *events[loop:]],
         loop + len(gone),
-        trace.violation,
-        [f"eventually always {_recovered(trace.violation.property, left, majority(setup.parts.servers))}"],
+        found,
+        [f"eventually always {_recovered(found.property, left, majority(setup.parts.servers))}"],
         handlers=handlers,
         headers=headers,
         place=place,
