@@ -44,7 +44,7 @@ OPT_INS: Final[Mapping[str, OptIn]] = {
     "disk_faults": OptIn("0.6", _ALL, "a write can fail"),
     "slow_apply": OptIn("0.6", (RAFT,), "the state machine can lag behind the commit index"),
     "clock": OptIn("0.6", _ALL, "time passes in every role, and recovery is timed"),
-    # In a service, the conditions must then hold before any call and stay true, and every operation is probed.
+    # In a service, the conditions must then hold before any call and stay true, and every operation must answer.
     "strict_recovery": OptIn(
         "0.6", (RAFT, SERVICE), "idle members catch up, transfers succeed, and every voter can campaign"
     ),

@@ -5,7 +5,7 @@ from itertools import permutations
 import pytest
 
 from checker import ObjectSystem, Unbounded, check
-from checker.workloads import GrowingSet, Linearizable, Service, Workload
+from checker.workloads import Bank, GrowingSet, Linearizable, Service, Workload
 
 pytestmark = pytest.mark.extended
 
@@ -137,6 +137,28 @@ class RefusesAll(BoundedQueue):
 @pytest.mark.parametrize(("kind", "waits"), [(NeverDequeues, True), (RefusesAll, False)])
 def test_a_stuck_queue_fails_in_any_order_of_its_operations(kind, waits, operations):
     assert verdict(lambda _: kind(waits=waits), Linearizable(ListModel, operations), edition="0.6") == "fail"
+
+
+@pytest.mark.parametrize(("edition", "expected"), [("0.6", "fail"), (None, "unknown")])
+def test_only_an_edition_demands_an_answer_to_the_later_operations(edition, expected):
+    workload = Linearizable(ListModel, ["enqueue {new}", "dequeue"])
+
+    assert verdict(lambda _: NeverDequeues(waits=True), workload, edition=edition) == expected
+
+
+class Account(Blocking):
+    balance = 0
+
+    def can_run(self, request):
+        return request.name != "debit" or request.args[0] <= self.balance
+
+    def run(self, request):
+        self.balance += {"credit": 1, "debit": -1, "query": 0}[request.name] * sum(request.args)
+        return self.balance
+
+
+def test_a_debit_may_wait_for_a_credit():
+    assert verdict(lambda _: Account(waits=True), Bank(), edition="0.6") == "pass"
 
 
 class SetServer:

@@ -68,8 +68,7 @@ class Store:
 @pytest.mark.parametrize("broken", ["get", "put", "cas", "delete"])
 def test_each_operation_must_succeed(broken, way):
     workload = KeyValue(["get", "put", "cas", "delete"])
-    options = {"events": ["damage"], "recovery_rounds": 8, "edition": "0.6"}
-    service = service_of(lambda _, node: Store(node, broken, way), workload, **options)
+    service = service_of(lambda _, node: Store(node, broken, way), workload, events=["damage"], recovery_rounds=8)
 
     assert [recover(service)[0], recover(service, "damage")[0]] == [None, broken]
 
