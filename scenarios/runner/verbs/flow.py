@@ -93,7 +93,8 @@ def elapse(run: AnyRun, statement: tree.ElapseFor) -> None:
         raise ActionError("this system has no clock; give it an event `tick`, or name the `timers` of a Service")
     timers = ClusterTimers(cluster, guide.deadline_kinds, guide.prompt_kinds(cluster.run))
 
-    earlier_ticks, passed_ms = divmod(cluster.elapsed_ms, PERIOD_MS)
+    period_ms = guide.tick_period_ms or PERIOD_MS
+    earlier_ticks, passed_ms = divmod(cluster.elapsed_ms, period_ms)
 
     def tick(number: int) -> Iterator[bool]:
         due = [kind for kind, gap in ticks.items() if (earlier_ticks + number) % gap < 1]
@@ -102,8 +103,8 @@ def elapse(run: AnyRun, statement: tree.ElapseFor) -> None:
     timers.vary_random_numbers()
     clock = VirtualClock(timers.settle, timers=timers, tick=tick)
     if ticks:
-        clock.tick_after(PERIOD_MS, repeats=True, passed_ms=passed_ms)
-    duration_ms = run.resolver().number(amount.value) * (PERIOD_MS if amount.unit == "ticks" else 1)
+        clock.tick_after(period_ms, repeats=True, passed_ms=passed_ms)
+    duration_ms = run.resolver().number(amount.value) * (period_ms if amount.unit == "ticks" else 1)
     cluster.elapsed_ms += duration_ms
     if clock.advance(duration_ms, lambda: clock.ticks + timers.fired.total() > scheduler.MOST_STEPS):
         raise ActionError(f"more than {scheduler.MOST_STEPS:,} timers have fired; let less time elapse")

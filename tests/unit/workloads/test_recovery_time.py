@@ -12,6 +12,7 @@ from checker.simulation import portfolio
 from checker.simulation.recovery import FaultEnding
 from checker.workloads import Service, UniqueIds
 from checker.workloads.recovery import ServiceRecovery
+from scenarios.runner.files import run_file
 
 pytestmark = pytest.mark.extended
 
@@ -103,6 +104,19 @@ def test_a_timer_that_each_tick_restarts_fires_only_if_it_is_shorter_than_the_pe
 
     assert recovers(service) == fires
     assert ("tick_period_s" in (service.not_explored() or "")) == (period_s is None)
+
+
+def counted():
+    return service_of(CountedLease, False, tick_period_s=2)
+
+
+def test_a_scenario_keeps_the_period(tmp_path):
+    lines = "elapse for 7s\nexpect a.age == 3\nelapse for 2 ticks\nexpect a.age == 5\n"
+    (file := tmp_path / "period.scenario").write_text(
+        f"scenario: period\nformat: 3\nsystem: {__name__}:counted\n\n{lines}"
+    )
+
+    assert run_file(file).ok
 
 
 @pytest.mark.parametrize("period_s", [0, -1, True, "1s", float("nan"), 1e9])
