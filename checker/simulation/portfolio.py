@@ -20,7 +20,9 @@ REUSE_RATE: Final = 0.8
 RECENT_VARIANTS: Final = 8
 FIRST_VARIANTS: Final = 64  # none of them is reused, so that a short search sees many
 RANDOM, TIMED, QUORUMS = "random events", "timed", "contested quorums"
-SHARES: Final = {RANDOM: 2, QUORUMS: 2, TIMED: 1}  # of the events
+# These are shares of the events. Timed runs are slow, and seldom the first to find a bug of the corpus. They stay
+# because no other strategy keeps one fault up while all clocks agree.
+SHARES: Final = {RANDOM: 2, QUORUMS: 2, TIMED: 0.5}
 USUAL_EVENTS: Final = 100
 """A run is charged so much until it ends. Otherwise all runs that begin together would have the same strategy."""
 FIRST_RANDOM_RUNS: Final = 10  # they have the most kinds of faults, which a very short search needs first

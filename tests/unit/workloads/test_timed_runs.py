@@ -91,7 +91,7 @@ def test_a_finding_replays_its_times_and_numbers(
 
 @pytest.mark.parametrize("system", [sound_lease, leases(True)], ids=["correct", "no edition"])
 def test_no_clock_is_skewed_and_none_moves_without_the_edition(system):
-    report = check(system, properties=[one_holder], strategy=Unbounded(runs=150))
+    report = check(system, properties=[one_holder], strategy=Unbounded(runs=250))
 
     assert report.verdict == "pass" and report.sampling.strategies[TIMED]["runs"] > 20
 
