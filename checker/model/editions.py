@@ -1,6 +1,6 @@
 """Editions: one name for all opt-in checks and faults of a release.
 
-A system takes `edition="0.6"`, and turns on each opt-in of that edition that it can support. The edition is an argument
+A system takes `edition="0.7"`, and turns on each opt-in of that edition that it can support. The edition is an argument
 of the system, so each process and each saved counterexample that loads the system has the same one.
 
 To add a demand, add a row to `OPT_INS` with the next release. A released edition never changes. A Raft then has the
@@ -17,7 +17,7 @@ from checker.errors import UsageError, did_you_mean
 from checker.model.abilities import hook
 from checker.model.properties import as_tuple
 
-EDITIONS: Final = ("0.6",)  # the oldest first
+EDITIONS: Final = ("0.6", "0.7")  # the oldest first
 LATEST: Final = EDITIONS[-1]
 ADD_EDITION: Final = f'edition="{LATEST}"'
 RAFT, SERVICE, NODES = "RaftAdapter", "Service", "ObjectSystem or PipeSystem"
