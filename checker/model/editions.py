@@ -55,6 +55,7 @@ OPT_INS: Final[Mapping[str, OptIn]] = {
     "failed_sync_loses_data": OptIn("0.6", _ALL, "no later sync stores the data of a failed one", is_feature=False),
     "faults_in_restarts": OptIn("0.6", _ALL, "disk faults also reach the writes of a restart", is_feature=False),
     "cas-none": OptIn("0.6", (SERVICE,), "a `cas` from None creates its key"),
+    "file_faults": OptIn("0.7", _ALL, "disk faults also reach the real files of a Go node", is_feature=False),
 }
 
 

@@ -3,6 +3,7 @@
 A system shows writes in one of two ways:
 
 * A write is pending until the event `finish_write` completes it, or `fail write` fails it. The SDKs do this.
+  A program that announces `losses` also takes `unsynced loss N`, which selects what its next crash loses.
 * Writes happen within steps, as in an `ObjectSystem`. The events `crash after write N`, `power_failure after write N`
   and `fail write N` then arm a fault, which fires at the node's Nth write from now. `repair disk` and a restart disarm
   it. With `faults_in_restarts`, it can still fire within that restart, and a second fault can be armed for the restart
@@ -63,6 +64,11 @@ def arming_kind(fault: str, write: int) -> EventKind:
     if fault != FAIL:
         return EventKind(f"{fault} after write {write}", "tears", is_expected=False)
     return EventKind(FAIL_WRITE if write == 1 else f"{FAIL_WRITE} {write}", "failed_writes", is_expected=False)
+
+
+def loss_kind(number: int) -> EventKind:
+    """Return the event that selects the one-based *number* of the ways in which a crash can lose unsynced data."""
+    return EventKind(f"unsynced loss {number}", "tears", is_expected=False)
 
 
 def armed_by(kind: str) -> tuple[str, int] | None:

@@ -30,7 +30,10 @@ _EXAMPLE: Final = '{"version": 2, "nodes": ["a", "b"], "events": [{"name": "time
 _RESERVED_EVENTS: Final = (START, "message", "disconnected", "client")
 _EVENT_FIELDS: Final = frozenset({"name", "budget", "numbered", "is_expected", "if", "effect"})
 _ANNOUNCED: Final = frozenset({"version", "nodes", "events", "commands", "partial"})
-_ANNOUNCEMENT_FIELDS: Final = {1: _ANNOUNCED | {"replay"}, 2: _ANNOUNCED | {"settings", "seeds", "races", "waits"}}
+_ANNOUNCEMENT_FIELDS: Final = {
+    1: _ANNOUNCED | {"replay"},
+    2: _ANNOUNCED | {"settings", "seeds", "races", "waits", "losses"},
+}
 _ANSWERED: Final = frozenset({"state", "sends", "marks", "outputs", "disconnects", "impossible", "error", "stack"})
 _ANSWER_FIELDS: Final = {1: _ANSWERED, 2: _ANSWERED | {"changes", "details"}}
 _SEND_FIELDS: Final = {1: frozenset({"to", "message"}), 2: frozenset({"to", "message", "text"})}
@@ -178,6 +181,7 @@ class Announcement:
     crash_effects: Mapping[str, str]
     unexplored_races: str
     tells_waits: bool
+    chooses_losses: bool
 
     def rules_out(self, event: Event, state: Any) -> bool:
         """Check whether *event* is impossible in *state*. Raise FormatError if the field that tells it is missing."""
@@ -227,9 +231,9 @@ def _announcement(fields: dict[str, Any]) -> Announcement:
         for key, expected in (("if", "the name of a field"), ("effect", "a string"))
     )
     commands, races = _flag(fields, "commands"), _field(fields, "races", str, "a string")
-    waits = _flag(fields, "waits")
+    flags = _flag(fields, "waits"), _flag(fields, "losses")
     return Announcement(
-        version, nodes, kinds, _settings(fields), commands, replays, is_partial, conditions, effects, races, waits
+        version, nodes, kinds, _settings(fields), commands, replays, is_partial, conditions, effects, races, *flags
     )
 
 

@@ -161,7 +161,7 @@ class PipeSystem:
         if self.actors != announced.nodes and announced.version == 1:
             raise UsageError("a program of version 1 has the nodes that it announces; leave nodes= out")
         self.takes_commands, self.is_partial = announced.takes_commands, announced.is_partial
-        self.protocol_version = announced.version
+        self.protocol_version, self._chooses_losses = announced.version, announced.chooses_losses
         self._name = f"{os.getpid()}.{next(_NUMBERS)}"
         _SYSTEMS[self._name] = self
         self._original: PipeSystem | None = None  # the system with the default settings, if this is another one
@@ -178,10 +178,11 @@ class PipeSystem:
 
     def _missing_opt_ins(self) -> dict[str, str]:
         events = {kind.name for kind in self._announced.kinds}
+        off = dict.fromkeys(self._edition.opt_out & {"file_faults"}, "")  # a Go node warns if it uses its folder then
         if FAIL_WRITE in events:
-            return {}
+            return off
         if FINISH_WRITE in events:
-            return {"disk_faults": f"an event `{FAIL_WRITE}`"}
+            return {"disk_faults": f"an event `{FAIL_WRITE}`", **off}
         return {"disk_faults": "a simulated disk"} if self._edition.name else {}
 
     def _configure(self, chosen: dict[str, Any]) -> None:

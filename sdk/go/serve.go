@@ -83,10 +83,14 @@ func (p Program) announcement() map[string]any {
 		}
 		events = append(events, event)
 	}
-	return map[string]any{
+	announcement := map[string]any{
 		"version": 2, "nodes": p.Nodes, "events": events, "settings": p.Settings, "seeds": p.Seeds,
 		"commands": p.Commands, "partial": p.Partial, "races": shared.Races, "waits": shared.Waits != nil,
 	}
+	if shared.ChoosesLosses { // an older checker refuses this field
+		announcement["losses"] = true
+	}
+	return announcement
 }
 
 type request struct {

@@ -51,7 +51,7 @@ def test_this_file_passes_on_the_oldest_go(monkeypatch):
     monkeypatch.setenv("GOMODCACHE", OLDEST_GO)  # as in test_gotest.py, so that Go's library is built only once
     assert run(ROOT, "go", "env", "GOVERSION").startswith("go1.25")
 
-    run(ROOT, BIN / "pytest", "-q", __file__, "-k", "not oldest_go")
+    run(ROOT, BIN / "pytest", "-q", __file__, "tests/rafts/test_go_files.py", "-k", "not oldest_go")
 
 
 # --- random numbers ---------------------------------------------------------------------------------------------------

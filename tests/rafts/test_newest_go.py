@@ -28,7 +28,7 @@ def test_goroutines_the_library_and_a_service_pass_their_tests():
         f"{service}test_a_replica_may_skip_the_entries_of_its_checkpoint",
         f"{service}test_a_wrong_checkpoint_fails",
     ]
-    tests += ["tests/rafts/test_go.py", "tests/rafts/test_go_library.py"]
+    tests += ["tests/rafts/test_go.py", "tests/rafts/test_go_library.py", "tests/rafts/test_go_files.py"]
 
     printed = run(ROOT, BIN / "pytest", "-q", *tests, "-k", "not oldest_go")
 

@@ -84,7 +84,10 @@ def missing_faults(
     system: System, events: Mapping[str, str], features: frozenset[str], edition: Edition
 ) -> dict[str, str]:
     """Return the opt-ins that are no features, concern a Raft and are off, each with the thing that it needs."""
-    missing, inner = dict.fromkeys(edition.opt_out & {"lasting_faults"}, ""), missing_opt_ins(system)
+    missing, inner = (
+        dict.fromkeys(sorted(edition.opt_out & {"lasting_faults", "file_faults"}), ""),
+        missing_opt_ins(system),
+    )
     if events.get("restart", POWER_FAILURE) != POWER_FAILURE and _can_lose_power(system):
         missing["power_failures"] = "events= without `restart`"
     for name, faults in (("failed_sync_loses_data", ["disk_faults"]), ("faults_in_restarts", _WRITE_FAULTS)):

@@ -18,6 +18,7 @@ from checker.model.write_faults import (
     POWER_FAILURE,
     arming_kind,
     faulty_write,
+    loss_kind,
 )
 from scenarios.runner.cluster.controlled import Cluster
 from scenarios.runner.cluster.trace_recorder import StepCause
@@ -124,13 +125,31 @@ class PendingWriteFault(WriteFault):
         self._completed += kind in cluster.setup.write_kinds
         if kind not in cluster.setup.write_kinds:  # such a system names no file
             self._write = "write" if kind is None else f"write after {kind}"
-        if self.fault == CRASH:
+        if self.fault != FAIL:
             if self._completed == self.point:
+                if self.fault == POWER_FAILURE:
+                    self._choose_loss()
                 self.fire(self._write)
         elif self._completed >= self.point - 1 and _is_possible(cluster, self.server, FAIL_WRITE):
             self.fire(self._write)
             cluster.local(self.server, FAIL_WRITE)
             cluster.flush(self.server)
+
+    def _choose_loss(self) -> None:
+        """Tell the server what its crash loses in this run."""
+        cluster, count = self.cluster, 0
+        while True:
+            cluster.setup.add_kind(kind := loss_kind(count + 1))
+            if not cluster.outcomes(self.server, cluster.local_event(kind.name)):
+                break
+            count += 1
+        # `follow_step` would complete the pending writes after this step, and so move the crash behind them.
+        following, cluster.follow_step = cluster.follow_step, None
+        try:
+            cluster.local(self.server, loss_kind(self.pick_loss(count)).name)
+        finally:
+            cluster.follow_step = following
+        self._loss = ", ".join(cluster.recorder.steps[-1].marks)
 
     def end(self) -> None:
         complete_writes(self.cluster, self.server)

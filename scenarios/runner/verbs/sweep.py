@@ -21,8 +21,8 @@ def sweep(run: AnyRun, statement: tree.Sweep) -> None:
         raise ActionError(f"a sweep is about one server, and this line selects {', '.join(servers)}")
     if statement.fault == POWER_FAILURE and not _can_lose_power_in_a_step(run):
         raise ActionError(
-            "only an ObjectSystem without a `restart` or `power_failure` of its own can lose power at a write; "
-            "write `sweep crash`"
+            "only an ObjectSystem without a `restart` or `power_failure` of its own, or Go nodes of edition 0.7, can "
+            "lose power at a write; write `sweep crash`"
         )
     fault = run.setup.write_fault_class(run.cluster, servers[0], statement.fault, _point(run, statement))
     if run.sweep_points is not None:
@@ -41,6 +41,8 @@ def _can_lose_power_in_a_step(run: AnyRun) -> bool:
     system = run.setup.system
     while (inner := hook(system, "system")) is not None:
         system = inner
+    if hook(system, "_chooses_losses", False):
+        return True
     return run.setup.write_fault_class is ArmedFault and crash_effects_of(system).get(POWER_FAILURE) == LOSES_UNSYNCED
 
 

@@ -14,6 +14,8 @@ import (
 // ErrWriteFailed is the error of a write that the event "fail write" has ended.
 var ErrWriteFailed = fmt.Errorf("simulated disk: %w", syscall.EIO)
 
+const syncedAfterFailure = "a sync succeeded after a failed sync and stored everything, but Linux may have dropped the data"
+
 // file has the synced content, and then the content after each later change. nil stands for no file. No byte is
 // changed in place, so versions may share memory.
 type file struct {
@@ -62,6 +64,7 @@ func (n *Node) failWrite() bool {
 	failed := takeOne(n, &fallible)
 	n.writes = slices.DeleteFunc(n.writes, func(w *pendingWrite) bool { return w == failed })
 	n.failedWriteAt = n.steps
+	n.failedWrites++
 	failed.result <- ErrWriteFailed
 	return true
 }
@@ -72,8 +75,15 @@ func (n *Node) isFailStop(value any) bool {
 	case runtime.Error, *shared.Panic:
 		return false
 	}
-	return n.failedWriteAt > 0 && (n.failedWriteAt == n.steps || strings.Contains(fmt.Sprint(value), ErrWriteFailed.Error()))
+	cause := ErrWriteFailed
+	if hasFileFaults { // a system call fails with the bare number
+		cause = syscall.EIO
+	}
+	return n.failedWriteAt > 0 && (n.failedWriteAt == n.steps || strings.Contains(fmt.Sprint(value), cause.Error()))
 }
+
+// FailedWrites returns the number of writes that the event "fail write" has ended in this life.
+func (n *Node) FailedWrites() int { return n.failedWrites }
 
 func crashEffect() string {
 	const effect = "loses or keeps unsynced writes (setting unsynced_writes)"
@@ -123,8 +133,7 @@ func (n *Node) sync(f *file, canFail bool) error {
 		f.failed = max(f.failed, changes)
 	} else if f.failed > 0 && !shared.FailedSyncLosesData {
 		calls := make([]uintptr, 32)
-		warnOnce(calls[:runtime.Callers(3, calls)], "a sync succeeded after a failed sync and stored everything, "+
-			"but Linux may have dropped the data; raftframe.FailedSyncLosesData tries that")
+		warnOnce(calls[:runtime.Callers(3, calls)], syncedAfterFailure+"; raftframe.FailedSyncLosesData tries that")
 	}
 	return err
 }
@@ -155,7 +164,9 @@ func (f *file) beginSync() (finish func()) {
 // inherit takes what the crash of an earlier life has left.
 func (n *Node) inherit(crashed *Node) {
 	random, mode := rand.New(rand.NewPCG(uint64(n.Seed), uint64(n.life))), crashed.unsyncedWrites
-	if mode == "drawn" && random.IntN(3) == 0 {
+	if crashed.chosenLoss != nil {
+		mode = "chosen"
+	} else if mode == "drawn" && random.IntN(3) == 0 {
 		mode = "kept"
 	}
 	for _, pending := range crashed.writes {
@@ -170,6 +181,8 @@ func (n *Node) inherit(crashed *Node) {
 		versions := crashed.files[name].versions
 		if mode == "drawn" && len(versions) > 1 { // Show may have read further files, which must not draw
 			versions = versions[random.IntN(len(versions)):]
+		} else if mode == "chosen" && !crashed.chosenLoss["loses "+writesTo(name)] {
+			versions = versions[len(versions)-1:]
 		}
 		if mode != "kept" { // otherwise only the process has died, and a later crash can still lose the changes
 			versions = versions[:1]
@@ -179,4 +192,5 @@ func (n *Node) inherit(crashed *Node) {
 			n.files[name].set(slices.Clip(content))
 		}
 	}
+	n.folder.crash(len(crashed.writes) == 0 && crashed.failedWrites == 0, crashed.keeper(mode, random))
 }

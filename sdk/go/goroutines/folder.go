@@ -26,18 +26,23 @@ func chooseRoot() {
 type realFolder struct {
 	path  string // ends with a separator
 	alias shared.Alias
-	open  []interface{ CloseAsInCrash() } // the files that the current life has opened in it
+	open  []interface{ CloseAsInCrash() } // the files that have been opened in it
+	tree  *fileTree                       // nil without file faults
 
-	isBeingMade bool // the folders above it may be missing too, and get no warning
-	hasWarned   bool
+	isOwnWork bool // this package uses the file system, which gets no warning and no fault
+	isOver    bool // the run
+	hasWarned bool
+
+	hasStartedProcess bool
 }
 
 // Folder returns a real folder for code that needs package os, such as an embedded database. It is empty at the start
 // of a run, survives restarts, and is removed when the run is over. No other node or run has it, so its path differs
 // between runs: states, messages and errors show it as /node/NAME/data.
 //
-// A crash closes the files that are open in it, and so releases their locks. But it loses no write, synced or not, and
-// no write fails or takes time. Reports warn of that. To find a missing sync, use [Node.WriteFile] and [Node.Sync].
+// A crash releases the locks of its files. From edition 0.7 on, a crash can also undo each change that was not synced.
+// With slow_disk=true, each creation, truncation, write, rename, removal and sync waits like a [Node.Write]. Writes,
+// renames and syncs can then fail with EIO. Without that edition, the folder has no faults, and reports warn of that.
 func (n *Node) Folder() string {
 	calls := make([]uintptr, 32)
 	n.folder.warn(calls[:runtime.Callers(2, calls)])
@@ -54,20 +59,28 @@ func (n *Node) subfolder(name string) string {
 		f.alias = shared.NewAlias(f.path, "/node/"+n.Node+"/")
 		shared.Folder = f.alias
 	}
-	f.isBeingMade = true
-	defer func() { f.isBeingMade = false }()
-	if err := os.MkdirAll(f.path+name, 0o700); err != nil {
-		panic(shared.Unmodelled(fmt.Sprintf("the folder of a node: %v; set TMPDIR to a folder that can be written", err)))
+	f.isOwnWork = true
+	defer func() { f.isOwnWork = false }()
+	check(os.MkdirAll(f.path+name, 0o700))
+	if hasFileFaults && !f.isOver {
+		scheduler.WithoutSwitches(func() { f.track(name) })
 	}
 	return f.path + name
 }
 
+// check refuses to go on after an error of the real file system.
+func check(err error) {
+	if err != nil {
+		panic(shared.Unmodelled(fmt.Sprintf("the folder of a node: %v; set TMPDIR to a folder that can be written", err)))
+	}
+}
+
 // warn names the first use of the folder.
 func (f *realFolder) warn(calls []uintptr) {
-	if !f.hasWarned {
+	if !f.hasWarned && !hasFileFaults {
 		f.hasWarned = true
 		warnOnce(calls, "a node uses its real folder, where a crash loses no unsynced write and no write fails; "+
-			"to test that, use Node.WriteFile")
+			"to test that, use edition 0.7 with its file_faults, on Linux")
 	}
 }
 
@@ -81,7 +94,7 @@ func (f *realFolder) has(path string) bool {
 }
 
 func (f *realFolder) onOpen(file any) {
-	if f.has(file.(*os.File).Name()) {
+	if !f.isOwnWork && f.has(file.(*os.File).Name()) {
 		f.open = append(f.open, file.(interface{ CloseAsInCrash() }))
 	}
 }
@@ -93,7 +106,19 @@ func (f *realFolder) closeFiles() {
 	f.open = nil
 }
 
+// crash ends a life. With wasIdle, the life was in the middle of no update.
+func (f *realFolder) crash(wasIdle bool, keep keeper) {
+	if f.tree == nil {
+		f.closeFiles()
+	} else { // closing a file would wake the goroutines of the crashed life that wait for their turn at it
+		f.tree.crash(wasIdle, keep)
+	}
+}
+
 func (f *realFolder) remove() {
+	if f.tree != nil {
+		f.tree.close()
+	}
 	if f.closeFiles(); f.path != "" {
 		_ = os.RemoveAll(f.path) // the root is removed later anyway
 	}
@@ -116,13 +141,28 @@ func (n *Node) onRealUse(kind, path string, calls []uintptr) {
 		refusal := &shared.Panic{Value: shared.Unmodelled("a real socket; use Node.Call"), Stack: shared.Stack(calls)}
 		n.onPanic(refusal)
 		panic(refusal)
-	case n.folder.isBeingMade:
+	case kind == "exit":
+		n.onExit()
+	case n.folder.isOwnWork:
 	case kind == "file" && n.folder.has(path):
 		n.folder.warn(calls)
 	default:
+		n.folder.hasStartedProcess = n.folder.hasStartedProcess || kind == "process"
 		warnOnce(calls, realUses[kind])
 	}
 }
+
+// onExit stops the node in place of the program, if a write has failed.
+func (n *Node) onExit() {
+	if hasFileFaults && (n.failedWrites > 0 || n.folder.isOver) {
+		if n.onPanic(ErrWriteFailed); !scheduler.IsMain() {
+			<-n.over // os.Exit runs no deferred call, and one may write
+		}
+		panic(ErrWriteFailed)
+	}
+}
+
+const callsC = "a node with a folder calls C code, whose writes and syncs are not seen: a crash loses none of its writes"
 
 type warning struct {
 	text string
@@ -130,6 +170,9 @@ type warning struct {
 }
 
 var warned = map[warning]bool{}
+
+// warn reports a text that concerns no line of the service.
+func warn(text string) { warnOnce([]uintptr{0}, text) }
 
 // warnOnce reports a text once for each line of the service.
 func warnOnce(calls []uintptr, text string) {

@@ -26,6 +26,11 @@
 // seed decides for each write, and each file keeps any prefix of its changes. A service may panic at a failed write: its
 // node then restarts, and the step has the mark crashed_in_write.
 //
+// # Real files
+//
+// From edition 0.7 on, these faults also reach the files in [Node.Folder], whichever package writes them. That needs
+// Linux on amd64 or arm64. The opt-in is called file_faults.
+//
 // # The standard library in a node
 //
 // The seed selects the results of math/rand, crypto/rand, hash/maphash and uuid, so a generated key is no secret.
@@ -41,7 +46,7 @@
 //
 // These come from the real machine without a warning, so no step may depend on them: the times of files, time.Local,
 // the host name, runtime.NumCPU and other statistics of the runtime, addresses (and so the order of a map with pointers
-// as keys), the moment at which a weak pointer becomes nil, and all that cgo or package syscall does.
+// as keys), the moment at which a weak pointer becomes nil, and all that cgo or package syscall does outside of the folder.
 package goroutines
 
 import (
@@ -85,6 +90,8 @@ type bubbles interface {
 	SeedBubble(seed uint64)
 	SetHooks(onSwitch func(holdsLock bool) (yields bool), onPanic func(value any))
 	SetLibraryHooks(onRealUse func(kind, path string, calls []uintptr), onOpen func(file any), temporaryFolder func() string)
+	WatchSystemCalls(onSystemCall func(call any) (result, errno uintptr))
+	ServiceCalls() []uintptr
 	BeginStep(seed uint64)
 	EndStep()
 	Draw(count int) int
@@ -153,6 +160,7 @@ func Main(program raftframe.Program, start func(*Node) Service) {
 	}
 	shared.CrashEffect = cmp.Or(shared.CrashEffect, crashEffect())
 	shared.Races = "no races at plain or atomic memory accesses, or at global mutexes"
+	shared.ChoosesLosses = hasFileFaults
 	shared.Waits = func(node any) []string { return node.(*machine).waits() }
 	program.Partial = true // no state shows where the goroutines wait
 	program.New = func(first raftframe.Start) raftframe.Node { return &machine{first: first, start: start} }
@@ -175,6 +183,9 @@ func (m *machine) Handle(event raftframe.Event, step *raftframe.Step) bool {
 		return true
 	}
 	node := m.lives[len(m.lives)-1]
+	if number, isLoss := lossNumber(event); isLoss {
+		return node.chooseLoss(number, step)
+	}
 	possible := node.step(event, step, func() bool { return node.handle(event) })
 	if node.hasStopped {
 		step.Mark("crashed_in_write")
@@ -188,7 +199,6 @@ func (m *machine) boot(event raftframe.Event, step *raftframe.Step) {
 	node := &Node{Start: m.first, life: len(m.lives), files: map[string]*file{}, folder: &m.folder}
 	if event.Name == "restart" {
 		node.inherit(m.lives[node.life-1])
-		m.folder.closeFiles()
 		step.Disconnect()
 	}
 	m.lives = append(m.lives, node)
@@ -212,6 +222,7 @@ func (m *machine) waits() (stacks []string) {
 // Close ends all lives. Only now may an earlier one run again, since it could write to the disk.
 func (m *machine) Close() {
 	defer m.folder.remove()
+	m.folder.isOver = true
 	m.lives[len(m.lives)-1].settings.SlowDisk = false // the disk may lead an earlier life to this one's Write
 	for _, node := range m.lives {
 		node.settings.SlowDisk = false

@@ -21,10 +21,12 @@ type Node struct {
 		Order    string `json:"order"`
 		SlowDisk bool   `json:"slow_disk"`
 	}
-	unsyncedWrites string    // the setting; empty without disk faults
-	now            time.Time // at the end of the last step
+	unsyncedWrites string          // the setting; empty without disk faults
+	chosenLoss     map[string]bool // see chooseLoss; it replaces the setting
+	now            time.Time       // at the end of the last step
 
-	failedWriteAt int  // the step of the last failed write, or 0
+	failedWriteAt int // the step of the last failed write, or 0
+	failedWrites  int
 	hasStopped    bool // see isFailStop
 
 	life, steps int
@@ -208,6 +210,7 @@ func (n *Node) onPanic(value any) {
 // step lets react begin a step, and reports all that the goroutines do until they are blocked.
 func (n *Node) step(event raftframe.Event, step *raftframe.Step, react func() bool) (possible bool) {
 	now := occasion{event.Name, event.From}
+	cgoCalls := runtime.NumCgoCall()
 	kind := uint64(crc32.ChecksumIEEE([]byte(now.name + " " + now.from)))
 	n.run(func() {
 		scheduler.BeginStep(uint64(n.Seed)<<32 ^ kind*0x9e3779b1 ^ uint64(n.life)<<20 ^ n.seen[now])
@@ -224,6 +227,9 @@ func (n *Node) step(event raftframe.Event, step *raftframe.Step, react func() bo
 			}
 		}
 	})
+	if hasFileFaults && n.folder.path != "" && runtime.NumCgoCall() > cgoCalls {
+		warn(callsC)
+	}
 	if possible {
 		n.seen[now]++
 		n.steps++
@@ -260,6 +266,9 @@ func (n *Node) begin() {
 				scheduler.SetHooks(n.onSwitch, n.onPanic)
 			}
 			scheduler.SetLibraryHooks(n.onRealUse, n.folder.onOpen, n.temporaryFolder)
+			if hasFileFaults {
+				scheduler.WatchSystemCalls(n.onSystemCall)
+			}
 			n.news, n.over = make(chan struct{}, 1), make(chan struct{})
 			for f := range n.work {
 				n.recovering(f)

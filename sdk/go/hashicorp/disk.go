@@ -33,6 +33,10 @@ type disk struct {
 	hasTornVote bool // at the start of this life
 	isTruncated bool // the entries that replace a conflicting suffix are not yet written
 	records     records
+
+	own            ownStores
+	lives          int
+	hasOwnTornVote bool // like isVoting, but from the start of the first write, and in later lives too
 }
 
 func openDisk(node *adapter.Node) *disk {
@@ -43,7 +47,8 @@ func openDisk(node *adapter.Node) *disk {
 	d := node.Disk.(*disk)
 	d.life, d.hasTornVote = node, d.isVoting
 	d.writing, d.term, d.isVoting, d.isTruncated = nil, 0, false, false
-	d.records.machine = nil
+	d.records.machine, d.own = nil, ownStores{}
+	d.lives++
 	return d
 }
 
@@ -75,44 +80,62 @@ func (d *disk) IsMonotonic() bool {
 
 func (d *disk) StoreLog(entry *raft.Log) error { return d.StoreLogs([]*raft.Log{entry}) }
 
-func (d *disk) StoreLogs(entries []*raft.Log) error {
+func (d *disk) StoreLogs(entries []*raft.Log) (err error) {
 	if len(entries) == 0 {
 		return nil
 	}
-	if d.isMonotonic {
+	if d.isMonotonic && d.own.logs == nil {
 		if last := must(d.LastIndex()); last > 0 && entries[0].Index != last+1 {
 			return fmt.Errorf("the log is monotonic, and entry %d cannot follow entry %d", entries[0].Index, last)
 		}
 	}
 	hasConfiguration := slices.ContainsFunc(entries, func(entry *raft.Log) bool { return entry.Type == raft.LogConfiguration })
 	d.writing, d.hasFailed, d.version = entries, false, d.version+1
-	err := d.writeThat(!d.isTruncated && !hasConfiguration, func() {
+	isHandled, commit := !d.isTruncated && !hasConfiguration, func() {
 		d.writing, d.isTruncated = nil, false
 		must(0, d.InmemStore.StoreLogs(entries))
-	})
+	}
+	if d.own.logs != nil {
+		err = d.writeOwn(isHandled, func() error { return d.own.logs.StoreLogs(entries) }, commit)
+	} else {
+		err = d.writeThat(isHandled, commit)
+	}
 	d.hasFailed = err != nil
 	return err
 }
 
 // DeleteRange works around a bug of InmemStore: its last index becomes 2^64-1 if an empty log is compacted from 0.
 func (d *disk) DeleteRange(first, last uint64) error {
-	return d.write(func() {
+	commit := func() {
 		d.isTruncated = d.isTruncated || last > d.newest.Index
 		must(0, d.InmemStore.DeleteRange(max(first, 1), last))
-	})
+	}
+	if d.own.logs != nil {
+		return d.writeOwn(false, func() error { return d.own.logs.DeleteRange(first, last) }, commit)
+	}
+	return d.write(commit)
 }
 
 // Set and Get copy the value, as a real store does.
 func (d *disk) Set(key, value []byte) error {
 	key, value = bytes.Clone(key), append([]byte{}, value...)
 	isCandidate := string(key) == candidateKey
-	return d.writeThat(!isCandidate, func() {
-		d.isVoting = d.isVoting && !isCandidate
+	commit := func() {
+		d.isVoting, d.hasOwnTornVote = d.isVoting && !isCandidate, d.hasOwnTornVote && !isCandidate
 		must(0, d.InmemStore.Set(key, value))
-	})
+	}
+	if d.own.stable != nil {
+		return d.writeOwn(!isCandidate, func() error { return d.own.stable.Set(key, value) }, commit)
+	}
+	return d.writeThat(!isCandidate, commit)
 }
 
 func (d *disk) Get(key []byte) ([]byte, error) {
+	if d.hasOwnTornVote && string(key) == candidateKey { // see avoidBugs
+		return nil, nil
+	} else if d.own.stable != nil {
+		return d.own.stable.Get(key)
+	}
 	value, err := d.InmemStore.Get(key)
 	return bytes.Clone(value), err
 }
@@ -121,10 +144,16 @@ func (d *disk) SetUint64(key []byte, value uint64) error {
 	if string(key) == termKey || string(key) == voteTermKey {
 		d.term = max(d.term, value)
 	}
-	return d.write(func() {
-		d.isVoting = d.isVoting || string(key) == voteTermKey
+	isVote := string(key) == voteTermKey
+	commit := func() {
+		d.isVoting = d.isVoting || isVote
 		must(0, d.InmemStore.SetUint64(key, value))
-	})
+	}
+	if d.own.stable != nil {
+		d.hasOwnTornVote = d.hasOwnTornVote || isVote
+		return d.writeOwn(!isVote, func() error { return d.own.stable.SetUint64(key, value) }, commit)
+	}
+	return d.write(commit)
 }
 
 func (d *disk) shownEntry(index uint64, entry *raft.Log) bool {
@@ -132,7 +161,7 @@ func (d *disk) shownEntry(index uint64, entry *raft.Log) bool {
 		*entry = *d.writing[at]
 		return true
 	}
-	return d.GetLog(index, entry) == nil
+	return d.InmemStore.GetLog(index, entry) == nil
 }
 
 type sink struct {
@@ -143,6 +172,13 @@ type sink struct {
 func (s sink) Close() error { return s.close() }
 
 func (d *disk) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, t raft.Transport) (raft.SnapshotSink, error) {
+	if d.own.snapshots != nil {
+		inner, err := d.own.snapshots.Create(v, index, term, c, at, t)
+		if err != nil {
+			return nil, err
+		}
+		return &ownSink{SnapshotSink: inner, disk: d, meta: raft.SnapshotMeta{ID: inner.ID(), Index: index, Term: term}}, nil
+	}
 	if d.isCreateSlow != nil && d.isCreateSlow() {
 		if err := d.write(func() {}); err != nil {
 			return nil, err
@@ -160,14 +196,18 @@ func (d *disk) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configu
 }
 
 func (d *disk) List() ([]*raft.SnapshotMeta, error) {
-	if d.newest.ID == "" {
+	if d.own.snapshots != nil {
+		return d.own.snapshots.List()
+	} else if d.newest.ID == "" {
 		return nil, nil
 	}
 	return d.snapshots[d.newest.ID].List()
 }
 
 func (d *disk) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	if d.snapshots[id] == nil {
+	if d.own.snapshots != nil {
+		return d.openOwn(id)
+	} else if d.snapshots[id] == nil {
 		return nil, nil, fmt.Errorf("the store has no snapshot %q", id)
 	}
 	meta, source, err := d.snapshots[id].Open(id)

@@ -93,7 +93,9 @@ type recordedSnapshot struct {
 
 func (s recordedSnapshot) Persist(sink raft.SnapshotSink) error {
 	var term, index uint64
-	if _, err := fmt.Sscanf(sink.ID(), "%d-%d-", &term, &index); err == nil {
+	if own, ok := sink.(*ownSink); ok { // its ID may have any form
+		s.records.add("the state after entry", own.meta.Index, s.state, "Snapshot")
+	} else if _, err := fmt.Sscanf(sink.ID(), "%d-%d-", &term, &index); err == nil {
 		s.records.add("the state after entry", index, s.state, "Snapshot")
 	}
 	return s.FSMSnapshot.Persist(sink)

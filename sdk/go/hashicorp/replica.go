@@ -50,7 +50,7 @@ func (s *replica) view(applied uint64, data any) adapter.View {
 		Role: s.raft.State().String(), Term: s.term, Commit: s.raft.CommitIndex(), Applied: applied,
 		Leader: string(s.raft.Leader()), SnapshotIndex: s.newest.Index, SnapshotTerm: s.newest.Term, Data: data, LogVersion: s.version,
 	}
-	if vote, _ := s.Get([]byte(candidateKey)); must(s.GetUint64([]byte(voteTermKey))) == view.Term && !s.isVoting {
+	if vote, _ := s.InmemStore.Get([]byte(candidateKey)); must(s.InmemStore.GetUint64([]byte(voteTermKey))) == view.Term && !s.isVoting {
 		view.Vote = string(vote)
 	}
 	for _, member := range s.raft.GetConfiguration().Configuration().Servers {

@@ -33,7 +33,7 @@ func (n Node) Compare(machine Machine) {
 	n.service.machine = &machine
 }
 
-// Folder returns a real folder for the state machine's own files. See [goroutines.Node.Folder].
+// Folder returns a real folder for the files of the state machine, and of the stores in [Node.UseStores]. See [goroutines.Node.Folder].
 func (n Node) Folder() string { return n.service.node.Folder() }
 
 // MakeLogsMonotonic makes Logs a raft.MonotonicLogStore, which rejects a gap as raft-wal does. Call it in [Start].

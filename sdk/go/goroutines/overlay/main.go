@@ -36,6 +36,9 @@ var library string
 //go:embed files.go.txt
 var files string
 
+//go:embed syscalls.go.txt
+var syscalls string
+
 // change replaces a text that its file has once. In the replacement, @ stands for that text.
 type change struct{ file, text, replacement string }
 
@@ -140,6 +143,14 @@ var commonChanges = []change{
 	{"math/rand/rand.go", "import (", "@\n\t\"runtime\""},
 	{"math/rand/rand.go", "func (r *lockedSource) Int63() (n int64) {", "@\n\t" + sharedStream},
 	{"math/rand/rand.go", "func (r *lockedSource) Uint64() (n uint64) {", "@\n\t" + sharedStream},
+	// With file faults, a node handles its system calls. A write may then wait for the disk while it has locked its file.
+	{"syscall/syscall_linux.go", "func Syscall(trap, a1, a2, a3 uintptr) (r1, r2 uintptr, err Errno) {", "@\n\tif runtime.WatchesSystemCalls() { return watch(trap, a1, a2, a3, 0, 0, 0) }"},
+	{"syscall/syscall_linux.go", "func Syscall6(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno) {", "@\n\tif runtime.WatchesSystemCalls() { return watch(trap, a1, a2, a3, a4, a5, a6) }"},
+	{"runtime/sema.go", "func poll_runtime_Semacquire(addr *uint32) {", "@\n\tif WatchesSystemCalls() {\n\t\tsemacquire1(addr, false, semaBlockProfile, 0, waitReasonSyncMutexLock)\n\t\treturn\n\t}"},
+	// A crash takes the mappings away from the goroutines that it freezes. They must not end the program after their run.
+	{"runtime/signal_unix.go", "func sigpanic() {", "@\n\tif WatchesSystemCalls() {\n\t\tgetg().paniconfault = true\n\t}"},
+	// A service may exit after a failed write, as log.Fatal does.
+	{"os/proc.go", "func Exit(code int) {", "@\n\tnoteUse(\"exit\")"},
 }
 
 var untilGo126 = []change{
@@ -212,7 +223,7 @@ func write(version, source, folder string) (string, error) {
 	}
 	texts := map[string]string{
 		"runtime/bubbles.go": bubbles, "runtime/callers.go": callers, "runtime/library.go": library,
-		"sync/locks.go": locks, "os/files.go": files,
+		"sync/locks.go": locks, "os/files.go": files, "syscall/watch_linux.go": syscalls,
 	}
 	for _, change := range slices.Concat(commonChanges, releases[known[place]]) {
 		if _, isRead := texts[change.file]; !isRead {

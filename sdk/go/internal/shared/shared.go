@@ -13,6 +13,9 @@ var HasDiskFaults = HasOptIn("disk_faults")
 // CrashEffect says what the event "restart" does to the disk, for reports.
 var CrashEffect string
 
+// ChoosesLosses says that nodes take the events "unsynced loss N".
+var ChoosesLosses bool
+
 // Races says which races are not simulated, for reports.
 var Races string
 

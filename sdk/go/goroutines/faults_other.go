@@ -1,0 +1,14 @@
+//go:build !linux || !(amd64 || arm64)
+
+package goroutines
+
+// File faults need the system calls of Linux. Elsewhere, a report warns of each use of the folder.
+const hasFileFaults = false
+
+type fileTree struct{}
+
+func (*fileTree) crash(bool, keeper)              {}
+func (*fileTree) unsyncedParts() []string         { return nil }
+func (*fileTree) close()                          {}
+func (*realFolder) track(string)                  {}
+func (*Node) onSystemCall(any) (uintptr, uintptr) { return 0, 0 }

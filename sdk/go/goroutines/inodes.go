@@ -1,0 +1,161 @@
+//go:build linux && (amd64 || arm64)
+
+package goroutines
+
+import (
+	"maps"
+	"raftframe/internal/shared"
+	"slices"
+	"syscall"
+)
+
+const pageBytes, seekData = 4096, 3
+
+// inode is a real file, folder or symbolic link of a node. A file has the latest content, and its undo log leads back to
+// the synced one.
+type inode struct {
+	number int    // in the order of creation
+	mode   uint32 // as in stat
+	path   string // one of its present names, or its last one
+
+	descriptor int   // of this package; only regular files have one
+	size       int64 // after the last change that was seen
+	undoLog    []undo
+	synced     int // the number of changes before undoLog[0]
+
+	// A failed sync drops pages. As on Linux, reads still see them, but no later sync stores them unless they are written
+	// again. This has what the disk holds in their place.
+	dropped       map[int64][]byte
+	hasFailedSync bool
+
+	isMapped       bool
+	isUnseen       bool // it changes without a system call of Go, so no crash undoes anything
+	hasOnlyOwnSync bool // no sync of its folder has stored its name
+}
+
+// undo has the size of a file before a change, and the pages that the change has touched. A page ends where the file did.
+type undo struct {
+	size  int64
+	pages map[int64][]byte
+}
+
+func (i *inode) isFile() bool   { return i.mode&syscall.S_IFMT == syscall.S_IFREG }
+func (i *inode) isFolder() bool { return i.mode&syscall.S_IFMT == syscall.S_IFDIR }
+
+func (i *inode) realSize() int64 {
+	var status syscall.Stat_t
+	check(syscall.Fstat(i.descriptor, &status))
+	return status.Size
+}
+
+// checkSize notices most changes that were not seen.
+func (i *inode) checkSize() {
+	if size := i.realSize(); size != i.size && !i.isUnseen {
+		i.isUnseen = true
+		warn(unseenChange)
+	}
+}
+
+// save returns the undo record for a change of the bytes from start up to end. With skipsHoles it leaves out the pages
+// without data, of which a preallocated log has thousands.
+func (i *inode) save(start, end int64, skipsHoles bool) undo {
+	i.checkSize()
+	saved := undo{i.size, map[int64][]byte{}}
+	for page := start / pageBytes; start < end && page*pageBytes < end; page++ {
+		if skipsHoles {
+			next, err := syscall.Seek(i.descriptor, page*pageBytes, seekData)
+			if err == syscall.ENXIO {
+				break
+			}
+			check(err)
+			page = next / pageBytes
+		}
+		content := make([]byte, min(pageBytes, max(0, i.size-page*pageBytes)))
+		if len(content) > 0 {
+			_, err := syscall.Pread(i.descriptor, content, page*pageBytes)
+			check(err)
+		}
+		saved.pages[page] = content
+	}
+	return saved
+}
+
+// log notes a change that has happened.
+func (i *inode) log(saved undo) {
+	for page := range saved.pages {
+		if stored, isDropped := i.dropped[page]; isDropped {
+			saved.pages[page] = stored
+			delete(i.dropped, page)
+		}
+	}
+	i.undoLog, i.size = append(i.undoLog, saved), i.realSize()
+}
+
+func (i *inode) changes() int { return i.synced + len(i.undoLog) }
+
+// sync makes so many changes durable. A late call brings nothing older back.
+func (i *inode) sync(changes int) {
+	if changes > i.synced {
+		i.undoLog, i.synced = i.undoLog[changes-i.synced:], changes
+	}
+	if i.hasFailedSync {
+		warn(syncedAfterFailure + "; that is not tried for mapped files, or without failed_sync_loses_data")
+	}
+}
+
+// failSync drops the unsynced pages. A mapped file keeps them, since a write that makes them dirty again may be unseen.
+func (i *inode) failSync() {
+	if i.isMapped || !shared.FailedSyncLosesData {
+		i.hasFailedSync = true
+		return
+	}
+	for _, saved := range i.undoLog {
+		for page, content := range saved.pages {
+			if _, isDropped := i.dropped[page]; !isDropped && page*pageBytes < i.size {
+				i.dropped[page] = content
+			}
+		}
+	}
+}
+
+// crash undoes the changes that keep does not choose. The dropped pages count as the oldest change.
+func (i *inode) crash(part string, keep keeper) {
+	if i.checkSize(); len(i.dropped) > 0 {
+		i.undoLog = slices.Insert(i.undoLog, 0, undo{i.sizeWithoutDropped(), maps.Clone(i.dropped)})
+		clear(i.dropped)
+	}
+	if i.hasFailedSync = false; i.isUnseen || len(i.undoLog) == 0 {
+		return
+	}
+	kept := keep(part, len(i.undoLog))
+	if kept == allUnsynced {
+		return
+	}
+	for _, saved := range slices.Backward(i.undoLog[kept:]) {
+		for page, content := range saved.pages {
+			_, err := syscall.Pwrite(i.descriptor, append(content, make([]byte, pageBytes-len(content))...), page*pageBytes)
+			check(err)
+		}
+		check(syscall.Ftruncate(i.descriptor, saved.size))
+		i.size = saved.size
+	}
+	i.undoLog = nil
+}
+
+// sizeWithoutDropped returns the size on the disk. A dropped page at the end has not made the file longer.
+func (i *inode) sizeWithoutDropped() int64 {
+	size := i.size
+	if len(i.undoLog) > 0 {
+		size = i.undoLog[0].size
+	}
+	for size > 0 {
+		page := (size - 1) / pageBytes
+		content, isDropped := i.dropped[page]
+		if !isDropped {
+			break
+		} else if size = min(size, page*pageBytes+int64(len(content))); len(content) > 0 {
+			break
+		}
+	}
+	return size
+}

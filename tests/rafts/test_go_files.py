@@ -1,0 +1,248 @@
+"""The real files in the folder of a Go node have the disk faults of Python's simulated ones."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+import pytest
+
+from checker import PipeSystem, build_program
+from checker.model.system import ClientCommand
+from checker.model.system_info import describe_edition
+from checker.pipes import ProgramError
+from scenarios import check_scenario
+from tests.rafts.test_go import PROBE, last, steps
+
+STORED = "create a; write a old; sync a; sync ."
+FINISH, FAIL = "finish_write", "fail write"
+
+
+def new_probe(**edition):
+    return PipeSystem([build_program(PROBE / "files")], **({"edition": "0.7"} | edition))
+
+
+def __getattr__(name):
+    """Give scenarios their system, which is built only if one of them runs."""
+    if name != "system":
+        raise AttributeError(name)
+    return globals().setdefault(name, new_probe())
+
+
+@pytest.fixture(scope="module")
+def probe():
+    return new_probe()
+
+
+def do(script):
+    return ClientCommand("c1", script)
+
+
+def after_restart(system, *events, **settings):
+    return dict(last(system, *events, "restart", **settings)["files"])
+
+
+# --- what a power failure leaves --------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    ("script", "files"),
+    [
+        ("write a new", {"a": "old"}),
+        ("write a new; sync a; write a er", {"a": "oldnew"}),
+        ("write a new; sync_data a", {"a": "oldnew"}),
+        ("write a new; sync .", {"a": "old"}),
+        ("write a new; create b; sync_all", {"a": "oldnew", "b": ""}),
+        ("write_from_stack a ne; sync a; write_from_stack a w!", {"a": "oldne"}),
+        ("overwrite a n; overwrite a newer", {"a": "old"}),
+        ("write_vector a ne", {"a": "old"}),
+        ("create b; write b new; copy b a", {"a": "old"}),
+        ("create b; write b new; copy b a; sync a", {"a": "new"}),
+        ("create a", {"a": "old"}),
+        ("truncate a 1; write_page a x", {"a": "old"}),
+        ("truncate a 1; sync a", {"a": "o"}),
+        ("allocate a 64000000; truncate a 1", {"a": "old"}),
+        ("allocate a 5; sync a", {"a": "old\0\0"}),
+        ("map a; truncate a 0; sync a", {"a": ""}),
+        ("create b; write b new", {"a": "old"}),
+        ("create b; write b new; sync .", {"a": "old", "b": ""}),
+        ("create b; write b new; sync b", {"a": "old", "b": "new"}),
+        ("create_synchronous b; write b new", {"a": "old", "b": "new"}),
+        ("write_in_root b new; sync .", {"a": "old", "b": ""}),
+        ("remove a", {"a": "old"}),
+        ("remove a; sync .", {}),
+        ("remove a; create a; write a new; sync a", {"a": "old"}),
+        ("link a b", {"a": "old"}),
+        ("link a b; sync .", {"a": "old", "b": "old"}),
+        ("create b; write b new; sync b; rename b a", {"a": "old", "b": "new"}),
+        ("create b; write b new; sync b; rename b a; sync .", {"a": "new"}),
+        ("create b; write b new; rename b a; sync .", {"a": ""}),
+        ("mkdir d; create d/b; sync d", {"a": "old", "d/b": ""}),
+        ("mkdir d; rename a d/a; sync d", {"d/a": "old"}),
+        ("mkdir d; rename a d/a; sync .", {"d/a": "old"}),
+        ("mkdir d; rename a d/a; sync .; rename d e", {"d/a": "old"}),
+        ("mkdir d; rename a d/a; sync .; rename d e; sync .", {"e/a": "old"}),
+        ("mkdir d; rename a d/a; sync .; remove d; mkdir e; create e/b", {"d/a": "old"}),
+    ],
+)
+def test_a_power_failure_undoes_what_was_not_synced(script, files, probe):
+    assert after_restart(probe, do(STORED), do(script)) == files
+
+
+def test_the_files_that_come_back_have_faults_again(probe):
+    first = do("mkdir d; create d/a; write d/a old; sync d/a; remove d")
+
+    assert after_restart(probe, first, "restart", do("write d/a x; sync d/a; write d/a y")) == {"d/a": "oldx"}
+
+
+def test_a_drawn_crash_keeps_any_prefix_of_the_writes_with_or_without_a_rename(probe):
+    script = do(f"{STORED}; write a 1; write a 2; rename a b")
+
+    seen = [after_restart(probe, script, unsynced_writes="drawn", seed=seed) for seed in range(150)]
+
+    assert {item for files in seen for item in files.items()} == {(n, "old" + t) for n in "ab" for t in ("", "1", "12")}
+
+
+def test_a_change_that_has_survived_the_process_is_still_unsynced(probe):
+    events = do(f"{STORED}; write a new"), "restart"
+
+    assert after_restart(probe, *events, unsynced_writes="kept") == {"a": "oldnew"}
+    assert after_restart(probe, *events, "unsynced loss 2", unsynced_writes="kept") == {"a": "old"}
+
+
+def test_the_numbered_losses_are_all_combinations(probe):
+    script = do(f"{STORED}; write a new; rename a b; write_simulated simulated x")
+
+    states = [last(probe, script, f"unsynced loss {number}", "restart") for number in range(1, 9)]
+
+    assert len({(*state["files"].items(), state["simulated"]) for state in states}) == 8
+    assert steps(probe, script, "unsynced loss 9")[-1] is None
+
+
+@pytest.mark.parametrize("edition", [{"edition": "0.6"}, {"opt_out": ["file_faults"]}])
+def test_without_the_opt_in_nothing_is_lost_and_the_report_says_so(edition):
+    system = new_probe(**edition)
+
+    assert after_restart(system, do("create a; write a new"), slow_disk=True) == {"a": "new"}
+    assert "use edition 0.7 with its file_faults" in system.not_explored()
+    assert ("file_faults (opted out)" in describe_edition(system)) == ("opt_out" in edition)
+
+
+# --- crash points and failed writes -----------------------------------------------------------------------------------
+
+
+def test_each_change_of_a_file_waits_for_a_slow_disk(probe):
+    script = do("mkdir d; create a; write a x; truncate a 0; sync a; rename a b; remove b; sync .; remove d")
+
+    taken = steps(probe, script, *[FINISH] * 7, slow_disk=True)
+
+    assert [len(step.state["results"]) for step in taken] == [1, 2, 3, 4, 5, 6, 7, 9]
+
+
+@pytest.mark.parametrize(
+    ("line", "can_fail"),
+    [("write a x", True), ("rename a b", True), ("sync a", True), ("sync .", True), ("remove a", False)],
+)
+def test_a_failed_operation_returns_eio_and_has_no_effect(line, can_fail, probe):
+    state = last(probe, do(f"{STORED}; {line}"), *[FINISH] * 4, FAIL, slow_disk=True)
+
+    assert (state["results"][-1].startswith("failed"), dict(state["files"])) == (can_fail, {"a": "old"})
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "content"),
+    [
+        ("write a new", "sync a", "old"),
+        ("write a new", "overwrite a O; sync a", "Oldnew"),
+        ("write_page a x", "write a y; sync a", "old" + "\0" * 4093 + "xxxy"),
+        ("map a; write a new", "sync a", "oldnew"),
+    ],
+    ids=["retried", "written again", "hole", "mapped"],
+)
+def test_a_sync_after_a_failed_one_stores_only_rewritten_pages(before, after, content, probe):
+    events = do(f"{STORED}; {before}; sync a; {after}"), *[FINISH] * 5, FAIL, FINISH, FINISH
+
+    assert after_restart(probe, *events, slow_disk=True) == {"a": content}
+
+
+def test_a_sync_does_not_store_a_write_that_overtakes_it(probe):
+    events = do(STORED), *[FINISH] * 4, do("write a new"), do("sync a"), FINISH, FINISH
+
+    assert after_restart(probe, *events, slow_disk=True) == {"a": "old"}
+
+
+def test_an_exit_after_a_failed_write_restarts_the_node(probe):
+    step = steps(probe, do("create a; write_or_exit a x"), FINISH, FAIL, slow_disk=True)[-1]
+
+    assert (step.marks, step.state["results"]) == (("crashed_in_write",), [])
+
+
+def test_a_crash_freezes_the_goroutines_that_wait_for_one_file(probe):
+    events = do(STORED), *[FINISH] * 4, do("write a 1"), do("write a 2; remove a")
+
+    assert last(probe, *events, *[FINISH] * 2, slow_disk=True)["files"] == {"a": "old12"}
+    assert after_restart(probe, *events, "restart", slow_disk=True) == {"a": "old"}
+
+
+def sweep(fault, script):
+    body = f"client c1 {STORED} to a\nsweep {fault} a\n  client c1 {script} to a\nrestart a\n"
+    header = f"scenario: a test\nformat: 3\nsystem: {__name__}:system\n"
+    check_scenario(f'{header}{body}expect a.files["a"] == "old" or a.files["a"] == "new"', beside=__file__)
+
+
+@pytest.mark.parametrize("fault", ["crash", "power_failure"])
+def test_a_sweep_passes_an_atomic_replacement(fault):
+    sweep(fault, "create b; write b new; sync b; rename b a; sync .")
+
+
+def test_a_sweep_of_power_failures_finds_a_rename_before_the_sync():
+    with pytest.raises(AssertionError, match=r"a loses power after write 3 \(loses writes to a\)"):
+        sweep("power_failure", "create b; write b new; rename b a; sync a; sync .")
+
+
+# --- locks, mappings and warnings -------------------------------------------------------------------------------------
+
+
+def test_a_goroutine_waits_for_a_lock_until_its_file_is_closed_or_the_node_crashes(probe):
+    events = do("create a; sync a; lock_own a; lock a"), do("close a"), "restart", do("lock a")
+
+    results = [step.state["results"][2:] or step.state["results"] for step in steps(probe, *events)]
+
+    assert results == [["lock_own"], ["lock_own", "close", "lock"], [], ["lock"]]
+
+
+def test_a_run_leaves_no_descriptor_and_no_mapping(probe):
+    def resources_after_a_run():
+        nodes = probe.live()
+        for _ in range(2):
+            nodes.begin(0)
+            nodes.take([(0, "a", do(f"{STORED}; map a; remove a"), "")])
+        process = Path("/proc", str(probe._connection.program().pid))
+        found = len(os.listdir(process / "fd")), (process / "maps").read_text().count("/data/a")  # noqa: PTH208
+        nodes.close()
+        return found
+
+    assert resources_after_a_run() == resources_after_a_run()
+
+
+@pytest.mark.parametrize(
+    ("event", "files", "warning"),
+    [
+        (do("write_mapped a new"), {"a": "new"}, "writes through a mapping are not seen"),
+        (do("write_by_process a new"), {"a": "oldnew"}, "has changed without a system call of Go"),
+        (do("write_by_process b new; create c"), {"a": "old", "b": "new"}, "has changed without a system call of Go"),
+        (do("create b; sync b"), {"a": "old", "b": ""}, "a new file was synced, but not its folder"),
+        (ClientCommand("handle", "write a new"), {"a": "old"}, "writes files in Handle"),
+    ],
+)
+def test_a_warning_names_what_is_not_tried(event, files, warning):
+    system = new_probe()
+
+    assert (after_restart(system, do(STORED)), system.not_explored()) == ({"a": "old"}, None)
+    assert after_restart(system, do(STORED), event) == files
+    assert warning in system.not_explored()
+
+
+def test_a_panic_without_a_failed_write_is_a_finding(probe):
+    with pytest.raises(ProgramError, match="panic: rename /node/a/data/a /node/a/data/b: no such file"):
+        steps(probe, do("rename a b"))
