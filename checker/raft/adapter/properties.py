@@ -18,6 +18,7 @@ from checker.model.write_faults import CRASHED_IN_WRITE, FAIL_WRITE, FAULT_MARKS
 from checker.raft import properties as builtin
 from checker.raft.adapter.faults import FIRST_MISDIRECTED
 from checker.raft.adapter.views import AdaptedServer, Confirmation, Reader
+from checker.raft.features import PARTIAL_COMMAND
 from checker.raft.properties import Commit, missing_at_leader, missing_at_majority
 from checker.raft.view import (
     APPEND,
@@ -242,6 +243,9 @@ def _term_never_falls(actor: ActorId, before: State, event: Event, step: Step) -
 
 _UNKNOWN_TERM: Final = -1
 """The term of a command whose write met a fault, or that the leader did not append. Its index is a lower bound."""
+_QUEUED: Final = -2
+"""The same for a command that was left in a queue. Entries do not show the numbers of commands, so nobody knows which
+entry it gets. That holds for all later commands too, because the entry that follows one may be the queued command's."""
 
 
 @frozen
@@ -258,7 +262,7 @@ class _Seen:
 
 
 def _client_news(has_reads: bool, actor: ActorId, before: State, event: Event, step: Step) -> tuple[Any, ...] | None:
-    call = event if isinstance(event, Local) and event.kind in ("command", "read") else None
+    call = event if isinstance(event, Local) and event.kind in ("command", "read", PARTIAL_COMMAND) else None
     answers = tuple(output for output in step.outputs if isinstance(output, Confirmation))
     view = server_of(step.state).view
     commits = has_reads and view.role == LEADER and view.commit > server_of(before).view.commit
@@ -267,12 +271,16 @@ def _client_news(has_reads: bool, actor: ActorId, before: State, event: Event, s
     place = (view.log.last_index, view.log.last_term) if FAULT_MARKS.isdisjoint(step.marks) else (0, _UNKNOWN_TERM)
     if EVENT_IGNORED in step.marks:
         place = view.commit + 1, _UNKNOWN_TERM
-    return actor, call, answers, view.log, view.commit, has_reads, place
+    if call is not None and call.kind == PARTIAL_COMMAND and view.log == server_of(before).view.log:
+        place = view.commit + 1, _QUEUED
+    has_led = LEADER in (view.role, server_of(before).view.role)
+    return actor, call, answers, view.log, view.commit, has_reads, place, has_led
 
 
 def _follow_clients(seen: _Seen, news: tuple[Any, ...]) -> MonitorMove:
-    actor, call, answers, log, commit, has_reads, place = news
-    if call is not None and call.kind == "command":
+    actor, call, answers, log, commit, has_reads, place, has_led = news
+    if call is not None and call.kind != "read":
+        place = next((one[1:] for one in seen.commands if one[2] == _QUEUED and place[1] >= 0), place)
         seen = evolve(seen, commands=(*seen.commands, (call.number, *place)))
     elif call is not None:
         seen = evolve(seen, reads=(*seen.reads, (call.number, seen.newest)))
@@ -289,7 +297,8 @@ def _follow_clients(seen: _Seen, news: tuple[Any, ...]) -> MonitorMove:
         number = answer.value if is_read else answer.number
         index, term = places.get(number, (0, 0))
         is_forwarded = isinstance(number, int) and number >= FIRST_MISDIRECTED
-        if is_forwarded or (term == _UNKNOWN_TERM and (is_read or index <= commit)):
+        is_forwarded |= term == _QUEUED and not has_led  # a deposed leader may hand its queue to its successor
+        if is_forwarded or (term < 0 and (is_read or index <= commit)):
             continue
         told = f"{actor} answered read {answer.number} with" if is_read else f"{actor} confirmed"
         is_committed = 0 < index <= commit and (index < log.base_index or log.has(index, term))

@@ -20,7 +20,7 @@ from checker.raft.adapter.system import RaftAdapter
 from checker.raft.adapter.tick_lengths import why_untimed
 from checker.raft.adapter.traits import AdapterTraits
 from checker.raft.adapter.views import Confirmation
-from checker.raft.features import ELAPSES, EXPIRE_LEADER, EXPIRE_TRANSFER
+from checker.raft.features import ELAPSES, EXPIRE_LEADER, EXPIRE_TRANSFER, PARTIAL_EVENTS
 from checker.raft.habits import HABITS
 from checker.raft.simulation.guide import RaftGuide
 from checker.raft.simulation.leader_terms import freshness
@@ -59,6 +59,11 @@ class AdapterGuide(RaftGuide):
         self.view, self.has_strict_recovery = _view_of, "strict_recovery" in self._features
         self.has_lasting_faults = "lasting_faults" in edition_of(raft).opt_ins
         self.write_kinds = () if counts_writes(raft.system, raft.stepper.events) else write_kinds(self.background)
+        # Only a timer can have further timers for other followers, and only a write can delay a campaign.
+        is_joined = {"command": True, "heartbeat": raft.stepper.timer, "timeout": not raft.stepper.campaigns_at_once}
+        self.partial_kinds = {
+            whole: kind for kind in raft.scripted_kinds if is_joined.get(whole := PARTIAL_EVENTS.get(kind.name, ""))
+        }
 
     @cached_property
     def _forgets(self) -> bool:
@@ -135,6 +140,10 @@ class AdapterGuide(RaftGuide):
         may_commit = view.role == LEADER and view.commit < view.log.last_index
         may_apply = view.applied is not None and view.applied < view.commit
         return may_commit or may_apply or random.random() < COSTLY_RATE
+
+    def plainer(self, name: str) -> Sequence[Sequence[str]]:
+        """Prefer a whole event to a partial one."""
+        return [[PARTIAL_EVENTS[name]]] if name in PARTIAL_EVENTS else ()
 
     def is_success(self, output: object) -> bool:
         """Check whether *output* confirms a command."""

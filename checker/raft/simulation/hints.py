@@ -31,6 +31,7 @@ WEIGHTS: Final = {
 class RaftHints(Guide, ABC):
     """Reads the servers and events of the Raft *system*. A subclass knows its clients and timers.
 
+    partial_kinds: the partial events, by the name of the whole one, as far as the two can differ.
     demands: the requests of clients that a leader must answer when the faults have ended, a command first.
     turns: the rounds for each server after which a cluster is stuck, if no log has changed in them.
     spares: the servers that wait to be added, and that the size of the cluster does not count.
@@ -40,6 +41,7 @@ class RaftHints(Guide, ABC):
     """
 
     weights: Mapping[str, float] = WEIGHTS
+    partial_kinds: Mapping[str, EventKind] = {}
     tests_recovery = True
     demands: Sequence[str] = ("command",)
     turns = 6

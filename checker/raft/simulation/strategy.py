@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
+from functools import cached_property
 from typing import Final
 
 from checker.model.system import EventKind
@@ -14,12 +15,24 @@ CHANGES: Final = ("add", "remove", "demote", "change_voters")
 LEADER_VICTIM_RATE: Final = 0.5  # a new partition is aimed at the leader
 EFFECTIVE_CHANGE_RATE: Final = 0.8  # a membership change adds a server without a vote, or removes one with a vote
 RETRY_RATE: Final = 0.4  # a sampled retry stays one; there are six kinds of retries, and only one of commands
+PARTIAL_RATES: Final = (0.0, 0.5)  # of the events of one run
 
 
 class RaftStrategy(RandomStrategy):
     """A strategy that can read the servers of a Raft."""
 
     guide: RaftHints
+
+    @cached_property
+    def _partial_rate(self) -> float:
+        return self.random.choice(PARTIAL_RATES)
+
+    def begin_at(self, actor: int, kind: EventKind, group: Iterable[int] | None = None) -> bool:
+        """Let an event of *kind* happen at *actor*. Some runs often leave out the work that an adapter joins to it."""
+        part = self.guide.partial_kinds.get(kind.name)
+        if part is not None and self.chance(self._partial_rate) and self.run.fire(actor, part.name):
+            return True
+        return super().begin_at(actor, kind, group)
 
     def view(self, server: int) -> ServerView:
         """Return the fields of the server at a place."""

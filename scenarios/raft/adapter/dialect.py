@@ -19,7 +19,7 @@ from checker.raft.adapter.replicas import replica_properties
 from checker.raft.adapter.settings import OUTSIDERS, required_settings
 from checker.raft.adapter.tick_lengths import why_untimed
 from checker.raft.adapter.trial import awaits_responses, overlaps_commands, sends_snapshots, writes_in_background
-from checker.raft.features import EVENTS, PASS_TIME, SIZES
+from checker.raft.features import EVENTS, PARTIAL_EVENTS, PASS_TIME, SIZES
 from checker.raft.habits import HABITS
 from checker.raft.operations.connects import PendingConnects
 from scenarios.language import terms, tree
@@ -119,7 +119,7 @@ class AdaptedRaft(RaftDialect):
         return evolve(
             ADAPTED_RAFT,
             default_servers=len(own.actors),
-            events=(*events, PASS_TIME),  # only the verb `event` can select one of its outcomes
+            events=(*events, PASS_TIME, *PARTIAL_EVENTS),  # only the verb `event` can select one of its outcomes
             budgets={**ANY_RAFT.budgets, **own.budgets},
             built=frozenset(built),
         ).extended(invariants=(one.name for one in replica_properties(system.stepper.system)))

@@ -1,0 +1,170 @@
+"""A fault can come between an event and the work that the adapter joins to it."""
+
+from functools import partial
+
+import pytest
+
+from checker import Bounds, Limits, ObjectSystem, RaftAdapter, Unbounded, check
+from checker.raft.view import view_of
+from checker.runs.run import Found
+from examples import small_raft
+from scenarios.runner import run_file
+from tests.differential.sampling import new_run, open_variant
+
+pytestmark = pytest.mark.extended
+
+
+class GroupCommit(small_raft.Server):
+    """Each heartbeat appends one queued command. A client gets its answer when the entry is committed."""
+
+    def __init__(self, name, names, node):
+        super().__init__(name, names, node.send)
+        self.node, self.queue, self.waiting = node, [], []
+
+    def propose(self, command):
+        self.queue.append(command)
+        self.waiting.append(command)
+
+    def tick(self):
+        if self.role == "leader" and self.queue and self.ticks + 1 >= small_raft.HEARTBEAT_TICKS:
+            self.log.append([self.term, self.queue.pop(0)])
+        super().tick()
+
+    def receive(self, sender, message):
+        super().receive(sender, message)
+        self.answer()
+        if self.role != "leader" and self.queue:
+            self.on_deposed()
+
+    def answer(self):
+        for _, command in self.log[: self.commit]:
+            if command in self.waiting:
+                self.waiting.remove(command)
+                self.node.reply({"command": command})
+
+    def on_deposed(self):
+        self.queue = []
+
+
+class KeepsItsQueue(GroupCommit):
+    def on_deposed(self):
+        """The commands get their entries when this server leads again, which is correct."""
+
+
+class RaisesWhenDeposed(GroupCommit):
+    def on_deposed(self):
+        self.queue[0].reject()
+
+
+class ConfirmsWhenDeposed(GroupCommit):
+    def on_deposed(self):
+        self.node.reply({"command": self.queue.pop()})
+
+
+class CampaignsAfterItsWrite(GroupCommit):
+    is_due = False
+
+    def timeout(self):
+        self.is_due = True
+
+    def write(self):
+        if not self.is_due:
+            return False
+        self.is_due, self.ticks = False, small_raft.ELECTION_TICKS
+        return self.role != "leader" and self.tick()
+
+    def heartbeat(self):
+        self.ticks = small_raft.HEARTBEAT_TICKS
+        self.tick()
+
+
+class LosesItsCampaign(CampaignsAfterItsWrite):
+    def on_append(self, *arguments, **fields):
+        assert not self.is_due, "a leader is heard while the campaign waits for the disk"
+        super().on_append(*arguments, **fields)
+
+
+def cluster(program, names):
+    events, free = {"tick": program.tick}, []
+    if issubclass(program, CampaignsAfterItsWrite):
+        events = {name: getattr(program, name) for name in ("timeout", "heartbeat", "write")}
+        free = ["write"]
+    events["command"] = program.propose
+    return ObjectSystem(
+        names, lambda name, node: program(name, names, node), program.receive, events=events, unbounded=free
+    )
+
+
+def adapt(program, *features):
+    return RaftAdapter(partial(cluster, program), server=small_raft.server, reply=dict, servers=3, features=features)
+
+
+raising = adapt(RaisesWhenDeposed)
+
+
+def search(raft, runs):
+    return check(raft, properties=raft.properties, strategy=Unbounded(runs=runs))
+
+
+def take(run, *events):
+    for server, event in events:
+        assert run.fire(server, event)
+        run.settle(100)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("program", "violated"), [(RaisesWhenDeposed, "no_handler_error"), (ConfirmsWhenDeposed, "linearizable")]
+)
+def test_random_simulation_deposes_a_leader_with_a_queued_command(program, violated):
+    assert search(adapt(program), 300).violations[0].property == violated
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "raft", [adapt(GroupCommit), adapt(KeepsItsQueue, "forward_only"), adapt(CampaignsAfterItsWrite, "forward_only")]
+)
+def test_correct_group_commit_passes(raft):
+    assert search(raft, 100).verdict == "pass"
+
+
+def test_a_message_can_come_between_a_timeout_and_its_write():
+    raft = adapt(LosesItsCampaign)
+    variant = open_variant(raft, raft.properties)
+    run = new_run(variant, 0)
+    take(run, (0, "timeout"), (1, variant.guide.partial_kinds["timeout"].name))
+
+    with pytest.raises(Found, match="no_handler_error"):
+        take(run, (0, "heartbeat"))
+
+
+def test_a_command_is_not_blamed_for_the_lost_entry_of_a_queued_one():
+    raft = adapt(KeepsItsQueue)
+    run = new_run(open_variant(raft, raft.properties), 0)
+    take(run, (0, "timeout"), (0, "partial command"))
+    run.fire(0, "command")  # its heartbeat appends the first command, and is lost
+    run.lose_flight()
+    take(run, (1, "timeout"), (2, "timeout"))
+    run.set_cut([(0, 1), (0, 2)])
+    take(run, (1, "timeout"), (1, "command"))
+    run.heal()
+    take(run, (1, "heartbeat"), (0, "timeout"), (0, "heartbeat"))
+
+    assert [entry.command for entry in view_of(run.states[0]).log] == [2, 1]
+    assert [output.number for output in run.outputs] == [2, 1]
+
+
+def test_a_scenario_can_leave_a_command_in_the_queue(tmp_path):
+    file = tmp_path / "queued.scenario"
+    lines = 'elect s1\nevent "partial command" s1\nelect s2\n'
+    file.write_text(f"scenario: deposed with a queue\nsystem: {__name__}:raising\n\n{lines}")
+
+    assert "no attribute 'reject'" in str(run_file(file))
+
+
+@pytest.mark.parametrize(("raft", "is_listed"), [(raising, True), (small_raft.raft, False)])
+def test_an_exhaustive_search_reports_that_it_queues_no_command(raft, is_listed):
+    bounds = Bounds({"timeouts": 1, "commands": 1})
+    report = check(raft, properties=raft.properties, bounds=bounds, limits=Limits(states=200))
+
+    assert ("queued" in " ".join(report.notes())) == is_listed
