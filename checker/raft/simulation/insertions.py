@@ -1,68 +1,14 @@
-"""Inserts requests into the runs of other strategies: reads at odd moments, and bursts of commands."""
+"""Inserts bursts of commands into the runs of another strategy."""
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Hashable
 from typing import Final
 
 from checker.raft.simulation.hints import RaftHints
-from checker.raft.view import LEADER, ServerView
-from checker.runs.run import MOST_MESSAGES, Run
+from checker.runs.run import Run
 
-FIRST_READS: Final = 4  # in each situation
-READS_PER_RUN: Final = 0.1  # in each situation from then on, so that a rare one gets as many as a common one
-MOST_READS, MOST_BURSTS = 6, 3  # in one run
+MOST_BURSTS: Final = 3  # in one run
 BURSTS: Final = (10, 100)
-_RUNS: Final = "runs"
-
-
-class ReadInserter:
-    """Reads at a server that is in a rare situation. *seen* counts how often all runs have met each one.
-
-    Most such situations last for only a few messages. So the read's messages overtake all others.
-    """
-
-    def __init__(self, guide: RaftHints, run: Run, seen: Counter[Hashable]) -> None:
-        self._guide, self._run, self._seen = guide, run, seen
-        seen[_RUNS] += 1
-        self._left, self._last = MOST_READS, dict[int, Hashable]()
-
-    def after_step(self, server: int) -> None:
-        """Read at *server*, if its step has brought it into such a situation."""
-        run, view = self._run, self._guide.view(self._run.states[server])
-        outline = view.role, view.term, view.commit, view.log.last_index, view.applied
-        if self._last.get(server) == outline or not view.is_up or not run.outputs:  # no read is stale before a write
-            return
-        self._last[server] = outline
-        self._seen.update(situations := self._situations(server, view))
-        count = min(map(self._seen.__getitem__, situations))
-        if count <= FIRST_READS or run.random.random() * count < READS_PER_RUN * self._seen[_RUNS]:
-            run.after_step = None
-            self._left -= self._read(server)
-            run.after_step = self.after_step if self._left else None
-
-    def _situations(self, server: int, view: ServerView) -> tuple[Hashable, ...]:
-        """Return the situation of the log, and that of the membership. Their product would have too many cases."""
-        guide, views = self._guide, [*map(self._guide.view, self._run.states)]
-        newest = max(views, key=lambda other: (other.term, other.role == LEADER))
-        commit = max(other.commit for other in views)
-        progress = [(of.role, of.log.has(of.commit, of.term), of.commit < commit) for of in (view, newest)]
-        is_applying = view.applied is not None and view.applied < view.commit
-        voters = guide.reader.voters(view)
-        seat = voters.is_voter(guide.reader.names[server]), voters.is_joint, voters == guide.reader.voters(newest)
-        return (*progress, view.term < newest.term, is_applying), (view.role, seat, view.commit < view.log.last_index)
-
-    def _read(self, server: int) -> bool:
-        """Read at *server*. Return False if that sends nothing, and so hardly changes the run."""
-        run, waiting = self._run, len(self._run.sent)
-        if not run.fire(server, run.random.choice(self._guide.kinds_of("read"))) or len(run.sent) == waiting:
-            return False
-        for _ in range(0 if run.rules.is_ordered else MOST_MESSAGES):
-            if len(run.sent) > waiting and run.deliver(packet := run.pop_sent(waiting)) and packet.target != server:
-                for kind in self._guide.write_kinds:
-                    run.fire(packet.target, kind)
-        return True
 
 
 class BurstInserter:

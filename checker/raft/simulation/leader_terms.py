@@ -14,7 +14,7 @@ from checker.model.system import EventKind
 from checker.raft.features import EXPIRE_LEADER
 from checker.raft.simulation.hints import RaftHints
 from checker.raft.simulation.strategy import RaftStrategy
-from checker.raft.view import CANDIDATE, DOWN, FOLLOWER, LEADER, ServerView, has_majority
+from checker.raft.view import DOWN, LEADER, ServerView, has_majority
 from checker.runs.run import Run
 from checker.simulation.strategy import MOST_MESSAGES, TRIES
 
@@ -25,7 +25,6 @@ AT_ANY_SERVER: Final = frozenset({"timeout", "expire", EXPIRE_LEADER, "crash", "
 AT_FOLLOWERS_TOO: Final = frozenset({"read", "compact"})
 
 # The probabilities that are the same in every run.
-CHORE_SERVER_RATE: Final = 0.5  # a server has the chore of the run
 NO_CAMPAIGN_RATE: Final = 0.3  # a blind phase without a leader does not begin with a timeout
 AT_FOLLOWER_RATE: Final = 0.5  # an event that followers have too happens at any server
 NEW_PARTITION_RATE: Final = 0.45  # the leader reaches other servers than in its last phase
@@ -33,7 +32,6 @@ ONE_WAY_RATE: Final = 0.3  # one server hears the leader, but its responses are 
 MISSED_COMMAND_RATE: Final = 0.6  # the new leader commits a command before a phase at the deposed one
 DEPOSED_CONTACT_RATE: Final = 0.5  # the deposed leader then reaches some servers
 DEPOSED_READ_RATE: Final = 0.5  # its client asks for a read
-TRANSFER_RATE: Final = 0.3  # an election begins with a leadership transfer
 STEP_DOWN_RATE: Final = 0.5  # an old leader that campaigns again steps down for a message, and not by a restart
 NEW_FOLLOWERS_RATE: Final = 0.6  # a new leader reaches other servers than its voters
 OLD_CONFIGURATION_RATE: Final = 0.4  # an election uses the configuration of a server that has missed a change
@@ -42,43 +40,25 @@ JOINT_QUORUM_RATE: Final = 0.7  # they are a majority of each half of a joint co
 ALL_VOTERS_RATE: Final = 0.15  # every voter takes part
 REELECTION_RATE: Final = 0.2  # the old leader may be the candidate
 ANY_CANDIDATE_RATE: Final = 0.15  # the candidate need not have the newest log of its voters
-HEARTBEAT_RATE: Final = 0.7  # in a disturbed election, the old leader sends a heartbeat
-OLD_MESSAGES_RATE: Final = 0.6  # in a disturbed election, a voter gets old messages
-FORGET_LEADER_RATE: Final = 0.5  # in a disturbed election, a voter forgets its leader
-VOTER_RESTART_RATE, CANDIDATE_RESTART_RATE = 0.3, 0.1  # in a disturbed election
-HAS_CHORE_RATE: Final = 0.12  # a run has a chore, for each one that the Raft offers
 LATE_OLD_MESSAGES_FACTOR: Final = 0.5  # of `old_rate`, for old messages after the leader's event and not before
-CRASH_CHORE_FACTOR: Final = 0.3  # crashes as frequent as other chores would prevent all progress
 
 
 class LeaderTermStrategy(RaftStrategy):
     """The habits of a run of Raft. Each rate is a chance:
 
     blind_rate: that a phase knows nothing of leader terms. Those find what nobody has thought of.
-    disturb_rate: that something happens in the middle of an election.
     rival_rate: that a second server stands in the same term.
     burst_rate: that a leader gets a further event before the messages of the last one have arrived.
     visit_rate: that a phase goes to a deposed leader, which most runs would otherwise leave alone.
-
-    A run may have a *chore*: an event that some servers are likely to have before each phase, as those do that compact
-    their log after every few entries. Drawn singly, it seldom meets the one server at which it matters.
     """
 
     def __init__(self, guide: RaftHints, run: Run) -> None:
         super().__init__(guide, run)
         choice = self.random.choice
         self.blind_rate = choice((0.0, 0.15, 0.4, 1.0))
-        self.disturb_rate = choice((0.0, 0.2, 0.6))
         self.visit_rate = choice((0.1, 0.3, 0.6))
         self.rival_rate = choice((0.0, 0.1, 0.5))
         self.burst_rate = choice((0.0, 0.3, 0.6))
-        chores = [kind for meaning in ("compact", "compact", "read", "crash") for kind in guide.kinds_of(meaning)[:1]]
-        has_chore = bool(chores) and self.chance(HAS_CHORE_RATE * len(chores))
-        self._chore = run.rules.kinds[choice(chores)] if has_chore else None
-        self._chore_rate = choice((0.15, 0.5))
-        if self._chore and self._chore.name == "crash":
-            self._chore_rate *= CRASH_CHORE_FACTOR
-        self._chore_at = [server for server in self.actors if self.chance(CHORE_SERVER_RATE)]
         self.lengths = choice(TERM_LENGTHS)
         self._term, self._left = -1, 0  # the newest leader term, and the phases that it has left
         self._voters: list[int] = []  # that have elected the leader
@@ -86,9 +66,6 @@ class LeaderTermStrategy(RaftStrategy):
 
     def phase(self) -> None:
         """Continue the run by an event at its newest leader or at a deposed one, or by the next election."""
-        for server in self._chore_at if self._chore else ():
-            if self._chore is not None and self.random.random() < self._chore_rate:
-                self.begin_at(server, self._chore)
         random, leaders = self.random, self.leaders()
         if leaders and self.view(leaders[-1]).term != self._term:
             self._term, self._left = self.view(leaders[-1]).term, random.choice(self.lengths)
@@ -229,19 +206,16 @@ class LeaderTermStrategy(RaftStrategy):
             if self.view(server).role == DOWN:
                 run.fire(server, "restart")
         self._depose(candidate)
-        has_begun = bool(leaders) and self.chance(TRANSFER_RATE) and self._hand_over(leaders[0], candidate)
-        is_disturbed = random.random() < self.disturb_rate
         for _ in range(ATTEMPTS):
             self._voters = self._reached = voters
             self.closed = self.links_around(voters)
-            if not has_begun and not self._stand(candidate, voters):
+            if not self._stand(candidate, voters):
                 return
             if random.random() < self.rival_rate:
                 self._contest(candidate, [one for one in self.actors if one not in voters])
-            if self._wins(candidate, voters, leaders if is_disturbed else None):
+            if self._wins(candidate):
                 self._take_office(candidate)
                 return
-            has_begun = False
             voters = [spares[0] if spares and one in leaders else one for one in voters]  # a leader may ignore it
 
     def _depose(self, server: int) -> None:
@@ -300,45 +274,12 @@ class LeaderTermStrategy(RaftStrategy):
         candidate = able[0] if self.chance(ANY_CANDIDATE_RATE) else max(able, key=lambda one: freshness(views[one]))
         return candidate, voters, [one for one in order if one not in voters]
 
-    def _wins(self, candidate: int, voters: Collection[int], leaders: list[int] | None) -> bool:
-        """Deliver the messages of an election until *candidate* leads. With *leaders*, the election is disturbed."""
-        most = MOST_MESSAGES * len(self.actors)
-        if leaders is not None:
-            if self.view(candidate).role != CANDIDATE:
-                self.flow(self.closed, most, lambda: self.view(candidate).role in (CANDIDATE, LEADER), is_sure=True)
-            self._disturb(candidate, voters, leaders)
+    def _wins(self, candidate: int) -> bool:
+        """Deliver the messages of an election until *candidate* leads."""
         if self.view(candidate).role != LEADER:
+            most = MOST_MESSAGES * len(self.actors)
             self.flow(self.closed, most, lambda: self.view(candidate).role == LEADER, is_sure=True)
         return self.view(candidate).role == LEADER
-
-    def _disturb(self, candidate: int, voters: Collection[int], leaders: list[int]) -> None:
-        """Let things happen to *candidate* and its *voters* while its requests are on their way.
-
-        First *leaders* send a heartbeat, so the voters have a reason to refuse. Then a voter may restart, or get old
-        messages, and so may the candidate. Each can make it forget that reason.
-        """
-        run = self.run
-        requests = run.take_sent()
-        for leader in leaders:
-            if self.chance(HEARTBEAT_RATE) and run.fire(leader, "heartbeat"):
-                self._settle({leader, *voters} - {candidate})
-        for server in self.shuffled(voters):
-            restart_rate = CANDIDATE_RESTART_RATE if server == candidate else VOTER_RESTART_RATE
-            if self.chance(restart_rate) and run.fire(server, "crash"):
-                run.fire(server, "restart")
-            elif self.chance(OLD_MESSAGES_RATE):
-                self.old_messages(server)
-            if server != candidate and self.chance(FORGET_LEADER_RATE):
-                self.guide.forget_leader(run, server)
-        run.schedule([*run.sent, *requests])
-
-    def _hand_over(self, leader: int, successor: int) -> bool:
-        """Let *leader* transfer its leadership, until *successor* stands. Return False if it does not."""
-        if leader == successor or not self.run.fire(leader, f"transfer to {self.run.rules.actors[successor]}"):
-            return False
-        self.work(leader)
-        self.flow(self.links_around((leader, successor)), MOST_MESSAGES, lambda: self.view(successor).role != FOLLOWER)
-        return self.view(successor).role != FOLLOWER
 
 
 def freshness(view: ServerView) -> tuple[int, int]:

@@ -1,25 +1,26 @@
 """The strategies of random simulation on a Raft, and their turns.
 
-Each strategy finds bugs that the others miss, so they get equal numbers of events. The conformance scenarios come
-first. They leave the others a small share, because one pass over them can outlast the search of a slow Raft.
+Each strategy finds some bugs sooner than the others, so they get equal numbers of events. There are two exceptions. The
+conformance scenarios come first, and leave the others a share because one pass over them can outlast the search of a
+slow Raft. The aimed faults get as much as the random strategies together until each situation has had each fault.
 """
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Callable, Hashable
+from collections.abc import Callable
 from functools import partial
 from random import Random
 from typing import Any, Final
 
 from checker.raft.adapter.settings import OUTSIDERS
 from checker.raft.simulation.hints import RaftHints
-from checker.raft.simulation.insertions import BurstInserter, ReadInserter
+from checker.raft.simulation.insertions import BurstInserter
 from checker.raft.simulation.plain import OverlapStrategy, PlainStrategy
 from checker.raft.simulation.plans.plan import EACH_SETTING, RunPlan, conformance_plans
 from checker.raft.simulation.plans.runner import PlanRunner
 from checker.raft.simulation.plans.sampling import diverging_plan, perturb, sample_plan
 from checker.raft.simulation.pursuit import Pursuits
+from checker.raft.simulation.situations import AIMED, USUAL_VOTERS, Situations, SituationWatch
 from checker.raft.simulation.timed import TimedRaftStrategy
 from checker.runs.run import Run
 from checker.simulation.portfolio import TIMED, Recipe, RunPortfolio
@@ -35,15 +36,16 @@ USUAL_EVENTS: Final = {
     PLAIN: 400,
     PLANS: 150,
     PURSUIT: 150,
+    AIMED: 150,
     OVERLAPS: 100,
     TIMED: 400,
     FAILOVERS: 200,
 }
 """A run is charged so much until it ends. Otherwise all runs that begin together would have the same strategy."""
-RUNS_BEFORE_OVERLAPS: Final = 200  # their runs have few faults, so a short search gains more from the other strategies
-RUNS_BEFORE_LONG: Final = 100  # the same for timed runs and failovers, which take many events
+FIRST_RUNS: Final = 100
+"""The `LATE` strategies wait for so many runs. Their runs are long, have few faults, or need the counts of others."""
+LATE: Final = (OVERLAPS, TIMED, FAILOVERS, AIMED)
 BURST_RATE: Final = 0.5  # of the failovers, in place of inserted reads
-USUAL_VOTERS: Final = 3  # with fewer, a majority leaves no server behind
 SMALL_CLUSTER_RATE: Final = 0.35  # a size below that is kept, and not sampled a second time
 FEW_VOTERS_RATE: Final = 0.15  # the setting `outsiders` may leave fewer voters than that
 SAMPLES: Final = 4  # runs of a scenario in one pass, if it sweeps crash points or settings
@@ -63,26 +65,26 @@ class RaftPortfolio(RunPortfolio):
         plans = [*filter(self._can_run, conformance_plans())] if is_fresh else []
         self.plans = _one_pass(plans, seed, has_settings=bool(self.choices.settings))
         self._plans_begun, self._rivals = 0, 1
-        self._read_situations: Counter[Hashable] = Counter()
+        self._situations = Situations(guide)
         self._sampled_sizes: set[int] = set()  # a new size is always kept, or a short search would miss the small ones
         self._spent = {name: 0.0 for name in USUAL_EVENTS if name != SCENARIOS or self.plans}
 
     def next(self, number: int, *, is_audited: bool) -> Recipe:
         """Return the recipe of run *number*."""
-        is_waiting = {PURSUIT: not self._pursuits, OVERLAPS: number < RUNS_BEFORE_OVERLAPS}
-        is_waiting |= dict.fromkeys((TIMED, FAILOVERS), number < RUNS_BEFORE_LONG)
-        self._rivals = sum(not is_waiting.get(name) for name in self._spent if name not in (SCENARIOS, PURSUIT))
+        is_waiting = dict.fromkeys(LATE, number < FIRST_RUNS) | {PURSUIT: not self._pursuits}
+        is_waiting[AIMED] |= not self._situations
+        self._rivals = sum(not is_waiting.get(name) for name in self._spent if name not in (SCENARIOS, PURSUIT, AIMED))
         strategy = min((name for name in self._spent if not is_waiting.get(name)), key=self._spent.__getitem__)
         for name in is_waiting:  # a strategy saves no turns while it waits
             self._spent[name] = max(self._spent[name], self._spent[strategy])
         recipe = Recipe(TERMS, Variation()) if is_audited else self.recipe(strategy, Random(f"{self.seed} {number}"))
         self._charge(recipe, USUAL_EVENTS[recipe.strategy])
-        return recipe if recipe.strategy in (SCENARIOS, PURSUIT) else self._with_reads(recipe)
+        if recipe.strategy in (PURSUIT, AIMED):
+            return recipe
+        may_read = recipe.strategy != SCENARIOS or self._plans_begun > len(self.plans)
 
-    def _with_reads(self, recipe: Recipe) -> Recipe:
         def make_strategy(guide: RaftHints, run: Run) -> RandomStrategy:
-            if guide.kinds_of("read"):
-                run.after_step = ReadInserter(guide, run, self._read_situations).after_step
+            SituationWatch(guide, run, self._situations, recipe.variation, may_read=may_read)
             return recipe.make_strategy(guide, run)
 
         return recipe._replace(make_strategy=make_strategy)
@@ -106,6 +108,8 @@ class RaftPortfolio(RunPortfolio):
         weight = self._pursuits.weight(recipe.subject) if recipe.strategy == PURSUIT else 1.0
         if recipe.strategy == SCENARIOS and self._plans_begun <= len(self.plans):
             weight = FIRST_PASS_WEIGHT * self._rivals
+        elif recipe.strategy == AIMED:
+            weight = max(1, self._rivals / (1 + self._situations.round))
         self._spent[recipe.strategy] += events / weight
 
     def recipe(self, strategy: str, random: Random) -> Recipe:
@@ -115,6 +119,8 @@ class RaftPortfolio(RunPortfolio):
         if strategy == PURSUIT:
             rule, prefix = self._pursuits.next()
             return Recipe(PURSUIT, prefix.variation, prefix.pursue, rule, is_pursuit=True)
+        if strategy == AIMED:
+            return self._situations.next()
         if strategy == FAILOVERS:  # a low limit would refuse a burst, which aims at those that no setting lowers
             return Recipe(FAILOVERS, Variation(), _failovers)
         if strategy in _STRATEGIES:
@@ -161,8 +167,7 @@ class RaftPortfolio(RunPortfolio):
             variation = self._with_sampled_settings(variation, needed, random)
         is_perturbed = passes > 0 and random.random() < PERTURB_RATE
         strategy = _perturbed_plan if is_perturbed else partial(PlanRunner, is_randomized=passes > 0)
-        recipe = Recipe(SCENARIOS, variation, partial(strategy, plan=plan), f"portable/{plan.name}")
-        return self._with_reads(recipe) if passes else recipe
+        return Recipe(SCENARIOS, variation, partial(strategy, plan=plan), f"portable/{plan.name}")
 
     def _with_sampled_settings(self, plain: Variation, needed: dict[str, Any], random: Random) -> Variation:
         def fits(variation: Variation) -> bool:
@@ -211,7 +216,7 @@ def _perturbed_plan(guide: RaftHints, run: Run, *, plan: RunPlan) -> PlanRunner:
 
 def _failovers(guide: RaftHints, run: Run) -> PlanRunner:
     voters = guide.electorates(guide.view(run.states[0]))[0]
-    if run.after_step is None or run.random.random() < BURST_RATE:
+    if not guide.kinds_of("read") or run.random.random() < BURST_RATE:
         run.after_step = BurstInserter(guide, run).after_step
     return PlanRunner(guide, run, plan=diverging_plan(run.random, len(run.states), len(voters)), is_randomized=True)
 

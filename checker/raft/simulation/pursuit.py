@@ -31,6 +31,14 @@ OLDEST_LOG_RATE: Final = 0.5  # the next leader has the oldest log that can win
 RESTART_RATE: Final = 0.25  # the offending server then restarts, and forgets what it has not stored
 
 
+def replay(run: Run, moves: Sequence[Move]) -> None:
+    """Repeat *moves* in *run*, and end their cuts and holds. Only the messages of the last one wait for their turn."""
+    for move in moves:
+        run.take_sent()
+        repeat_move(run, move)
+    run.heal()
+
+
 @define(eq=False)
 class BrokenPrefix:
     """The moves of a run up to one that breaks a rule. Each pursuit lowers its `priority` by one."""
@@ -41,10 +49,7 @@ class BrokenPrefix:
 
     def pursue(self, guide: RaftHints, run: Run) -> LeaderTermStrategy:
         """Apply the moves to *run*, and return the strategy that continues it."""
-        for move in self.moves:
-            run.take_sent()
-            repeat_move(run, move)
-        run.heal()
+        replay(run, self.moves)
         return _Pursuit(guide, run, offender=self.moves[-1].actor)
 
 
@@ -77,7 +82,7 @@ class _Pursuit(LeaderTermStrategy):
             self._depose(candidate)
             newest_term = max(self.view(voter).term for voter in order)
             for _ in range(ATTEMPTS):
-                if self._stand(candidate) and self._wins(candidate, order, None):
+                if self._stand(candidate) and self._wins(candidate):
                     self._take_office(candidate)
                     return
                 if self.view(candidate).term > newest_term:  # it has lost for its log

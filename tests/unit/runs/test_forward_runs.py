@@ -44,8 +44,8 @@ def adapted(program=Server, **arguments):
     return RaftAdapter(lambda names: small_raft.cluster(names, program), server=server, **arguments)
 
 
-def search(raft, runs=30, **arguments):
-    return check(raft, properties=raft.properties, strategy=Unbounded(runs=runs), **arguments)
+def search(raft, runs=30, seed=0, **arguments):
+    return check(raft, properties=raft.properties, strategy=Unbounded(runs=runs, seed=seed), **arguments)
 
 
 # Sizes and settings
@@ -57,7 +57,7 @@ class HalfIsEnough(Server):
 
 
 def test_a_bug_that_needs_an_even_number_of_servers_is_found():
-    found = search(adapted(HalfIsEnough)).violations[0]
+    found = search(adapted(HalfIsEnough), seed=1).violations[0]
 
     assert len(found.space.system.actors) in (2, 4)
 
@@ -108,7 +108,7 @@ def with_settings():
 
 
 def test_a_bug_that_needs_a_setting_is_found_without_the_other_settings():
-    raft, strategy = with_settings(), Unbounded(runs=400, workers=1)
+    raft, strategy = with_settings(), Unbounded(runs=400, seed=3, workers=1)
 
     # The clock stands still, or a busy machine would end the shrinking before it reaches the settings.
     found = check(raft, properties=raft.properties, strategy=strategy, clock=lambda: 0.0).violations[0]

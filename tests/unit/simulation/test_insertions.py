@@ -1,12 +1,11 @@
-"""Reads at odd moments, bursts of commands, and timed runs of a Raft."""
+"""Bursts of commands, and timed runs of a Raft."""
 
-from collections import Counter
 from contextlib import closing
 
 import pytest
 
 from checker.raft.adapter import builtin
-from checker.raft.simulation.insertions import BURSTS, MOST_READS, BurstInserter, ReadInserter
+from checker.raft.simulation.insertions import BURSTS, BurstInserter
 from checker.raft.simulation.timed import TimedRaftStrategy
 from checker.raft.view import view_of
 from examples import small_raft
@@ -19,20 +18,6 @@ def take(run, *events):
     for event in events:
         assert run.fire(0, event)
         run.settle(100)
-
-
-def test_reads_follow_the_first_write_and_become_rare_in_known_situations():
-    seen, reads = Counter(), []
-    with closing(open_variant(builtin.raft)) as variant:
-        for seed in range(30):
-            run = new_run(variant, seed)
-            run.after_step = ReadInserter(variant.guide, run, seen).after_step
-            take(run, "timeout")
-            assert "reads" not in run.used
-            take(run, "command", "command", "command")
-            reads.append(run.used.get("reads", 0))
-
-    assert reads[0] >= MOST_READS and 0 < sum(reads[-10:]) < 20
 
 
 def test_only_the_first_command_in_a_partition_becomes_a_burst():

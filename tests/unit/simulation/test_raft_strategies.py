@@ -15,11 +15,11 @@ from checker.raft.simulation.plans.plan import PlanStep, RunPlan, conformance_pl
 from checker.raft.simulation.plans.runner import PlanRunner
 from checker.raft.simulation.portfolio import (
     FAILOVERS,
+    FIRST_RUNS,
     OVERLAPS,
     PLAIN,
     PLANS,
     PURSUIT,
-    RUNS_BEFORE_OVERLAPS,
     SCENARIOS,
     TERMS,
 )
@@ -60,10 +60,10 @@ def test_the_scenarios_come_first_and_then_the_strategies_take_turns():
     chooser = portfolio(small_raft.raft)
 
     first = take(chooser, len(chooser.plans) * 5 // 3 + 5)
-    later = take(chooser, 700, first=max(len(first), RUNS_BEFORE_OVERLAPS))
+    later = take(chooser, 700, first=max(len(first), FIRST_RUNS))
 
     assert first[0].strategy == SCENARIOS
-    assert OVERLAPS not in {recipe.strategy for recipe in first[:RUNS_BEFORE_OVERLAPS]}
+    assert OVERLAPS not in {recipe.strategy for recipe in first[:FIRST_RUNS]}
     assert {*scenarios_of(first)} == {f"portable/{plan.name}" for plan in chooser.plans}
     turns = Counter(recipe.strategy for recipe in later)
     assert turns == pytest.approx(

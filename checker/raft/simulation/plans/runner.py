@@ -398,12 +398,6 @@ class PlanRunner(RaftStrategy):
         self._control.work_once(self.actors)
         self.drop(everything)
 
-    def restart_followers(self, step: PlanStep) -> None:
-        """Restart those of the servers that are running, except for a leader that later steps may need."""
-        needed = [leader for leader in self.leaders()[-1:] if self._reaches_majority(leader)]
-        running = (server for server in step.servers if self.view(server).is_up)
-        self.restart(step._replace(servers=[server for server in running if server not in needed]))
-
     def deliver_stale(self, step: PlanStep) -> None:
         """Deliver a random stretch of old messages to each of the servers."""
         for server in step.servers:

@@ -1,6 +1,6 @@
 """Samples plans: a series of leader terms, as most scenarios have, with a few perturbations.
 
-A perturbation applies at every step where it fits, as in "compact after each exchange". A single random step seldom
+A perturbation applies at every step where it fits, as in "a request before each fault". A single random step seldom
 lands in the one place where it matters. Each constant named `_RATE` is a probability.
 """
 
@@ -11,7 +11,6 @@ from random import Random
 from typing import Final, TypeAlias
 
 from checker.raft.simulation.plans.plan import PlanStep, RunPlan
-from checker.raft.view import APPEND, REQUEST_VOTE
 
 TERMS: Final = (1, 2, 2, 3, 4)
 COMMITS: Final = (0, 1, 1, 2, 3)  # in one term
@@ -25,9 +24,7 @@ LAST_LEADER_STAYS_RATE: Final = 0.5
 
 PERTURBATIONS: Final = (1, 2, 2, 3)  # of one plan
 PERTURBATION_RATES: Final = (0.3, 1.0)  # a perturbation applies at a step where it fits
-REPLACE_COMMAND_RATE: Final = 0.5  # an operator's request takes the place of a command
 HOPS: Final = (0, 1, 1, 2)  # that a request travels before a fault
-LONGEST_BURST: Final = 4
 OPERATOR_BUDGETS: Final = ("changes", "changes", "changes", "transfers", "reports")  # a change has the most forms
 
 _EXCHANGE, _HEAL = PlanStep("exchange"), PlanStep("heal")
@@ -95,10 +92,10 @@ def _only_apart(*servers: int) -> PlanStep:
 
 def perturb(plan: RunPlan, random: Random, budgets: Sequence[str]) -> RunPlan:
     """Return *plan* with a few perturbations. *budgets* are those whose events the run may use."""
-    rewrites = [rewrite for rewrite, needed in _REWRITES if not needed or any(name in budgets for name in needed)]
+    rewrites = [rewrite for rewrite, needed in _REWRITES if not needed or needed in budgets]
     steps = plan.steps
     for rewrite in random.sample(rewrites, random.choice(PERTURBATIONS)) if budgets else ():
-        perturbation = _Perturbation(random, plan.size, budgets, len(steps))
+        perturbation = _Perturbation(random, plan.size, budgets)
         steps = [*steps[:1], *(new for step in steps[1:] for new in rewrite(perturbation, step))]
     return plan._replace(steps=steps)
 
@@ -106,15 +103,13 @@ def perturb(plan: RunPlan, random: Random, budgets: Sequence[str]) -> RunPlan:
 class _Perturbation:
     """The random parameters of one perturbation. Each public method returns the steps that replace a step."""
 
-    def __init__(self, random: Random, size: int, budgets: Sequence[str], length: int) -> None:
+    def __init__(self, random: Random, size: int, budgets: Sequence[str]) -> None:
         self._random, self._size = random, size
         self._rate = random.choice(PERTURBATION_RATES)
         self._victim = self._any_server()
         self._group = random.choice((self._victim, [*range(size)]))
-        self._budget = random.choice(budgets)
         self._requests = random.choices([name for name in OPERATOR_BUDGETS if name in budgets] or budgets, k=2)
-        self._position = 0
-        self._start, self._end = sorted((random.randrange(length + 1), random.randrange(2 * length + 1)))
+        self._budget = random.choice((random.choice(budgets), self._requests[0]))
 
     def _any_server(self) -> list[int]:
         return [self._random.randrange(self._size)]
@@ -122,25 +117,15 @@ class _Perturbation:
     def _is_due(self, step: PlanStep, verbs: Sequence[str]) -> bool:
         return step.verb in verbs and self._random.random() < self._rate
 
-    def _request(self, servers: Sequence[int] = ()) -> PlanStep:
-        return PlanStep("random_event", servers, argument=self._random.choice(self._requests))
-
     def _interrupted(self, step: PlanStep, request: PlanStep) -> list[PlanStep]:
         if not self._is_due(step, _FAULTS):
             return [step]
         requests = request, PlanStep("event", argument="heartbeat"), PlanStep("event", argument="command")
         return [self._random.choice(requests), PlanStep("hop", argument=self._random.choice(HOPS)), step]
 
-    def _after_delivery(self, step: PlanStep, added: PlanStep) -> list[PlanStep]:
-        return [step, added] if self._is_due(step, _DELIVERIES) else [step]
-
-    def _for_a_while(self, step: PlanStep, begin: PlanStep, end: PlanStep) -> list[PlanStep]:
-        position, self._position = self._position, self._position + 1
-        return [begin, step] if position == self._start else [end, step] if position == self._end else [step]
-
     def interrupt_requests(self, step: PlanStep) -> list[PlanStep]:
         """Let each fault meet a request that is under way."""
-        return self._interrupted(step, self._request())
+        return self._interrupted(step, PlanStep("random_event", argument=self._random.choice(self._requests)))
 
     def read(self, step: PlanStep) -> list[PlanStep]:
         """Read before faults, at random servers, and wherever the answer would be stale."""
@@ -150,75 +135,19 @@ class _Perturbation:
             steps.append(read)
         return [*steps, PlanStep("read_at_deposed")] if step.verb in _DELIVERIES else steps
 
-    def delay_sender(self, step: PlanStep) -> list[PlanStep]:
-        """Hold the messages of one server for a while."""
-        return self._for_a_while(step, PlanStep("hold", self._victim, name="out"), PlanStep("release", name="out"))
-
-    def delay_receiver(self, step: PlanStep) -> list[PlanStep]:
-        """Hold the messages to one server for a while."""
-        return self._for_a_while(step, PlanStep("hold", (), self._victim, name="in"), PlanStep("release", name="in"))
-
-    def stall(self, step: PlanStep) -> list[PlanStep]:
-        """Stop the background work of one server for a while."""
-        return self._for_a_while(step, PlanStep("stall", self._victim), PlanStep("resume", self._victim))
-
-    def contest_elections(self, step: PlanStep) -> list[PlanStep]:
-        """Let a rival campaign before each election, and get its responses late."""
-        rival = self._victim
-        if step.verb != "elect":
-            return self._after_delivery(step, PlanStep("deliver_stale", rival))
-        steps = [PlanStep("campaign", rival), PlanStep("hop", argument=1)]
-        if self._is_due(step, _ELECTIONS):
-            steps.append(PlanStep("hold", (), rival, (APPEND, REQUEST_VOTE), "rival"))
-        return [*steps, step]
-
-    def deliver_stale(self, step: PlanStep) -> list[PlanStep]:
-        """Deliver old messages to candidates, to new leaders, and after exchanges."""
-        stale = PlanStep("deliver_stale", step.servers if step.verb in _ELECTIONS else self._any_server())
-        if self._is_due(step, _DELIVERIES):
-            return [step, stale]
-        return [step._replace(verb="campaign"), stale, PlanStep("settle")] if step.verb == "elect" else [step]
-
-    def burst(self, step: PlanStep) -> list[PlanStep]:
-        """Send several commands at once."""
-        return [step] * self._random.randint(2, LONGEST_BURST) if self._is_due(step, ["command"]) else [step]
-
-    def operate(self, step: PlanStep) -> list[PlanStep]:
-        """Send an operator's request with each command, or in its place."""
-        if not self._is_due(step, ["command"]):
-            return [step]
-        request = self._request(step.servers)
-        return [request] if self._random.random() < REPLACE_COMMAND_RATE else [request, step]
-
-    def compact(self, step: PlanStep) -> list[PlanStep]:
-        """Compact logs after each exchange."""
-        return self._after_delivery(step, PlanStep("event", self._group, argument="compact"))
-
-    def restart(self, step: PlanStep) -> list[PlanStep]:
-        """Restart servers after each exchange."""
-        return self._after_delivery(step, PlanStep("restart_followers", self._group))
-
     def break_writes(self, step: PlanStep) -> list[PlanStep]:
         """Aim a fault at the writes that a vote or a command causes."""
         return [PlanStep("aim_anywhere"), step] if self._is_due(step, ("command", *_ELECTIONS)) else [step]
 
     def repeat_event(self, step: PlanStep) -> list[PlanStep]:
-        """Add events of any one budget. This covers the events that only some Rafts have."""
+        """Add an operator's requests, or events of any one budget. That covers the events that only some Rafts have."""
         event = PlanStep("random_event", [self._random.choice(self._group)], argument=self._budget)
         return [step, event] if self._is_due(step, ("command", *_DELIVERIES)) else [step]
 
 
-_REWRITES: Final[Sequence[tuple[Rewrite, Sequence[str]]]] = (  # each needs one of its budgets, if it lists any
-    (_Perturbation.interrupt_requests, ()),
-    (_Perturbation.read, ["reads"]),
-    (_Perturbation.delay_sender, ()),
-    (_Perturbation.delay_receiver, ()),
-    (_Perturbation.stall, ()),
-    (_Perturbation.contest_elections, ()),
-    (_Perturbation.deliver_stale, ()),
-    (_Perturbation.burst, ()),
-    (_Perturbation.compact, ["snapshots"]),
-    (_Perturbation.restart, ["restarts"]),
-    (_Perturbation.break_writes, ["restarts"]),
-    *[(_Perturbation.operate, OPERATOR_BUDGETS), (_Perturbation.repeat_event, ())] * 2,  # each covers many events
+_REWRITES: Final[Sequence[tuple[Rewrite, str]]] = (  # each with the budget that it needs
+    (_Perturbation.interrupt_requests, ""),
+    (_Perturbation.read, "reads"),
+    (_Perturbation.break_writes, "restarts"),
+    *[(_Perturbation.repeat_event, "")] * 3,  # it covers many events
 )
