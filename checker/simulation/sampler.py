@@ -43,6 +43,7 @@ from checker.simulation.variants import Mode, SimulationConfig, Variants, every_
 from checker.traces.signature import Signature
 
 RECOVERY_SHARE: Final = 0.35  # of the moves; a test that never comes to rest would otherwise take all the time
+QUICK_SHARE: Final = 0.28  # the same for the quick checks of a service; its whole ones have TIMED_SHARE
 FULL_RECOVERY_RATE: Final = 0.25  # of brief runs; the others test only the first demands, which take fewer moves
 LOOK_AHEAD_EVERY: Final = 8  # runs, in which rules may look ahead; that takes further steps
 TIMED_SHARE: Final = 0.1  # of the moves, for recovery checks that measure times; each is as long as several runs
@@ -353,7 +354,7 @@ class Sampler:
             strategy.take_phases(phases)
             if strategy.is_brief:
                 self._test_recovery(blank, strategy, is_last=strategy.chance(FULL_RECOVERY_RATE))
-            elif self._recovery_moves <= RECOVERY_SHARE * (self._counts.moves - self._brief_moves):
+            elif self._can_afford_recovery():
                 before = strategy.run.step_count + strategy.run.sibling_steps
                 try:
                     self._test_recovery(blank, strategy, is_last=number == len(fault_phases))
@@ -362,6 +363,13 @@ class Sampler:
             elif number == len(fault_phases):
                 strategy.finish()
         self._brief_moves += strategy.run.step_count if strategy.is_brief else 0
+
+    def _can_afford_recovery(self) -> bool:
+        moves = self._counts.moves - self._brief_moves
+        if self.guide.measures_times:
+            return self._recovery_moves <= RECOVERY_SHARE * moves
+        # One whole check of a service can take as long as fifty runs. Those runs must not go without quick checks.
+        return self._recovery_moves - self._timed_moves <= QUICK_SHARE * moves
 
     def _note_network(self, run: Run, *, has_types: bool) -> None:
         events = self._own.events
@@ -428,7 +436,8 @@ class Sampler:
     @contextmanager
     def _timing(self, guide: Guide, run: Run, ending: object, *, is_last: bool) -> Iterator[object]:
         """Yield *ending* with a measurement if their share allows one, and else None."""
-        is_due = self._timed_checks < FIRST_TIMED or self._timed_moves <= TIMED_SHARE * self._counts.moves
+        free = FIRST_TIMED if guide.measures_times else 1
+        is_due = self._timed_checks < free or self._timed_moves <= TIMED_SHARE * self._counts.moves
         is_early = guide.begins_with_short_runs and self._begun < FIRST_TIMED_RUN
         timed = guide.timed(ending, self._timed_checks) if is_last and is_due and not is_early else None
         if timed is None:

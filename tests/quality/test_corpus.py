@@ -99,7 +99,7 @@ def test_a_short_search_of_a_correct_program_is_quiet_and_has_a_profile(name, ru
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize(("name", "runs"), [("lease", 60), ("deltaset", 60), ("outbox", 40)])
+@pytest.mark.parametrize(("name", "runs"), [("lease", 120), ("deltaset", 60), ("outbox", 40)])
 def test_most_events_of_a_search_have_faults(name, runs, tmp_path):
     events = search(read(name), None, tmp_path / "search", seed=0, runs=runs).events
 
