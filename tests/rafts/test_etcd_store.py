@@ -21,14 +21,18 @@ def store(tmp_path_factory):
 
 
 @pytest.mark.parametrize(
-    ("bug", "failure"),
-    [("unsynced_entries", "Was the raft log corrupted"), ("local_read", "linearizable violated")],
+    ("bug", "symptoms"),
+    [
+        # Lost entries make the library panic, or lose an acknowledged write. The seed decides which comes first.
+        ("unsynced_entries", ["Was the raft log corrupted", "linearizable violated"]),
+        ("local_read", ["linearizable violated"]),
+    ],
 )
-def test_a_seeded_bug_is_found_and_its_scenario_repeats_it(bug, failure, store, monkeypatch):
+def test_a_seeded_bug_is_found_and_its_scenario_repeats_it(bug, symptoms, store, monkeypatch):
     monkeypatch.setenv("SEEDED_BUG", bug)
 
     output = run(store, build_go_tests(store), code=1)
 
-    assert failure in " ".join(output.split())
+    (failure,) = (symptom for symptom in symptoms if symptom in " ".join(output.split()))
     scenario = re.search(r"raftframe replay (\S+)", output)[1]
     assert failure in " ".join(run(store, BIN / "raftframe", "replay", scenario, code=1).split())
