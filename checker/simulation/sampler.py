@@ -43,7 +43,7 @@ from checker.simulation.variants import Mode, SimulationConfig, Variants, every_
 from checker.traces.signature import Signature
 
 RECOVERY_SHARE: Final = 0.35  # of the moves; a test that never comes to rest would otherwise take all the time
-QUICK_SHARE: Final = 0.28  # the same for the quick checks of a service; its whole ones have TIMED_SHARE
+QUICK_SHARE: Final = 0.25  # the same for the quick checks of a service; its whole ones have TIMED_SHARE
 FULL_RECOVERY_RATE: Final = 0.25  # of brief runs; the others test only the first demands, which take fewer moves
 LOOK_AHEAD_EVERY: Final = 8  # runs, in which rules may look ahead; that takes further steps
 TIMED_SHARE: Final = 0.1  # of the moves, for recovery checks that measure times; each is as long as several runs
@@ -436,8 +436,11 @@ class Sampler:
     @contextmanager
     def _timing(self, guide: Guide, run: Run, ending: object, *, is_last: bool) -> Iterator[object]:
         """Yield *ending* with a measurement if their share allows one, and else None."""
-        free = FIRST_TIMED if guide.measures_times else 1
-        is_due = self._timed_checks < free or self._timed_moves <= TIMED_SHARE * self._counts.moves
+        checks, allowed = self._timed_checks, TIMED_SHARE * self._counts.moves
+        if guide.measures_times:
+            is_due = checks < FIRST_TIMED or self._timed_moves <= allowed
+        else:  # The next whole check of a service must fit into the share too, since one can exceed it by far.
+            is_due = not checks or self._timed_moves * (1 + 1 / checks) <= allowed
         is_early = guide.begins_with_short_runs and self._begun < FIRST_TIMED_RUN
         timed = guide.timed(ending, self._timed_checks) if is_last and is_due and not is_early else None
         if timed is None:
