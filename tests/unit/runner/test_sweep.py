@@ -203,7 +203,7 @@ def test_a_malformed_sweep_is_an_error(run, text, message):
 def test_a_search_crashes_within_a_step_only_with_disk_faults(run, system, code):
     names = ["--system", f"{__name__}:{system}", "--invariant", f"{__name__}:is_never_torn"]
 
-    result = CliRunner().invoke(raftframe, ["check", *names, "--runs", "30", "--workers", "1", "--write", "b.scenario"])
+    result = CliRunner().invoke(raftframe, ["check", *names, "--runs", "99", "--workers", "1", "--write", "b.scenario"])
 
     assert result.exit_code == code, result.output
     assert code == 0 or run_file("b.scenario").instances[0].cause.check == "is_never_torn"

@@ -54,11 +54,11 @@ def simulate(system=plain, *, clock=None, **strategy):
 
 @pytest.mark.parametrize("system", [plain, pytest.param(live, marks=pytest.mark.extended)])
 def test_each_exception_is_shrunk_without_turning_into_the_other(system):
-    report = simulate(system, runs=40)
+    report = simulate(system, runs=80)
 
     assert signatures(report) == EXCEPTIONS
     assert [len(found.schedule) for found in report.violations] == [1, 4]
-    assert all(1 < found.count < 40 for found in report.violations)
+    assert all(1 < found.count < 80 for found in report.violations)
 
 
 @pytest.mark.extended
