@@ -68,7 +68,7 @@ GROUPS: Mapping[str, tuple[Verb, ...]] = {
             "elapse for 2s|k ticks",
             tree.ElapseFor,
             "elapse for 2s",
-            "fire all nodes' timers by deadline, and a tick every 10 ms",
+            "fire all nodes' timers by deadline, and a tick every 10 ms or `tick_period_s`",
             rule="elapse_for",
             modes=SIM,
         ),
