@@ -147,7 +147,10 @@ class WideLedger(Ledger, SupportsLiveNodes):
         return Wide(WideNodes(self))
 
 
-def test_runs_that_share_their_calls_take_the_same_events_as_alone():
+def test_runs_that_share_their_calls_take_the_same_events_as_alone(monkeypatch):
+    # The strategies of later runs depend on the order in which the earlier ones end.
+    monkeypatch.setattr("checker.simulation.portfolio.FIRST_RANDOM_RUNS", 20)
+
     alone, together = (check(one, strategy=Unbounded(runs=20)).sampling for one in (Ledger(), WideLedger()))
 
     assert (together.runs, together.events, together.longest) == (alone.runs, alone.events, alone.longest)

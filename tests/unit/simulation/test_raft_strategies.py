@@ -27,6 +27,7 @@ from checker.runs.replaying import repeat_move
 from checker.runs.run import Found
 from checker.simulation.portfolio import TIMED, portfolio_of
 from checker.simulation.recovery import FaultEnding
+from checker.simulation.triage import Triage
 from checker.simulation.variants import Variation
 from examples import small_raft
 from tests.differential.sampling import new_run, open_variant
@@ -181,6 +182,9 @@ class CommitsOlderTerms(small_raft.Server):
 @pytest.mark.slow
 def test_a_broken_rule_is_pursued_until_a_property_fails(monkeypatch):
     monkeypatch.setattr("checker.raft.simulation.portfolio.conformance_plans", tuple)  # one of them shows this bug
+    monkeypatch.setattr("checker.raft.simulation.situations.Situations.__bool__", lambda _: False)  # so do aimed runs
+    add = Triage.add  # Any other strategy may meet it by chance, which must not end the search.
+    monkeypatch.setattr(Triage, "add", lambda self, runs: add(self, [run for run in runs if PURSUIT in run.strategy]))
     raft = adapted(CommitsOlderTerms, servers=3)
 
     report = check(raft, properties=raft.properties, strategy=Unbounded(runs=1000, recovery=False))

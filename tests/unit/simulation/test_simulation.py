@@ -128,7 +128,7 @@ def test_no_module_of_the_search_reads_another_clock():
 
 def test_a_search_that_has_finished_no_run_does_not_pass():
     report = check(
-        Ledger(), bounds=ONCE, strategy=Unbounded(runs=5), limits=Limits(time_s=0.3), clock=ticking_clock(0.01)
+        Ledger(), bounds=ONCE, strategy=Unbounded(runs=5), limits=Limits(time_s=0.15), clock=ticking_clock(0.01)
     )
 
     assert (report.verdict, report.sampling.runs) == ("unknown", 0)
