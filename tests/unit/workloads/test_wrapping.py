@@ -30,6 +30,7 @@ WITHHELD = {
     "the clients are not symmetric": {"rename", "rename_kind", "is_symmetric"},
     "the arguments of a service name its nodes": {"sizes", "with_servers", "with_fixed_size"},
     "move_cost asks the wrapped system itself": {"runner", "stepper"},
+    "a sweep asks the wrapped system itself": {"_chooses_losses"},
     "only the workload makes commands": {"takes_commands"},
     "only a RaftAdapter asks its own system": {"is_partial", "protocol_version", "visible", "wants_hold", "wrappers"},
     "only a Raft has them, and it has its own clients": {
