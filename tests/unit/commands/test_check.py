@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -291,7 +292,8 @@ def test_a_search_spills(call: Call, tmp_path: Path) -> None:
     _code, as_json, _ = call(*space, *spill, "--json")
 
     assert code == 0
-    assert out.splitlines()[0] == in_memory.splitlines()[0]
+    headlines = {re.sub(r" \([\d.]+ s\)$", "", text.splitlines()[0]) for text in (out, in_memory)}
+    assert len(headlines) == 1
     assert "at most 0 MiB were on disk" in out and "on disk" not in in_memory
     assert json.loads(as_json)["disk_bytes"] > 0
     assert not list((tmp_path / "spill").iterdir())
