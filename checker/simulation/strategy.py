@@ -277,7 +277,8 @@ class RandomStrategy:
         run, guide = self.run, self.guide
         if not guide.background:
             return
-        if self.random.random() < self.crash_rate and run.fire(actor, "crash"):
+        # Many systems have only a restart, which includes the crash.
+        if self.chance(self.crash_rate) and ("crash" not in run.rules.kinds or run.fire(actor, "crash")):
             run.fire(actor, "restart")
         if run.moves and holds_thread(run.moves[-1].choice) and self.random.random() < OVERTAKING_RATE:
             self._overtake(actor)

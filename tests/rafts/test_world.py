@@ -122,7 +122,8 @@ def search(system, row, runs, **question):
 
 
 def result_of_bug(name, row):
-    report = search(system_of(name, row), row, 10_000)
+    # In Go, about one run in 20,000 shows `surviving_write`: it needs three particular choices of the disk at a crash.
+    report = search(system_of(name, row), row, 40_000)
     if report.verdict != "fail":
         return "missed"
     (violation,), twin = report.violations, system_of(name, row, is_fixed=True)
