@@ -66,6 +66,7 @@ HEURISTICS: dict[str, Callable[[], Any]] = {
     "inserted reads": lambda: patch.object(situations, "MOST_READS", 0),
     "bursts": lambda: patch.object(insertions.BurstInserter, "after_step", _nothing),
     "requests to deposed leaders": lambda: patch.object(LeaderTermStrategy, "_visit", _nothing),
+    "disturbed elections": lambda: patch.object(LeaderTermStrategy, "_disturb", _nothing),
     "rival candidates": lambda: patch.object(LeaderTermStrategy, "_contest", _nothing),
     "elections by old members": lambda: patch.object(leader_terms, "OLD_CONFIGURATION_RATE", 0),
     "early recovery checks": lambda: patch.object(LeaderTermStrategy, "seems_stuck", _nothing),

@@ -9,7 +9,7 @@ from benchmarks.planted_bugs import open_arguments
 from checker import Unbounded, check
 from checker.raft.mutants import MUTANTS
 
-RUNS = 3_000  # about a minute
+RUNS = 6_000  # about two minutes; the two hardest bugs show in about one run of 2,000
 MISSED = {  # docs/performance.md names them
     "changes_without_barrier",
     "believes_a_former_member",

@@ -14,7 +14,7 @@ from checker.model.system import EventKind
 from checker.raft.features import EXPIRE_LEADER
 from checker.raft.simulation.hints import RaftHints
 from checker.raft.simulation.strategy import RaftStrategy
-from checker.raft.view import DOWN, LEADER, ServerView, has_majority
+from checker.raft.view import CANDIDATE, DOWN, LEADER, ServerView, has_majority
 from checker.runs.run import Run
 from checker.simulation.strategy import MOST_MESSAGES, TRIES
 
@@ -40,6 +40,10 @@ JOINT_QUORUM_RATE: Final = 0.7  # they are a majority of each half of a joint co
 ALL_VOTERS_RATE: Final = 0.15  # every voter takes part
 REELECTION_RATE: Final = 0.2  # the old leader may be the candidate
 ANY_CANDIDATE_RATE: Final = 0.15  # the candidate need not have the newest log of its voters
+HEARTBEAT_RATE: Final = 0.7  # in a disturbed election, the old leader sends a heartbeat
+OLD_MESSAGES_RATE: Final = 0.6  # in a disturbed election, a voter gets old messages
+FORGET_LEADER_RATE: Final = 0.5  # in a disturbed election, a voter forgets its leader
+VOTER_RESTART_RATE, CANDIDATE_RESTART_RATE = 0.3, 0.1  # in a disturbed election
 LATE_OLD_MESSAGES_FACTOR: Final = 0.5  # of `old_rate`, for old messages after the leader's event and not before
 
 
@@ -47,6 +51,7 @@ class LeaderTermStrategy(RaftStrategy):
     """The habits of a run of Raft. Each rate is a chance:
 
     blind_rate: that a phase knows nothing of leader terms. Those find what nobody has thought of.
+    disturb_rate: that something happens in the middle of an election.
     rival_rate: that a second server stands in the same term.
     burst_rate: that a leader gets a further event before the messages of the last one have arrived.
     visit_rate: that a phase goes to a deposed leader, which most runs would otherwise leave alone.
@@ -56,6 +61,7 @@ class LeaderTermStrategy(RaftStrategy):
         super().__init__(guide, run)
         choice = self.random.choice
         self.blind_rate = choice((0.0, 0.15, 0.4, 1.0))
+        self.disturb_rate = choice((0.0, 0.2, 0.6))
         self.visit_rate = choice((0.1, 0.3, 0.6))
         self.rival_rate = choice((0.0, 0.1, 0.5))
         self.burst_rate = choice((0.0, 0.3, 0.6))
@@ -206,6 +212,7 @@ class LeaderTermStrategy(RaftStrategy):
             if self.view(server).role == DOWN:
                 run.fire(server, "restart")
         self._depose(candidate)
+        is_disturbed = self.chance(self.disturb_rate)
         for _ in range(ATTEMPTS):
             self._voters = self._reached = voters
             self.closed = self.links_around(voters)
@@ -213,6 +220,8 @@ class LeaderTermStrategy(RaftStrategy):
                 return
             if random.random() < self.rival_rate:
                 self._contest(candidate, [one for one in self.actors if one not in voters])
+            if is_disturbed:
+                self._disturb(candidate, voters, leaders)
             if self._wins(candidate):
                 self._take_office(candidate)
                 return
@@ -280,6 +289,30 @@ class LeaderTermStrategy(RaftStrategy):
             most = MOST_MESSAGES * len(self.actors)
             self.flow(self.closed, most, lambda: self.view(candidate).role == LEADER, is_sure=True)
         return self.view(candidate).role == LEADER
+
+    def _disturb(self, candidate: int, voters: Collection[int], leaders: list[int]) -> None:
+        """Let things happen to *candidate* and its *voters* while its requests are on their way.
+
+        First *leaders* send a heartbeat, so the voters have a reason to refuse. Then a voter may restart, or get old
+        messages, and so may the candidate. Each can make it forget that reason. Aimed faults do not replace this,
+        because no view of a voter shows that a request is on its way to it.
+        """
+        run, most = self.run, MOST_MESSAGES * len(self.actors)
+        if self.view(candidate).role != CANDIDATE:  # it asks for pre-votes first
+            self.flow(self.closed, most, lambda: self.view(candidate).role in (CANDIDATE, LEADER), is_sure=True)
+        requests = run.take_sent()
+        for leader in leaders:
+            if self.chance(HEARTBEAT_RATE) and run.fire(leader, "heartbeat"):
+                self._settle({leader, *voters} - {candidate})
+        for server in self.shuffled(voters):
+            restart_rate = CANDIDATE_RESTART_RATE if server == candidate else VOTER_RESTART_RATE
+            if self.chance(restart_rate) and run.fire(server, "crash"):
+                run.fire(server, "restart")
+            elif self.chance(OLD_MESSAGES_RATE):
+                self.old_messages(server)
+            if server != candidate and self.chance(FORGET_LEADER_RATE):
+                self.guide.forget_leader(run, server)
+        run.schedule([*run.sent, *requests])
 
 
 def freshness(view: ServerView) -> tuple[int, int]:

@@ -222,7 +222,7 @@ def test_an_option_brings_the_events_that_its_bugs_need(name):
 def test_faults_in_the_middle_of_an_election_are_tried(name):
     mutant = find_mutant(name)
 
-    report = search_raft(mutant.options, mixin=mutant.rules, runs=3000)
+    report = search_raft(mutant.options, mixin=mutant.rules, runs=6000)
 
     assert [one.property for one in report.violations] == [mutant.breaks]
 
