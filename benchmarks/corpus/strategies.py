@@ -4,6 +4,7 @@
 
 Each search goes on after a failing run, and shrinks nothing. A run does not depend on the earlier ones, so one search
 shows what would be lost without each strategy. `--without` switches off a rule that all strategies share.
+The search then ends at its first failing run, whose time is to be compared with that of a search with the rule.
 """
 
 from __future__ import annotations
@@ -28,6 +29,7 @@ from benchmarks.corpus.__main__ import label, select
 from benchmarks.corpus.catalog import CorpusProgram
 from benchmarks.running import machine
 
+EARLY_S: Final = 2
 RULES: Final = {
     "elapsing": ("checker.simulation.strategy.ELAPSE_RATE", 0.0),
     "short-runs": ("checker.simulation.guide.Guide.begins_with_short_runs", False),
@@ -56,7 +58,7 @@ def count_failures(program: CorpusProgram, bug: str, seed: int, limit_s: float, 
         has_run = take_run(sampler, slot)
         (strategy,), now_s = sampler._own.strategy_runs - before, time.process_time()
         counts.seconds[strategy] = counts.seconds.get(strategy, 0) + now_s - begin_s
-        if now_s > limit_s:
+        if now_s > limit_s or (rule and counts.first_s):
             sampler.end()
         elif sampler._pending:
             counts.failures[strategy] += 1
@@ -86,7 +88,9 @@ def summary(searches: list[StrategyCounts]) -> str:
             f"{name:20}{sum(one.seconds.get(name, 0) for one in searches):8.0f}"
             f"{sum(one[name] for one in finds):14}{len(finds):6}{sum(len(one) == 1 for one in finds):12}"
         )
-    return "\n".join((*rows, f"\nfound {sum(bool(one.failures) for one in searches)} of {len(searches)} bugs"))
+    times_s = [one.first_s for one in searches if one.first_s]
+    early = f"{sum(time_s <= EARLY_S for time_s in times_s)} of them within {EARLY_S} s"
+    return "\n".join((*rows, f"\nfound {len(times_s)} of {len(searches)} bugs, {early}"))
 
 
 def main() -> None:
