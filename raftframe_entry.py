@@ -64,22 +64,6 @@ def find_hiding_package(folders: Iterable[Path]) -> Path | None:
     return None
 
 
-def explain_name_clash(error: str, folders: Iterable[Path]) -> str | None:
-    """Return the way out, if the text of an *error* is about a name that we share with code in one of the *folders*."""
-    failed = re.search(rf"(?:import name '\w+' from|No module named|: module) '({'|'.join(SHARED_NAMES)})['.]", error)
-    if failed is None:
-        return None
-    name = failed[1]
-    for folder in (*folders, *map(Path, sys.path)):
-        for path in folder / f"{name}.py", folder / name:
-            if path.resolve().parent != HOME and (path.is_file() if path.suffix else any(path.glob("*.py"))):
-                return (
-                    f"{path} has the same name as raftframe's package `{name}`, and Python imports only one of them; "
-                    "rename yours, or move it into a package"
-                )
-    return None
-
-
 def __getattr__(name: str) -> Any:  # Any: a class of Pygments
     """Return `ScenarioLexer` for Pygments. It loads all plugins to find any lexer, so this one must never fail."""
     if name != "ScenarioLexer":
@@ -256,6 +240,8 @@ def _name_clashes(terminalreporter: Any) -> Iterator[str]:
     """Yield the way out for each import that has failed because the project uses a name of ours."""
     root = terminalreporter.config.rootpath
     for report in (*terminalreporter.stats.get("error", ()), *terminalreporter.stats.get("failed", ())):
+        from raftframe.name_clashes import explain_name_clash  # only a run with failures pays for the import
+
         folders = [folder for folder in (root / report.fspath).parents if folder.is_relative_to(root)]
         if advice := explain_name_clash(report.longreprtext, folders):
             yield f"hint: {advice}"

@@ -22,7 +22,7 @@ from checker.model.state_space import initial_state, validate_system
 from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, System
 from checker.traces.pytest_file import ImportableName
-from raftframe_entry import explain_name_clash
+from raftframe.name_clashes import explain_name_clash
 from scenarios.runner.importing import Folders
 
 

@@ -20,7 +20,8 @@ ARROWS: dict[str, set[str]] = {
 
 # The checker explores any system, and Raft is one of them: nothing else in the checker has ever heard of it.
 RAFT_AWARE = ("raft",)
-NO_RAFT = ("raftframe.values", "raftframe.deprecated.aliases", "raftframe.exports")  # these serve any package
+# These serve any package.
+NO_RAFT = ("raftframe.values", "raftframe.deprecated.aliases", "raftframe.exports", "raftframe.name_clashes")
 
 # What the protocol, and everything below it, may import beside raftframe: values and pure functions, nothing that could
 # read a clock, draw a number, log, wait, or reach outside the process. pickle copies what applications keep.
@@ -113,7 +114,7 @@ def test_the_language_and_the_runner_import_no_raft() -> None:
         for module, path in modules().items()
         if shown(path).startswith(GENERAL)
         for name in sorted(imports(path))
-        if name.startswith(forbidden) and not name.startswith((*NO_RAFT, "raftframe_entry"))
+        if name.startswith(forbidden) and not name.startswith(NO_RAFT)
     ]
     assert not wrong, "\n".join(wrong)
 
@@ -201,6 +202,10 @@ def test_modules_do_not_import_each_other_in_circles() -> None:
     circles = {min(circle): sorted(circle) for circle in nx.strongly_connected_components(graph) if len(circle) > 1}
 
     assert not circles, circles
+
+
+def test_no_package_imports_the_entry_module():
+    assert [module for module, path in modules().items() if "raftframe_entry" in imports(path)] == []
 
 
 def folders_imported_by(parent):
