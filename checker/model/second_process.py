@@ -197,11 +197,6 @@ def _confirm(system: System, steps: Sequence[RecordedStep], until: float) -> int
     raise CannotCompare("steps give different results in any other process: they depend on a global, or were patched")
 
 
-def current_process() -> SecondProcess | None:
-    """Return the process that serves now."""
-    return _Shared.process
-
-
 def _seeds() -> list[str]:
     return [seed for seed in SEEDS if seed != os.environ.get("PYTHONHASHSEED")]
 

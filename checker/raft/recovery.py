@@ -29,7 +29,6 @@ from checker.search.report import Counterexample, Report
 from checker.traces.replay import Properties, replay_in_space
 from checker.traces.trace import Violation
 from raftframe import ServerState
-from raftframe.ids import ServerId
 
 RecoveryProperty = EventuallyAlways | AlwaysEventually | Eventually | LeadsTo
 _CLUSTER: Final = "cluster"  # conditions see it as if it were the only actor
@@ -61,14 +60,6 @@ def has_equal_logs(cluster: SynchronousCluster) -> bool:
 def cluster_condition(name: str, holds: Callable[[SynchronousCluster], bool]) -> Predicate:
     """Return the condition that *holds* returns True for the whole cluster."""
     return Predicate(name, lambda views, _history: holds(views[_CLUSTER]))
-
-
-def leads_again(server: ServerId) -> AlwaysEventually:
-    """Return the property that *server* leads again and again, as it should if operators ask for it."""
-    leads = cluster_condition(
-        f"{server} leads", lambda cluster: any(one.identity == server for one in leaders(cluster))
-    )
-    return AlwaysEventually(leads, name=f"{server}_leads_again")
 
 
 LEADER: Final = EventuallyAlways(cluster_condition("all servers follow one leader", has_leader), name="leader")

@@ -207,11 +207,6 @@ def response_payloads(response: Response, codec: Codec) -> tuple[bytes, ...]:
     return (_encoded((_KINDS[type(outcome)], client, serial, *values), codec),)
 
 
-def response_bytes(response: Response, codec: Codec) -> bytes:
-    """Return the bytes of *response*, without the reason for a lost answer."""
-    return response_payloads(response, codec)[-1]
-
-
 def _short_text(value: object) -> str | None:
     """Return a reason or a name in a form that always fits into a record. The application writes some of them."""
     return None if value is None else str(value)[:LONGEST_REASON].encode(errors="replace").decode()

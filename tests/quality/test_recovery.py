@@ -9,7 +9,7 @@ from attrs import evolve
 
 from checker.engine.watchdog import Limits
 from checker.errors import UsageError
-from checker.model.temporal import EventuallyAlways
+from checker.model.temporal import AlwaysEventually, EventuallyAlways
 from checker.raft.mutants import find_mutant
 from checker.raft.recovery import (
     EQUAL_LOGS,
@@ -18,12 +18,19 @@ from checker.raft.recovery import (
     RecoveryProperty,
     check_recovery,
     cluster_condition,
-    leads_again,
 )
 from checker.raft.synchronous import FinalNetwork, SynchronousRaft, isolating, leaders, only
 from checker.raft.system import RaftSystem
 from raftframe import Options, StandardStateMap
 from raftframe.api.app import RecordingApp
+
+
+def leads_again(server):
+    leads = cluster_condition(
+        f"{server} leads", lambda cluster: any(one.identity == server for one in leaders(cluster))
+    )
+    return AlwaysEventually(leads, name=f"{server}_leads_again")
+
 
 PLAIN = Options(noop=False, announce_commit=False)
 PREVOTE = evolve(PLAIN, prevote=True)

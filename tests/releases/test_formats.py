@@ -83,7 +83,7 @@ def shape_of_protocol(_folder):
 
 
 def shape_of_clients(_folder):
-    answer = requests.response_bytes(requests.Answer("ann", 2, Done(1)), Codec())
+    answer = requests.response_payloads(requests.Answer("ann", 2, Done(1)), Codec())[-1]
     status = " ".join(attrs.fields_dict(requests.StatusResponse))
     return [stream._HELLO.format, status, requests.request_bytes(COMMAND, Codec()).hex(), answer.hex()]
 

@@ -99,7 +99,7 @@ def test_one_process_serves_until_the_code_changes(tmp_path: Path, monkeypatch: 
             module = importlib.reload(module)
         report = check(module.Own(), bounds=BOUNDS)
         assert (report.verdict, report.not_compared) == ("pass", None)
-        served.add(second_process.current_process())
+        served.add(second_process._Shared.process)
 
     assert len(served) == 2
 
