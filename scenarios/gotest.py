@@ -21,7 +21,7 @@ from attrs import evolve, frozen
 
 from checker.errors import CannotCheckError, UsageError, did_you_mean
 from checker.model.properties import AllOf, Invariant, Predicate, Property, Reason
-from checker.model.sentences import condition_for
+from checker.model.sentences import condition_for, without_panic_place
 from checker.model.source_lines import PythonLine
 from checker.model.system import ActorId, State, System
 from checker.model.tracebacks import details_of, with_condition, with_details
@@ -204,8 +204,7 @@ class _GoCheck:
             return None
         states = [json.loads(text) for text in views.values() if text is not None]
         values = [[*state.values()] if isinstance(state, dict) else state for state in states]
-        text = re.sub(r", at .*\.go:\d+ in .*", "", reason)  # the place of a panic
-        words = condition_for(text, values, _literals_in(Path.cwd()), {*map(str, views)})
+        words = condition_for(without_panic_place(reason), values, _literals_in(Path.cwd()), {*map(str, views)})
         return with_condition(reason, words or "returns an error")
 
     def holds(self, views: Mapping[ActorId, str | None], _history: object) -> bool:

@@ -68,8 +68,9 @@ def problem_with(history: Sequence[ClientCall], initial: object, apply: Apply) -
     if count == len(returns):
         return "no order explains the history"
     shown = [str(call) for call in returns[max(0, count - _MAX_SHOWN) : count]]
-    before = "; ".join((["..."] if count > _MAX_SHOWN else []) + shown) or "nothing"
-    return f"no order explains `{returns[count]}` after {before}"
+    before = "; ".join((["..."] if count > _MAX_SHOWN else []) + shown)
+    earlier = f" after {before}" if before else ", the first call to return"
+    return f"no order explains `{returns[count]}`{earlier}"
 
 
 def _explained(history: Sequence[ClientCall], last: ClientCall, initial: object, apply: Apply) -> bool:

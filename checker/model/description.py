@@ -9,10 +9,13 @@ from __future__ import annotations
 import re
 import sys
 from collections import deque
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from enum import Enum
 from itertools import chain, islice
+from operator import attrgetter
+from os.path import commonprefix
+from types import FunctionType, MethodType
 from typing import Any, Final
 
 from attrs import define, field, frozen
@@ -25,12 +28,19 @@ ABSENT: Final = "absent"
 MAX_TEXT: Final = 60  # characters of one value
 _WHOLE: Final = 24  # shorter collections are shown whole, although only a part of them differs
 _LONGEST_WHOLE: Final = 1_000  # characters that a trace keeps for its report
+_CONTEXT: Final = 12  # equal characters before a difference: about one item of a list
 _DEEPEST: Final = 8
 _MOST_PARTS: Final = 10_000
 _WORD: Final = re.compile(r"[^\W\d][\w.-]*")
 _NOT_WORDS: Final = frozenset({"None", "True", "False", ABSENT})
 _ADDRESS: Final = re.compile(r" at 0x[0-9a-fA-F]+")
 _TYPE_KEYS: Final = ("type", "kind", "op", "cmd", "command", "action", "method", "event", "name")
+_ASYNCIO_FIELDS: Final[Mapping[str, Callable[[Any], tuple[object, Any]]]] = {  # the state, and the tasks that wait
+    **dict.fromkeys(("Queue", "PriorityQueue", "LifoQueue"), attrgetter("_queue", "_getters")),
+    "Event": lambda event: ("set" if event.is_set() else "unset", event._waiters),
+    "Lock": lambda lock: ("locked" if lock.locked() else "unlocked", lock._waiters),
+    "Semaphore": attrgetter("_value", "_waiters"),
+}
 _MACHINERY: Final = ("selectors", "concurrent.futures.thread")  # the traces of programs omit their insides
 # Packages that implement HTTP and WebSocket. Their global variables are caches, and traces omit their insides.
 LIBRARIES: Final = frozenset(
@@ -58,6 +68,9 @@ class Description:
 
     `wait_s` is the time until a moment of virtual time, on the `clock` of this name. A global variable is a part only
     while it differs from its `initial` value.
+
+    Users' files contain `text`: in the names of messages and choices, and in the lines of `show`. It must not change.
+    `words` is for reports, if they say it otherwise, and may change freely.
     """
 
     text: str
@@ -65,11 +78,17 @@ class Description:
     wait_s: float | None = None
     initial: Description | None = field(default=None, eq=False)
     clock: str = field(default="", eq=False)
+    words: str = field(default="", eq=False)
 
     def fields(self, longest: int = MAX_TEXT) -> dict[str, str]:
         """Return the text of each part by its name; without parts, the single field `state`."""
-        named = {_as_field(name): shorten(part.text, longest) for name, part in self.parts.items()}
-        return named or {"state": shorten(self.text, longest)}
+        named = {_as_field(name): part for name, part in self.parts.items()} or {"state": self}
+        return {
+            name: _with_whole(
+                shorten(part.text, longest), *excerpts([part.words or part.text], max(longest, _LONGEST_WHOLE))
+            )
+            for name, part in named.items()
+        }
 
 
 def describe(thing: Any, *, opened: bool = False, ignore: Collection[str] = ()) -> Description:
@@ -193,17 +212,16 @@ class ValueText(str):
 
 
 def _value_texts(before: Description, after: Description) -> tuple[str, str]:
-    old, new = shorten_both(before.text, after.text)
-    if max(len(before.text), len(after.text)) > _LONGEST_WHOLE:
-        return old, new
-    return _with_whole(old, before), _with_whole(new, after)
+    words = [(one.words or one.text) + (one.clock and f" on the {one.clock}") for one in (before, after)]
+    old, new = map(_with_whole, shorten_both(before.text, after.text), excerpts(words, _LONGEST_WHOLE))
+    return old, new
 
 
-def _with_whole(short: str, value: Description) -> str:
-    if short == value.text and not value.clock:
+def _with_whole(short: str, whole: str) -> str:
+    if short == whole:
         return short
     text = ValueText(short)
-    text.whole = f"{value.text} on the {value.clock}" if value.clock else value.text
+    text.whole = whole
     return text
 
 
@@ -211,11 +229,20 @@ def shorten_both(one: str, other: str) -> tuple[str, str]:
     """Return both texts. If one is too long, leave out the beginning that they have in common."""
     if max(len(one), len(other)) <= MAX_TEXT:
         return one, other
-    pairs = enumerate(zip(one, other, strict=False))
-    same = next((place for place, (left, right) in pairs if left != right), min(len(one), len(other)))
-    start = max(0, same - 12)
+    start = _common_start([one, other])
     first = "…" if start else ""
     return first + shorten(one[start:]), first + shorten(other[start:])
+
+
+def excerpts(texts: Sequence[str], longest: int) -> list[str]:
+    """Return one unbroken part of each of *texts*. If they are too long, it begins shortly before they differ."""
+    start = _common_start(texts) if texts[1:] and max(map(len, texts)) > longest else 0
+    rests = ("…" * bool(start) + text[start:] for text in texts)
+    return [rest if len(rest) <= longest else f"{rest[: longest - 1]}…" for rest in rests]
+
+
+def _common_start(texts: Sequence[str]) -> int:
+    return max(0, len(commonprefix(texts)) - _CONTEXT)  # noqa: RUF071  # these are no paths
 
 
 def _is_word(thing: object) -> bool:
@@ -270,31 +297,53 @@ class _Describer:
         inner = (*around, thing)
         if isinstance(thing, Mapping):
             items = {_text_of_atom(key): self.describe(value, inner, False) for key, value in thing.items()}
-            text = ", ".join(f"{key}: {value.text}" for key, value in items.items())
             parts = {f"[{show(key)}]": value for key, value in zip(thing, items.values(), strict=False)}
-            return Description(f"{{{text}}}", parts)
+            return _composed("{", [(f"{key}: ", value) for key, value in items.items()], "}", parts)
         fields = _fields_of(thing, opened=opened, ignore=self.ignore)
         if fields is not None:
             named = {name: self.describe(value, inner, False) for name, value in fields.items()}
-            text = ", ".join(f"{name}={value.text}" for name, value in named.items())
+            labelled = [(f"{name}=", value) for name, value in named.items()]
             parts = {f".{name}": one for name, one in named.items()}
             if hasattr(type(thing), "IS_NAMESPACE"):
-                return Description(f"{thing!r}({text})", dict(_opened(parts)))
-            return Description(f"{type(thing).__name__}({text})", parts)
+                return _composed(f"{thing!r}(", labelled, ")", dict(_opened(parts)))
+            return _composed(f"{type(thing).__name__}(", labelled, ")", parts)
         if isinstance(thing, tuple | list | set | frozenset | deque):
             return self._collection(thing, [self.describe(one, inner, False) for one in thing])
-        wait_s = _wait_of(thing)
-        return Description(_text_of_atom(thing), wait_s=wait_s, clock="" if wait_s is None else thing.clock_name)
+        if (wait_s := _wait_of(thing)) is not None:
+            words = f"{abs(wait_s):g} s {'from now' if wait_s > 0 else 'ago'}" if wait_s else ""
+            return Description(_text_of_atom(thing), wait_s=wait_s, clock=thing.clock_name, words=words)
+        return Description(_text_of_atom(thing), words=self._words(thing, inner))
 
     def _collection(self, thing: Any, items: list[Description]) -> Description:
         """Describe a collection. It has parts only if its items have."""
-        texts = [item.text for item in items]
         if isinstance(thing, set | frozenset):
-            return Description(f"{{{', '.join(sorted(texts))}}}")
-        text = ", ".join(texts)
+            return _composed("{", [("", item) for item in sorted(items, key=lambda item: item.text)], "}", {})
         has_parts = any(item.parts or item.wait_s is not None for item in items)
         parts = {f"[{number}]": item for number, item in enumerate(items)} if has_parts else {}
-        return Description(f"({text})" if isinstance(thing, tuple) else f"[{text}]", parts)
+        opening, closing = "()" if isinstance(thing, tuple) else "[]"
+        return _composed(opening, [("", item) for item in items], closing, parts)
+
+    def _words(self, thing: Any, inner: tuple[object, ...]) -> str:
+        """Return the words for a callback or an object of asyncio, whose `repr` shows its insides, or else ""."""
+        kind = type(thing)
+        if kind in (FunctionType, MethodType):
+            return f"<function {thing.__name__}>"
+        if not kind.__module__.startswith("asyncio.") or kind.__name__ not in _ASYNCIO_FIELDS:
+            return ""
+        value, waiters = _ASYNCIO_FIELDS[kind.__name__](thing)
+        state = _Describer(self.ignore).describe(value, inner, False)  # A new count of parts leaves `text` as it is.
+        return f"<{kind.__name__} {state.words or state.text}{f', {len(waiters)} waiting' if waiters else ''}>"
+
+
+def _composed(
+    opening: str, items: Sequence[tuple[str, Description]], closing: str, parts: Mapping[str, Description]
+) -> Description:
+    """Return the description of a value that consists of *items*, each after its label."""
+    text = ", ".join(label + item.text for label, item in items)
+    if not any(item.words for _, item in items):
+        return Description(opening + text + closing, parts)
+    words = ", ".join(label + (item.words or item.text) for label, item in items)
+    return Description(opening + text + closing, parts, words=opening + words + closing)
 
 
 def _opened(variables: Mapping[str, Description]) -> Iterator[tuple[str, Description]]:

@@ -12,6 +12,10 @@ ELAPSE_PREFIX, SEED_PREFIX = "elapse ", "random seed "
 ENVIRONMENT_EVENT: Final = re.compile(r"elapse [0-9]{1,12}ms|random seed [0-9]{1,20}")
 EXACT_CLOCK: Final = "elapse 0ms"
 """From this event on, a node's state includes its clock. Otherwise a return to an equal state sets the clock back."""
+CLOCK_RESET_WARNING: Final = (
+    "if a node's fields return to earlier values, raftframe also sets its clock back to that moment; if your code "
+    "needs the clock to keep rising, prevent that with `self.started = time.time()` in its constructor"
+)
 
 
 class Timeout(NamedTuple):

@@ -39,6 +39,7 @@ from checker.model.step_runner import NOT_USER_CODE, describe_error
 from checker.model.system import ActorId, Disconnected, Event, State, Step, Steps, System, as_result, as_steps
 
 SWITCH: Final = "RAFTFRAME_SECOND_PROCESS"  # in the environment: "off" leaves all of this out
+SWITCHED_OFF: Final = f"{SWITCH} is off"
 SEEDS: Final = tuple(map(str, range(1, 8)))
 MAX_STEPS: Final = 1_000
 TIMEOUT_S: Final = 30.0
@@ -168,7 +169,7 @@ def find_difference(system: System, steps: Sequence[RecordedStep], patience_s: f
     """
     begun = time.perf_counter()
     if os.environ.get(SWITCH) == "off":
-        raise CannotCompare(f"{SWITCH} is off")
+        raise CannotCompare(SWITCHED_OFF)
     with _Shared.lock:
         if _Shared.process is None:
             raise CannotCompare("no other process could be started")

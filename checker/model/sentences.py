@@ -27,6 +27,11 @@ _PUNCTUATION: Final = re.compile(r"[,:.]? |['./-]")
 _REPETITION: Final = re.compile(r"(?<!\S)(\S.{0,200}?)(?:,?(?: \{\})?(?: and)? \1(?!\w))+")
 
 
+def without_panic_place(sentence: str) -> str:
+    """Return the *sentence* of a property in Go without the place of its panic, which changes with every edit."""
+    return re.sub(r", at .*\.go:\d+ in .*", "", sentence)
+
+
 def condition_for(
     reason: str, data: object, literals: Iterable[str], nodes: Collection[str], *, verb: str = RETURNS
 ) -> str:

@@ -276,7 +276,7 @@ class Feature:
     `budgets` are the least bounds that lead to it, or None if no bounds do. `option` is the option that would switch it
     on, and `flag` is any other advice. If it `is_expected`, because the user has asked for it, a report warns without.
     A feature without signs is left out of the search. If the property `disables` cannot fail without it, a report does
-    not list that property as checked.
+    not list that property as checked. A report calls the feature by its `title`, if it has one.
     """
 
     name: str
@@ -286,6 +286,7 @@ class Feature:
     budgets: Mapping[str, int] | None = field(factory=dict, kw_only=True, hash=False)
     option: str = field(default="", kw_only=True)
     disables: str = field(default="", kw_only=True)
+    title: str = field(default="", kw_only=True)
 
 
 @runtime_checkable

@@ -158,15 +158,20 @@ def default_crash_effects(system: System) -> Mapping[str, str]:
     return {name: SYSTEM_DECIDES for name in _CRASH_EVENTS if name in kinds}
 
 
-def describe_crashes(system: System, excluded: Collection[str] = ()) -> str:
-    """Return what the crashes of *system* do. The events *excluded* could not happen."""
+def describe_crashes(system: System, excluded: Collection[str] = (), *, has_torn: bool = False) -> str:
+    """Return what the crashes of *system* do. The events *excluded* could not happen.
+
+    If a run *has_torn* a step, a node has crashed between its writes, even though all plain crashes were excluded.
+    """
     effects = crash_effects_of(system)
     events: dict[str, list[str]] = {}
     for event, effect in effects.items():
         if event not in excluded:
             events.setdefault(effect, []).append(event.replace("_", " "))
     parts = [f"a {' or '.join(names)} {effect}" for effect, names in events.items()]
-    return ", ".join(parts) or ("no crashes" if effects else "no crashes are injected")
+    if not effects:
+        return "no crashes are injected"
+    return ", ".join(parts) or ("crashes only between writes" if has_torn else "no crashes")
 
 
 def describe_network(network: str, excluded: Collection[str] = ()) -> str:
@@ -205,9 +210,12 @@ def describe_edition(system: System, excluded: Collection[str] = ()) -> str:
     return text and (f"edition {text}" if text == edition.name else _EDITION + text)
 
 
-def describe_fault_model(system: System, network: str, excluded: Collection[str] = ()) -> str:
+def describe_fault_model(
+    system: System, network: str, excluded: Collection[str] = (), *, has_torn: bool = False
+) -> str:
     """Return for example `a crash loses unsynced writes; network fifo (drop, duplicate)`."""
     if (own := hook(system, "_fault_model")) is not None:
         return str(own())
-    parts = describe_crashes(system, excluded), describe_network(network, excluded), unexplored_races_of(system)
+    crashes = describe_crashes(system, excluded, has_torn=has_torn)
+    parts = crashes, describe_network(network, excluded), unexplored_races_of(system)
     return "; ".join(filter(None, [*parts, describe_edition(system, excluded)]))

@@ -14,7 +14,7 @@ from pathlib import Path
 from types import CodeType, FrameType, ModuleType
 from typing import Any, Final
 
-from checker.model.description import describe, shorten, strings_in
+from checker.model.description import describe, excerpts, strings_in
 from checker.model.logged_errors import LOGGED_HINT, is_logged
 from checker.model.sentences import condition_for
 from checker.model.statements import assertion_at, function_source, words_at
@@ -41,11 +41,13 @@ class Detailed(str):
 
     Two attributes are parts of the failure's signature. `exception` has the type and the function of an exception.
     `condition` tells the failures of one property apart: it names an assertion, an operation or an unmet demand.
+    `place` has the user's line that has raised: the name of its file, its number, and its function.
     """
 
     details: tuple[str, ...] = ()
     exception: str = ""
     condition: str = ""
+    place: tuple[str, int, str] | None = None
 
 
 def with_details(reason: str, details: Iterable[str], kind: type[Detailed] = Detailed) -> Any:  # Any: a *kind*
@@ -84,6 +86,11 @@ def with_condition(reason: str, condition: str) -> str:
 def condition_of(reason: object) -> str:
     """Return the name of the condition that a reason reports, or an empty string."""
     return reason.condition if isinstance(reason, Detailed) else ""
+
+
+def raising_place(reason: object) -> tuple[str, int, str] | None:
+    """Return the `place` of a reason, if it has one."""
+    return reason.place if isinstance(reason, Detailed) else None
 
 
 def failure_kind(reason: object) -> str:
@@ -268,7 +275,7 @@ def _values_in_assert(frames: list[tuple[FrameType, int]]) -> Iterator[str]:
             if not isinstance(value, ModuleType) and not callable(value):
                 owners = [str(name) for name, state in states.items() if state is space.get(variable, space)]
                 owner = f" ({' or '.join(owners)})" if owners else ""
-                yield f"where {source} = {shorten(describe(value).text, _VALUE_WIDTH)}{owner}"
+                yield f"where {source} = {excerpts([describe(value).text], _VALUE_WIDTH)[0]}{owner}"
     with suppress(Exception):
         if whole is not None and eval(whole, space):  # a `finally` or another task has run since
             yield "(later code has changed these values: the assert would hold now)"

@@ -16,6 +16,7 @@ import re
 from collections.abc import Iterable
 from typing import Final
 
+from checker.model.caveats import untried
 from checker.model.system import EventKind, SupportsGaps, System
 
 SLOW_DISK: Final = "slow_disk"  # the setting that makes writes wait for FINISH_WRITE
@@ -85,11 +86,11 @@ SEARCHED_FAULTS: Final = {
 """The events that searches use. They reach past two atomic file replacements in one step. A sweep has no limit."""
 POWER_FAILURE_KINDS: Final = frozenset(SEARCHED_FAULTS[POWER_FAILURE])
 LATE_WRITE: Final = "the bug may have moved to a later write"
-LATE_CRASH_GAP: Final = (
+LATE_CRASH_GAP: Final = untried(
     f"searches crash only at the first {len(SEARCHED_FAULTS[CRASH])} writes of a step, and a step has more: "
     "`sweep crash` in a scenario tries all"
 )
-LATE_FAILURE_GAP: Final = (
+LATE_FAILURE_GAP: Final = untried(
     f"searches fail only the first {len(SEARCHED_FAULTS[FAIL])} writes of a step, and a step may have more: "
     "`sweep fail` in a scenario tries all"
 )

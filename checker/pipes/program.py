@@ -215,9 +215,12 @@ def failure_text(error: str, stack: str) -> str:
     if len(lines) > MOST_FRAMES:
         lines[MOST_FRAMES // 2 : -MOST_FRAMES // 2] = [f"  {len(lines) - MOST_FRAMES} more"]
     details = ["traceback, with the most recent call last:", *reversed(lines)]
-    own = next((place for place, call in zip(places, calls, strict=True) if _is_own(call[0])), places[0])
+    file, line, function = next((call for call in calls if _is_own(call[0])), calls[0])
+    own = f"{Path(file).name}:{line} in {function}"
     where = own if own == places[0] else f"{own}; raised at {places[0]}"
-    return with_exception(with_details(f"{error} ({where})", details), exception_in(error, stack))
+    text = with_exception(with_details(f"{error} ({where})", details), exception_in(error, stack))
+    text.place = Path(file).name, line, function
+    return text
 
 
 def _is_own(file: str) -> bool:

@@ -178,7 +178,7 @@ def declared_features(reader: RaftReader) -> Iterator[Feature]:
             kinds = {kind: event.name for kind, event in reader.events.items() if event.name in events}
             budgets = {"timeouts": 1, **{EVENTS[event].budget: 1 for event in kinds.values()}, **(row.budgets or {})}
             budgets |= {"commands": 2} if name == "sessions" else {}  # the command, and its repetition
-            yield Feature(f"feature {name}", frozenset(kinds), is_expected=True, budgets=budgets)
+            yield Feature(f"feature {name}", frozenset(kinds), is_expected=True, budgets=budgets, title=name)
 
 
 def request_features(texts: Mapping[str, str]) -> Iterator[Feature]:

@@ -294,7 +294,9 @@ def _logs_match(views: Mapping[ActorId, Log], _history: Any) -> Reason:
             difference = f"{_of_term(mine)} and {_of_term(theirs)} at index {index}"
             if mine == theirs:
                 difference = f"different entries of term {mine} at index {index}"
-            return f"{one} and {other} agree on an entry at or after index {index}, but have {difference}"
+            return (
+                f"{one} and {other} have {difference}, although an entry at or after it has the same term in both logs"
+            )
     return None
 
 

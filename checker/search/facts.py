@@ -99,6 +99,7 @@ class Missed:
     needs: Mapping[str, int] | None = field(factory=dict)  # the missing bounds; None if no bounds lead to it
     option: str = ""  # the option that is off
     advice: str = ""  # of the system, beside `needs`
+    title: str = ""  # for people, if `name` is not: that is a key of the JSON report, and cannot change
 
 
 LEAST_RUNS = 100

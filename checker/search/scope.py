@@ -50,9 +50,8 @@ def with_scope(report: Report, problem: SearchProblem) -> Report:
     is_void = report.verdict == "pass" and bool(
         no_success or lacks_evidence or (nothing and temporal and space.start is None)
     )
-    fault_model = describe_fault_model(space.system, space.network, excluded)
-    if any(kind.budget == "tears" and kind.name in seen for kind in space.system.local_kinds):
-        fault_model = fault_model.replace("no crashes;", "crashes only between writes;", 1)
+    has_torn = any(kind.budget == "tears" and kind.name in seen for kind in space.system.local_kinds)
+    fault_model = describe_fault_model(space.system, space.network, excluded, has_torn=has_torn)
     return evolve(
         report,
         verdict="unknown" if is_void else report.verdict,
@@ -133,6 +132,7 @@ def _missed_feature(feature: Feature, report: Report, space: StateSpace) -> Miss
         needs=wanted and {name: amount for name, amount in wanted.items() if space.bounds.of(name) < amount},
         option=feature.option,
         advice=feature.flag,
+        title=feature.title or feature.disables,
     )
 
 

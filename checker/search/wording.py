@@ -6,12 +6,15 @@ where there are no bounds.
 
 from __future__ import annotations
 
-import re
 import textwrap
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
+from checker.model.caveats import CaveatKind, split_caveats
+from checker.model.environment import CLOCK_RESET_WARNING
+from checker.model.second_process import SWITCHED_OFF
 from checker.model.system_info import without_edition
+from checker.model.write_faults import armed_by
 from checker.runs import RECOVERS
 from checker.search.counterexample import Counterexample
 from checker.search.facts import (
@@ -31,16 +34,6 @@ from checker.traces.signature import SHARED_SIGNATURE
 MOST_TYPES: Final = 20  # of messages, in the text of a report
 MOST_NAMES: Final = 4  # of properties or events, in a brief report
 WIDTH: Final = 116
-LOST_FINDING: Final = "found "  # begins the warning about a violation whose replay was interrupted
-_UNTRIED: Final = re.compile(
-    r"\b(?:try|tries|tried|explored|preempted|overtake|in pieces|never duplicated|POSIX|untested|lets time pass"
-    r"|no fault reached|not modelled|never had to wait|only went forward|no time jump is)\b"
-)
-_NAME_NOISE: Final = re.compile(r"^(?:property|feature) |(?<=write) \d+$")
-_PLAIN_NAMES: Final = {
-    "event restart": "restart without data loss",
-    "event power_failure": "power failures",
-}
 _LESS_MEMORY: Final = "lower a --bound, or keep the states on disk with --spill FOLDER"
 _NEXT_STEPS: Final = {
     "max_time_s": "raise --limit time, add --workers, or lower a --bound; without --bound, deep runs are sampled",
@@ -204,16 +197,13 @@ def brief_notes(report: ReportFacts, details: str) -> Iterator[str]:
     A counterexample holds whatever else was not tried. Other warnings of the system may explain it, as a missing file
     does, so they stay.
     """
-    first = map(without_edition, _first_notes(report))
+    yield from map(without_edition, _first_notes(report, is_brief=True))
     if report.violations:
-        yield from (line for line in first if not re.match(r"edition: \S+ without", line))
-        lines = (report.not_explored or "").splitlines()
-        clues = (line for line in lines if line.startswith(LOST_FINDING) or not _UNTRIED.search(line))
+        clues = [caveat for caveat in split_caveats(report.not_explored) if caveat.kind is not CaveatKind.UNTRIED]
         if _is_found_on_live_nodes(report):  # their clocks never go back
-            clues = (line for line in clues if "sets its clock back" not in line)
+            clues = [caveat for caveat in clues if caveat != CLOCK_RESET_WARNING]
         yield from _last_notes(report, [*report.not_resumed, *clues])
         return
-    yield from first
     sampling, checked = report.sampling, _checked(report)
     if checked and (sampling is None or len(checked) <= MOST_NAMES):
         yield f"checked: {', '.join(checked) if len(checked) <= MOST_NAMES else f'{len(checked)} properties'}"
@@ -234,14 +224,13 @@ def _omissions(report: ReportFacts) -> Iterator[str]:
     sampling = report.sampling
     unseen = [missed for missed in report.missed if sampling and missed.sort == "event" and _was_tried(missed)]
     options = [missed for missed in report.missed if missed.option]
-    names = [_title(missed) for missed in report.missed if missed not in (*unseen, *options)]
+    names = [_brief_title(missed) for missed in report.missed if missed not in (*unseen, *options)]
     if sampling is not None and sampling.unchecked:
         names.append(f"recovery ({', '.join(sampling.unchecked)})")
-    if report.not_compared and not report.not_compared.endswith(" is off"):  # the user knows her own setting
+    if report.not_compared not in (None, SWITCHED_OFF):  # the user knows her own setting
         names.append("other hash seeds")
     if names:
-        names.sort(key=lambda name: not name.startswith("property "))
-        yield ", ".join(dict.fromkeys(_PLAIN_NAMES.get(name) or _NAME_NOISE.sub("", name) for name in names))
+        yield ", ".join(dict.fromkeys(names))
     if options:
         yield _counted(len(options), "disabled option")
     if unseen:
@@ -253,10 +242,12 @@ def _checked(report: ReportFacts) -> list[str]:
     return [*report.properties, RECOVERS] if report.sampling and report.sampling.recoveries else [*report.properties]
 
 
-def _first_notes(report: ReportFacts) -> Iterator[str]:
+def _first_notes(report: ReportFacts, *, is_brief: bool = False) -> Iterator[str]:
     if len(report.violations) > 1:
         yield from (f"{number}. {_finding(found)}" for number, found in enumerate(report.violations, 1))
-    yield from report.system_info.lines()
+    for label, text in report.system_info.labelled().items():
+        if not (is_brief and report.violations and label == "edition"):  # Checks that are off explain no failure.
+            yield f"{label}: {text}"
     if report.verdict != "fail" and report.sampling and (rates := report.sampling.messages_per_operation):
         yield _MESSAGE_RATES.format_map(rates)
 
@@ -270,10 +261,7 @@ def _last_notes(report: ReportFacts, doubts: Iterable[str]) -> Iterator[str]:
         if run.sampled_size is not None:
             size = _counted(run.sampled_size, "server")
             yield f"this run of {run.property} has {size}, but other sizes may fail too: {_fixed_size(report)}"
-    if any(run.is_cut_short for run in report.violations):
-        yield "shrinking ran out of time or was interrupted; to shrink more, raise --shrink-time and any time limit"
-    elif any(run.is_over_budget for run in report.violations):
-        yield "shrinking ran out of time; for a shorter trace, raise --shrink-time and any time limit"
+    yield from unfinished_shrink(report.violations)
     if any(known.counterexample.signature().names_statement for known in report.known):
         yield f"note: {SHARED_SIGNATURE}"
     if report.not_reused is not None:
@@ -281,6 +269,15 @@ def _last_notes(report: ReportFacts, doubts: Iterable[str]) -> Iterator[str]:
     yield from (f"warning: {text}" for text in doubts)
     if (step := next_step(report)) is not None:
         yield f"next: {step}"
+
+
+def unfinished_shrink(runs: Sequence[Counterexample]) -> list[str]:
+    """Return a line if one of *runs* may have needless steps, or else none."""
+    if any(run.is_cut_short for run in runs):
+        return ["shrinking ran out of time or was interrupted; to shrink more, raise --shrink-time and any time limit"]
+    if any(run.is_over_budget for run in runs):
+        return ["shrinking ran out of time; for a shorter trace, raise --shrink-time and any time limit"]
+    return []
 
 
 def _finding(found: Counterexample) -> str:
@@ -427,8 +424,16 @@ def _listed(numbers: Sequence[int]) -> str:
 
 
 def _title(missed: Missed) -> str:
-    """Return the name of *missed* in a report. Its `name` is a key of the JSON, and cannot change."""
-    return missed.name.replace("declared habit ", "deviation ")
+    return missed.title or missed.name
+
+
+def _brief_title(missed: Missed) -> str:
+    """Return the name of *missed* in the line `not checked`. The events of one disk fault share a name."""
+    if missed.sort == "event" and armed_by(missed.name):
+        return missed.name.rstrip("0123456789 ")
+    if missed.sort == "event" and missed.name == "time_jump":  # Its own name reads as if no time had passed.
+        return "clock jumps"
+    return _title(missed)
 
 
 def _was_tried(missed: Missed) -> bool:

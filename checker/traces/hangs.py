@@ -7,14 +7,16 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from itertools import groupby
-from typing import Final
+from typing import Final, TypeAlias
+
+from attrs import evolve
 
 from checker.model.message_text import kind_of
 from checker.model.source_lines import PythonLine
 from checker.traces.blame import MOST_LINES, looping_steps, source_excerpts, waiting_lines
-from checker.traces.lines import event_line, message_line, one_line
+from checker.traces.lines import event_line, message_line, messages_of, one_line
 from checker.traces.trace import SCRIPT, SentMessage, StepKind, Trace, TraceStep
 
 MOST_FAULTS: Final = 4
@@ -23,11 +25,7 @@ _MOST_DISTINCT: Final = 8  # steps before the loop, or in a long one
 _FAULT_KINDS: Final = (StepKind.CRASH, StepKind.RESTART, StepKind.DROP, StepKind.DUPLICATE, StepKind.NETWORK)
 _FAULT_NAME: Final = re.compile(r"(?:crash|power_failure|fail write|fail_call|time_jump|wipe)\b")
 _TIMER_NAME: Final = re.compile(r"(?:heartbeat|timeout|timer|tick|elapse|expire|loop_turn)\b")
-
-
-def messages_of(trace: Trace) -> dict[int, SentMessage]:
-    """Return all messages of *trace* by their numbers."""
-    return {sent.number: sent for sent in (*trace.in_flight, *(sent for step in trace.steps for sent in step.sent))}
+EventText: TypeAlias = Callable[[TraceStep, Mapping[int, SentMessage]], str]
 
 
 def is_fault(step: TraceStep) -> bool:
@@ -35,7 +33,7 @@ def is_fault(step: TraceStep) -> bool:
     return step.kind in _FAULT_KINDS or bool(step.lost) or _FAULT_NAME.match(step.name) is not None
 
 
-def hang_lines(trace: Trace) -> list[str]:
+def hang_lines(trace: Trace, event_text: EventText = event_line) -> list[str]:
     """Return a line for each place at which handlers wait, and lines with the latest faults and lost messages."""
     waits = [*waiting_lines(trace).items()]
     lines = [
@@ -43,7 +41,7 @@ def hang_lines(trace: Trace) -> list[str]:
     ]
     if len(lines) > 2 * MOST_LINES:
         lines[MOST_LINES:-MOST_LINES] = [f"tasks or threads wait at {len(lines) - 2 * MOST_LINES} more lines"]
-    if faults := _faults(trace):
+    if faults := _faults(trace, event_text):
         earlier = [f"{len(faults) - MOST_FAULTS} earlier"] if len(faults) > MOST_FAULTS else []
         lines.append(f"Faults: {'; '.join([*earlier, *faults[-MOST_FAULTS:]])}")
     if SCRIPT not in trace.about and (lost := _undelivered(trace)):  # there, each loss is a step
@@ -74,6 +72,20 @@ def _lost_messages(trace: Trace) -> list[tuple[int, SentMessage]]:
     return lost
 
 
+def with_losses(trace: Trace) -> Trace:
+    """Return *trace* in which each lost message is lost by the step that sent it, so that views mark it.
+
+    The network has no step for these losses. A message whose retransmission arrives stays unmarked, since it does not
+    matter, and since the trace delivers it in place of the later one.
+    """
+    ended = {number for step in trace.steps for number in (step.message, *step.lost)}
+    steps = [*trace.steps]
+    for number, sent in () if SCRIPT in trace.about else _lost_messages(trace):
+        if sent.number not in ended:
+            steps[number - 1] = evolve(steps[number - 1], lost=(*steps[number - 1].lost, sent.number))
+    return evolve(trace, steps=tuple(steps))
+
+
 def _undelivered(trace: Trace) -> str:
     """Name the last messages that were lost when the faults ended, preferably of stuck nodes. Count the others."""
     lost, stuck = _lost_messages(trace), {*trace.about.get("waiting", "").split()}
@@ -85,17 +97,19 @@ def _undelivered(trace: Trace) -> str:
     return "; ".join([*texts, f"and {len(lost) - len(texts)} more"] if len(lost) > len(texts) else texts)
 
 
-def _faults(trace: Trace) -> list[str]:
-    messages, steps = messages_of(trace), dict[str, list[str]]()
+def _faults(trace: Trace, event_text: EventText) -> list[str]:
+    """Return the faults of *trace*. Those that differ only in a choice, or in the fields of a message, count as one."""
+    messages = {number: evolve(sent, text=kind_of(sent.text)) for number, sent in messages_of(trace).items()}
+    steps = dict[str, list[str]]()
     is_partitioned = False  # the drops of a scenario's partition would crowd out the partition itself
     for number, step in enumerate(trace.steps, 1):
         if step.kind is StepKind.NETWORK and step.name.startswith(("isolate", "partition", "cut", "heal")):
             is_partitioned = not step.name.startswith("heal")
         if is_fault(step) and not (is_partitioned and step.kind is StepKind.DROP):
-            text = event_line(step, messages)
+            text = event_text(evolve(step, name=step.name.partition(" (")[0]), messages)
             if step.kind is StepKind.DELIVER and step.lost[0] in messages:
                 text = f"lose {message_line(messages[step.lost[0]])}"
-            steps.setdefault(re.sub(r"( -> \S+) .*| \(.*", r"\1", text), []).append(str(number))
+            steps.setdefault(text, []).append(str(number))
     return [
         f"{text} ({f'{len(numbers)} times from step' if numbers[1:] else 'step'} {numbers[0]})"
         for text, numbers in steps.items()

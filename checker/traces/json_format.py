@@ -179,7 +179,7 @@ def _step_out(step: TraceStep, logs: dict[str, ActorLog]) -> dict[str, object]:
 
 
 def _message_json(message: SentMessage) -> dict[str, object]:
-    return asdict(message, filter=lambda field, _: field.name != "own")
+    return asdict(message, filter=lambda field, _: bool(field.eq))  # The others are only for views.
 
 
 def _logs_out(changed: Mapping[str, ActorLog], logs: dict[str, ActorLog]) -> dict[str, object]:

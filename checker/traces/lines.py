@@ -11,12 +11,18 @@ from collections.abc import Iterable, Mapping
 from typing import Final
 
 from checker.model.description import shorten
+from checker.model.environment import is_environment
 from checker.model.message_text import kind_of
 from checker.traces.trace import MARKS, NOTHING, Departure, SentMessage, StepKind, Trace, TraceStep
 
 _VALUE: Final = re.compile(r"[\[{].*[\]}]|\S+")  # a sentence is never shortened, only the values in it
 _LONGEST_VALUE: Final = 90  # characters
 _LONGEST_SHOWN_LOOP: Final = 12  # steps
+
+
+def messages_of(trace: Trace) -> dict[int, SentMessage]:
+    """Return all messages of *trace* by their numbers."""
+    return {sent.number: sent for sent in (*trace.in_flight, *(sent for step in trace.steps for sent in step.sent))}
 
 
 def message_line(message: SentMessage) -> str:
@@ -45,12 +51,13 @@ def first_departure(trace: Trace, *, quotes_rule: bool = False, names_rule: bool
     """Return lines about the first step of *trace* that breaks a rule, or differs from a reference system.
 
     Return none if there is no such step, or if a violation says the same.
+
+    The lines do not call that step the cause. No run without it was tried, and the violation may come from another bug.
     """
     number, departure = next(iter(trace.departures.items()), (0, None))
     if departure is None:
         return ()
-    is_cause = trace.violation is not None and number <= trace.violation.step
-    start, name = f"{'Cause: in' if is_cause else 'In'} step {number},", departure.reference
+    start, name = f"In step {number},", departure.reference
     if name.lower() == "figure 2" and departure.differences:  # its differences are sentences about rules
         rule = departure.differences[0]
         is_stated = any(violation.property == rule.name for violation in trace.violations_at(number))
@@ -89,13 +96,18 @@ def folded_steps(trace: Trace) -> range:
 
 
 def fold_text(trace: Trace, steps: range, title: str = "recovery phase") -> str:
-    """Return one line for *steps*: `recovery phase, steps 7 to 21: 12 AppendEntries, 3 heartbeat`."""
-    messages = (*trace.in_flight, *(message for step in trace.steps for message in step.sent))
-    kinds: dict[int | None, str] = {message.number: kind_of(message.text) for message in messages}
-    folded = trace.steps[steps.start - 1 : steps.stop - 1]
-    names = (kinds.get(step.message) if step.kind is StepKind.DELIVER else None for step in folded)
-    counts = Counter(name or step.name.partition(" ")[0] for name, step in zip(names, folded, strict=True))
-    contents = ", ".join(f"{count} {name}" for name, count in counts.most_common())
+    """Return one line for *steps*: `TITLE, steps 7 to 9: 2 messages delivered (of type ping), 1 timer event`."""
+    messages, counts, kinds = messages_of(trace), Counter[str](), dict[str, None]()
+    for step in trace.steps[steps.start - 1 : steps.stop - 1]:
+        if step.kind is StepKind.DELIVER and (message := messages.get(step.message or 0)):
+            counts["message"] += 1
+            kinds[kind_of(message.text) or "data"] = None
+        elif not is_environment(step.name):  # Each node gets one of these whenever time passes.
+            counts["client call" if "client_call" in step.marks else f"{step.name.partition(' ')[0]} event"] += 1
+    texts = {name: f"{count} {name}{'' if count == 1 else 's'}" for name, count in counts.items()}
+    if kinds:
+        texts["message"] += f" delivered (of type {', '.join(kinds)})"
+    contents = ", ".join(texts.values()) or "time passes"
     return one_line(f"{title and f'{title}, '}steps {steps.start} to {steps.stop - 1}: {contents}")
 
 

@@ -13,7 +13,7 @@ from checker.model.abilities import hook
 from checker.model.channels import ExactMessage
 from checker.model.debugging import DEBUGGING, HandlerCall, silenced
 from checker.model.message_text import describe_message
-from checker.model.network import Traffic
+from checker.model.network import Traffic, segment_kind
 from checker.model.pickled import describe_pickled
 from checker.model.source_lines import LazySource, LazyWaits, LineTracer, StepSource
 from checker.model.state_space import (
@@ -60,8 +60,13 @@ class NumberedMessage(Protocol):
 def sent_message(message: NumberedMessage, system: System | None = None) -> SentMessage:
     """Return *message* as the trace shows it. With *system*, it has the own fields of the `message` that it holds."""
     own = _own_message(system, message.message) if hasattr(message, "message") else getattr(message, "own", None)
-    text = _decoded(message.text, getattr(message, "message", None))
-    return SentMessage(message.number, message.source, message.target, text, own)
+    held = getattr(message, "message", None)
+    is_event = _is_connection_event(held) or getattr(message, "is_connection_event", False)
+    return SentMessage(message.number, message.source, message.target, _decoded(message.text, held), own, is_event)
+
+
+def _is_connection_event(message: Message) -> bool:
+    return segment_kind(message) not in (None, "data")
 
 
 def _decoded(text: str, message: Message) -> str:
@@ -247,7 +252,9 @@ class MessagesInFlight:
         """Number one more message."""
         self._last += 1
         text, own = describe_message(self._system, message), _own_message(self._system, message)
-        sent = SentMessage(self._last, str(source), str(target), _decoded(text, message), own)
+        sent = SentMessage(
+            self._last, str(source), str(target), _decoded(text, message), own, _is_connection_event(message)
+        )
         self.copies(source, target, message).append(sent)
         return sent
 

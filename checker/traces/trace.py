@@ -76,6 +76,7 @@ class SentMessage:
     target: str
     text: str  # one line, the message's type first
     own: OwnFields | None = field(default=None, eq=False, repr=False)
+    is_connection_event: bool = field(default=False, eq=False, repr=False)  # as TCP's SYN or FIN; no file stores this
 
 
 @frozen

@@ -17,9 +17,11 @@ from typing import Final
 from attrs import field, frozen
 
 from checker.model.description import ABSENT
+from checker.traces.hangs import with_losses
 from checker.traces.lines import event_line, one_line
 from checker.traces.trace import FieldChange, SentMessage, StepKind, Trace, TraceStep
 from checker.views.columns import Fields, choose_columns
+from checker.views.plain_words import plain_change, plain_fields
 
 _WELL_KNOWN_ROLES: Final = ("follower", "candidate", "leader")
 
@@ -99,8 +101,9 @@ class Diagram:
 
 def build_diagram(trace: Trace) -> Diagram:
     """Return the diagram of *trace*. Steps are numbered from 1. Unknown message numbers are ignored."""
-    flights = _flights(trace)
-    steps = tuple(_moments(trace, flights))
+    marked = with_losses(trace)
+    flights = _flights(marked)
+    steps = tuple(_moments(marked, flights))
     moments = [(moment.states, moment.changed) for moment in steps]
     ends = [end for flight in flights.values() for end in (flight.message.source, flight.message.target)]
     named = [step.actor for step in trace.steps if step.actor is not None]
@@ -135,13 +138,13 @@ def _flights(trace: Trace) -> dict[int, Flight]:
 
 def _moments(trace: Trace, flights: Mapping[int, Flight]) -> Iterator[DrawnStep]:
     messages = {number: flight.message for number, flight in flights.items()}
-    states: dict[str, Fields] = {actor: trace.before.get(actor, {}) for actor in trace.actors}
+    states: dict[str, Fields] = {actor: plain_fields(trace.before.get(actor, {})) for actor in trace.actors}
     conditions: dict[str, Condition] = {}
     yield DrawnStep(0, None, "initial state", dict(states), dict(conditions), {})
     for number, step in enumerate(trace.steps, 1):
-        changed = {actor: _changed_fields(states.get(actor, {}), after) for actor, after in step.after.items()}
-        before = dict(states)
-        states.update(step.after)
+        before, after = dict(states), {actor: plain_fields(fields) for actor, fields in step.after.items()}
+        changed = {actor: _changed_fields(before.get(actor, {}), fields) for actor, fields in after.items()}
+        states.update(after)
         if step.actor is not None and step.kind in _CONDITION_AFTER:
             conditions[step.actor] = _CONDITION_AFTER[step.kind]
         text = one_line(event_line(step, messages))
@@ -154,7 +157,7 @@ def _moments(trace: Trace, flights: Mapping[int, Flight]) -> Iterator[DrawnStep]
                 name = change.name if change.name in fields else next(owners, change.name)
                 changed[change.actor] = tuple(dict.fromkeys((*changed[change.actor], name)))
         really = {actor: names for actor, names in changed.items() if names}
-        changes = step.changes or tuple(_changes(before, step.after, really))
+        changes = tuple(map(plain_change, step.changes)) or tuple(_changes(before, after, really))
         yield DrawnStep(number, step, text, dict(states), dict(conditions), really, changes)
 
 

@@ -18,7 +18,7 @@ from typing import Final
 from attrs import evolve, frozen
 
 from checker.model.properties import ReturnedFalse
-from checker.traces.blame import blamed_lines, is_hang, looping_steps
+from checker.traces.blame import blamed_step, is_hang, looping_steps, source_excerpts
 from checker.traces.hangs import hang_lines
 from checker.traces.lines import contrast, loop_text, one_line
 from checker.traces.signature import FIGURE_2
@@ -27,6 +27,7 @@ from checker.views.diagram import Diagram, build_diagram
 from checker.views.embedding import escaped, hash_for_policy, read_asset
 from checker.views.own_fields import with_own_fields
 from checker.views.page_data import page_data, sourced_steps
+from checker.views.plain_words import plain_event
 from checker.views.waiting import what_waits
 
 MOST_LANDMARKS: Final = 6
@@ -114,17 +115,16 @@ def _header(diagram: Diagram, title: str) -> Iterator[str]:
     else:
         step = trace.violation.step
         where = f"step {step:,} of {len(trace.steps):,}" if step else "the initial state"
-        yield f'<h1 class="broken">✗ {escaped(title)}</h1>'
+        yield f'<h1 class="broken">✗ {_with_code(title)}</h1>'
         how = "".join(f": {text}" for text in loop_text(trace)) or f" in {where}"
         blamed = trace.blamed or trace
         if trace.loop is None and looping_steps(blamed):
             how += "; steps like those marked ∞ kept repeating"
         yield f"<p>violates <b>{escaped(trace.violation.property)}</b>{how}</p>"
         if (trace.blamed and blamed.loop is not None) or is_hang(trace, trace.violation):
-            yield from (f"<p><code>{escaped(line)}</code></p>" for line in hang_lines(blamed))
-        lines = blamed_lines(blamed)
-        if not any(line.sends for line in lines):  # a line that sends says nothing by itself
-            yield from (f"<p><code>{escaped(str(line))}</code></p>" for line in lines[-1:])
+            yield from (f"<p><code>{escaped(line)}</code></p>" for line in hang_lines(blamed, plain_event))
+        lines = source_excerpts(blamed).get(blamed_step(blamed), ())
+        yield from (f"<p><code>{escaped(str(line))}</code></p>" for line in lines)
     waiting = "".join(f"<li>{escaped(line.replace(' -> ', ' → '))}</li>" for line in what_waits(diagram))
     if waiting:
         yield f'<div id="waiting"><b>forever</b><ul>{waiting}</ul></div>'
@@ -134,6 +134,12 @@ def _header(diagram: Diagram, title: str) -> Iterator[str]:
     if marks:
         links = "".join(_link(diagram, mark, title) for mark in marks)
         yield f'<nav id="first-look" aria-label="steps to look at first">{links}</nav>'
+
+
+def _with_code(text: str) -> str:
+    """Return *text* as markup, in which each part between backticks is code."""
+    parts = escaped(text).split("`")
+    return "".join(f"<code>{part}</code>" if at % 2 else part for at, part in enumerate(parts))
 
 
 def _says_more(mark: Landmark) -> bool:

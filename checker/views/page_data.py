@@ -50,12 +50,13 @@ from checker.model.pickled import describe_pickled
 from checker.model.tracebacks import details_of
 from checker.traces.blame import SHORT_RUN, looping_steps, source_excerpts
 from checker.traces.hangs import idle_ranges
-from checker.traces.lines import message_line, one_line
+from checker.traces.lines import message_line, messages_of, one_line
 from checker.traces.log_changes import LogChange
-from checker.traces.trace import ActorLog, AppliedCommand, Departure, LogEntry, StepKind, Trace, TraceStep
+from checker.traces.trace import ActorLog, AppliedCommand, Departure, LogEntry, SentMessage, StepKind, Trace, TraceStep
 from checker.views.calls import CallBar, call_bars
 from checker.views.columns import Fields
 from checker.views.diagram import Diagram, DrawnStep
+from checker.views.plain_words import plain_change, plain_event, plain_fields
 
 _BYTES: Final = re.compile(r"\bb'(?:\\.|[^'\\])*'")
 _MOST_SOURCE_LINES: Final = 10
@@ -110,10 +111,12 @@ class _Writer:
     logs: dict[str, ActorLog] = field(factory=dict)
     lanes: dict[str, int] = field(init=False)
     messages: Mapping[int, int] = field(init=False)
+    sent: Mapping[int, SentMessage] = field(init=False)
 
     def __attrs_post_init__(self) -> None:
         self.lanes = {lane: place for place, lane in enumerate(self.diagram.lanes)}
         self.messages = {number: place for place, number in enumerate(self.diagram.flights)}
+        self.sent = messages_of(self.diagram.trace)
 
     def write(self, opens: int, headline: str) -> dict[str, object]:
         trace = self.diagram.trace
@@ -128,7 +131,9 @@ class _Writer:
             "violations": [
                 [one.step, one_line(one.property), one.reason, *details_of(one.reason)] for one in trace.violations
             ],
-            "before": {self._lane(actor): self._fields({}, fields) for actor, fields in trace.before.items()},
+            "before": {
+                self._lane(actor): self._fields({}, plain_fields(fields)) for actor, fields in trace.before.items()
+            },
             "logs": self._logs(trace.logs),
             "messages": self._messages(),
             "commands": [self._command(step, command) for step, command in trace.applied],
@@ -192,7 +197,7 @@ class _Writer:
         assert step is not None  # only the initial state has none
         written: dict[str, object] = {
             "kind": step.kind.value,
-            "text": self._event(step, after),
+            "text": self._event(step),
             "actor": None if step.actor is None else self._lane(step.actor),
             "message": None if step.message is None else self.messages.get(step.message),
             "sent": [self.messages[message.number] for message in step.sent],
@@ -203,8 +208,8 @@ class _Writer:
             "line": step.line,
             "source": [self._all(line) for line in self.sources.get(after.number, ())],
             "fields": {
-                self._lane(actor): self._fields(before.states.get(actor, {}), fields)
-                for actor, fields in step.after.items()
+                self._lane(actor): self._fields(before.states.get(actor, {}), after.states[actor])
+                for actor in step.after
             },
             "logs": self._logs(step.logs),
             "changed": self._changed(after),
@@ -214,12 +219,14 @@ class _Writer:
         }
         return {name: value for name, value in written.items() if value not in (None, [], {})}
 
-    def _event(self, step: TraceStep, moment: DrawnStep) -> int | None:
+    def _event(self, step: TraceStep) -> int | None:
         """Return the text of the event, unless its message tells all of it."""
-        if step.kind is StepKind.LOCAL and "client_call" in step.marks and step.sent:
-            return self._text(f"{step.actor} calls {step.sent[0].text}")
         plain = step.kind in (StepKind.DELIVER, StepKind.DROP, StepKind.DUPLICATE) and step.name == step.kind.value
-        return None if plain and step.message in self.messages else self._text(moment.text)
+        return (
+            None
+            if plain and step.message in self.messages
+            else self._text(plain_event(step, self.sent, is_raft=bool(self.diagram.trace.logs)))
+        )
 
     def _changed(self, moment: DrawnStep) -> dict[int, list[int]]:
         """Return the fields that really changed, if their texts do not tell: a time until a timeout always differs."""
@@ -244,7 +251,7 @@ class _Writer:
         ]
 
     def _command(self, step: int, one: AppliedCommand) -> list[object]:
-        changes = [self._all((change.field, change.before, change.after)) for change in one.changes]
+        changes = [self._all((change.field, change.before, change.after)) for change in map(plain_change, one.changes)]
         return [step, one.index, *self._all((one.client, one.command, one.answer)), changes]
 
     def _call(self, bar: CallBar) -> list[object]:

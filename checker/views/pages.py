@@ -69,8 +69,10 @@ def _add_counterexample(report: pytest.TestReport, error: BaseException) -> None
 
     for trace in traces_of(error)[:1]:
         is_of_search = trace.violation is not None and "scenario" not in trace.about and "network" in trace.about
-        if is_of_search and not re.search(r" violated(:| after step| in the initial)|FAILED ", str(error)):
-            report.sections.append(("counterexample", render_text(trace, width=PRINTED_WIDTH, brief=True)))
+        text = render_text(trace, width=PRINTED_WIDTH, brief=True) if is_of_search else ""
+        # The message has the counterexample already if the test has written `assert ..., str(report)`.
+        if text.partition("\n")[0] not in str(error):
+            report.sections.append(("counterexample", text))
 
 
 def traces_of(error: BaseException) -> list[Trace]:

@@ -1,7 +1,7 @@
 """Renders a trace for the terminal: what is wrong, where in the user's code, and one aligned line for each step.
 
 A column shows the life of one actor, a line shows one moment. `*` marks the actor that changed, `!` the step that
-violates a property, and `<- cause` an earlier one that broke a rule. These are plain characters, because logs of CI
+violates a property, and `<- breaks a rule` an earlier one. These are plain characters, because logs of CI
 have no colour; colour only repeats them.
 
 A cell has the letter of the role, then term, commit index, and log or last index, if the actor has such fields. An
@@ -26,6 +26,7 @@ from typing import IO
 
 from attrs import evolve, frozen
 
+from checker.deprecated.traces import is_generated_title
 from checker.model.description import MAX_TEXT
 from checker.model.environment import is_environment
 from checker.model.step_runner import NO_HANDLER_ERROR
@@ -33,28 +34,22 @@ from checker.model.tracebacks import details_of
 from checker.traces.blame import SHORT_RUN, blamed_step, explained_excerpts, is_hang, line_of_change, looping_steps
 from checker.traces.fitting import PRINTED_WIDTH, wrap_line
 from checker.traces.hangs import hang_lines, idle_ranges, stretches
-from checker.traces.lines import first_departure, loop_text, message_line, one_line
-from checker.traces.trace import SCRIPT, FieldChange, SentMessage, StepKind, Trace, TraceStep, Violation
+from checker.traces.lines import first_departure, fold_text, loop_text, message_line, messages_of, one_line
+from checker.traces.signature import FIGURE_2
+from checker.traces.trace import SCRIPT, Departure, FieldChange, SentMessage, StepKind, Trace, TraceStep, Violation
 from checker.views.calls import call_bars
 from checker.views.columns import LONGEST, Fields
 from checker.views.diagram import Condition, Diagram, DrawnStep, build_diagram
-from checker.views.plain_words import (
-    plain_change,
-    plain_events,
-    plain_fold,
-    plain_mark,
-    plain_outcomes,
-    plain_raft_fields,
-)
+from checker.views.plain_words import plain_change, plain_environment, plain_event, plain_mark
 
 _MOST_CHANGES = 8  # of one step, in a brief table
 _BRIEF_LABELS = ("settings", "members", SCRIPT)  # of `Trace.about`
 _MOST_SCRIPTED_STEPS, _LAST_SCRIPTED_STEPS = 40, 10
-_CONNECTION = re.compile(r"(?:[Oo]ther )?(?:connect to port \d+|accept|end|reset)$")
 _MIN_EVENT_WIDTH = 40
 _LONG_LINE = 160  # characters; of the table of commands, if no width is given
 _CONDITION_SIGN = {Condition.DOWN: "†", Condition.PAUSED: "‖"}
 _OBVIOUS_ROLES = {"F follower", "C candidate", "L leader", "D down"}
+_RAFT_COLUMNS = {"commit": "commit index", "log": "[term of each entry]"}
 _ROLE_STYLE = {"follower": "blue", "candidate": "yellow", "leader": "green"}
 
 
@@ -134,7 +129,7 @@ def _lines(
     trace: Trace, width: int | None, *, is_brief: bool, blamed: Trace | None = None, idle: Iterable[range] = ()
 ) -> list[_Line]:
     table = _fitting_table(build_diagram(trace), width, is_brief=is_brief)
-    folds = {steps: plain_fold(trace, steps) for steps in idle} or table.folds()
+    folds = {steps: fold_text(trace, steps, "") for steps in idle} or table.folds()
     steps = [(_Span(""),), *_steps(table, folds)] if trace.steps or table.actors or trace.loop is not None else []
     opening = _opening(trace, blamed or trace, width, is_brief=is_brief)
     return [*opening, *steps, *_commands(trace, width), *_legend(table)]
@@ -155,7 +150,12 @@ def _steps(table: _Table, folds: Mapping[range, str]) -> list[_Line]:
         lines.append(
             table.remark("∞", f"from step {loop[0]} on, the steps above repeat earlier ones and change nothing")
         )
-    elif trace.violation is not None and trace.loop is None and " rounds (a round " in trace.violation.reason:
+    elif (
+        trace.violation
+        and is_hang(trace, trace.violation)
+        and not (trace.loop is not None or trace.logs or SCRIPT in trace.about)
+    ):
+        # Only a service's check goes on after its trace. A Raft's ends at a deadline, and a script with its reads.
         lines.append(table.remark("…", "the run goes on without progress; its later steps are not shown"))
     return lines
 
@@ -179,13 +179,14 @@ class _Table:
     cause: int  # the number of the step to look at first, or 0
     clients: frozenset[str]  # of a workload; their fields are not the user's
     abandoning: frozenset[int]  # the steps in which a client calls, although its previous call is open
+    messages: Mapping[int, SentMessage]
 
     def header(self) -> list[_Line]:
         actors = "".join(f"{' ' * self.signs}{one_line(actor)}".ljust(self.cell_width(actor)) for actor in self.actors)
         start = (_Span(f"{'#':>{self.number_width}} {actors}", "bold"),)
-        legend = [f"{text}; `.` is unchanged" for text in _legend_of_columns(self.fields) if self.is_brief]
-        if self.diagram.trace.logs:
-            legend = [text.replace("commit, log;", "commit index, [term of each entry];") for text in legend]
+        titles = _RAFT_COLUMNS if self.diagram.trace.logs else {}
+        fields = {actor: tuple(titles.get(name, name) for name in names) for actor, names in self.fields.items()}
+        legend = [f"{text}; `.` is unchanged" for text in _legend_of_columns(fields) if self.is_brief]
         return [*_styled(self.width, legend, "dim"), *self.flow(start, [_Span(" event", "bold")])]
 
     def remark(self, sign: str, text: str) -> _Line:
@@ -212,12 +213,12 @@ class _Table:
     def folds(self) -> dict[range, str]:
         """Return the line of each stretch of steps that has only one."""
         trace = self.diagram.trace
-        folds = {steps: plain_fold(trace, steps) for steps in idle_ranges(trace)}
+        folds = {steps: fold_text(trace, steps, "") for steps in idle_ranges(trace)}
         if self.is_brief:
             kept = {self.cause, trace.faults_end, trace.loop, *(violation.step for violation in trace.violations)}
             if SCRIPT in trace.about:
                 routine = (number for number in self.routine_steps() if number not in kept)
-                folds = {steps: plain_fold(trace, steps) for steps in stretches(routine)}
+                folds = {steps: fold_text(trace, steps, "") for steps in stretches(routine)}
             kept.update(*folds)
             quiet = [moment.number for moment in self.diagram.steps if self.is_about_connection(moment)]
             for steps in stretches(number for number in quiet if number not in kept):
@@ -226,7 +227,7 @@ class _Table:
                 numbers = [number for number, _ in group]
                 if is_environment(event) and numbers[0] not in kept:
                     where = f"steps {numbers[0]} to {numbers[-1]}" if numbers[1:] else f"step {numbers[0]}"
-                    folds[range(numbers[0], numbers[-1] + 1)] = f"{where}: {plain_events(f'{event} at all nodes')}"
+                    folds[range(numbers[0], numbers[-1] + 1)] = f"{where}: {plain_environment(event)} at all nodes"
         return folds
 
     def routine_steps(self) -> Iterator[int]:
@@ -238,13 +239,12 @@ class _Table:
         return (number for number, step in steps.items() if number not in shown and number not in calls)
 
     def is_about_connection(self, moment: DrawnStep) -> bool:
-        """Check whether a step only opens or closes a connection, and changes no field but to hold that."""
+        """Check whether a step only opens or closes a connection, and changes no field."""
         step = moment.step
         if step is None or step.kind is not StepKind.DELIVER or step.outputs or step.printed or step.lost:
             return False
-        flight = self.diagram.flights.get(step.message or 0)
-        is_quiet = all(re.search("connection|socket", change.before + change.after) for change in moment.changes)
-        return is_quiet and flight is not None and _CONNECTION.match(flight.message.text) is not None
+        message = self.messages.get(step.message or 0)
+        return message is not None and message.is_connection_event and not moment.changes
 
     def lines(self, moment: DrawnStep) -> list[_Line]:
         """Return the line of a step, its continuations, and what the step has printed."""
@@ -252,21 +252,7 @@ class _Table:
         is_broken = any(not is_hang(trace, violation) for violation in trace.violations_at(moment.number))
         number = f"{'!' if is_broken else ' '}{moment.number:>{self.number_width - 1}} "
         start = (_Span(number, "bold red" if is_broken else "dim"), *(self.cell(moment, name) for name in self.actors))
-        event = plain_events(moment.text.removeprefix("deliver ")) if self.is_brief else moment.text
-        if (
-            self.is_brief
-            and step is not None
-            and step.kind is StepKind.LOCAL
-            and "client_call" in step.marks
-            and step.sent
-        ):
-            event = one_line(f"{step.actor} calls {step.sent[0].text}")
-        if self.is_brief and not self.clients.isdisjoint(event.split()):
-            event = plain_outcomes(re.sub(r" id=(\d+)(?=$| \()", r" (request \1)", event))
-        if self.is_brief and trace.logs:
-            event = plain_raft_fields(event)
-        elif self.is_brief and step is not None and step.kind is StepKind.LOCAL:  # `book agent` would read as an order
-            event = re.sub(rf"^(\w+)(?= {re.escape(str(step.actor))}($| \())", r"\1 at", event)
+        event = plain_event(step, self.messages, is_raft=bool(trace.logs)) if self.is_brief and step else moment.text
         if self.is_brief and moment.number in self.abandoning:
             event += ", and stops waiting for its previous call"
         spans = [_Span(f" {event}", "bold red" if is_broken else "")]
@@ -276,9 +262,9 @@ class _Table:
         if is_broken and self.is_brief:
             spans.append(_Span("  <- violation", "bold red"))
         elif moment.number == self.cause and step.departure is not None and not is_broken:
-            spans.append(_Span("  <- cause", "bold yellow"))
+            spans.append(_Span(f"  <- {_departure_text(step.departure)}", "bold yellow"))
         elif step.departure is not None and not (self.is_brief or is_broken):
-            spans.append(_Span(f"  <- differs from {one_line(step.departure.reference)}", "yellow"))
+            spans.append(_Span(f"  <- {_departure_text(step.departure)}", "yellow"))
         bar = f"{' ' * (self.number_width + 3)}│ "
         printed = (part for text in step.printed for part in _wrapped(one_line(text), self.width, first=bar, rest=bar))
         return [*self.flow(start, spans), *((_Span(part, "dim"),) for part in printed)]
@@ -292,7 +278,6 @@ class _Table:
                 marks, outputs, changes = (), tuple(text.split(" => ", 1)[-1] for text in outputs), []
             elif self.diagram.trace.logs:  # the cells say the same, except for disk faults
                 marks = tuple(mark for mark in marks if "write" in mark)
-                outputs = tuple(re.sub(r"^command \d+: ok$", "client gets ok", text) for text in outputs)
             marks = tuple(map(plain_mark, marks))
             if len(changes) > _MOST_CHANGES + 1:
                 changes[_MOST_CHANGES:] = [f"and {len(changes) - _MOST_CHANGES} more changes"]
@@ -301,15 +286,11 @@ class _Table:
         if marks:
             yield _Span(f"  [{one_line(', '.join(marks))}]", "cyan")
         if outputs:
-            text = f"  => {one_line(', '.join(outputs))}"
-            yield _Span(plain_outcomes(text) if self.is_brief and step.actor in self.clients else text, "magenta")
+            yield _Span(f"  => {one_line(', '.join(outputs))}", "magenta")
         for at, text in enumerate(changes, 1):
             yield _Span(f"{'  ' if at == 1 else ' '}{text}{',' if at < len(changes) else ''}")
         if sent and step.kind is not StepKind.DUPLICATE:
-            text = (
-                plain_raft_fields(_sent_text(sent)) if self.is_brief and self.diagram.trace.logs else _sent_text(sent)
-            )
-            yield _Span(f"  {'sends' if self.is_brief else '>'} {text}", "dim")
+            yield _Span(f"  {'sends' if self.is_brief else '>'} {_sent_text(sent)}", "dim")
         if lost := [message_line(flights[number].message) for number in step.lost if number in flights]:
             yield _Span(f"  {'loses' if self.is_brief else '×'} {one_line(', '.join(lost))}", "red")
 
@@ -319,7 +300,7 @@ class _Table:
         is_reported = self.is_brief and trace.violation is not None and len(trace.steps) <= SHORT_RUN
         is_own = not trace.logs and step.actor not in self.clients  # an adapter has its own names for variables
         line = line_of_change(step, change) if is_reported and is_own else None
-        return plain_change(change) + ("" if line is None else one_line(f" ({line.place})"))
+        return one_line(str(change) if line is None else f"{change} ({line.place})")
 
     def flow(self, start: _Line, spans: Iterable[_Span]) -> list[_Line]:
         """Return *spans* after the cells in *start*. Those for which the line has no room continue below."""
@@ -375,6 +356,10 @@ class _Table:
         return _Span(f"{text:<{self.cell_width(actor)}}", f"{style}{emphasis}".strip())
 
 
+def _departure_text(departure: Departure) -> str:
+    return "breaks a rule" if departure.reference == FIGURE_2 else f"differs from {one_line(departure.reference)}"
+
+
 def _rows_of(texts: Iterable[str], width: int, indent: str) -> list[str]:
     """Return *texts*, separated by commas, in rows that fit into *width* where that is possible."""
     rows: list[str] = []
@@ -401,7 +386,7 @@ def _states_of(diagram: Diagram, actor: str) -> Iterable[Fields]:
 def _fitting_table(diagram: Diagram, width: int | None, *, is_brief: bool) -> _Table:
     """Return the table, with the fields of each column reduced until the events have room."""
     trace = diagram.trace
-    bars = call_bars(trace)
+    bars, messages = call_bars(trace), messages_of(trace)
     cause, clients = blamed_step(trace), frozenset(bar.client for bar in bars)
     abandoning = frozenset(bar.last for bar in bars if bar.outcome == "unknown") & {bar.first for bar in bars}
     cause = cause if trace.violation is not None else 0
@@ -409,7 +394,9 @@ def _fitting_table(diagram: Diagram, width: int | None, *, is_brief: bool) -> _T
     if is_brief:
         fields = {actor: names for actor, names in fields.items() if trace.described and actor not in clients}
     while True:
-        table = _Table(diagram, fields, _field_widths(diagram, fields), width, is_brief, cause, clients, abandoning)
+        table = _Table(
+            diagram, fields, _field_widths(diagram, fields), width, is_brief, cause, clients, abandoning, messages
+        )
         most = max(map(len, fields.values()), default=0)
         used = table.number_width + 3 + sum(map(table.cell_width, table.actors))
         if width is None or used + _MIN_EVENT_WIDTH <= width or most <= 1:
@@ -436,11 +423,9 @@ def _field_text(diagram: Diagram, state: Fields, name: str) -> str:
 
 
 def _opening(trace: Trace, blamed: Trace, width: int | None, *, is_brief: bool) -> Iterator[_Line]:
-    """Yield the violations in the order of the run, their cause with its source lines, and the labels of the trace."""
+    """Yield the violations in the order of the run, the suspect source lines, and the labels of the trace."""
     styled = partial(_styled, width)
-    if not any(
-        trace.title.startswith((f"{violation.property}: ", "counterexample - ")) for violation in trace.violations
-    ):
+    if not (trace.violations and is_generated_title(trace.title, (one.property for one in trace.violations))):
         yield from styled([trace.title], "bold")
     for violation in trace.violations:
         first, *rest = _statement(trace, violation).splitlines()
@@ -468,7 +453,7 @@ def _cause(trace: Trace, width: int | None, *, quotes_rule: bool = False, names_
             yield from styled([f"{excerpt.heading}:"], "yellow")
         yield from (_cut((_Span(one_line(f"  {line}")),), width) for line in excerpt.lines)
     if trace.violation is not None and is_hang(trace, trace.violation):
-        yield from styled(map(plain_events, hang_lines(trace)), "yellow")
+        yield from styled(hang_lines(trace, plain_event), "yellow")
 
 
 def _styled(width: int | None, texts: Iterable[str], style: str = "") -> Iterator[_Line]:
@@ -479,8 +464,8 @@ def _styled(width: int | None, texts: Iterable[str], style: str = "") -> Iterato
 
 def _statement(trace: Trace, violation: Violation) -> str:
     where = f" after step {violation.step}" if violation.step else " in the initial state"
-    reason = plain_outcomes(violation.reason) if call_bars(trace) else violation.reason
-    return f"{violation.property} violated{' (a liveness check)' if is_hang(trace, violation) else where}: {reason}"
+    where = " (a liveness check)" if is_hang(trace, violation) else where
+    return f"{violation.property} violated{where}: {violation.reason}"
 
 
 def _commands(trace: Trace, width: int | None) -> list[_Line]:
@@ -493,7 +478,7 @@ def _commands(trace: Trace, width: int | None) -> list[_Line]:
     starts = ["  ".join(text.ljust(size) for text, size in zip(row, sizes, strict=True)) + "  " for row in rows]
     lines: list[_Line] = [(_Span(""),), (_Span(f"{starts[0]}changes", "bold"),)]
     for start, (_, command) in zip(starts[1:], trace.applied, strict=True):
-        changes = [one_line(str(change)) for change in command.changes]
+        changes = [one_line(str(plain_change(change))) for change in command.changes]
         first, *rest = _rows_of(changes, width or _LONG_LINE, " " * len(start)) or [""]
         lines += [(_Span(text),) for text in (start + first.lstrip(), *rest)]
     return [_cut(line, width) for line in lines]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from checker.model.description import shorten
+from checker.model.description import excerpts
 from checker.traces.lines import message_line, one_line
 from checker.views.diagram import Diagram
 
@@ -37,7 +37,7 @@ def _still_actors(diagram: Diagram, loop: int) -> Iterator[str]:
         else:
             fields = end.states[actor]
             names = [name for name in last.changed[actor] if name in fields][:MOST_FIELDS]
-            kept = ", ".join(f"{name} {shorten(fields[name], _LONGEST_VALUE)}" for name in names)
+            kept = ", ".join(f"{name} {excerpts([fields[name]], _LONGEST_VALUE)[0]}" for name in names)
             yield f"{actor} stays as step {last.number} left it{f': {kept}' if kept else ''}"
 
 

@@ -100,13 +100,14 @@ def _of_instance(instance: InstanceResult) -> Iterator[Annotation]:
 def _suspect_line(trace: Trace) -> Span | None:
     """Return the line of the repository that raises, that the report quotes first for its cause, or that hangs."""
     from checker.model.step_runner import NO_HANDLER_ERROR
-    from checker.traces.blame import RAISING_LINE, blamed_step, source_excerpts, waiting_lines
+    from checker.model.tracebacks import raising_place
+    from checker.traces.blame import blamed_step, source_excerpts, waiting_lines
 
     root, step, violation = repository_root(), blamed_step(trace), trace.violation
     # A step that raises is not repeated, so its file has only a name.
     if has_raised := violation and violation.property == NO_HANDLER_ERROR:
-        lines = RAISING_LINE.findall(violation.reason)[:1]
-        places = [(path, int(number)) for name, number, _ in lines for path in root.rglob(name)]
+        raising = raising_place(violation.reason)
+        places = [(path, raising[1]) for path in root.rglob(raising[0])] if raising else []
     else:
         quoted = source_excerpts(trace).get(step, ()) if step else waiting_lines(trace)
         places = [(Path(line.path).resolve(), line.number) for line in quoted]

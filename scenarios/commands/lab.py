@@ -100,11 +100,12 @@ def _reports_folder(named: Path | None, solution: Path) -> Path:
 def _validate(folder: Path, fields: Path | None) -> None:
     """Raise UsageError, in the words of this command, if the solution fails the run without faults."""
     from checker import AdapterError, lab_adapter
+    from checker.raft.adapter.trial import TrialError
     from checker.raft.lab import build_solution, describe_structs
 
     try:
         lab_adapter(folder, fields=fields).validate()
     except AdapterError as error:
-        facts = "\n".join(line for line in str(error).splitlines() if "trial=False" not in line)
+        facts = error.facts if isinstance(error, TrialError) else str(error)
         way_out = "check the lines above; if they are right, the Raft is wrong, and --no-trial shows how"
         raise UsageError(f"{facts}\n{way_out}{describe_structs(build_solution(folder, fields).structs)}") from error

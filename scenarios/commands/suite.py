@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import re
 import sys
 from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from contextlib import suppress
@@ -13,6 +12,7 @@ import click
 from attrs import define, field
 
 from checker.activity import ACTIVITY
+from checker.deprecated.traces import is_generated_title
 from checker.errors import UsageError
 from checker.model.message_text import kind_of
 from checker.model.step_runner import NO_HANDLER_ERROR
@@ -76,7 +76,7 @@ class SuitePrinter:
             click.echo()
 
     def _lines_of(self, result: InstanceResult, width: int) -> Iterator[str]:
-        remark = result.reason or ("" if result.ok or result.title.startswith("counterexample - ") else result.title)
+        remark = result.reason or ("" if result.ok or is_generated_title(result.title) else result.title)
         yield from wrap_line(f"{result.verdict.upper():9} {short_name(result.id)}{remark and f'  ({remark})'}", width)
         yield from (f"  | {line}" for line in result.shown)
         for search in result.explorations:
@@ -136,7 +136,7 @@ class SuitePrinter:
             yield from wrap_line(f"  {note}", width)
         if trace is not None:
             for line in (*explain(cause, trace, width - 2), *loop_lines(cause, trace)):
-                yield from wrap_line("  " + re.sub(r"^(?:In|Cause: in) step \d+", r"\g<0> of the replay", line), width)
+                yield from wrap_line(f"  {line}", width)
         for warning in first.warnings:
             yield from wrap_line(f"  warning: {warning.message}", width)
         which = f"{count} scenarios fail in this way. The shortest" if count > 1 else "1 scenario fails in this way"

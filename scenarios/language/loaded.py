@@ -17,6 +17,19 @@ from scenarios.language.vocabulary import Vocabulary
 Binding = tuple[tuple[str, str], ...]
 
 
+class UnmetRequirement(str):
+    """The reason to skip a file whose `requires:` a system does not meet. Summaries group skips by the `features`."""
+
+    features: tuple[str, ...]
+
+    @classmethod
+    def of(cls, why: str, *features: str) -> UnmetRequirement:
+        """Return `requires FEATURES, WHY`."""
+        reason = cls(f"requires {', '.join(features)}, {why}")
+        reason.features = features
+        return reason
+
+
 @frozen
 class KnownBug:
     """The failure that `known-bug:` expects of an instance: of *invariant*, or of the statement on *line*."""
@@ -116,7 +129,7 @@ class Instance:
     def skip_reason(self) -> str | None:
         """The reason that this instance cannot run here, with all missing features; None if it can run."""
         if self.missing:
-            return "requires " + ", ".join(self.missing) + ", which this system lacks"
+            return UnmetRequirement.of("which this system lacks", *self.missing)
         if self.mode not in self.header.modes:
             return f"mode {self.mode} is not in its `modes:`"
         return self.unfit

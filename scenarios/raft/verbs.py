@@ -271,6 +271,7 @@ def wait(run: RaftRun, statement: tree.Statement, operation: Operation, expected
         raise NotReached(f"{operation.name} is still pending after {FOREVER_MS / 1000:g} s")
     if expected is None:
         return
+    run.has_waited = False  # The wait has ended, so a wrong answer is no loop.
     problem = _problem(run, operation, expected)
     if problem is None:
         run.record_pass()
@@ -279,7 +280,9 @@ def wait(run: RaftRun, statement: tree.Statement, operation: Operation, expected
 
 
 def _problem(run: RaftRun, operation: Operation, expected: raft.Outcome) -> str | None:
-    actual = f"{operation.name} is {operation.outcome} {operation.answer_text}".rstrip()
+    actual = f"{operation.name} is {operation.outcome}"
+    if operation.answer_text:
+        actual += f", with the {'result' if operation.outcome == 'ok' else 'reason'}: {operation.answer_text}"
     same = operation.outcome == expected.word or (expected.word == "failed" and operation.outcome == "refused")
     if not same:
         return actual

@@ -28,7 +28,7 @@ from checker.model.tracebacks import condition_of
 from checker.search import wording
 from checker.search.facts import Missed, Why
 from checker.traces.files import write_file
-from checker.traces.lines import event_line, fold_text, folded_steps, loop_text
+from checker.traces.lines import event_line, fold_text, folded_steps, loop_text, messages_of
 from checker.traces.trace import FAULTS_END
 from checker.views.index_page import file_names
 from scenarios.language import terms, tree
@@ -397,8 +397,7 @@ def fail_with(run: AnyRun, statement: tree.Statement, plan: Plan, violated: Viol
 
     Write a scenario file if the block asks for one.
     """
-    messages = {each.number: each for step in violated.trace.steps for each in step.sent}
-    messages |= {each.number: each for each in violated.trace.in_flight}
+    messages = messages_of(violated.trace)
     lines = [f"  {number}: {event_line(step, messages)}" for number, step in enumerate(violated.trace.steps, 1)]
     if folded := folded_steps(violated.trace):
         lines[folded.start - 1 : folded.stop - 1] = [f"  {fold_text(violated.trace, folded)}"]

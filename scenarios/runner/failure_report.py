@@ -16,8 +16,8 @@ from attrs import evolve
 from checker.model.tracebacks import details_of
 from checker.traces.blame import blamed_step, source_excerpts
 from checker.traces.fitting import PRINTED_WIDTH, wrap_line
-from checker.traces.hangs import is_fault, messages_of, stretches
-from checker.traces.lines import event_line, one_line
+from checker.traces.hangs import is_fault, stretches
+from checker.traces.lines import event_line, messages_of, one_line
 from checker.traces.trace import SentMessage, StepKind, Trace
 from scenarios.language.diagnostics import Diagnostic, render
 from scenarios.runner.failures import Failure, cause_of
@@ -240,19 +240,7 @@ def _to_blame(failure: Failure, trace: Trace) -> Trace:
         return evolve(trace, loop=loop, about={"waiting": " ".join(named)})
     if trace.departures:
         return trace
-    number = failure.changed_at or (0 if failure.check == "action" else _last_named_change(failure, trace, named))
-    return evolve(trace, violation=evolve(failure.violation, step=number))
-
-
-def _last_named_change(failure: Failure, trace: Trace, nodes: Sequence[str]) -> int:
-    """Return the last step in which one of *nodes* changed a field, or took a role, that *failure* names, or 0."""
-    words = {*re.findall(r"\w+", f"{failure.diagnostic.message} {failure.diagnostic.label}")}
-    for number, step in reversed([*enumerate(trace.steps, 1)]):
-        for change in step.changes:
-            is_named = words.issuperset(re.findall(r"\w+", change.field))
-            if change.actor in nodes and (is_named or (change.name == "role" and change.after in words)):
-                return number
-    return 0
+    return evolve(trace, violation=evolve(failure.violation, step=failure.changed_at))
 
 
 def _named_nodes(failure: Failure, trace: Trace) -> list[str]:

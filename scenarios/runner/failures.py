@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Any, Final
@@ -56,6 +55,7 @@ class Failure:
     `points` names the write at which each earlier `sweep` has injected its fault.
     `began_at` counts the steps before the failed line, and `changed_at` is the step that set the field that it reads.
     `details` has those notes of the diagnostic that list no steps, or is None if none does.
+    `headline` names a violated property and its step. The diagnostic's message adds the line that was running.
     """
 
     check: str
@@ -72,6 +72,7 @@ class Failure:
     changed_at: int = field(default=0, kw_only=True)
     has_waited: bool = field(default=False, kw_only=True)
     details: tuple[str, ...] | None = field(default=None, kw_only=True)
+    headline: str = field(default="", kw_only=True)
 
     @property
     def is_property(self) -> bool:
@@ -88,8 +89,7 @@ class Failure:
         """The diagnostic for a report that shows the steps by itself."""
         if self.details is None:
             return self.diagnostic
-        message = re.sub(r"^(invariant .*? after step \d+), in: .*", r"\1", self.diagnostic.message)
-        return evolve(self.diagnostic, message=message, notes=self.details)
+        return evolve(self.diagnostic, message=self.headline or self.diagnostic.message, notes=self.details)
 
     @property
     def summary(self) -> str:

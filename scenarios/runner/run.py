@@ -127,7 +127,7 @@ class ScenarioRun(Generic[ClusterT]):
     current: tree.Statement | None = None
     baseline: ClusterState = field(init=False)
     baseline_step: int = 0
-    has_waited: bool = False  # the current line has run the scheduler to wait for a condition
+    has_waited: bool = False  # the current line has waited for a condition, and its failure may be a hang
     _began_at: int = 0  # the steps before the current line
     _reported: int = 0
     _statements: int = 0
@@ -265,6 +265,7 @@ class ScenarioRun(Generic[ClusterT]):
         part: Condition | None = None,
         because: str | None = None,
         headline: str | None = None,
+        brief: str = "",
         extra: Iterable[str] = (),
         searched_steps: Iterable[str] = (),
         step: int | None = None,
@@ -302,6 +303,7 @@ class ScenarioRun(Generic[ClusterT]):
             changed_at=broken if is_new else self.reporter.last_change(label)[0],
             has_waited=self._has_waited_for(check),
             details=(f"because: {because}", *details) if because else details,
+            headline=brief,
         )
         self.failures.append(failure)
 
@@ -342,9 +344,11 @@ class ScenarioRun(Generic[ClusterT]):
         violations, self._reported = self.cluster.violations[self._reported :], len(self.cluster.violations)
         for violation in violations:
             assert self.current is not None
-            text = self._clipped(self.current)
-            headline = f"invariant {violation.property} after step {violation.step}, in: {text}"
-            self.fail(violation.property, violation.reason, self.current, headline=headline, step=violation.step)
+            brief = f"invariant {violation.property} after step {violation.step}"
+            headline = f"{brief}, in: {self._clipped(self.current)}"
+            self.fail(
+                violation.property, violation.reason, self.current, headline=headline, brief=brief, step=violation.step
+            )
 
     def violated_in(self, name: str) -> int | None:
         """Return the step that violated the property *name*, or None if it holds or is no property."""

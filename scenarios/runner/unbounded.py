@@ -98,7 +98,8 @@ def explore(run: AnyRun, statement: tree.Explore) -> None:
         doubt = f"has not passed: {wording.shortfall(report.sampling)}; {step}"
         run.explorations[-1] = evolve(run.explorations[-1], doubt=doubt)
     for violated in report.violations:
-        exploration.fail_with(run, statement, plan, violated, *_ways_to_leave_out(plan, violated))
+        advice = *_ways_to_leave_out(plan, violated), *wording.unfinished_shrink([violated])
+        exploration.fail_with(run, statement, plan, violated, *advice)
     for text in exploration.warnings_of(report):
         run.warn(text, statement)
     for condition in report.unmet_sometimes if not has_stopped else ():

@@ -21,6 +21,7 @@ from functools import cache, partial
 from typing import Any, Final
 
 from checker.errors import UsageError, did_you_mean
+from checker.model.caveats import untried
 from checker.model.exclusive import acquire_process, exclusive, owns_process, release_process
 from checker.model.real_types import codes_in
 from checker.objects.ground.installation import is_user_file
@@ -50,7 +51,9 @@ _ASYNCHRONOUS: Final = LIBRARIES | {"asyncio", "_asyncio"}
 _FILE_METHODS: Final = ("read", "readinto", "readline", "readlines", "seek", "truncate", "write", "writelines", "close")
 _STREAMS: Final = ("stdin", "stdout", "stderr")
 _BOOTSTRAP: Final[Any] = vars(importlib)["_bootstrap"]
-_NUMPY_GAP: Final = "numpy.random gave each node one sequence of numbers: to try others, choose them with node.choose"
+_NUMPY_GAP: Final = untried(
+    "numpy.random gave each node one sequence of numbers: to try others, choose them with node.choose"
+)
 _NUMPY_GENERATOR: Final = Holder(
     lambda generator: (pickle.dumps(generator.get_state()),),
     lambda generator, items: generator.set_state(pickle.loads(items[0])),

@@ -18,6 +18,7 @@ from collections.abc import Callable
 from functools import cache, partial
 from typing import Any, Final
 
+from checker.model.caveats import untried
 from checker.objects.ground.clock import START
 from checker.objects.ground.loans import Loan, borrow
 from checker.objects.ground.redirects import (
@@ -32,11 +33,11 @@ from checker.objects.world.callers import is_called_by_service
 from checker.objects.world.disk import fail
 from checker.objects.world.refusals import REPLACE, refusal
 
-WALL_GAP: Final = (
+WALL_GAP: Final = untried(
     "the code reads the wall clock, which only went forward and was right, but a real one can be set back: measure "
     "durations with time.monotonic()"
 )
-SERIAL_GAP: Final = (
+SERIAL_GAP: Final = untried(
     "until a node started a thread, its handlers ran one at a time, even during a timed wait: "
     'ObjectSystem(..., interleave="lines") also tries them concurrently'
 )

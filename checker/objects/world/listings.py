@@ -13,6 +13,7 @@ from collections.abc import Iterator
 from random import Random
 from typing import Any, Final
 
+from checker.model.caveats import untried
 from checker.model.channels import ExactMessage
 from checker.model.system import Step, Steps
 from checker.objects.ground.installation import is_installed
@@ -26,11 +27,11 @@ _ORDER_GAP: Final = (
     "folders were listed sorted, in reverse and in a few other orders, but a real file system has any order: sort the "
     "names, if their order matters"
 )
-_START_GAP: Final = (
+_START_GAP: Final = untried(
     "make listed a folder in sorted order when its node began, but a real file system has any order: the budget "
     "restarts tries others"
 )
-_SAMPLED_GAP: Final = (
+_SAMPLED_GAP: Final = untried(
     "random runs listed folders in sorted order, but a real file system has any order: an exhaustive search tries "
     "others"
 )

@@ -18,17 +18,18 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any, Final
 
+from checker.model.caveats import untried
 from checker.objects.ground.redirects import RUNNING, Function, original, redirect, redirect_method
 from checker.objects.memory.foreign import SEEDED
 
 HUGE: Final = 10**9  # a range of this size is for names, not for timeouts
 LARGEST: Final = 1 - 2**-53  # that random() returns
 MAX_EXPLORED_BITS: Final = 8
-FIXED_GAP: Final = (
+FIXED_GAP: Final = untried(
     "random numbers were the same in every step, so not every outcome was tried: ObjectSystem(..., "
     "explore_random=True) tries it"
 )
-_MAKE_GAP: Final = (
+_MAKE_GAP: Final = untried(
     "random numbers that make= generates at startup were not explored: generate them in an event, or check each value"
 )
 _START_GAP: Final = "random numbers were the same at every first start: to vary them, draw them in an event"
@@ -36,7 +37,9 @@ _EXTREMES_GAP: Final = (
     "{} returned only its smallest and its largest number: to try a branch in between, choose it with "
     "random.choices or node.choose"
 )
-_BYTES_GAP: Final = "random bytes had one value in each call: to try all values of a few bytes, use random.randrange"
+_BYTES_GAP: Final = untried(
+    "random bytes had one value in each call: to try all values of a few bytes, use random.randrange"
+)
 _FIRST: Final = random.Random(0).random()
 _SHARED: Final[random.Random] = random._inst  # behind the functions of the module
 
@@ -143,7 +146,7 @@ def _random_float(generator: random.Random) -> float:
         return _random.Random.random(own)
     if not _is_explored():
         return FIXED.random()
-    RUNNING.node.gaps.add(_EXTREMES_GAP.format("random()"))
+    RUNNING.node.gaps.add(untried(_EXTREMES_GAP.format("random()")))
     return float(RUNNING.node.choose((0.0, LARGEST)))
 
 
@@ -156,7 +159,7 @@ def _getrandbits(generator: random.Random, bits: int) -> int:
         return FIXED.getrandbits(bits)
     if bits <= MAX_EXPLORED_BITS:
         return int(RUNNING.node.choose(range(1 << bits)))
-    RUNNING.node.gaps.add(_EXTREMES_GAP.format(f"getrandbits({bits})"))
+    RUNNING.node.gaps.add(untried(_EXTREMES_GAP.format(f"getrandbits({bits})")))
     return int(RUNNING.node.choose((0, (1 << bits) - 1)))
 
 

@@ -18,6 +18,7 @@ from typing import Any, Final
 
 from attrs import frozen
 
+from checker.model.caveats import untried
 from checker.model.real_types import codes_in
 from checker.objects.ground.clock import START, Instant
 from checker.objects.ground.libraries import is_service_module
@@ -29,20 +30,16 @@ from checker.objects.world.plain_times import DAY_S, PlainTime, times_in
 
 TIME_JUMP: Final = "time_jump"
 TIME_JUMPS: Final = "time_jumps"
-CLOCK_GAP: Final = (
+CLOCK_GAP: Final = untried(
     "the code reads the clock, but no time passed between its timers and sleeps, so no lease or deadline expired "
     "there: the budget time_jumps lets time pass (--bound time_jumps=1)"
 )
-CLOCK_RESET_WARNING: Final = (
-    "if a node's fields return to earlier values, raftframe also sets its clock back to that moment; if your code "
-    "needs the clock to keep rising, prevent that with `self.started = time.time()` in its constructor"
-)
-PLAIN_TIME_GAP: Final = (
+PLAIN_TIME_GAP: Final = untried(
     "the code keeps a time as a date, a rounded number or a string, or in a file, so states that differ only in how "
     "long ago it was counted as one: the budget time_jumps tries a later time, and so do timers and events with a "
     "budget"
 )
-_FAR_GAP: Final = "the code has a deadline that is more than a year away, and no time jump is so long"
+_FAR_GAP: Final = untried("the code has a deadline that is more than a year away, and no time jump is so long")
 MARGIN_S: Final = 0.001  # beyond a deadline, so that both `>` and `>=` see it
 LONG_S: Final = 366 * DAY_S
 MAX_AMOUNTS: Final = 32
@@ -79,7 +76,9 @@ def jump(node: Node) -> None:
     deadlines = distances | {start + length for start in (0.0, *distances) for length in durations}
     amounts = sorted({round(deadline + MARGIN_S, 6) for deadline in deadlines if 0 <= deadline < LONG_S - 1})
     if len(amounts) > MAX_AMOUNTS:
-        node.gaps.add(f"a time jump could pass more than {MAX_AMOUNTS} deadlines; the later ones were not tried")
+        node.gaps.add(
+            untried(f"a time jump could pass more than {MAX_AMOUNTS} deadlines; the later ones were not tried")
+        )
     seconds = node.choose([Amount(seconds) for seconds in (*amounts[:MAX_AMOUNTS], LONG_S)]).seconds
     node.advance(seconds)
     node.memory.jumped_s = round(node.memory.jumped_s + seconds, 6)

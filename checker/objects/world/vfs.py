@@ -17,6 +17,7 @@ from ctypes import c_char_p, c_int, c_int64, c_void_p
 from functools import cache
 from typing import Any, Final
 
+from checker.model.caveats import untried
 from checker.objects.ground.raw_memory import fill_buffer, read_bytes, register_vfs, set_file_open
 from checker.objects.ground.redirects import RUNNING, outside
 from checker.objects.world import disk
@@ -36,7 +37,7 @@ from checker.objects.world.guard import GUARD, refuse
 from checker.objects.world.write_faults import crash_point, write_fails
 
 NAME: Final = "raftframe"
-WAIT_GAP: Final = (
+WAIT_GAP: Final = untried(
     "an SQLite connection waited for a lock, and nothing else of its node ran in the meantime: a thread that frees "
     "the lock in time was not tried"
 )

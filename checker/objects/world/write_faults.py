@@ -14,6 +14,7 @@ import errno
 import os
 from typing import Final
 
+from checker.model.caveats import untried
 from checker.model.source_lines import note_disk_fault
 from checker.model.write_faults import (
     CRASH,
@@ -30,23 +31,23 @@ from checker.objects.world import disk
 from checker.objects.world.node import Node
 
 INJECTED: Final = " (injected by raftframe)"  # in the text of the error
-SYNC_GAP: Final = (
+SYNC_GAP: Final = untried(
     "a sync succeeded after a failed sync and stored everything, but Linux may have dropped the data: "
     "ObjectSystem(..., failed_sync_loses_data=True) tries that"
 )
-MAP_SYNC_GAP: Final = (
+MAP_SYNC_GAP: Final = untried(
     "a sync of a memory-mapped file succeeded after a failed sync and stored everything, but Linux may have dropped "
     "the data: that is not modelled"
 )
-RESTART_GAP: Final = (
+RESTART_GAP: Final = untried(
     "a node writes while it restarts, and no fault reached those writes: "
     "ObjectSystem(..., faults_in_restarts=True) tries that"
 )
-FIRST_START_GAP: Final = (
+FIRST_START_GAP: Final = untried(
     "a node writes in its first start, and no fault reached those writes: "
     "ObjectSystem(..., files=...) can start it on a half-written disk"
 )
-SECOND_FAILURE_GAP: Final = (
+SECOND_FAILURE_GAP: Final = untried(
     "two failed writes in one handler were not tried: if yours retries a failed write, test that separately"
 )
 

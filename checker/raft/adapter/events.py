@@ -122,6 +122,7 @@ def events_left_out(system: System, events: Mapping[str, str], kinds: Iterable[E
         if feature is not None:
             yield Feature(f"event {name}", frozenset(), f"features=[{feature!r}], or another name", is_expected=True)
         elif name in ("restart", POWER_FAILURE):  # an `ObjectSystem` has both, and the user has chosen
-            yield Feature(f"event {name}", frozenset(), f"events={{'restart': {name!r}}}")
+            title = "restart without data loss" if name == "restart" else "power failures"
+            yield Feature(f"event {name}", frozenset(), f"events={{'restart': {name!r}}}", title=title)
         else:
             yield Feature(f"event {name}", frozenset(), "another name: the adapter uses this one", is_expected=True)

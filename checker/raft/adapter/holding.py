@@ -11,6 +11,7 @@ from functools import partial
 from typing import Any, Final
 
 from checker.model.abilities import hook
+from checker.model.caveats import untried
 from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.system import Event, Local, State, Step, Steps
 from checker.objects.runtimes.base import LOOP_TURN
@@ -20,7 +21,7 @@ from checker.raft.adapter.timers import joined
 from checker.raft.adapter.views import AdaptedServer, Reader
 from checker.raft.view import LEADER, OTHER, ServerView
 
-HOLDING_GAP: Final = (
+HOLDING_GAP: Final = untried(
     "no thread of a server was preempted while it started and connected, in a timer that did nothing, or while it "
     "changed the fields that the adapter reads: a search of the ObjectSystem itself tries that"
 )

@@ -16,6 +16,7 @@ import sys
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import closing, suppress
+from enum import Enum, auto
 from functools import partial
 from operator import attrgetter
 from typing import Final, cast
@@ -109,9 +110,23 @@ class _RaftRaised(Exception):
     """A server went wrong after the first election. That is a finding: the search or the scenario reports it."""
 
 
-class _Unexpected(AdapterError):
-    """The views do not show what must have happened. `what` says it without the state of the cluster."""
+class TrialCheck(Enum):
+    """The check of the trial that has failed, if `raftframe draft` can correct its guess for that."""
 
+    MATCH_INDEX = auto()
+    PREVIOUS_INDEX = auto()
+    COMMIT_FIELD = auto()
+    PERSISTENCE = auto()
+
+
+class TrialError(AdapterError):
+    """The views do not show what must have happened.
+
+    `what` says that in one line. `facts` adds the state of the cluster, and the message also has the way out.
+    """
+
+    check: TrialCheck | None = None
+    facts = ""
     what = ""
 
 
@@ -188,7 +203,7 @@ class _Trial(FaultFreeRun):
         before = self.checkpoint()
         try:
             check()
-        except _Unexpected as error:
+        except TrialError as error:
             self.doubts[feature] = error.what
         except _RaftRaised:
             pass
@@ -255,7 +270,7 @@ class _Trial(FaultFreeRun):
         self.beat_until("s1", lambda: self.take("s1", "command"))
         self.beat_until("s1", lambda: self.view("s1").commit == self.view("s1").log.last_index)
 
-    def wrong(self, what: str) -> AdapterError:
+    def wrong(self, what: str, check: TrialCheck | None = None) -> AdapterError:
         rows = [
             f"\n  {name}: {view.role}, term {view.term}, vote {view.vote}, commit {view.commit}, applied "
             f"{view.applied}, "
@@ -266,8 +281,9 @@ class _Trial(FaultFreeRun):
         messages = f"\nthe last messages:{last}" if last else ""
         headline = f"the adapter or the Raft itself fails a run without faults: {what}"
         way_out = "if the adapter is right, write trial=False: scenarios and searches then show the Raft's bug"
-        error = _Unexpected(f"{headline}\nthe servers:{''.join(rows)}{messages}\n{way_out}")
-        error.what = what
+        facts = f"{headline}\nthe servers:{''.join(rows)}{messages}"
+        error = TrialError(f"{facts}\n{way_out}")
+        error.what, error.facts, error.check = what, facts, check
         return error
 
     def values(self, field: str) -> str:
@@ -280,9 +296,9 @@ class _Trial(FaultFreeRun):
                 return f": {difference}"
         return ""
 
-    def expect(self, holds: object, otherwise: str) -> None:
+    def expect(self, holds: object, otherwise: str, check: TrialCheck | None = None) -> None:
         if not holds:
-            raise self.wrong(otherwise)
+            raise self.wrong(otherwise, check)
 
     # --- the checks ---------------------------------------------------------------------------------------------------
 
@@ -362,7 +378,7 @@ class _Trial(FaultFreeRun):
             commands += [entry.command for entry in log.entries[-1:]]
             try:
                 self._check_commit(log.last_index)
-            except _Unexpected:
+            except TrialError:
                 if number:  # a wrong field stays wrong, but a Raft may stumble over its first entry
                     raise
         self.may_have_queued.update(self.servers[:2])  # no field announces periodic work, such as compaction
@@ -442,6 +458,7 @@ class _Trial(FaultFreeRun):
             f"the followers have stored index {last}, but acknowledge {max(indexes, default=0)}; `index` of an "
             f"{APPENDED} "
             f"is the last index that matches, not the next one. Leave it out if the message has none",
+            TrialCheck.MATCH_INDEX,
         )
         carried = [view for view, _, _ in self.sent if view.type == APPEND and view.entries and view.index is not None]
         end = max(((view.index or 0) + (view.entries or 0) for view in carried), default=last)
@@ -449,6 +466,7 @@ class _Trial(FaultFreeRun):
             end == last,
             f"the last entry has the index {last}, but `index` plus `entries` of its {APPEND} is {end}; `index` is "
             "that of the entry before the new ones",
+            TrialCheck.PREVIOUS_INDEX,
         )
         self._check_fields()
 
@@ -463,6 +481,7 @@ class _Trial(FaultFreeRun):
                 self.expect(
                     (message.commit or 0) <= after.commit,
                     f"a leader with commit index {after.commit} sent {message}; check `commit` in message=",
+                    TrialCheck.COMMIT_FIELD,
                 )
                 self.expect(
                     message.index is None
@@ -590,6 +609,7 @@ class _Trial(FaultFreeRun):
             f"{before.log.last_index}, and has {first.term} and {first.log.last_index}. "
             f"Let it store them in files{syncing}, or if this Raft "
             f'keeps nothing on disk, write events={{"restart": None}}',
+            TrialCheck.PERSISTENCE,
         )
 
 

@@ -10,6 +10,7 @@ from typing import Final, cast
 
 from attrs import evolve, field, frozen
 
+from checker.deprecated.traces import gone_server
 from checker.errors import UsageError
 from checker.model.live import StaleState
 from checker.model.properties import Property
@@ -66,10 +67,10 @@ class RecoveryCheck:
     def of(cls, trace: Trace) -> RecoveryCheck:
         """Return the check that has failed in *trace*. One of an earlier release names only the server that is gone."""
         words = trace.about.get(RECOVERY_CHECK, "losing messages")
-        gone = re.search(r"without (\w+)", words) or re.search(r"with (\w+) gone", trace.title)
+        gone = re.search(r"without (\w+)", words)
         seed = re.search(r"seed ([0-9]{1,20})", words)
         return cls(
-            gone=gone[1] if gone else None,
+            gone=gone[1] if gone else gone_server(trace.title),
             keeps_faults="keeping faults" in words,
             loses_messages="losing messages" in words,
             reads_at_followers="reading anywhere" in words,

@@ -70,7 +70,7 @@ function Legend({ hasLogs, hasDepartures, hasLandmarks }) {
   return html`<p class="legend">
     ${hasLogs && html`<span><i class="solid">2</i> committed</span><span><i class="dashed">2</i> not committed</span>`}
     <span>● state changed</span><span>○ nothing changed</span><span>✗ lost</span>
-    ${hasDepartures && html`<span><b>!</b> breaks a rule of the protocol</span>`}
+    ${hasDepartures && html`<span><b>≠</b> breaks a rule of the protocol</span>`}
     <span><kbd>↑</kbd> <kbd>↓</kbd> step</span>
     ${hasLandmarks && html`<span><kbd>n</kbd> <kbd>p</kbd> steps to look at first</span>`}
   </p>`;

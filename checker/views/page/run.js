@@ -19,8 +19,9 @@ function readRun(data) {
   const run = { ...data, text, messages, entries, last: data.steps.length };
   const phases = readPhases(run);
   const hasRoles = phases.flat().some(({ role }) => role);
+  const hasTerms = phases.flat().some(({ term }) => term);
   const hasChanges = data.steps.some((step) => step.changes);
-  return { ...run, phases, hasRoles, hasChanges,
+  return { ...run, phases, hasRoles, hasTerms, hasChanges,
     longest: longestLog(run), longestEvent: longestEvent(run, phases) };
 }
 

@@ -35,8 +35,9 @@ function fitting(texts, letters) {
   const line = () => texts.slice(0, count).join(" · ") + (count < texts.length ? ` · ${texts.length - count} more` : "");
   while (count < texts.length && line().length <= letters) count++;
   if (line().length > letters && count > 1) count--;
-  const over = line().length - letters, middle = Math.floor((texts[0].length - over) / 2);
-  return over > 0 ? `${line().slice(0, Math.max(0, middle))}…${line().slice(middle + over + 1)}` : line();
+  // Cut the end of the first text. Without its middle, two entries of a collection would read as one.
+  const over = line().length - letters, end = texts[0].length;
+  return over > 0 ? `${line().slice(0, Math.max(0, end - over - 1))}…${line().slice(end)}` : line();
 }
 
 /** Several steps in one row, which opens at a click. */
@@ -59,7 +60,7 @@ function Row({ run, step, top, letters, isSelected, broken, departs, select }) {
   return html`<div role="option" id=${`step-${step}`} class=${look} aria-selected=${String(isSelected)}
       aria-posinset=${step + 1} aria-setsize=${run.last + 1}
       style=${{ top }} onClick=${() => select(step)}>
-    <span class="number">${broken ? "✗ " : departs ? "! " : ""}${step}</span>
+    <span class="number">${broken ? "✗ " : departs ? "≠ " : ""}${step}</span>
     <span class="texts" title=${`${kind} ${rest}`.trim()}>
       <span class="event">${verb && html`<i>${verb} </i>`}${kind && html`<b>${kind}</b> `}${rest}</span>
       ${data.changes && html`<span class="changes">${fitting(data.changes.map(run.text), letters)}</span>`}
@@ -142,7 +143,7 @@ function Steps({ run, selected, select, broken, departing, marked }) {
     <div class="lanes">
       <span>step${canFold(run) && html`<button type="button" onClick=${toggle}>
         ${showsAll ? "fold routine steps" : `show all ${run.last.toLocaleString("en")}`}</button>`}</span>
-      ${run.hasRoles && html`<span>role and term</span>`}
+      ${run.hasRoles && html`<span>${run.hasTerms ? "role and term" : "role"}</span>`}
       <div>${run.lanes.map((name) => html`<b title=${name} style=${{ width: `${pitch}px` }}>${name}</b>`)}</div>
     </div>
     <div class=${classNames("list", run.hasChanges && "two-lines")}

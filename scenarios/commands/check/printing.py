@@ -14,7 +14,7 @@ from attrs import asdict, fields
 
 from checker.model.system import SupportsAdvice, System
 from checker.search.known import is_known
-from checker.search.wording import brief_notes
+from checker.search.wording import brief_notes, unfinished_shrink
 from checker.traces.fitting import PRINTED_WIDTH, cut_line, report_width, wrap_line
 from checker.traces.lines import one_line
 from checker.traces.trace import FAILING_RUNS, SCRIPT
@@ -109,11 +109,12 @@ def _plain(_owner: object, _field: object, value: object) -> object:
 
 
 def _counterexample_as_json(failure: Counterexample, files: Mapping[str, str]) -> dict[str, Any]:
+    table = render_text(failure.trace, width=PRINTED_WIDTH, brief=True)
     return {
         "property": failure.property,
         "signature": str(failure.signature()),
         "reason": failure.reason,
-        "report": render_text(failure.trace, width=PRINTED_WIDTH, brief=True),
+        "report": table + "".join(f"{line}\n" for line in unfinished_shrink([failure])),  # `go test` prints only this
         "steps": len(failure.schedule),
         "faults_end": failure.trace.faults_end,
         "count": failure.count,

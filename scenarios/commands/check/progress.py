@@ -10,9 +10,9 @@ from attrs import evolve
 
 from checker.activity import ACTIVITY
 from checker.engine.watchdog import ProgressCallback, SearchProgress
+from checker.model.caveats import join_caveats
 from checker.model.description import shorten
 from checker.search.report import Report
-from checker.search.wording import LOST_FINDING
 from checker.traces.lines import one_line
 from checker.traces.signature import Signature
 from scenarios.commands.check.flags import CheckOptions
@@ -75,14 +75,14 @@ class PartialResults:
         report = result.report
         shown = {found.property for found in (*report.violations, *(one.counterexample for one in report.known))}
         lost = [
-            LOST_FINDING
+            "found "
             + shorten(one_line(f"{signature}, but its run was not replayed before the interrupt: {reason}"), 240)
             for signature, reason in self._findings.items()
             if signature.check not in shown
         ]
         if not lost:
             return result
-        report = evolve(report, not_explored="\n".join([*lost, *(report.not_explored or "").splitlines()]))
+        report = evolve(report, not_explored=join_caveats([*lost, report.not_explored]))
         if self.known or result.verdict == "fail":
             return evolve(result, report=report)
         summary = "interrupted before the counterexample was ready; search again to see it"

@@ -23,7 +23,7 @@ from checker.raft.features import EVENTS, PARTIAL_EVENTS, PASS_TIME, SIZES
 from checker.raft.habits import HABITS
 from checker.raft.operations.connects import PendingConnects
 from scenarios.language import terms, tree
-from scenarios.language.loaded import Header
+from scenarios.language.loaded import Header, UnmetRequirement
 from scenarios.language.text import name_in_line
 from scenarios.language.vocabulary import ORIGINAL_VERBS, Vocabulary
 from scenarios.raft.adapter import verbs
@@ -169,25 +169,25 @@ class AdaptedRaft(RaftDialect):
     def _unmet(self, needs: Collection[str]) -> str | None:
         """Return why the behaviour or the settings of the servers do not meet one of *needs*, or None."""
         if "slow_disks" in needs and not self.system.shows(writes_in_background):
-            return "requires slow_disks, and this system writes nothing in the background"
+            return UnmetRequirement.of("and this system writes nothing in the background", "slow_disks")
         for feature in "check_quorum", "forwarding":
             if feature in needs and self.system.chosen_settings.get(feature) is False:
-                return f"requires {feature}, which a setting has turned off"
+                return UnmetRequirement.of("which a setting has turned off", feature)
         for option, text in self.header.options:
             if self.system.chosen_settings.get(option, SWITCHES[option] in self.system.features) != (text == "on"):
-                return f"requires {option}={text}, and this system has no such setting"
+                return UnmetRequirement.of("and this system has no such setting", f"{option}={text}")
         if "confirmed_reads" in needs and self.system.behaviour.has_lease:
-            return "requires confirmed_reads, and this leader answers a read without asking anybody"
+            return UnmetRequirement.of("and this leader answers a read without asking anybody", "confirmed_reads")
         if "sent_snapshots" in needs and not self.system.shows(sends_snapshots):
-            return "requires sent_snapshots, and this leader still has the entries that it has compacted"
+            return UnmetRequirement.of("and this leader still has the entries that it has compacted", "sent_snapshots")
         if "failing_calls" in needs and not self.system.shows(awaits_responses):
-            return "requires failing_calls, and this leader waits for no response to what it writes"
+            return UnmetRequirement.of("and this leader waits for no response to what it writes", "failing_calls")
         if "forgetting" in needs and not self.system.behaviour.forgets:
-            return "requires forgetting, and no event lets a follower forget its leader within its term"
+            return UnmetRequirement.of("and no event lets a follower forget its leader within its term", "forgetting")
         if "clock" in needs and (reason := why_untimed(self.system)):
-            return f"requires clock, and {reason}"
+            return UnmetRequirement.of(f"and {reason}", "clock")
         if "ticks" in needs and self.system.ticker is None:
-            return "requires ticks, and no event of this system lets a part of an election timeout pass"
+            return UnmetRequirement.of("and no event of this system lets a part of an election timeout pass", "ticks")
         return None
 
     def is_of_type(self, message: Message, text: str, wanted: str) -> bool:

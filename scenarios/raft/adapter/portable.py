@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import textwrap
 from collections import Counter
 from collections.abc import Iterable
@@ -11,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from checker.errors import UsageError
 from checker.raft.habits import HABITS
+from scenarios.language.loaded import UnmetRequirement
 from scenarios.language.project import split_instance_id
 
 if TYPE_CHECKING:
@@ -89,8 +89,9 @@ def declared_habits(instances: Iterable[Instance]) -> list[str]:
 
 def _merged(reasons: Counter[str]) -> Counter[str]:
     """Count a file that lacks several features with those that lack only some of them. That is reason enough."""
-    matches = {reason: re.fullmatch("requires (.*), which this system lacks", reason) for reason in reasons}
-    lacking = {reason: set(match[1].split(", ")) for reason, match in matches.items() if match}
+    lacking: dict[str, set[str]] = {
+        reason: {*reason.features} for reason in reasons if isinstance(reason, UnmetRequirement)
+    }
     merged: Counter[str] = Counter()
     for reason, number in reasons.items():
         within = (other for other in lacking if lacking[other] <= lacking.get(reason, set()))
@@ -103,8 +104,9 @@ def _skip_text(reasons: Counter[str]) -> str:
     features, others = [], []
     for reason, number in reasons.items():
         count = f" ({number})" if len(reasons) > 1 else ""
-        if match := re.match(r"requires (.*?), (?:which|and) ", reason):
-            features.append(f"`{match[1]}`{_MEANINGS.get(match[1], '')}{count}")
+        if isinstance(reason, UnmetRequirement):
+            names = ", ".join(reason.features)
+            features.append(f"`{names}`{_MEANINGS.get(names, '')}{count}")
         else:
             others.append(reason + count)
     needs = f"needs the feature{'s' if features[1:] else ''} {', '.join(features)}"

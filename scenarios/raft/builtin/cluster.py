@@ -16,7 +16,7 @@ from attrs import evolve
 from checker.model.properties import Property
 from checker.model.step_runner import NO_HANDLER_ERROR, Outcomes, StepViolation
 from checker.model.system import ActorId, Event, Local, Send, State, Step
-from checker.model.tracebacks import exception_of, with_exception
+from checker.model.tracebacks import exception_of, raising_place, with_exception
 from checker.raft.features import ELAPSE, PASS_TIME
 from checker.raft.logs import NO_LOG, describe_log
 from checker.raft.operations.traits import RaftTraits, TickLengths
@@ -309,8 +309,9 @@ class BuiltInCluster(RaftCluster):
 
     def _record_exception(self, name: str, reason: str, label: str, envelope: Envelope | None) -> None:
         """Record that *name* ended during a step, for *reason*, in most cases an exception."""
-        violation = StepViolation(NO_HANDLER_ERROR, with_exception(f"{name} {reason}", exception_of(reason)))
-        self._record_errors(name, [violation], StepCause(Local(label), label, envelope))
+        named = with_exception(f"{name} {reason}", exception_of(reason))
+        named.place = raising_place(reason)
+        self._record_errors(name, [StepViolation(NO_HANDLER_ERROR, named)], StepCause(Local(label), label, envelope))
 
     def _go_down(self, name: str, how: Literal["crashed", "stopped"], after: RaftServer, *, detail: str = "") -> None:
         """Take *name* down. The same step loses its inbox and outbox."""

@@ -16,7 +16,7 @@ from checker.raft.system import RaftSystem
 from raftframe import ServerState
 from raftframe.server_state import CandidateData, LeaderData, PreCandidateData
 from scenarios.dialects import STANDARD_SYSTEM
-from scenarios.language.loaded import Header, Instance
+from scenarios.language.loaded import Header, Instance, UnmetRequirement
 from scenarios.raft.builtin.cluster import BuiltInCluster
 from scenarios.raft.builtin.disks import EffectFault
 from scenarios.raft.builtin.replay import BuiltInReplayer
@@ -102,7 +102,7 @@ class BuiltInRaft(RaftDialect):
 
     def problem_in(self, mode: str) -> str | None:
         if "confirmed_reads" in self.needs and self.parts.states.options.lease_reads:
-            return "requires confirmed_reads, and this leader answers reads from its lease"
+            return UnmetRequirement.of("and this leader answers reads from its lease", "confirmed_reads")
         return self.parts.problem_in(mode)
 
     def new_cluster(

@@ -13,6 +13,7 @@ from checker.model.system import Local
 from checker.model.write_faults import CRASH
 from checker.raft.failed_writes import FAIL_WRITE, handles_failed_writes
 from checker.raft.system import APPLY, RECEIPT, STORE, RaftServer
+from checker.traces.departures import result_of
 from raftframe import effects as fx
 from raftframe import events as ev
 from raftframe.marks import Mark
@@ -59,7 +60,7 @@ class SimCluster(BuiltInCluster):
     def _take_outcome(self, outcome: StepOutcome, name: str, event: HandledEvent, cause: StepCause) -> tuple[str, ...]:
         if outcome.violations:
             reason = outcome.violations[0].reason
-            self.recorder.remember_reaction(self.servers[name], event, reason.removeprefix("raised "))
+            self.recorder.remember_reaction(self.servers[name], event, result_of(outcome.step, outcome.violations))
             self._record_exception(name, reason, cause.label, cause.envelope)
             return ()
         after, step = protocol_result(outcome)

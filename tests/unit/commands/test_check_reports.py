@@ -1,5 +1,6 @@
 """The brief report of `raftframe check`, and the files that it saves by itself."""
 
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -95,3 +96,31 @@ def test_pytest_runs_a_saved_scenario_only_if_its_folder_is_named(check, named, 
     check()
 
     assert subprocess.run([sys.executable, "-m", "pytest", named], capture_output=True).returncode == code
+
+
+SETTINGS_READER = """
+import os
+from checker import ObjectSystem
+
+class Reader:
+    is_done = False
+
+    def read(self):
+        os.listdir(".")
+        self.is_done = not os.path.exists("max-tries.conf")
+
+def waits(nodes):
+    assert not nodes["a"].is_done
+
+readers = ObjectSystem(["a"], lambda name, node: Reader(), events={"read": Reader.read})
+"""
+
+
+def test_a_failure_warns_of_a_missing_file_of_any_name_but_not_of_the_working_folder(call):
+    Path("settings_reader.py").write_text(SETTINGS_READER)
+    Path("max-tries.conf").touch()
+
+    words = "--system=settings_reader.py:readers", "--invariant=settings_reader.py:waits", "--bound=read=1"
+    code, output, _ = call("check", *words)
+
+    assert (code, re.findall(r"looked for (\S+),", output)) == (1, ["'max-tries.conf'"])

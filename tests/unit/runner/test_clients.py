@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from scenarios.runner.failure_report import report_lines
+
 from .support import fails, passes
 
 STEADY = "servers: 3\noptions: noop=off\n"
@@ -18,8 +20,11 @@ def test_a_command_is_only_handed_over() -> None:
 def test_an_outcome_is_waited_for_and_compared() -> None:
     """`=>` runs the fair scheduler, and fails as a check, so that the run goes on."""
     passes("elect s1\nclient c1 credit 10 => ok 10\nclient c2 debit 3 => ok 7\nclient c1 query => ok 7", header=STEADY)
-    result = fails("elect s1\nclient c1 credit 10 => ok 11\nexpect s1.balance == 10", "expect", "is ok 10")
+    result = fails(
+        "elect s1\nclient c1 credit 10 => ok 11\nexpect s1.balance == 10", "expect", "is ok, with the result: 10"
+    )
     assert len(result.failures) == 1
+    assert "∞" not in "".join(report_lines(result.failures, result.trace))
 
 
 def test_refusals() -> None:

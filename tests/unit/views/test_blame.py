@@ -2,6 +2,7 @@
 
 import asyncio
 import pickle
+import re
 import sys
 import threading
 from functools import partial
@@ -12,12 +13,14 @@ import pytest
 from attrs import evolve
 
 from checker import Bounds, ObjectSystem, Unbounded, check
+from checker.model.caveats import join_caveats
+from checker.model.environment import CLOCK_RESET_WARNING
 from checker.model.source_lines import LineTracer
-from checker.objects.world.time_jumps import CLOCK_RESET_WARNING
 from checker.objects.world.write_faults import FIRST_START_GAP, SECOND_FAILURE_GAP
 from checker.pipes.program import failure_text
 from checker.traces.blame import blamed_lines, blamed_step, explained_excerpts, source_excerpts, waiting_lines
 from checker.traces.fitting import cut_line, wrap_line
+from checker.views import render_text
 from checker.views.page_data import sourced_steps
 from checker.views.pages import add_pages
 from checker.workloads import Service, UniqueIds
@@ -114,10 +117,13 @@ def test_a_long_function_is_traced_within_the_budget():
     ]
 
 
-@pytest.mark.parametrize(("message", "count"), [("assert 'fail' == 'pass'", 1), ("has_stock violated after step 2", 0)])
+@pytest.mark.parametrize(
+    ("message", "count"), [("assert 'fail' == 'pass'", 1), ("my own rule is violated: FAILED again", 1), ("{}", 0)]
+)
 def test_pytest_shows_a_counterexample_unless_the_error_has_it(message, count, tmp_path):
-    error, report = AssertionError(message), SimpleNamespace(nodeid="test_a.py::test_b", sections=[])
-    error.trace = sold_out(Shop)
+    trace, report = sold_out(Shop), SimpleNamespace(nodeid="test_a.py::test_b", sections=[])
+    error = AssertionError(message.format(render_text(trace, width=120, brief=True)))
+    error.trace = trace
 
     add_pages(report, error, tmp_path)
 
@@ -168,14 +174,21 @@ def test_a_wrong_result_shows_where_its_value_came_from_and_claims_no_cause():
     text = str(ids_report(Ids.stall))
 
     assert "in current: return self.last" in text and "in stall: self.last = 1" in text
-    assert "<- cause" not in text and "id=" not in text
+    assert "cause" not in text.lower()
 
 
 def test_a_failure_has_a_short_repr_and_no_warning_about_unexplored_faults():
     report = ids_report(Ids.repeat)
 
     assert len(repr(report)) <= 85
-    assert "warning" not in str(evolve(report, not_explored=f"{SECOND_FAILURE_GAP}\n{FIRST_START_GAP}"))
+    assert "warning" not in str(evolve(report, not_explored=join_caveats([SECOND_FAILURE_GAP, FIRST_START_GAP])))
+
+
+def test_a_failure_shows_a_warning_whatever_words_it_has():
+    caveats = join_caveats([FIRST_START_GAP, "a node looked for 'max-tries.conf'"])
+    report = evolve(ids_report(Ids.repeat), not_explored=pickle.loads(pickle.dumps(caveats)))
+
+    assert re.findall("warning: (.*)", str(report)) == ["a node looked for 'max-tries.conf'"]
 
 
 class Deaf:

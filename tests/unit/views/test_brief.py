@@ -1,5 +1,6 @@
 """The brief table: folded steps, the faults of a hang, and decoded pickles."""
 
+import asyncio
 import pickle
 import zlib
 from types import SimpleNamespace
@@ -10,9 +11,11 @@ from checker.model.description import describe, differences
 from checker.model.pickled import describe_pickled
 from checker.objects.ground.clock import Instant
 from checker.traces.hangs import hang_lines, idle_ranges
+from checker.traces.lines import fold_text
 from checker.traces.trace import FAULTS_END, ActorLog, FieldChange, SentMessage, StepKind, Trace, TraceStep, Violation
 from checker.views import render_text
-from checker.views.plain_words import plain_change, plain_events, plain_fold, plain_outcomes
+from checker.views.diagram import Ending, Fate, build_diagram
+from checker.views.plain_words import plain_change, plain_event, plain_fields
 
 from .samples import two_leaders
 
@@ -37,7 +40,9 @@ def test_a_hang_folds_no_fault_operator_event_or_step_of_its_loop():
 def test_connections_are_folded_unless_they_change_a_field():
     quiet = (TraceStep(StepKind.DELIVER, "deliver", "b", number) for number in (1, 2))
     reset = TraceStep(StepKind.DELIVER, "deliver", "b", 3, changes=(FieldChange("b", "owner", "a", "None"),))
-    steps = local("ask", "connect to port 80", "end", "reset"), *quiet, reset
+    texts = "connect to port 80", "end", "reset"
+    sent = [SentMessage(number, "a", "b", text, is_connection_event=True) for number, text in enumerate(texts, 1)]
+    steps = TraceStep(StepKind.LOCAL, "ask", "a", sent=tuple(sent)), *quiet, reset
 
     assert render_text(Trace("", ("a", "b"), {}, steps, described=False), brief=True).splitlines()[-2:] == [
         " ▸  steps 2 to 3: connections open or close",
@@ -95,19 +100,39 @@ def test_a_long_path_stays_whole():
 
 
 @pytest.mark.parametrize(
-    ("before", "after", "text"),
+    ("value", "text"),
     [
-        ("(<asyncio.locks.Ev… object [unset, waiters:1]>)", "()", "(…<Event not set, 1 waiting>) -> ()"),
-        ("<asyncio.locks.Lock object [locked]>", "[set]", "<locked> -> [set]"),
-        ("<TimerHandle when=6.5 ring()>", "<TimerHandle when=7.0 ring()>", "<timer ring()> rescheduled"),
+        (asyncio.Event(), "<Event unset>"),
+        ([asyncio.Lock()], "[<Lock unlocked>]"),
+        (asyncio.Semaphore(2), "<Semaphore 2>"),
+        (asyncio.Queue(), "<Queue []>"),
+        (lambda: None, "<function <lambda>>"),
+        ("Queue maxsize=0", "'Queue maxsize=0'"),
     ],
 )
-def test_objects_of_asyncio_have_short_texts(before, after, text):
-    assert plain_change(FieldChange("a", "x", before, after)) == f"x: {text}"
+def test_objects_of_asyncio_have_short_texts(value, text):
+    assert changes_between({"x": 0}, {"x": value}) == [f"x: 0 -> {text}"]
+
+
+def test_a_long_queue_shows_no_entry_that_is_spliced_from_two():
+    queue = asyncio.Queue()
+    for number in range(4):
+        queue.put_nowait({"id": number, "key": "k", "to": f"n{number}"})
+
+    fields = describe({"queue": queue}).fields()
+
+    assert plain_fields(fields) == {"queue": "<Queue [{…}, {…}, {…}, {…}]>"}
+    assert fields["queue"].startswith("<Queue maxsize=0"), "the lines of `show` keep their text"
+
+
+def test_a_long_flat_value_is_shown_in_one_piece():
+    (text,) = plain_fields(describe({"x": [*range(500)]}).fields()).values()
+
+    assert str([*range(500)]).startswith(text.removesuffix("…"))
 
 
 def changes_between(before, after):
-    return [plain_change(FieldChange("a", *parts)) for parts in differences(describe(before), describe(after))]
+    return [str(plain_change(FieldChange("a", *parts))) for parts in differences(describe(before), describe(after))]
 
 
 def test_a_long_value_loses_its_innermost_collections_first():
@@ -134,35 +159,45 @@ def test_a_moment_names_its_clock_and_a_string_stays_as_it_is(monkeypatch):
     ]
 
 
-def test_an_outcome_is_set_apart_from_its_reason():
-    assert plain_outcomes("at no node (a: unknown no lease)") == "at no node (a: outcome unknown, reason: no lease)"
-    assert plain_outcomes("reply a -> c1 failed (request 1)") == "reply a -> c1 failed (request 1)"
-
-
 @pytest.mark.parametrize(
-    ("event", "text"),
+    ("name", "text"),
     [
-        ("elapse s1", "clock tick at s1"),
-        (
-            "loop_turn a (thread 1 in run is held at a.py:3)",
-            "a resumes (the thread with id 1 in run is preempted at a.py:3)",
-        ),
-        (
-            "power_failure after write 1 at b",
-            "b will lose power after its next file operation (such as write, fsync or rename)",
-        ),
+        ("elapse", "clock tick at a"),
+        ("elapse 5ms", "5 ms pass at a"),
+        ("loop_turn (thread 1 in run is held at a.py:3)", "a resumes (thread 1 in run is held at a.py:3)"),
+        ("crash after write 1", "a will crash after its next file operation (such as write, fsync or rename)"),
+        ("timer reset", "timer reset at a"),
+        ("do not fail write", "do not fail write at a"),
+        ("pick ('crash after write 1')", "pick at a ('crash after write 1')"),
     ],
 )
-def test_an_event_is_spelled_out(event, text):
-    assert plain_events(event) == text
+def test_only_our_own_events_are_spelled_out(name, text):
+    assert plain_event(local(name), {}) == text
+
+
+@pytest.mark.parametrize("kind", ["duplicate", "timer", "elapse", "loop_turn", "fail_call", "accept", "end", "reset"])
+def test_the_type_of_a_message_changes_nothing_else_in_a_report(kind):
+    def report(kind):
+        deliveries = (TraceStep(StepKind.DELIVER, "deliver", "b", number) for number in (1, 2))
+        return render_text(Trace("", ("a", "b"), {}, (local("ask", kind, kind), *deliveries)), brief=True)
+
+    assert report(kind) == report("ping").replace("ping", kind)
+
+
+def test_a_lost_message_is_marked_where_it_was_sent():
+    steps = local("ask", "Ping", "Ack"), TraceStep(StepKind.DELIVER, "deliver", "b", 1), local("tick")
+    trace = Trace("", ("a", "b"), {}, steps, Violation("recovers", "stuck", 3), {FAULTS_END: "2"})
+
+    assert "ask at a  loses Ack a -> b" in render_text(trace, brief=True)
+    assert build_diagram(trace).flights[2].endings == (Ending(1, Fate.DROPPED),)
 
 
 def test_a_fold_says_what_it_counts():
     steps = local("tick", "ping"), TraceStep(StepKind.DELIVER, "deliver", "b", 1), local("elapse 5ms")
 
-    text = plain_fold(Trace("", ("a", "b"), {}, steps), range(1, 4))
+    text = fold_text(Trace("", ("a", "b"), {}, steps), range(1, 4), "")
 
-    assert text == "steps 1 to 3: 1 tick event, 1 message delivered (of type ping), time passes"
+    assert text == "steps 1 to 3: 1 tick event, 1 message delivered (of type ping)"
 
 
 @pytest.mark.parametrize(("logs", "is_healed"), [({}, True), ({"a": ActorLog()}, False)])

@@ -21,6 +21,7 @@ from typing import Any, Final, NoReturn
 from attrs import frozen
 
 from checker.errors import is_refusal
+from checker.model.caveats import untried
 from checker.model.exclusive import without_logs
 from checker.model.logged_errors import IGNORED_GAP, LOGGED_ERRORS, mark_as_logged
 from checker.objects.ground.choices import Unfinished, option_texts
@@ -46,7 +47,7 @@ from checker.own_code import package_of
 
 _SAID_BY_GARBAGE: Final = ("was never retrieved", "was destroyed but it is pending!")  # when it is collected: any time
 PAUSED: Final = "the loop pauses"
-TURN_GAP: Final = (
+TURN_GAP: Final = untried(
     "tasks and callbacks started or woke each other, and other events were not interleaved at every loop iteration: "
     'ObjectSystem(..., interleave="all") tries that'
 )

@@ -12,16 +12,17 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any, Final
 
+from checker.model.caveats import untried
 from checker.objects.ground.choices import Unfinished
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.runtimes.aio.turns import STEP, name_of
 from checker.objects.world.node import Node
 
-AWAIT_GAP: Final = (
+AWAIT_GAP: Final = untried(
     "no other event was interleaved while a task waited for a thread, for another task or in `sleep(0)`: "
     'ObjectSystem(..., interleave="awaits") tries that'
 )
-THREAD_GAP: Final = "each function in a thread ran atomically, so races inside it were not tried"
+THREAD_GAP: Final = untried("each function in a thread ran atomically, so races inside it were not tried")
 
 
 class ThreadCall:

@@ -16,6 +16,7 @@ import uuid
 from pathlib import PurePath, PureWindowsPath
 from typing import Any, Final
 
+from checker.model.caveats import untried
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.ground.sources import source_named
 from checker.objects.memory.namespaces import locals_of
@@ -27,7 +28,7 @@ from checker.objects.world.randomness import unique_bytes
 _CONSTRUCTORS: Final = ("__init__", "__post_init__", "__attrs_post_init__")
 _TIME_HASHES: Final = (datetime.date.__hash__, datetime.time.__hash__, datetime.datetime.__hash__)
 _NUMERIC: Final = (numbers.Number, uuid.UUID, datetime.timedelta, datetime.timezone)  # all processes agree on these
-_SEED_GAP: Final = (
+_SEED_GAP: Final = untried(
     "hash() of a string differs between processes, and not every value was tried: if nodes or restarts must agree on "
     "it, use zlib.crc32"
 )

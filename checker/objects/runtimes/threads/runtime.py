@@ -13,6 +13,7 @@ from typing import Any, Final
 from greenlet import getcurrent
 
 from checker.errors import UsageError
+from checker.model.caveats import untried
 from checker.model.exclusive import owns_process, without_logs
 from checker.objects.ground.choices import Unfinished
 from checker.objects.ground.clock import LateInstant
@@ -36,12 +37,12 @@ from checker.objects.world.node import Node, RunGap
 
 MAX_TIMERS_OF_MAKE: Final = 1_000  # no event can come before the object exists, so only time can end a wait of `make`
 MAX_OVERTAKERS: Final = 2  # events without a budget while threads are held: a queue could grow for ever meanwhile
-_LOCK_GAP: Final = (
+_LOCK_GAP: Final = untried(
     "threads were switched only where a blocking call returns, before your code takes a lock and after it releases "
     "one, and around its calls of files, SQLite, sockets, queues, events and the like: "
     'ObjectSystem(..., interleave="lines") also tries each line'
 )
-_ADAPTER_GAP: Final = (
+_ADAPTER_GAP: Final = untried(
     "threads were switched only where a blocking call returns, before your code takes a lock, around I/O outside of "
     'locks, and at its calls of queues, events and the like: ObjectSystem(..., interleave="lines") also tries each line'
 )
@@ -52,11 +53,11 @@ _SWITCH_GAPS: Final = {
         'ObjectSystem(..., interleave="awaits") does that'
     ),
 }
-_OVERTAKING_GAP: Final = (
+_OVERTAKING_GAP: Final = untried(
     f"at most {MAX_OVERTAKERS} timers or other events without a budget occurred while threads were preempted: a "
     "budget, such as timer_budget=, lifts that limit"
 )
-_SENDER_GAP: Final = (
+_SENDER_GAP: Final = untried(
     "the handler of a message did not overtake a preempted one of the same sender: if your server handles each "
     "request in a thread, let on_message start it"
 )
@@ -68,7 +69,7 @@ _EXCEPTHOOK: Final = Holder(
     lambda module: (module.excepthook,), lambda module, items: setattr(module, "excepthook", *items)
 )
 _LOOP_ORDER_GAP: Final = "the timers of a program's event loop fired only in the order of their deadlines"
-_MAKE_GAP: Final = "while make= ran, only one thread was preempted, and only until all others waited"
+_MAKE_GAP: Final = untried("while make= ran, only one thread was preempted, and only until all others waited")
 
 
 class ThreadRuntime:

@@ -18,6 +18,7 @@ from typing import Any, Final, NamedTuple
 
 from greenlet import getcurrent
 
+from checker.model.caveats import untried
 from checker.model.preemption import HELD
 from checker.objects.ground.clock import NEVER_S
 from checker.objects.ground.redirects import RUNNING, real_thread
@@ -35,7 +36,7 @@ DOZE_S: Final = 0.01  # so that a loop which polls the clock sees it move
 MAX_ROUNDS: Final = 1_000  # of one step; threads that keep waking each other are left for `loop_turn` then
 ENDED: Final = -1  # in place of the number of a lock's owner
 _FILE_LOCK: Final = "file lock"  # in place of the lock that a thread awaits
-_BUSY_GAP: Final = "no thread was preempted for as long as the busy timeout of SQLite"
+_BUSY_GAP: Final = untried("no thread was preempted for as long as the busy timeout of SQLite")
 _SPIN_ADVICE: Final = (
     "; only one thread runs at a time, so a loop that waits for another one needs a call: time.sleep(0), or "
     "threading.Event.wait"

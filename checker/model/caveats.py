@@ -1,0 +1,58 @@
+"""The warnings of a system about its own steps: what they left out, and where they differ from a real machine.
+
+`System.not_explored` returns them as one string, and so does the JSON report. Both are public, so the records here are
+strings too. Each also has a kind. Code selects warnings by their kind and never by their words, because a warning can
+contain the user's own names.
+
+String operations return plain strings. Use `join_caveats` and `split_caveats`, which keep the kinds.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from enum import Enum, auto
+from typing import Self
+
+
+class CaveatKind(Enum):
+    """The subject of a warning. The report of a failure shows all kinds but UNTRIED."""
+
+    OTHER = auto()  # This includes each warning of a user's own system or program.
+    UNTRIED = auto()  # Some runs were not tried. That limits a pass, and cannot explain a failure.
+    MISSED_FILE = auto()  # A node looked for a file that only the real disk has.
+    SURVIVED_ERROR = auto()  # A thread or task raised an exception, and its process went on.
+
+
+class Caveat(str):
+    """A warning of one line. If *text* is a `Caveat` already, it keeps its kind."""
+
+    kind: CaveatKind
+
+    def __new__(cls, text: str, kind: CaveatKind = CaveatKind.OTHER) -> Self:
+        made = super().__new__(cls, text)
+        made.kind = text.kind if isinstance(text, Caveat) else kind
+        return made
+
+
+class _Joined(str):
+    caveats: tuple[Caveat, ...]
+
+
+def untried(text: str) -> Caveat:
+    """Return a warning that names runs which were not tried."""
+    return Caveat(text, CaveatKind.UNTRIED)
+
+
+def join_caveats(texts: Iterable[str | None]) -> str | None:
+    """Return the distinct warnings in *texts*, one on each line, or None if there are none."""
+    caveats = tuple(dict.fromkeys(caveat for text in texts for caveat in split_caveats(text)))
+    joined = _Joined("\n".join(caveats))
+    joined.caveats = caveats
+    return joined or None
+
+
+def split_caveats(text: str | None) -> tuple[Caveat, ...]:
+    """Return the warnings in a result of `not_explored`."""
+    if isinstance(text, _Joined):
+        return text.caveats
+    return (text,) if isinstance(text, Caveat) else tuple(map(Caveat, (text or "").splitlines()))
