@@ -21,7 +21,10 @@ PATIENT_EVERY: Final = 4
 READ_ATTEMPTS: Final = 3
 MOST_PER_LINK: Final = 20  # messages in flight for each call, and one more for each millisecond of latency
 CIRCLING_SHARE: Final = 1 / 8  # of that limit; a loop of RPCs without a pause keeps fewer in flight
-MOST_SHOWN_MOVES, SHOWN_OF_MANY, SHOWN_OF_STORM = 400, 100, 30
+MOST_SHOWN_MOVES: Final = 4_000
+"""The final reads come last, and a report folds the idle timers before them. But each move of a trace is replayed with
+saved states, and a page draws at most 5,000 steps. So a longer check keeps only its beginning, and says so."""
+SHOWN_OF_MANY, SHOWN_OF_STORM = 100, 30
 QUIESCENCE: Final = "quiescence"
 
 

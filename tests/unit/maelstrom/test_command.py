@@ -209,3 +209,45 @@ def test_a_flag_without_a_meaning_gets_a_note():
     code, output = run_node("echo", "--log-stderr --key-count 3", runs=1)
 
     assert (code, output.count("has no effect")) == (0, 2)
+
+
+FORGETFUL_SET = """
+import json, threading, time
+
+def idle():
+    while True:
+        time.sleep(0.04)
+
+threading.Thread(target=idle, daemon=True).start()
+while True:
+    message = json.loads(input())
+    body = {"type": message["body"]["type"] + "_ok", "in_reply_to": message["body"]["msg_id"]}
+    if body["type"] == "read_ok":
+        body["value"] = []
+    print(json.dumps({"src": message["dest"], "dest": message["src"], "body": body}), flush=True)
+"""
+
+
+@pytest.mark.slow
+def test_a_report_shows_the_final_reads_after_many_idle_timers():
+    Path("forgetful.py").write_text(FORGETFUL_SET)
+
+    code, output = invoke(
+        *[
+            "maelstrom",
+            "test",
+            "--bin",
+            "forgetful.py",
+            "-w",
+            "g-set",
+            "--node-count",
+            "2",
+            "--workers",
+            "1",
+            "--runs",
+            "20",
+        ]
+    )
+
+    assert code == 1 and "omits" not in output
+    assert "read_ok" in output.partition("no faults from here on")[2]
