@@ -16,9 +16,10 @@ from checker.maelstrom.protocol import JsonMessage
 from checker.maelstrom.recovery import PATIENT_EVERY, FinalReads
 from checker.maelstrom.script import BeginStep, CallStep, PartitionStep, ScriptPlayer, WaitStep, call_count
 from checker.maelstrom.system import MaelstromTest
+from checker.model.environment import CLOCK_RESET_WARNING
 from checker.model.state_space import StateSpace
 from checker.objects.world.clocks import WALL_GAP
-from checker.objects.world.time_jumps import CLOCK_GAP, CLOCK_RESET_WARNING, PLAIN_TIME_GAP
+from checker.objects.world.time_jumps import CLOCK_GAP, PLAIN_TIME_GAP
 from checker.runs.run import Run
 from checker.simulation.guide import Guide, Inconclusive, Stuck
 from checker.simulation.portfolio import Recipe, RunPortfolio

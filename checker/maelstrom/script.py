@@ -15,6 +15,7 @@ from checker.errors import UsageError
 from checker.maelstrom.preemption import PREEMPTED_MS, SEEDS, WARM_UP_MS
 from checker.maelstrom.protocol import INIT, SETUP_TIMEOUT, TOPOLOGY, setup_output
 from checker.maelstrom.system import CLIENT_TIMEOUT, MaelstromTest
+from checker.model.caveats import CaveatKind, split_caveats, untried
 from checker.model.environment import Timeout, is_environment, seed_kind
 from checker.model.preemption import holds_thread
 from checker.model.system import Local
@@ -36,7 +37,7 @@ MOST_IDLE_POLLS: Final = 6  # timers in a row without a message, before each lon
 DOZES_MS: Final = (32, 128)
 MOST_STEPS_PER_NODE, MOST_IN_FLIGHT_PER_NODE = 20_000, 1_000
 STORM_PER_NODE: Final = 100
-_STORM_GAP: Final = (
+_STORM_GAP: Final = untried(
     f"over {STORM_PER_NODE} messages for each node were in flight, which slows the runs: to see whether they multiply "
     "without end, try --node-count 3 --latency 0"
 )
@@ -178,7 +179,8 @@ class ScriptPlayer:
         self.advance(WARM_UP_MS)
 
     def _background_errors(self) -> str:
-        return "".join(f"; {gap}" for gap in (self.test.not_explored() or "").splitlines() if " raised " in gap)
+        caveats = split_caveats(self.test.not_explored())
+        return "".join(f"; {caveat}" for caveat in caveats if caveat.kind is CaveatKind.SURVIVED_ERROR)
 
     @property
     def call_count(self) -> int:

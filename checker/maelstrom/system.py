@@ -19,6 +19,7 @@ from checker.maelstrom.preemption import PREEMPTED_MS
 from checker.maelstrom.protocol import INIT, MOST_NODES, SETUP_TIMEOUT, TOPOLOGY, JsonMessage
 from checker.maelstrom.services import CATCH_UP_MS, CATCH_UP_REPLIES, SERVICES, StoreState, serve
 from checker.maelstrom.workloads import TOPOLOGIES, WORKLOADS, MaelstromClient, MaelstromWorkload, neighbours_in
+from checker.model.caveats import join_caveats
 from checker.model.description import Description
 from checker.model.network import DROPS
 from checker.model.properties import StepRule
@@ -198,7 +199,7 @@ class MaelstromTest(Service):
     def not_explored(self) -> str | None:
         """Return the gaps of the nodes, and a warning for each option of Python that they did not get."""
         own = [f"Python's option -{letter} in the node's first line had no effect" for letter in self._ignored_options]
-        return "\n".join(filter(None, (super().not_explored(), *own))) or None
+        return join_caveats([super().not_explored(), *own])
 
     def validate_network(self, network: str, bounds: Bounds) -> None:
         """Raise UsageError for a change to the network."""

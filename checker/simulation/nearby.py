@@ -29,6 +29,7 @@ from typing import Final, NamedTuple, TypeAlias, cast
 
 from attrs import evolve, field, frozen
 
+from checker.deprecated.traces import exception_type
 from checker.model.debugging import DEBUGGING
 from checker.model.environment import is_environment
 from checker.model.forward import FORWARD
@@ -178,7 +179,10 @@ class NearbySearch:
                 choose(run)
             except Found as found:
                 if not is_other_bug(found.reason, signature):
-                    return found.name != NO_HANDLER_ERROR or _exception_in(reason) in ("", _exception_in(found.reason))
+                    return found.name != NO_HANDLER_ERROR or exception_type(reason) in (
+                        "",
+                        exception_type(found.reason),
+                    )
                 excused.add((found.name, kind := failure_kind(found.reason)))
                 other = f", only {found.name} [{kind}]; if that is the same bug, put it into the file's signature"
             return False
@@ -358,11 +362,6 @@ class NearbySearch:
                     return tuple(run.actions())
             budget -= max(len(run.moves), len(self.steps), LEAST_COST)
         return None
-
-
-def _exception_in(reason: str) -> str:
-    found = re.search(r" raised ([\w.]+)", reason)
-    return found[1] if found else ""
 
 
 def _file_of(choice: str) -> str:

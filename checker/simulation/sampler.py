@@ -15,6 +15,7 @@ from checker.engine.garbage import FREEZER
 from checker.engine.search_clock import REAL_CLOCK, SearchClock
 from checker.engine.watchdog import never_stop
 from checker.model.abilities import hook
+from checker.model.caveats import split_caveats
 from checker.model.environment import seed_kind
 from checker.model.lanes import Lanes, set_urgent
 from checker.model.live import StaleState, SupportsLiveNodes, TimeIsUp
@@ -201,7 +202,7 @@ class Sampler:
         system = self._task.config.space.system
         system = hook(system, "system", system)  # the user's, if an adapter wraps it
         if isinstance(system, SupportsWarnings) and isinstance(system, SupportsGaps):
-            own.not_explored = (system.not_explored() or "").splitlines()
+            own.not_explored = [*split_caveats(system.not_explored())]
         own.not_explored += self._triage.warnings()
         return self._own + evolve(own, pending_failures=self._triage.waiting)
 

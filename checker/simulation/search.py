@@ -15,6 +15,7 @@ from checker.engine.watchdog import Limits, Watchdog
 from checker.errors import ForcedStop, ProgramInterrupt, UsageError, expect
 from checker.machine import peak_resident_bytes, usable_cores
 from checker.model.abilities import hook
+from checker.model.caveats import join_caveats, split_caveats, untried
 from checker.model.editions import edition_of
 from checker.model.live import TimeIsUp
 from checker.model.properties import StepRule
@@ -350,7 +351,7 @@ class _UnboundedSearch:
 
     def _not_explored(self, tally: Tally) -> str | None:
         own = self._system.not_explored() if isinstance(self._system, SupportsGaps) else None
-        lines = [*(own or "").splitlines(), *tally.not_explored]
+        lines = [*split_caveats(own), *tally.not_explored]
         lines = [line for line in lines if not line.startswith(self._guide.moot_gaps)]
         if not tally.findings:
             lines += self._guide.unreached(tally.reach)
@@ -360,9 +361,9 @@ class _UnboundedSearch:
         if "clock" in named and "clock" in edition_of(self._system).opt_ins and tally.runs:
             lines = [line for line in lines if line != CLOCK_GAP]
         elif tally.recoveries or tally.inconclusive:
-            narrower = CLOCK_GAP.replace("but", "but outside of recovery checks", 1)
+            narrower = untried(CLOCK_GAP.replace("but", "but outside of recovery checks", 1))
             lines = [narrower if line == CLOCK_GAP else line for line in lines]
-        return "\n".join(dict.fromkeys(lines)) or None
+        return join_caveats(lines)
 
     def _report(self, tally: Tally) -> SampledReport:
         problem, rounds, goal, limit = self._problem, self._rounds, self._problem.predicates.goal, self._limit_hit()
