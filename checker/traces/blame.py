@@ -20,12 +20,12 @@ from checker.model.message_text import kind_of
 from checker.model.preemption import HELD
 from checker.model.source_lines import SURVIVED_ERROR, PythonLine, StepSource
 from checker.model.step_runner import NO_HANDLER_ERROR
+from checker.model.tracebacks import condition_of, raising_place
 from checker.model.write_faults import CRASHED_IN_WRITE, FAULT_MARKS, WRITE_FAILED
 from checker.traces.trace import SCRIPT, FieldChange, SentMessage, StepKind, Trace, TraceStep, Violation
 
 MOST_LINES: Final = 3
 SHORT_RUN: Final = 40  # steps; reports and pages repeat each step of such a run, to name its lines
-RAISING_LINE: Final = re.compile(r"\(([^\s(]+\.\w+):(\d+) in ([\w<>]*)")  # see `place_in_user_code`, `failure_text`
 _HANDLER_LINES: Final = 4
 _MOST_REPEATED_STEPS: Final = 8  # in a search for earlier changes; each can cost a replay of its node
 _MOST_SUSPECTS: Final = 2  # of each kind: lost fields, earlier replies, and the conditions of one step
@@ -105,8 +105,7 @@ def blamed_lines(trace: Trace, violation: Violation | None = None) -> list[Pytho
         return []
     if number != violation.step:
         return _lines_of_reply(step)
-    details = " ".join(getattr(violation.reason, "details", ()))
-    return lines_of_step(step, violation.property, f"{violation.reason} {details}")
+    return lines_of_step(step, violation.property, condition_of(violation.reason))
 
 
 def _lines_of_reply(step: TraceStep) -> list[PythonLine]:
@@ -194,7 +193,6 @@ def _suspects(trace: Trace) -> list[Excerpt]:
         found += _explain(trace, "cast its first vote", _lines_of_first_vote(trace, blamed))
     else:
         found = _explain(trace, "made the check fail here", {blamed: _with_resumed_wait(trace, blamed, lines)})
-        found += _explain(trace, "last changed its own state", _lines_of_other_node(trace, violation))
         found += _explain(trace, f"sent the message that step {blamed} handles", _lines_of_sender(trace, blamed))
         return [*_with_storing_lines(trace, found), *_losses(trace, blamed - 1)]
     return [*_with_storing_lines(trace, found)]
@@ -384,21 +382,11 @@ def _file_writes(source: StepSource) -> list[PythonLine]:
 
 def _lines_before_exception(trace: Trace, violation: Violation) -> dict[int, list[PythonLine]]:
     """Return the last change that another line has made to a variable of the line that raised."""
-    places = RAISING_LINE.findall(violation.reason)
+    places = [*filter(None, [raising_place(violation.reason)])]
     for _, step in _changes_before(trace, violation.step)[:_MOST_REPEATED_STEPS]:
         paths = {Path(line.path).name: line.path for line in step.source().executed}
-        if raising := [PythonLine(paths[file], int(line), name) for file, line, name in places if file in paths]:
+        if raising := [PythonLine(paths[file], line, name) for file, line, name in places if file in paths]:
             return dict(islice(_earlier_changes(trace, violation.step, raising[:1]), 1))
-    return {}
-
-
-def _lines_of_other_node(trace: Trace, violation: Violation) -> dict[int, list[PythonLine]]:
-    last = blamed_step(trace)
-    named = {*re.findall(r"[\w-]+", violation.reason)}
-    for number, step in reversed([*enumerate(trace.steps[:last], 1)]):
-        if step.changes and step.actor in named and step.actor != trace.steps[last - 1].actor:
-            lines = lines_of_step(step, violation.property, violation.reason)[-1:]
-            return {number: [line for line in lines if line.sets or not line.sends]}
     return {}
 
 
@@ -592,8 +580,10 @@ def _handler_of(step: TraceStep, message: str) -> list[PythonLine]:
     return sorted(chosen, key=lambda line: line.number)
 
 
-def lines_of_step(step: TraceStep, rule: str = "", reason: str = "", *, with_sends: bool = False) -> list[PythonLine]:
-    """Return the few lines of *step* that have most to do with a *rule* or property, which failed for a *reason*."""
+def lines_of_step(
+    step: TraceStep, rule: str = "", condition: str = "", *, with_sends: bool = False
+) -> list[PythonLine]:
+    """Return the few lines of *step* that have most to do with a *rule* or property, whose *condition* has failed."""
     source = step.source()
     writers = _lasting_writes(step, source.effects)
     senders = [part for line in source.effects if line.sends for part in (line.caller, line) if part]
@@ -604,7 +594,7 @@ def lines_of_step(step: TraceStep, rule: str = "", reason: str = "", *, with_sen
     elif with_sends:
         chosen = [*writers, *senders]
     else:
-        words = {*re.findall(r"\w+", reason), *rule.split("_"), rule}
+        words = {*re.findall(r"\w+", condition), *rule.split("_"), rule}
         chosen = [line for line in writers if not words.isdisjoint(line.sets)]
         nouns = {word.lower() for word in words if len(word) > 3}  # such as `applied` in `lastApplied`
         chosen = chosen or [line for line in writers if any(noun in " ".join(line.sets).lower() for noun in nouns)]
