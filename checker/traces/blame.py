@@ -553,14 +553,12 @@ def _suspects_in_loop(trace: Trace) -> list[Excerpt]:
 
 
 def _lines_of_unanswered_call(trace: Trace) -> dict[int, list[PythonLine]]:
-    """Return the lines that handled the first call after which its node sent the client nothing."""
+    """Return the lines that handled the first call after which no node sent the client anything."""
     calls = {sent.number: sent for step in trace.steps if "client_call" in step.marks for sent in step.sent}
-    last_reply = {
-        (sent.source, sent.target): number for number, step in enumerate(trace.steps, 1) for sent in step.sent
-    }
+    last_reply = {sent.target: number for number, step in enumerate(trace.steps, 1) for sent in step.sent}
     for number, step in enumerate(trace.steps, 1):
         call = calls.get(step.message or 0)
-        if call and step.kind is StepKind.DELIVER and last_reply.get((call.target, call.source), 0) < number:
+        if call and step.kind is StepKind.DELIVER and last_reply.get(call.source, 0) < number:
             return {number: lines_of_step(step, with_sends=True)}
     return {}
 

@@ -23,7 +23,7 @@ from checker.traces.fitting import cut_line, wrap_line
 from checker.views import render_text
 from checker.views.page_data import sourced_steps
 from checker.views.pages import add_pages
-from checker.workloads import Service, UniqueIds
+from checker.workloads import GrowingSet, Service, UniqueIds
 
 
 class Shop:
@@ -474,3 +474,23 @@ def test_only_a_line_that_changes_a_file_is_said_to_save_data(creates_file):
 
     assert ("saves data" in str(report)) == creates_file
     assert ('.open("w")' in str(report)) == creates_file
+
+
+class ForgetfulSet:
+    def __init__(self, name, node):
+        self.send = node.send
+
+    def start(self, request):
+        self.send("store", request)
+
+    def receive(self, sender, request):
+        request.ok([])
+
+
+def test_a_call_that_another_node_has_answered_is_not_called_unanswered():
+    nodes = ObjectSystem(["front", "store"], ForgetfulSet, ForgetfulSet.receive)
+    service = Service(nodes, GrowingSet(), start=ForgetfulSet.start, nodes=["front"], faults_at=[], edition="0.6")
+
+    report = check(service, strategy=Unbounded(runs=20, workers=1))
+
+    assert report.verdict == "fail" and "has not answered" not in " ".join(str(report).split())
