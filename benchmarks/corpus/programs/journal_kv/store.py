@@ -16,6 +16,7 @@ class Store:
                 for line in file:
                     key, value = json.loads(line)
                     self.data[key] = value
+                os.fsync(file)  # the last process may have died before its own sync
 
     async def listen(self):
         self.server = await asyncio.start_server(self.serve, "0.0.0.0", 7000)
