@@ -40,6 +40,7 @@ _SQLITE_CONNECTION: Final = _HEADER  # `db` of a `sqlite3.Connection`
 _SAVED_END: Final = 8
 _FIRST_SLOT: Final = 10 if sys.version_info >= (3, 14) else 9
 _TAG: Final = 3  # from Python 3.14 on, the lowest bits of a slot mark a borrowed reference (1) or a number (3)
+_NEW_SLOT: Final = 65  # `Py_tp_new` of the stable ABI
 _IS_IMMUTABLE: Final = 1 << 8
 _VARARGS_AND_KEYWORDS: Final = 3  # the flags of a C function that takes a tuple and a dict
 # The address of a tuple is the index of its items. A slice is several times as fast as a call of `read_bytes`.
@@ -205,6 +206,13 @@ def _fields_of(function: Any) -> _Builtin:
     if not issubclass(type(function), types.BuiltinFunctionType):
         raise UsageError(f"{function!r} has replaced a function that ObjectSystem models: undo that patch or mock")
     return _Builtin.from_address(id(function) + _BUILTIN_FIELDS)
+
+
+def constructor_of(kind: type) -> Function:
+    """Return a function that does what `kind.__new__` does now. Python's own would follow a change of the class."""
+    address = _c_function("PyType_GetSlot", c_void_p, py_object, c_int)(kind, _NEW_SLOT)
+    new = ctypes.PYFUNCTYPE(py_object, py_object, py_object, py_object)(address)
+    return lambda made, /, *given, **named: new(made, given, named)
 
 
 def copy_builtin(function: Any) -> Function:

@@ -16,10 +16,10 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
 from threading import get_ident
-from typing import Any, Final, NamedTuple, cast
+from typing import Any, Final, NamedTuple, NoReturn, cast
 
 from checker.engine.garbage import FREEZER
-from checker.objects.ground.raw_memory import MISMATCH, builtin_patch, copy_builtin, while_mutable
+from checker.objects.ground.raw_memory import MISMATCH, builtin_patch, constructor_of, copy_builtin, while_mutable
 
 Function = Callable[..., Any]
 
@@ -45,6 +45,16 @@ class Redirection(NamedTuple):
 
     make: Callable[[], object]
     undo: Callable[[], object]
+
+
+class StandIn:
+    """An object that `isinstance` and pickle take for one of the class `REAL`."""
+
+    REAL: type
+    __class__ = property(lambda self: self.REAL)  # unittest.mock does the same
+
+    def __reduce_ex__(self, _protocol: object) -> NoReturn:
+        raise TypeError(f"cannot pickle {self.REAL.__name__!r} instances")
 
 
 RUNNING: Final = Running()
@@ -145,6 +155,17 @@ def redirect_method(kind: type, name: str, replacement: Function) -> Function:
 def redirect_class_method(kind: type, name: str, replacement: Function) -> None:
     """Redirect a class method of a C class. *replacement* gets the class first."""
     _set(kind, name, classmethod(_switch(vars(kind)[name], replacement)))
+
+
+def redirect_constructor(kind: type, replacement: Function) -> Function:
+    """Make steps call *replacement* in place of the C class *kind*. Return the original. A subclass stays as it is."""
+    real = constructor_of(kind)
+
+    def new(made: type, /, *given: Any, **named: Any) -> Any:
+        return replacement(*given, **named) if made is kind else real(made, *given, **named)
+
+    _set(kind, "__new__", staticmethod(_switch(real, new)))
+    return partial(real, kind)
 
 
 def namespace_of(kind: type) -> dict[str, Any]:

@@ -11,7 +11,6 @@ import decimal
 import difflib
 import importlib.util
 import io
-import mmap
 import pickle
 import sys
 import types
@@ -37,7 +36,6 @@ from checker.objects.memory.variables import Changes, IgnoredChanges, Sharing, V
 from checker.objects.world import boundary
 from checker.objects.world.clocks import timed_waits
 from checker.objects.world.disk import set_or_forget
-from checker.objects.world.file_maps import REAL_MAP
 from checker.objects.world.guard import GUARD, StepInterrupted, refuse
 from checker.objects.world.node import Node
 from checker.objects.world.node_memory import NodeMemory
@@ -83,9 +81,6 @@ class Control:
             self.finder.add_module(module)
         self.finder.add((function, Way("what make= holds", is_shared=True)) for function in functions)
         self.finder.code.note_start()
-        for place in self.finder.places:
-            if place.holder is None and isinstance(place.owner, types.ModuleType):
-                place.thing.update({name: mmap.mmap for name, value in place.first.items() if value is REAL_MAP})
         self.variables = Variables(self.finder)
         self.variables.adopt()
         self.variables.was_reconfigured = False

@@ -103,7 +103,7 @@ def install() -> None:
             redirect(getattr(time, f"{name}_ns"), partial(_in_nanoseconds, clock))
     for convert in (time.gmtime, time.localtime, time.ctime):
         redirect(convert, partial(_at_present, convert))
-    redirect(time.asctime, lambda moment=None: original(time.asctime)(moment or time.localtime()))
+    redirect(time.asctime, lambda *moment: original(time.asctime)(*moment or [time.localtime()]))
     redirect(time.strftime, lambda form, moment=None: original(time.strftime)(form, moment or time.localtime()))
     redirect(time.sleep, _sleep)
     redirect(select.select, _select)

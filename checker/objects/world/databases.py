@@ -22,7 +22,7 @@ from checker.objects.world import refusals, vfs
 from checker.objects.world.database_disk import DatabaseHandle, Handle, JournalHandle
 from checker.objects.world.database_files import plain_database
 from checker.objects.world.database_waits import run_statement, statements_in
-from checker.objects.world.guard import StepInterrupted
+from checker.objects.world.guard import StepInterrupted, refuse
 from checker.objects.world.randomness import unique_bytes
 from checker.objects.world.switches import BEFORE_IO, io_point, running_threads, system_call
 
@@ -101,11 +101,6 @@ class Cursor(sqlite3.Cursor):
             self._statement, self._fetched, self._serial = (sql, *parameters), 0, self.connection._settings.statements
         return getattr(super(), method)(sql, *parameters)
 
-    def fetchall(self) -> list[Any]:
-        """Return the remaining rows."""
-        self.connection._settings.check_thread()
-        return super().fetchall()
-
     def fetchmany(self, size: int | None = None) -> list[Any]:
         """Return the next rows."""
         self.connection._settings.check_thread()
@@ -160,7 +155,7 @@ class _Settings:
         self.statements += running_threads() is not None
         self.may_attach = isinstance(sql, str) and _VACUUM_INTO.search(sql) is not None
 
-    def authorize(self, further: Any, action: int, first: str | None, second: str | None, *rest: Any) -> int:
+    def authorize(self, further: Any, action: int, first: str | None, second: str | None, *rest: Any) -> Any:
         """Note an access, and let the user's authorizer *further* decide about it."""
         if self.is_inspected:
             return sqlite3.SQLITE_OK
@@ -172,7 +167,7 @@ class _Settings:
             self.pragmas[f"{rest[0] or 'main'}.{first}".lower()] = second.lower()
         elif action == sqlite3.SQLITE_INSERT and rest[0] != "main" and not rest[0].startswith("vacuum_"):
             self.schemas.add(rest[0])
-        return sqlite3.SQLITE_OK if further is None else int(further(action, first, second, *rest))
+        return sqlite3.SQLITE_OK if further is None else further(action, first, second, *rest)
 
     def trace(self, callback: Any, statement: str) -> None:
         """Tell *callback* of a statement of the user."""
@@ -296,7 +291,7 @@ class DatabaseConnection(sqlite3.Connection):
         """Return a database as this connection sees it, with the changes of an open transaction."""
         with suppress(sqlite3.Error):  # it was detached, or is no database
             if self._ask(f'PRAGMA "{schema}".page_count')[0][0]:
-                return plain_database(self.serialize(name=schema))
+                return plain_database(sqlite3.Connection.serialize(self, name=schema))
         return b""
 
     def _ask(self, sql: str) -> list[Any]:
@@ -307,8 +302,24 @@ def _commit(connection: sqlite3.Connection) -> None:
     sqlite3.Connection.commit(connection)
 
 
-for _kind in (Cursor, DatabaseConnection):
+def _in_own_thread(method: Any) -> Any:
+    """Return *method* with the check of `check_same_thread`. SQLite's own one sees only the real thread."""
+
+    def checked(self: Any, /, *given: Any, **named: Any) -> Any:
+        (self.connection if isinstance(self, Cursor) else self)._settings.check_thread()
+        return method(self, *given, **named)
+
+    return checked
+
+
+_OF_CONNECTIONS: Final = (
+    "backup blobopen create_aggregate create_collation create_function create_window_function deserialize getlimit "
+    "serialize set_authorizer set_progress_handler set_trace_callback setlimit"
+)
+for _kind, _names in ((Cursor, "close fetchall"), (DatabaseConnection, _OF_CONNECTIONS)):
     add_holder(_kind, Holder(_kind.read_contents))
+    for _name in {*_names.split()} & {*dir(_kind)}:  # Python may lack some
+        setattr(_kind, _name, _in_own_thread(getattr(_kind, _name)))
 
 
 def connect(database: Any, *given: Any, **named: Any) -> DatabaseConnection:
@@ -325,7 +336,9 @@ def connect(database: Any, *given: Any, **named: Any) -> DatabaseConnection:
             name, options["mode"] = f"{handle.join().number}-{name}", "memory"
     elif options.get("cache") == "shared":
         RUNNING.node._note_run_gap(_OPTION_GAP.format("cache", options.pop("cache")))
-    kind = _combined(named.pop("factory", DatabaseConnection), DatabaseConnection)
+    if not isinstance(factory := named.pop("factory", DatabaseConnection), type):
+        refuse("gives sqlite3.connect a function as factory, which is not modelled: use a subclass of Connection")
+    kind = _combined(factory, DatabaseConnection)
     address = f"file:{name}?{urlencode(options | {'vfs': vfs.NAME})}"
     connection: DatabaseConnection = original(sqlite3.connect)(
         address, **named | {"factory": kind, "uri": True, "check_same_thread": False}

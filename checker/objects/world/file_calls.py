@@ -285,7 +285,25 @@ def dup2(fd: int, fd2: int, inheritable: bool = True) -> int:
     if min(fd, fd2) < disk.FIRST_DESCRIPTOR:
         refuse("redirects a descriptor of the real process (os.dup2): replace the call during the test")
     disk.descriptors()[fd2] = opened(fd)
+    set_inheritable(fd2, inheritable)
     return fd2
+
+
+def socket_of(number: int) -> Any:
+    """Return the kernel's side of the blocking socket that has a descriptor, or None."""
+    return getattr(RUNNING.node.memory.sockets, "__dict__", {}).get("files", {}).get(number)
+
+
+def get_inheritable(fd: int) -> bool:
+    """Return the flag of a file or a socket. It has no effect, since a node starts no process."""
+    return fd in STANDARD_STREAMS or fd in (socket_of(fd) or opened(fd)).inheritable
+
+
+def set_inheritable(fd: int, inheritable: bool) -> None:
+    """Remember that flag."""
+    if fd not in STANDARD_STREAMS and bool(inheritable) != get_inheritable(fd):
+        target = socket_of(fd) or opened(fd)
+        disk.set_or_forget(target, "inheritable", tuple(sorted({*target.inheritable} ^ {fd})))
 
 
 def fstat(fd: int) -> Any:
@@ -408,7 +426,7 @@ def fsync(fd: Any) -> None:
 
 
 def _expect_file(path: Any, *_given: Any, dir_fd: int | None = None, **_named: Any) -> None:
-    """Take the place of `utime`, and of calls that change only the speed or what a new process would inherit."""
+    """Take the place of `utime`, and of calls that change only the speed."""
     stat(path, dir_fd=dir_fd)
 
 
@@ -425,12 +443,12 @@ def install() -> None:
     for_names = (stat, access, listings.listdir, listings.scandir, mkdir, rmdir, unlink, readlink, truncate, getcwd)
     for_descriptors = (open, dup2, fstat, pread, read, readv, pwrite, write, lseek, copy_file_range, sendfile)
     own = (*for_names, chdir, chmod, chown, umask, *for_descriptors, posix_fallocate, lockf, fsync)
-    calls: dict[str, Any] = {call.__name__: call for call in own}
+    calls: dict[str, Any] = {call.__name__: call for call in (*own, get_inheritable, set_inheritable)}
     calls |= {"rename": _with_both_names(rename), "replace": _with_both_names(rename), "link": _with_both_names(link)}
     calls |= {"lstat": stat, "remove": unlink, "ftruncate": truncate, "fchdir": chdir, "preadv": readv}
     calls |= {"fchmod": chmod, "fchown": chown, "lchown": chown}
     calls |= {"fdatasync": fsync, "sync": disk.sync_all, "close": disk.close_descriptor}
-    calls |= dict.fromkeys(("utime", "set_inheritable", "set_blocking", "posix_fadvise"), _expect_file)
+    calls |= dict.fromkeys(("utime", "set_blocking", "posix_fadvise"), _expect_file)
     calls |= {
         "dup": lambda fd: disk.new_descriptor(opened(fd)),
         "_fcopyfile": lambda *_given: fail(errno.ENOTSUP),

@@ -13,7 +13,7 @@ import sys
 from functools import partial
 from typing import Any, Final
 
-from checker.objects.ground.redirects import RUNNING, original, redirect
+from checker.objects.ground.redirects import original, redirect
 from checker.objects.world import disk, file_calls
 from checker.objects.world.guard import refuse
 from checker.objects.world.refusals import REPLACE
@@ -38,11 +38,6 @@ def _number_of(fd: Any) -> int:
     if number < 0:
         raise ValueError(f"file descriptor cannot be a negative integer ({number})")
     return number
-
-
-def _is_socket(number: int) -> bool:
-    sockets = RUNNING.node.memory.sockets
-    return sockets is not None and number in vars(sockets).get("files", ())
 
 
 def flock(fd: Any, operation: int, /) -> None:
@@ -93,15 +88,16 @@ def control(fd: Any, command: int, argument: Any = 0, /) -> Any:
     number = _number_of(fd)
     if number in file_calls.STANDARD_STREAMS and command in (fcntl.F_GETFL, fcntl.F_GETFD):
         return original(fcntl.fcntl)(number, command)
-    if _is_socket(number):
-        if command not in (fcntl.F_GETFD, fcntl.F_SETFD):
-            refuse(f"calls fcntl.fcntl with the command {command} on a socket: use its methods, such as setblocking")
-        return fcntl.FD_CLOEXEC if command == fcntl.F_GETFD else 0
+    if command == fcntl.F_GETFD:
+        return 0 if file_calls.get_inheritable(number) else fcntl.FD_CLOEXEC
+    if command == fcntl.F_SETFD:
+        file_calls.set_inheritable(number, not argument & fcntl.FD_CLOEXEC)
+        return 0
+    if file_calls.socket_of(number):
+        refuse(f"calls fcntl.fcntl with the command {command} on a socket: use its methods, such as setblocking")
     target, changeable = disk.opened(number), os.O_APPEND | os.O_NONBLOCK
     if command == fcntl.F_GETFL:
         return target.flags & ~(os.O_CREAT | os.O_EXCL | os.O_TRUNC | os.O_CLOEXEC)
-    if command == fcntl.F_GETFD:
-        return fcntl.FD_CLOEXEC
     if command in (fcntl.F_SETLK, fcntl.F_SETLKW):
         return bytes(argument)
     if command == fcntl.F_GETLK and sys.platform == "linux":  # its structure begins with the kind of the lock
@@ -110,7 +106,7 @@ def control(fd: Any, command: int, argument: Any = 0, /) -> Any:
         target.flags = target.flags & ~changeable | argument & changeable
     elif command == getattr(fcntl, "F_FULLFSYNC", None):
         file_calls.fsync(number)
-    elif command != fcntl.F_SETFD:  # a node starts no process that could inherit the file
+    else:
         refuse(f"calls fcntl.fcntl with the command {command}, which the files of a node lack: {REPLACE}")
     return 0
 

@@ -10,24 +10,25 @@ import weakref
 from collections.abc import Iterator
 from typing import Any, Final
 
-from checker.objects.ground.redirects import RUNNING
+from checker.objects.ground.redirects import RUNNING, StandIn, redirect_constructor
 from checker.objects.world import disk
 from checker.objects.world.file_calls import ACCESS
 from checker.objects.world.write_faults import crash_point, sync_point
 
-REAL_MAP: Final = mmap.mmap
 _SHARED, _PRIVATE = getattr(mmap, "MAP_SHARED", 1), getattr(mmap, "MAP_PRIVATE", 2)
 _READS, _WRITES = getattr(mmap, "PROT_READ", 1), getattr(mmap, "PROT_WRITE", 2)
 _ALL: Final = slice(None)
 
 
-class MemoryMap(bytearray):
+class MemoryMap(StandIn, bytearray):
     """Does what `mmap.mmap` does. It is a `bytearray`, so that `struct`, `re` and `memoryview` can use its bytes.
 
     A shared map and its file agree whenever code calls either of them: see `disk.settle_maps`.
     """
 
     __eq__, __ne__, __hash__ = object.__eq__, object.__ne__, object.__hash__  # type: ignore[assignment]  # a map is no value
+    __add__ = __mul__ = None  # type: ignore[assignment]  # as above
+    REAL = mmap.mmap
     closed = False
 
     def __init__(
@@ -183,11 +184,13 @@ class MemoryMap(bytearray):
 
     def find(self, wanted: Any, *limits: Any) -> int:
         """Return the first place of *wanted*, or -1."""
-        return int(self[:].find(wanted, *(limits or (self._position,))))
+        self._expect_open()
+        return super().find(wanted, *(limits or (self._position,)))
 
     def rfind(self, wanted: Any, *limits: Any) -> int:
         """Return the last place of *wanted*, or -1."""
-        return int(self[:].rfind(wanted, *(limits or (self._position,))))
+        self._expect_open()
+        return super().rfind(wanted, *(limits or (self._position,)))
 
     def madvise(self, *_advice: int) -> None:
         """Do nothing: advice changes only the speed."""
@@ -241,20 +244,6 @@ def _file_to_map(fileno: int, length: int, offset: int, *, writes: bool) -> disk
     return target.file
 
 
-class _AnyMap(type):
-    def __instancecheck__(cls, thing: object) -> bool:
-        return isinstance(thing, REAL_MAP | MemoryMap) if cls is Map else super().__instancecheck__(thing)
-
-
-class Map(REAL_MAP, metaclass=_AnyMap):  # type: ignore[misc,valid-type]  # a variable as base class
-    """Takes the place of `mmap.mmap`: a class, unlike a function, cannot be redirected in place."""
-
-    def __new__(cls, *given: Any, **named: Any) -> Any:
-        if RUNNING.is_here and cls is Map:
-            return MemoryMap(*given, **named)
-        return REAL_MAP.__new__(REAL_MAP if cls is Map else cls, *given, **named)
-
-
 def install() -> None:
     """Put the node's maps in the place of the real ones."""
-    vars(mmap)["mmap"] = Map
+    redirect_constructor(mmap.mmap, MemoryMap)

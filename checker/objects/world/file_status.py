@@ -73,6 +73,9 @@ class Status:
     st_atime = st_ctime = st_birthtime = st_mtime
     st_atime_ns = st_ctime_ns = st_mtime_ns
 
+    def __reduce__(self) -> Any:
+        return os.stat_result(self).__reduce__()
+
     def __len__(self) -> int:
         return len(_FIELDS)
 

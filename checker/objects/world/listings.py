@@ -17,7 +17,7 @@ from checker.model.caveats import untried
 from checker.model.channels import ExactMessage
 from checker.model.system import Step, Steps
 from checker.objects.ground.installation import is_installed
-from checker.objects.ground.redirects import RUNNING, outside
+from checker.objects.ground.redirects import RUNNING, StandIn, outside
 from checker.objects.world import disk
 from checker.objects.world.callers import calling_module
 from checker.objects.world.file_status import Status
@@ -38,14 +38,14 @@ _SAMPLED_GAP: Final = untried(
 _CHOICES: Final = ("lists folders in reverse", *(f"lists folders in order {number}" for number in range(3, 7)))
 
 
-class FolderEntry:
+class FolderEntry(StandIn):
     """Does what `os.DirEntry` does. It knows its kind, and keeps its first status."""
 
-    __class__ = property(lambda _self: os.DirEntry)  # for `isinstance`
+    REAL = os.DirEntry
 
     def __init__(self, name: Any, path: Any, absolute: str) -> None:
         self.name, self.path, self._absolute = name, path, absolute
-        self._is_folder = disk.is_folder(absolute)
+        self._file = disk.names().get(absolute)
         self._status: Status | None = None
 
     def __fspath__(self) -> Any:
@@ -56,11 +56,11 @@ class FolderEntry:
 
     def is_dir(self, *, follow_symlinks: bool = True) -> bool:
         """Check whether it is a folder."""
-        return self._is_folder
+        return self._file is None
 
     def is_file(self, *, follow_symlinks: bool = True) -> bool:
         """Check whether it is a file."""
-        return not self._is_folder
+        return self._file is not None
 
     def is_symlink(self) -> bool:
         """Return False: a node has no symbolic links."""
@@ -75,8 +75,8 @@ class FolderEntry:
         return self._status
 
     def inode(self) -> int:
-        """Return a number that no other file has."""
-        return self.stat().st_ino
+        """Return a number that no other file has, even if this one was removed since."""
+        return Status(self._absolute, self._file).st_ino
 
 
 class FolderEntries:

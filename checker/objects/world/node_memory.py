@@ -13,7 +13,7 @@ from checker.objects.memory.variables import Changes, IgnoredChanges
 
 _OF_THE_PROCESS: Final = (
     *("open", "databases", "folder", "random", "context", "unsent", "is_new", "maps", "umask", "process", "streams"),
-    *("armed_fault", "restart_fault", "has_failed_write", "has_failed_sync", "refuses_connect"),
+    *("armed_fault", "restart_fault", "has_failed_write", "has_failed_sync", "refuses_connect", "task_names"),
 )
 
 
@@ -49,6 +49,7 @@ class NodeMemory:
     folder_modes: Mapping[str, int] = MappingProxyType({})  # the permissions of folders, where they are unusual
     moved_folders: tuple[tuple[str, str], ...] = ()  # unsynced renames: the path in `synced`, and the present one
     inodes = 0  # that files have got
+    task_names = 0  # that the service has asked for
     armed_fault: tuple[str, int] | None = None  # a crash or a failure, and the number of writes until it fires
     restart_fault: tuple[str, int] | None = None  # a second one, which counts only the writes of the next restart
     has_failed_write = False

@@ -40,6 +40,7 @@ _EXTREMES_GAP: Final = (
 _BYTES_GAP: Final = untried(
     "random bytes had one value in each call: to try all values of a few bytes, use random.randrange"
 )
+_GREGORIAN_TICKS: Final = 0x01B21DD213814000  # of 100 ns, from 1582 to 1970
 _FIRST: Final = random.Random(0).random()
 _SHARED: Final[random.Random] = random._inst  # behind the functions of the module
 
@@ -113,7 +114,8 @@ def install() -> None:
     for method in (_seed, _setstate, _getstate, _randbytes, _gauss, _choice, _choices):
         redirect(getattr(plain, method.__name__[1:]), method)
     redirect(plain._randbelow, _randbelow)
-    for version in (1, 6, 7):  # these keep their last time in a global variable
+    redirect(uuid.uuid1, _uuid1)  # the originals keep their last time in a global variable
+    for version in (6, 7):
         if hasattr(uuid, f"uuid{version}"):
             redirect(getattr(uuid, f"uuid{version}"), partial(_timed_uuid, version))
 
@@ -221,6 +223,9 @@ def _setstate(generator: random.Random, state: tuple[Any, ...]) -> None:
 
 
 def _getstate(generator: random.Random) -> Any:
+    """Return a state from which the same numbers follow again. Only a seeded generator has one."""
+    if _own(generator) is None and not RUNNING.node.explores_random:
+        _seed(generator, f"{unique_bytes(16).hex()} {_random_float(generator)}")  # the seed of the run counts too
     if generator is _SHARED:
         generator = RUNNING.node.memory.random or random.Random()
     return _real("getstate")(generator)
@@ -230,10 +235,18 @@ def _real(method: str) -> Function:
     return original(getattr(random.Random, method))
 
 
+def _uuid1(node: int | None = None, clock_seq: int | None = None) -> uuid.UUID:
+    """Return a UUID with the time. Those of one instant ascend, as the original's do."""
+    number = int.from_bytes(unique_bytes(8))
+    ticks = _GREGORIAN_TICKS + round(RUNNING.node.time() * 1e6) * 10 + RUNNING.node.memory.draws
+    sequence = (number if clock_seq is None else clock_seq) & 0x3FFF
+    fields = ticks & 0xFFFFFFFF, ticks >> 32 & 0xFFFF, ticks >> 48, *divmod(sequence, 256)
+    return uuid.UUID(fields=(*fields, number >> 16 if node is None else node), version=1)
+
+
 def _timed_uuid(version: int, *_given: Any, **_named: Any) -> uuid.UUID:
-    """Return a UUID that begins with the time. Those of the versions 6 and 7 ascend."""
+    """Return a UUID of the version 6 or 7. It begins with the time, and ascends."""
     number = int.from_bytes(unique_bytes(16))
-    if version != 1:
-        order = int(RUNNING.node.time() * 1000) << 16 | RUNNING.node.memory.draws & 0xFFF
-        number = order << 64 | number >> 64
+    order = int(RUNNING.node.time() * 1000) << 16 | RUNNING.node.memory.draws & 0xFFF
+    number = order << 64 | number >> 64
     return uuid.UUID(int=number & ~(0xF << 76 | 3 << 62) | version << 76 | 2 << 62)

@@ -159,5 +159,7 @@ def _check(event: str, arguments: tuple[Any, ...]) -> None:
     if event != "open":
         refuse(_not_modelled(event))
     path, _mode, flags = arguments
+    if not flags and str(path).startswith("<"):
+        return  # for a SyntaxError, the parser looks for the file `<unknown>`; `traceback` causes some from 3.13 on
     if flags & (os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC) or isinstance(path, int) or not is_installed(path):
         refuse(f"opens the real file {path!r} in a way that bypasses the node's files: use open() or os.open()")

@@ -86,7 +86,9 @@ def _new_timer(kind: type[threading.Timer], *given: Any, **named: Any) -> Any:
 
 def _as_completed(fs: Iterable[Any], *, timeout: float | None = None) -> Any:
     """Do what `asyncio.as_completed` does, which starts coroutines in the order of their addresses."""
-    return original(asyncio.as_completed)([asyncio.ensure_future(one) for one in fs], timeout=timeout)
+    if not asyncio.isfuture(fs) and not asyncio.iscoroutine(fs):  # for these, the original raises
+        fs = [asyncio.ensure_future(one) for one in dict.fromkeys(fs)]
+    return original(asyncio.as_completed)(fs, timeout=timeout)
 
 
 def install() -> None:

@@ -99,7 +99,7 @@ def test_a_change_of_a_file_that_the_node_lacks_leaves_the_real_one(name, folder
 @pytest.mark.parametrize(
     ("act", "words"),
     [
-        (lambda: io.FileIO("data/kept", "w"), "opens the real file 'data/kept'"),
+        (lambda: type("Own", (io.FileIO,), {})("data/kept", "w"), "opens the real file 'data/kept'"),
         (lambda: Path("link").symlink_to("data"), "calls os.symlink"),
         (lambda: os.mkfifo("pipe"), "calls os.mkfifo"),
         (lambda: os.kill(os.getpid(), 0), "calls os.kill"),

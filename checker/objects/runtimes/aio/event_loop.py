@@ -26,6 +26,8 @@ from checker.model.exclusive import without_logs
 from checker.model.logged_errors import IGNORED_GAP, LOGGED_ERRORS, mark_as_logged
 from checker.objects.ground.choices import Unfinished, option_texts
 from checker.objects.ground.clock import NEVER_S, Instant
+from checker.objects.ground.libraries import is_service_module
+from checker.objects.ground.redirects import RUNNING
 from checker.objects.runtimes.aio.executors import AWAIT_GAP, Threads
 from checker.objects.runtimes.aio.failed_tasks import can_be_awaited
 from checker.objects.runtimes.aio.loop_network import LoopNetwork
@@ -77,20 +79,30 @@ class NumberedFuture(asyncio.Future[Any]):
 class NumberedTask(asyncio.Task[Any]):
     """The same for tasks."""
 
-    __slots__ = ("_number",)
+    __slots__ = ("_number", "_title")
     _log_destroy_pending: bool  # private to asyncio
 
     def __init__(self, loop: VirtualLoop, coroutine: Any, **named: Any) -> None:
-        self._number = next(loop.node.numbers)
+        self._number, self._title = next(loop.node.numbers), str(getattr(coroutine, "__qualname__", "task"))
         loop.tasks.add(self)  # first: an eager task begins to run in the next line
         try:
             super().__init__(coroutine, loop=loop, **named)
-        except TypeError:  # it is no coroutine
+        except (TypeError, RuntimeError):  # it is no coroutine, or the loop is closed
             loop.tasks.discard(self)
             raise
 
     def __hash__(self) -> int:
         return self._number
+
+    def get_name(self) -> str:
+        """Return the name. Without one, the service gets `Task-N`, and all other callers that of the coroutine.
+
+        A counter makes every state a new one. So it counts only when the service asks, and not for `logging` or traces.
+        """
+        if not super().get_name() and RUNNING.is_here and is_service_module(sys._getframe(1).f_globals.get("__name__")):
+            RUNNING.node.memory.task_names += 1
+            self.set_name(f"Task-{RUNNING.node.memory.task_names}")
+        return super().get_name() or self._title
 
     def __repr__(self) -> str:
         return f"{self.get_name()} {'has ended' if self.done() else 'waits'}"
@@ -384,12 +396,11 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
     # --- tasks --------------------------------------------------------------------------------------------------------
 
     def create_task(self, coro: Any, *, name: str | None = None, context: Any = None, **named: Any) -> Any:
-        """Return a task. Its name is that of the coroutine: a number would differ from run to run."""
+        """Return a task."""
         is_eager = named.get("eager_start")
         if is_eager is None:
             is_eager = self._task_factory is not None
-        name = name or str(getattr(coro, "__qualname__", "task"))
-        task = NumberedTask(self, coro, name=name, context=context, **({"eager_start": True} if is_eager else {}))
+        task = NumberedTask(self, coro, name=name or "", context=context, **({"eager_start": True} if is_eager else {}))
         if is_eager and not task.done() and position_of(task) is not None:
             STEP.has_run_service = True
             STEP.waiting.append(task)
@@ -528,6 +539,8 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
     def remove_signal_handler(self, _signal: int) -> bool:
         """Return False: there was no handler."""
         return False
+
+    remove_reader = remove_writer = remove_signal_handler  # anyio removes a reader when it cancels `sock_accept`
 
 
 def _refuse(name: str) -> Any:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 import socket
 from functools import partial
 from typing import Any, Final
@@ -42,14 +43,17 @@ class LoopNetwork:
         server.extra = self._tls_info(named.get("ssl"))
         if named.get("start_serving", True):
             server.start()
+        server.take_over(sock)
         await pause()
         return server
 
     async def create_connection(self, protocol_factory: Any, host: Any = None, port: Any = None, **named: Any) -> Any:
         """Connect to a node. Raise ConnectionRefusedError if it does not listen on *port*."""
-        sock = named.get("sock")
-        connection = await self._connect(host, port) if sock is None else _connection_of(sock)
-        connection._extra.update(self._tls_info(named.get("ssl")))  # type: ignore[attr-defined]  # private to asyncio
+        sock, local = named.get("sock"), named.get("local_addr") or ("", 0)
+        if local[1] in self.sockets.servers:
+            raise OSError(errno.EADDRINUSE, f"cannot bind on address {local}: address already in use")
+        connection = await self._connect(host, port, local[1]) if sock is None else _connection_of(sock)
+        connection._extra.update(self._tls_info(named.get("ssl")))
         protocol = protocol_factory()
         connection.begin(protocol)
         if sock is not None:
@@ -86,7 +90,7 @@ class LoopNetwork:
         if _virtual(sock).type == socket.SOCK_DGRAM:
             sock.connect(address)
             return
-        sock.connection = await self._connect(address[0], address[1])
+        sock.connection = await self._connect(address[0], address[1], sock.chosen_port)
         sock.at(sock.connection.socket.local, sock.connection.socket.remote)
 
     async def sock_accept(self, sock: Any) -> tuple[VirtualSocket, Any]:
@@ -94,6 +98,7 @@ class LoopNetwork:
         if _virtual(sock).server is None:
             sock.server = StreamServer(self.sockets, None, *_address_of(sock))
             sock.server.start()
+            sock.server.take_over(sock)
         await sock.server.wait_until(sock.server.accepted.__len__)
         accepted: VirtualSocket = sock.server.accepted.pop(0).socket
         return accepted, accepted.remote
@@ -107,7 +112,10 @@ class LoopNetwork:
 
     async def sock_recv(self, sock: Any, nbytes: int) -> bytes:
         """Return up to *nbytes* bytes, or none at the end of the data."""
-        return await _reader_of(sock).read(nbytes)
+        reader: Any = _reader_of(sock)
+        if reader._waiter is not None:  # a call that was cancelled leaves the reader in the next turn
+            await asyncio.sleep(0)
+        return bytes(await reader.read(nbytes))
 
     async def sock_recv_into(self, sock: Any, buf: Any) -> int:
         """Read into *buf*, and return the number of bytes."""
@@ -115,8 +123,8 @@ class LoopNetwork:
         buf[: len(data)] = data
         return len(data)
 
-    async def _connect(self, host: Any, port: Any) -> StreamConnection:
-        connection = self.sockets.connect(partial(StreamConnection, self.sockets), host, port)
+    async def _connect(self, host: Any, port: Any, own_port: int) -> StreamConnection:
+        connection = self.sockets.connect(partial(StreamConnection, self.sockets), host, port, own_port)
         try:
             await connection.established
         except asyncio.CancelledError:

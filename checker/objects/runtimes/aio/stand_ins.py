@@ -215,13 +215,7 @@ class StandIns:
         self._depth = self._module_count = 0
         self._patches: list[Patch] = []
         self._originals: list[Patch] = []
-        self._added: list[Patch] = []
         self.make_socket: Callable[..., Any] = lambda *_given: None  # gives a node with threads a blocking one
-
-    def add(self, owner: Any, name: str, stand_in: Any) -> None:
-        """Replace one more name, from the next block on."""
-        self._added.append((owner, name, stand_in))
-        self._module_count = 0
 
     def __enter__(self) -> None:
         self._depth += 1
@@ -229,7 +223,7 @@ class StandIns:
             return
         self._restore()
         if self._module_count != len(sys.modules):
-            self._patches, self._module_count = [*_patches(), *self._added], len(sys.modules)
+            self._patches, self._module_count = [*_patches()], len(sys.modules)
         self._originals = [(owner, name, vars(owner).get(name, _ABSENT)) for owner, name, _ in self._patches]
         for owner, name, stand_in in self._patches:
             setattr(owner, name, stand_in)

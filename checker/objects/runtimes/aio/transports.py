@@ -52,11 +52,11 @@ def _call_in(loop: asyncio.AbstractEventLoop, function: Callable[..., Any], *giv
         loop.call_soon(function, *given)
 
 
-class TransportBase(ProtocolOwner):
-    """The members that streams and datagrams have in common. Whatever is written is sent at once."""
+_FlowControl: Any = vars(asyncio.transports)["_FlowControlMixin"]
 
-    _loop: asyncio.AbstractEventLoop
-    limits = (HIGH_WATER // 4, HIGH_WATER)
+
+class TransportBase(ProtocolOwner, _FlowControl):  # type: ignore[misc]  # a base class of type Any
+    """The members that streams and datagrams have in common. Whatever is written is sent at once."""
 
     def get_protocol(self) -> Any:
         """Return the protocol that gets the data."""
@@ -70,18 +70,6 @@ class TransportBase(ProtocolOwner):
         """Return 0."""
         return 0
 
-    def get_write_buffer_limits(self) -> tuple[int, int]:
-        """Return the low and the high limit."""
-        return self.limits
-
-    def set_write_buffer_limits(self, high: int | None = None, low: int | None = None) -> None:
-        """Set the limits. Raise ValueError unless high >= low >= 0."""
-        high = (HIGH_WATER if low is None else 4 * low) if high is None else high
-        low = high // 4 if low is None else low
-        if not high >= low >= 0:
-            raise ValueError(f"high ({high!r}) must be >= low ({low!r}) must be >= 0")
-        self.limits = low, high
-
     def _report(self, error: Exception, method: str) -> None:
         """Hand an exception of the protocol to the handler of the loop."""
         context = {"message": f"protocol.{method}() failed", "exception": error, "protocol": self.protocol}
@@ -94,9 +82,10 @@ class Endpoint(TransportBase, asyncio.DatagramTransport):
     def __init__(self, sockets: Sockets, protocol: Any, local: Any, remote: Address | None) -> None:
         address = sockets.bind_datagrams(local)
         self.socket = VirtualSocket(type=socket.SOCK_DGRAM).at(address, remote)
-        super().__init__({"sockname": address, "peername": remote, "socket": self.socket})
+        info = {"sockname": address, "peername": remote, "socket": self.socket}
+        _FlowControl.__init__(self, info, asyncio.get_running_loop())
         self.sockets, self.protocol, self.address, self.remote = sockets, protocol, address, remote
-        sockets.endpoints[address[1]], self._loop = self, asyncio.get_running_loop()
+        sockets.endpoints[address[1]] = self
 
     def __repr__(self) -> str:
         return f"datagrams of port {self.address[1]}"
@@ -113,7 +102,7 @@ class Endpoint(TransportBase, asyncio.DatagramTransport):
         if len(data) > MAX_DATAGRAM:
             self.protocol.error_received(OSError(errno.EMSGSIZE, "Message too long"))
         else:
-            self.sockets.send(target, Datagram(data, target[1], self.address))
+            self.sockets.send(data, self.address, target)
 
     def receive(self, source: ActorId, datagram: Datagram) -> None:
         """Hand *datagram* to the protocol. An endpoint with a remote address hears only that one."""
@@ -141,7 +130,7 @@ class Endpoint(TransportBase, asyncio.DatagramTransport):
     abort = close
 
 
-class StreamConnection(TransportBase, StreamEnd, asyncio.Transport):
+class StreamConnection(StreamEnd, TransportBase):
     """A connection that hands its data to a protocol. Without a *server* that has accepted it, it is a client's."""
 
     is_paused = False
@@ -159,9 +148,9 @@ class StreamConnection(TransportBase, StreamEnd, asyncio.Transport):
         self.socket = VirtualSocket().at(local, remote)
         StreamEnd.__init__(self, sockets, peer, number, server is None)
         info = {"peername": remote, "sockname": local, "socket": self.socket}
-        asyncio.Transport.__init__(self, info if server is None else {**server.extra, **info})
+        loop = asyncio.get_running_loop() if server is None else server.get_loop()
+        _FlowControl.__init__(self, info if server is None else {**server.extra, **info}, loop)
         self.socket.connection, self.server = self, server
-        self._loop = asyncio.get_running_loop() if server is None else server.get_loop()
         self.established: Any = self._loop.create_future() if server is None else None
 
     def begin(self, protocol: Any) -> None:
@@ -189,9 +178,11 @@ class StreamConnection(TransportBase, StreamEnd, asyncio.Transport):
             self.sockets.node._note_run_gap(FLOW_GAP)
         self.send(data)
 
-    def writelines(self, list_of_data: Any) -> None:
-        """Send each of *list_of_data*."""
-        self.write(b"".join(list_of_data))
+    def abort(self) -> None:
+        """Close the socket at once. As on Linux, that resets the peer only if data is unread, or with `SO_LINGER`."""
+        if self.socket.resets_at_close or any(segment.data for segment in self.backlog):
+            super().abort()
+        self.close()
 
     def can_write_eof(self) -> bool:
         """Return True."""
@@ -343,6 +334,17 @@ class StreamServer(asyncio.AbstractServer):
         else:
             _call_in(self._loop, self._begin, connection, self.factory)
 
+    def take_over(self, sock: VirtualSocket | None) -> None:
+        """Serve the connections that have reached the blocking socket *sock* since its `listen`."""
+        while sock is not None and sock.queued:
+            old = sock.queued.pop(0)
+            if not old.was_closed:
+                new = StreamConnection(self._sockets, old.peer, old.number, old.local, old.remote, self)
+                read = [("data", bytes(old.data))] * bool(old.data) + [("end", b"")] * old.has_got_end
+                new.backlog = [Segment(kind, old.number, True, data) for kind, data in read] + old.backlog
+                self._sockets.add(new)
+                self.take(new)
+
     def _begin(self, connection: StreamConnection, factory: Callable[[], Any]) -> None:
         connection.begin(factory())
 
@@ -378,7 +380,7 @@ class StreamServer(asyncio.AbstractServer):
             connection.close()
 
     def abort_clients(self) -> None:
-        """Reset the connections that this server has accepted."""
+        """Abort the connections that this server has accepted."""
         for connection in self._clients():
             connection.abort()
 

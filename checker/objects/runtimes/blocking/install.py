@@ -3,21 +3,22 @@
 from __future__ import annotations
 
 import _socket
+import errno
 import select
-import selectors
 import socket
 import socketserver
 import sys
 from functools import cache, partial
 from typing import Any, Final
 
-from checker.objects.ground.redirects import RUNNING, original, outside, rehash_tables
+from checker.objects.ground.redirects import RUNNING, original, outside, redirect_constructor, rehash_tables
 from checker.objects.runtimes.aio.stand_ins import STAND_INS
 from checker.objects.runtimes.blocking import selecting
 from checker.objects.runtimes.blocking.sockets import BlockingSocket, new_socket, numeric_host, socket_pair
 from checker.objects.runtimes.threads.primitives import in_threads
 from checker.objects.runtimes.threads.scheduler import Scheduler, running_scheduler
 from checker.objects.world.boundary import LIBRARY_HOOKS
+from checker.objects.world.disk import fail
 from checker.objects.world.guard import refuse
 from checker.objects.world.refusals import refusal
 
@@ -32,6 +33,8 @@ def install() -> None:
     replacement: Any
     for function, replacement in (
         (socket.socketpair, lambda one, family=None, type=socket.SOCK_STREAM, proto=0: socket_pair(one.sockets, type)),
+        (_socket.dup, lambda one, number: (one.sockets.files.get(number) or fail(errno.EBADF)).add_to(one.sockets)),
+        (_socket.close, refusal("closes a socket by its number, which is not modelled: call its method close()")),
         (_socket.getaddrinfo, _get_addresses),
         (_socket.getnameinfo, lambda _, address, _flags: (address[0], str(address[1]))),
         (_socket.gethostbyname, lambda _, host: numeric_host(host)),
@@ -47,7 +50,9 @@ def install() -> None:
     if hasattr(select, "poll"):
         in_threads(select.poll, lambda _: selecting.Poll())
     if hasattr(select, "epoll"):
-        _install_epoll(select.epoll)
+        real = redirect_constructor(
+            select.epoll, lambda *given, **named: (selecting.Epoll if running_scheduler() else real)(*given, **named)
+        )
     LIBRARY_HOOKS.add("ssl", lambda ssl: in_threads(ssl.SSLContext.wrap_socket, refusal(_NO_TLS)))
     LIBRARY_HOOKS.add("urllib.request", lambda module: in_threads(module.getproxies_environment, lambda _: {}))
     LIBRARY_HOOKS.add("flask.app", lambda module: in_threads(module.Flask.log_exception, _log_exception))
@@ -63,16 +68,6 @@ def _make_socket(kind: type, family: int, type: int, proto: int, fileno: int | N
     if kind is not socket.socket:
         refuse(f"makes a {kind.__name__}, and a subclass of socket is not modelled: let it hold a socket instead")
     return new_socket(scheduler.sockets, family, type, proto, fileno)
-
-
-def _install_epoll(real: Any) -> None:
-    """A class cannot be redirected, so it is replaced where it is looked up."""
-
-    def make_epoll(*given: Any, **named: Any) -> Any:
-        return (selecting.Epoll if RUNNING.is_here and running_scheduler() is not None else real)(*given, **named)
-
-    STAND_INS.add(select, "epoll", make_epoll)
-    selectors.EpollSelector._selector_cls = staticmethod(make_epoll)  # type: ignore[attr-defined]  # it is private
 
 
 def _install_werkzeug(_module: Any) -> None:

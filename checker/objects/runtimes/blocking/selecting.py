@@ -11,6 +11,7 @@ from checker.objects.ground.redirects import RUNNING
 from checker.objects.runtimes.blocking.waiting import wait
 from checker.objects.world.guard import refuse
 from checker.objects.world.network.buffers import FAILED, HUNG_UP, READABLE, WRITABLE, is_socket_number, os_error
+from checker.objects.world.network.raw_sockets import FILE_NUMBER
 from checker.objects.world.network.sockets import Sockets
 
 _URGENT, _INVALID = 0x2, 0x20  # POLLPRI and POLLNVAL
@@ -168,6 +169,10 @@ class Epoll(Poll):
     def poll(self, timeout: float | None = None, maxevents: int = -1) -> list[tuple[int, int]]:
         """Return the sockets that have events, with these. *timeout* is in seconds."""
         return self._wait(None if timeout is None else timeout * 1000)[: maxevents if maxevents > 0 else None]
+
+    def fileno(self) -> int:
+        """Return a number that no file has."""
+        return FILE_NUMBER
 
     def close(self) -> None:
         """Stop watching all sockets."""

@@ -7,16 +7,20 @@ the answer to a call, so the timeout is a deadline: see `world/network/calls.py`
 from __future__ import annotations
 
 import _pyio  # type: ignore[import-not-found]  # it has no types
+import _socket
 import errno
+import io
 import operator
 import socket
-import struct
+import types
 from collections.abc import Callable
 from functools import partial
 from typing import Any, Final, NoReturn
 
+from checker.objects.ground.redirects import StandIn
 from checker.objects.memory.awaitables import read_only_attributes
 from checker.objects.runtimes.blocking.waiting import is_in_own_step, need_scheduler, wait
+from checker.objects.world import file_calls
 from checker.objects.world.callers import is_called_by_service
 from checker.objects.world.guard import refuse
 from checker.objects.world.network.buffers import (
@@ -30,13 +34,15 @@ from checker.objects.world.network.buffers import (
     os_error,
 )
 from checker.objects.world.network.calls import SocketWait, deadline_in
-from checker.objects.world.network.raw_sockets import VirtualSocket
+from checker.objects.world.network.raw_sockets import FILE_NUMBER, VirtualSocket
 from checker.objects.world.network.sockets import FLOW_GAP, HIGH_WATER, MAX_DATAGRAM, SPLIT_GAP, Sockets
 from checker.objects.world.switches import AFTER_IO, BEFORE_IO, io_point
 
 _FLAGS: Final = socket.MSG_PEEK | socket.MSG_WAITALL | socket.MSG_DONTWAIT | getattr(socket, "MSG_NOSIGNAL", 0)
 _NUMERIC: Final = {"": "0.0.0.0", "localhost": "127.0.0.1"}
-_RESETS: Final = struct.pack("ii", 1, 0)  # as SO_LINGER
+_PLAIN_OPTIONS: Final = {  # any other one may ask for ancillary data
+    (socket.SOL_SOCKET, option) for option in (socket.SO_REUSEADDR, socket.SO_RCVBUF, socket.SO_SNDBUF)
+}
 _KERNEL_TIMEOUTS: Final = {(socket.SOL_SOCKET, socket.SO_RCVTIMEO)}
 _CLOSE_GAP: Final = "close() woke the thread that waited for the socket, which Linux does not do: call shutdown() first"
 
@@ -77,44 +83,44 @@ _RawFile: Any = vars(_pyio)["RawIOBase"]
 class _SocketFile(_RawFile):  # type: ignore[misc]  # `_pyio` has no types
     """A `socket.SocketIO` without C code, in which a waiting thread could not be read."""
 
-    def __init__(self, sock: BlockingSocket, mode: str) -> None:
-        self._sock: Any = sock
-        self._mode, self._reading, self._writing, self._timeout_occurred = mode, "r" in mode, "w" in mode, False
-
     def seekable(self) -> bool:
         if self.closed:
             raise ValueError("I/O operation on closed socket.")
         return False
 
-    def close(self) -> None:
-        if not self.closed:
-            super().close()
-            sock, self._sock = self._sock, None
-            sock._decref_socketios()
+
+def _with_python_io(function: Any) -> Any:
+    """Return a function of `socket` that uses `_pyio` for `io`: a snapshot cannot read the buffers in C."""
+    copy = types.FunctionType(function.__code__, {"io": _pyio, "SocketIO": _SocketFile})
+    copy.__kwdefaults__ = function.__kwdefaults__
+    return copy
 
 
 for _name in ("readinto", "write", "readable", "writable", "fileno", "name", "mode"):
     setattr(_SocketFile, _name, vars(socket.SocketIO)[_name])
+for _name in ("__init__", "close"):
+    setattr(_SocketFile, _name, _with_python_io(vars(socket.SocketIO)[_name]))
+_MAKE_FILE: Final = _with_python_io(socket.socket.makefile)
 
 
-class BlockingSocket(VirtualSocket):
+class BlockingSocket(StandIn, VirtualSocket):
     """A socket whose calls let a thread wait. Once an event loop has got it, it is a `VirtualSocket` like any other.
 
     It is closed when nobody refers to it any more, so only the user's code may hold it.
     """
 
-    __class__ = property(lambda _self: socket.socket)  # for `isinstance`
+    REAL = socket.socket
     _io_refs = 0  # files of `makefile` that are open
 
     def __init__(
         self, sockets: Sockets, family: int = -1, type: int = -1, proto: int = -1, number: int | None = None
     ) -> None:
         self._file: OpenSocket | None = None
-        super().__init__(family, type, proto)
+        super().__init__(sockets.files[number].family if number and family == -1 else family, type, proto)
         self._sockets, self.timeout = sockets, socket.getdefaulttimeout()
         if number is None:
             buffer = Mailbox(sockets) if self.type == socket.SOCK_DGRAM else Buffer()
-            number = OpenSocket(buffer).add_to(sockets)
+            number = OpenSocket(buffer, self.family).add_to(sockets)
         self._number, self._file = number, sockets.files[number]
         self._note_addresses()
 
@@ -231,7 +237,7 @@ class BlockingSocket(VirtualSocket):
         if not isinstance(port, Port) or not port.accepted:
             raise os_error(errno.EOPNOTSUPP if isinstance(port, Mailbox) else errno.EINVAL)
         connection = port.accepted.pop(0)
-        number = OpenSocket(connection).add_to(self._sockets)
+        number = OpenSocket(connection, self.family).add_to(self._sockets)
         io_point(AFTER_IO, is_direct=True)
         return BlockingSocket(self._sockets, self.family, self.type, self.proto, number), connection.remote
 
@@ -252,7 +258,9 @@ class BlockingSocket(VirtualSocket):
             del memory.refuses_connect
             raise os_error(errno.ECONNREFUSED)
         buffer.release()
-        connection = self._sockets.connect(partial(TcpConnection, self._sockets), *address)
+        connection = self._sockets.connect(
+            partial(TcpConnection, self._sockets), address[0], address[1], self.chosen_port
+        )
         self._become(connection)
         self._note_addresses()
         current = need_scheduler().current
@@ -334,6 +342,20 @@ class BlockingSocket(VirtualSocket):
         """Read into *buffer*, and return the number of bytes."""
         return self.recvfrom_into(buffer, nbytes, flags)[0]
 
+    def recvmsg(self, size: int, _ancillary_size: int = 0, flags: int = 0, /) -> tuple[bytes, list[Any], int, Any]:
+        """Do what `recvfrom` does, and say whether a datagram was cut."""
+        is_datagram = isinstance(self._buffer, Mailbox) and size >= 0
+        if any(option[0] != socket.IPPROTO_TCP and option not in _PLAIN_OPTIONS for option in self.options):
+            refuse("receives ancillary data, which is not modelled: use recv() or recvfrom() during the test")
+        data, sender = self.recvfrom(size + is_datagram, flags)
+        return data[:size], [], socket.MSG_TRUNC * (len(data) > size), sender
+
+    def recvmsg_into(self, buffers: Any, *given: int) -> tuple[Any, ...]:
+        """Do the same, and spread the bytes over *buffers*."""
+        views = [memoryview(buffer).cast("B") for buffer in buffers]
+        data, *others = self.recvmsg(sum(map(len, views)), *given)
+        return sum(map(io.BytesIO(data).readinto, views)), *others
+
     def send(self, data: Any, flags: int = 0) -> int:
         """Send all of *data*, and return its length. What one step writes arrives together."""
         return self._send(_as_bytes(data), flags, None)
@@ -380,26 +402,10 @@ class BlockingSocket(VirtualSocket):
         return len(data)
 
     def makefile(self, mode: str = "r", buffering: int | None = None, **text: Any) -> Any:
-        """Return a file for the socket. Its buffers are those of `_pyio`, since a snapshot cannot read those in C."""
-        if not {*mode} <= {*"rwb"}:
-            raise ValueError(f"invalid mode {mode!r} (only r, w, b allowed)")
-        if buffering == 0 and "b" not in mode:
-            raise ValueError("unbuffered streams must be binary")
-        reads, writes = "r" in mode or "w" not in mode, "w" in mode
-        raw: Any = _SocketFile(self, "r" * reads + "w" * writes + "b")
-        self._io_refs += 1
-        if buffering == 0:
-            return raw
-        if reads and self._file is not None and isinstance(self._file.buffer, StreamBuffer):
-            self._file.buffer.is_framed = True
-        size = _pyio.DEFAULT_BUFFER_SIZE if buffering is None or buffering < 0 else buffering
-        if reads and writes:
-            file: Any = _pyio.BufferedRWPair(raw, raw, size)
-        else:
-            file = _pyio.BufferedReader(raw, size) if reads else _pyio.BufferedWriter(raw, size)
-        if "b" not in mode:
-            file = _pyio.TextIOWrapper(file, **text | {"encoding": text.get("encoding") or "utf-8"})
-            file.mode = mode
+        """Return a file for the socket. The encoding of the locale is UTF-8."""
+        file = _MAKE_FILE(self, mode, buffering, **text | {"encoding": text.get("encoding") or "utf-8"})
+        if buffering != 0 and file.readable() and isinstance(buffer := self._file and self._file.buffer, StreamBuffer):
+            buffer.is_framed = True
         return file
 
     # --- options ------------------------------------------------------------------------------------------------------
@@ -429,13 +435,13 @@ class BlockingSocket(VirtualSocket):
         )
 
     def get_inheritable(self) -> bool:
-        """Return False."""
-        return False
+        """Return the flag, which has no effect."""
+        return self._file is not None and file_calls.get_inheritable(self._number)
 
-    def _refuse(self, *_given: Any, **_named: Any) -> NoReturn:
-        refuse("receives ancillary data, which is not modelled: use recv() or recvfrom() during the test")
-
-    recvmsg = recvmsg_into = _refuse
+    def set_inheritable(self, inheritable: bool) -> None:
+        """Remember the flag."""
+        if self._file is not None:
+            file_calls.set_inheritable(self._number, inheritable)
 
     # --- the end ------------------------------------------------------------------------------------------------------
 
@@ -491,7 +497,7 @@ class BlockingSocket(VirtualSocket):
         if self._file is not None and self._is_current():
             file, self._file = self._sockets.files.pop(self._number), None
             if file not in self._sockets.files.values():
-                file.buffer.release(resets=self.options.get((socket.SOL_SOCKET, socket.SO_LINGER)) == _RESETS)
+                file.buffer.release(resets=self.resets_at_close)
 
     def hand_over(self) -> None:
         """Leave the socket to an event loop, which takes its port anew."""
@@ -500,6 +506,8 @@ class BlockingSocket(VirtualSocket):
                 "hands a connected blocking socket to an event loop, which is not modelled: let the loop connect or "
                 "accept, or wake it with call_soon_threadsafe"
             )
+        if self._file is not None and isinstance(port := self._file.buffer, Port) and port.accepted:
+            self.queued, port.accepted = port.accepted, []
         self._release()
 
 
@@ -509,6 +517,8 @@ read_only_attributes(BlockingSocket, "contents")
 def new_socket(sockets: Sockets, family: int, type: int, proto: int, number: int | None) -> BlockingSocket:
     """Do what `socket.socket` does. Refuse all but TCP and UDP."""
     if number is not None and number not in sockets.files:
+        if not isinstance(number, int) or not 0 <= number < FILE_NUMBER:
+            _socket.socket(fileno=number)  # it raises
         refuse(f"creates a socket from the real file descriptor {number}: open the socket in make=")
     kind = socket.SOCK_STREAM if type == -1 else type & 0xF
     if family not in (-1, socket.AF_INET, socket.AF_INET6) or kind not in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
@@ -525,7 +535,7 @@ def socket_pair(sockets: Sockets, type: int) -> tuple[BlockingSocket, BlockingSo
         refuse("opens a pair of datagram sockets, which is not modelled: use SOCK_STREAM, or a queue")
     one, other = PairEnd(), PairEnd()
     one.other, other.other = other, one
-    first, second = (OpenSocket(end).add_to(sockets) for end in (one, other))
+    first, second = (OpenSocket(end, socket.AF_UNIX).add_to(sockets) for end in (one, other))
     return BlockingSocket(sockets, socket.AF_UNIX, type, 0, first), BlockingSocket(
         sockets, socket.AF_UNIX, type, 0, second
     )

@@ -236,10 +236,11 @@ async def _connect_pipe(loop: ThreadLoop, protocol_factory: Any, pipe: Any) -> t
     return transport, protocol
 
 
-def _add_signal_handler(_loop: ThreadLoop, sig: int, callback: Function, *_given: Any) -> None:
+def _add_signal_handler(loop: ThreadLoop, sig: int, callback: Function, *_given: Any) -> None:
     """Raise in a program what asyncio raises."""
     if RUNNING.node.memory.process is None:
         return
+    loop._expect_open()
     if inspect.iscoroutine(callback) or inspect.iscoroutinefunction(callback):
         raise TypeError("coroutines cannot be used with add_signal_handler()")
     if threading.current_thread() is not threading.main_thread():
@@ -251,15 +252,10 @@ def _add_signal_handler(_loop: ThreadLoop, sig: int, callback: Function, *_given
 
 
 def _add_reader(loop: ThreadLoop, fd: Any, callback: Function, *given: Any) -> None:
-    _stdin(fd, "loop.add_reader()").watch((loop, partial(callback, *given)))
+    if not isinstance(pipe := _pipe_of(fd), InputPipe):
+        refuse(_ONLY_STREAMS.format("loop.add_reader()"))
+    pipe.watch((loop, partial(callback, *given)))
 
 
 def _remove_reader(_loop: ThreadLoop, fd: Any) -> bool:
-    return _stdin(fd, "loop.remove_reader()").watch(None)
-
-
-def _stdin(file: Any, call: str) -> InputPipe:
-    pipe = _pipe_of(file)
-    if not isinstance(pipe, InputPipe):
-        refuse(_ONLY_STREAMS.format(call))
-    return pipe
+    return isinstance(pipe := _pipe_of(fd), InputPipe) and pipe.watch(None)

@@ -11,10 +11,11 @@ import grpc
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.runtimes.blocking.waiting import need_scheduler
 from checker.objects.world.guard import refuse
+from checker.objects.world.network.addresses import FIRST_OWN_PORT
 from checker.objects.world.network.calls import MAX_MESSAGE_BYTES, CallEnd, IncomingCall, OutgoingCall
 from checker.objects.world.network.fields import fields_of, is_protobuf
 from checker.objects.world.network.packets import CallStatus, Metadata
-from checker.objects.world.network.sockets import FIRST_OWN_PORT, Sockets
+from checker.objects.world.network.sockets import Sockets
 
 NO_TLS: Final = "uses gRPC with TLS, which is not modelled: give the nodes insecure channels and ports in make="
 NO_METHOD: Final = CallStatus("UNIMPLEMENTED", "Method not found!")

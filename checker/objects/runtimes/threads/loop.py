@@ -39,10 +39,7 @@ class ThreadLoop(VirtualLoop):
 
     def run_forever(self) -> None:
         """Run callbacks until `stop`. Raise the first exception that nobody handles."""
-        if self._is_closed:
-            raise RuntimeError("Event loop is closed")
-        if self._is_running or asyncio._get_running_loop() is not None:
-            raise RuntimeError("Cannot run the event loop while it or another loop is running")
+        self._expect_idle()
         self._is_running = True
         asyncio._set_running_loop(self)
         try:
@@ -50,6 +47,16 @@ class ThreadLoop(VirtualLoop):
         finally:
             self._is_running = self._is_stopped = False
             asyncio._set_running_loop(None)
+
+    def _expect_idle(self) -> None:
+        self._expect_open()
+        if self._is_running or asyncio._get_running_loop() is not None:
+            raise RuntimeError("Cannot run the event loop while it or another loop is running")
+
+    def _expect_open(self) -> None:
+        """Raise RuntimeError in a thread that uses a closed loop. What the network hands to one is never run."""
+        if self._is_closed and self._scheduler.current is not None:
+            raise RuntimeError("Event loop is closed")
 
     def _run_until_stopped(self) -> None:
         scheduler = self._scheduler
@@ -89,11 +96,13 @@ class ThreadLoop(VirtualLoop):
 
     def call_soon(self, callback: Any, *args: Any, context: Any = None) -> asyncio.Handle:
         """Call *callback* in the next turn."""
+        self._expect_open()
         self._note_caller()
         return super().call_soon(callback, *args, context=context)
 
     def call_at(self, when: float, callback: Any, *args: Any, context: Any = None) -> asyncio.TimerHandle:
         """Call *callback* in the first turn from *when* on."""
+        self._expect_open()
         self._note_caller()
         return super().call_at(when, callback, *args, context=context)
 
@@ -102,8 +111,7 @@ class ThreadLoop(VirtualLoop):
         is_foreign = asyncio._get_running_loop() is not self and is_service_module(_calling_module())
         if is_foreign:
             self._scheduler.io_point("before waking a loop")
-        if self._is_closed:
-            raise RuntimeError("Event loop is closed")
+        self._expect_open()
         self._is_unaware, handle = False, super().call_soon(callback, *args, context=context)
         if is_foreign:
             self._scheduler.io_point("after waking a loop")
@@ -111,6 +119,7 @@ class ThreadLoop(VirtualLoop):
 
     def run_until_complete(self, future: Any) -> Any:
         """Return the result of *future*."""
+        self._expect_idle()  # first, or the coroutine would run although the call has failed
         task = asyncio.ensure_future(future, loop=self)
         task.add_done_callback(self._stop_behind)
         if (process := self.node.memory.process) is not None:
@@ -153,6 +162,7 @@ class ThreadLoop(VirtualLoop):
 
     def run_in_executor(self, executor: Any, func: Any, *args: Any) -> Any:
         """Return the future of func(*args), which runs in a thread of a pool."""
+        self._expect_open()
         if executor is not None:
             return asyncio.wrap_future(executor.submit(func, *args), loop=self)
         self._executor = self._executor or ThreadPoolExecutor(32, "asyncio")

@@ -70,6 +70,8 @@ def install() -> Loan:
     in_threads(threading.Thread.start, _start)
     in_threads(threading.Thread.join, _join)
     in_threads(threading.Thread.is_alive, _is_alive)
+    for name in {"ident", "native_id"} & vars(threading.Thread).keys():
+        in_threads(vars(threading.Thread)[name].fget, _ident_of)
     in_threads(ThreadPoolExecutor.submit, _submit)
     in_threads(ThreadPoolExecutor.shutdown, _shut_down)
     in_threads(time.sleep, sleep, from_start=False)
@@ -177,6 +179,15 @@ def sleep(scheduler: Scheduler, seconds: float) -> None:
 
 def _ident(scheduler: Scheduler) -> int:
     return FIRST_IDENT + (0 if scheduler.current is None else scheduler.current.number)
+
+
+def _ident_of(scheduler: Scheduler, thread: Any) -> Any:
+    """Return `thread.ident`. Handlers have numbers of their own, and each of them takes itself for the main thread."""
+    if thread is not threading.main_thread():
+        return thread._ident
+    if thread is _current_thread(scheduler):
+        return _ident(scheduler)
+    return FIRST_IDENT + sum(one.number for one in scheduler.threads if one.is_main)
 
 
 def _current_thread(scheduler: Scheduler) -> threading.Thread:

@@ -181,7 +181,7 @@ class Scheduler:
 
     def run(self) -> None:
         """Run threads until all wait, or until one is held. Raise the first exception that ends one."""
-        step = self.step
+        step, clock_reads = self.step, self.step.clock_reads
         for _ in range(MAX_ROUNDS):
             has_run = False
             for thread in self.threads[:]:
@@ -193,6 +193,10 @@ class Scheduler:
                         self.switch_to(thread)
             if not has_run:
                 return
+        # A loop that gives way and reads the clock waits for time. `PollWatch` misses it if C code hides its stack.
+        for thread in self.threads if step.clock_reads - clock_reads >= MAX_ROUNDS else ():
+            if thread.poll_watch is not None and thread.is_ready is always and not thread.is_held:
+                thread.is_ready, thread.deadline = never, self.deadline_in(DOZE_S)
 
     def _holds_at_wake(self, thread: NodeThread) -> bool:
         step = self.step

@@ -14,6 +14,10 @@ from checker.model.system import ActorId
 
 Address: TypeAlias = tuple[str, int]
 
+FIRST_OWN_PORT: Final = 49152  # for endpoints that ask for none
+_FIRST_SHARED_PORT: Final = 32768  # Linux chooses ports from here on
+# An answer can reach these through the loopback interface. Their translations are never refused, so they are few.
+OWN_PORTS: Final = range(FIRST_OWN_PORT, FIRST_OWN_PORT + 256)
 _ANY_HOST: Final = ("", "0.0.0.0", "::", "None")
 _THIS_HOST: Final = (*_ANY_HOST, "127.0.0.1", "::1", "localhost")
 
@@ -49,6 +53,31 @@ class AddressBook:
         """Return the address of a port that *actor* has not bound, such as that of a client."""
         return str(actor), port
 
+    def source_of(self, actor: ActorId, local: Address, host: Any, *, keeps_port: bool = False) -> Address:
+        """Return the address at which a peer sees the socket *local* of *actor*, which calls it at *host*.
+
+        A caller of the loopback interface comes from there. All nodes share that, but each counts its own ports from
+        FIRST_OWN_PORT. So such a port gets a number that no other node has, and `behind` translates it back.
+        """
+        if not is_this_host(host) or host in self._names:
+            return local
+        port = local[1]
+        if not keeps_port:
+            port = _FIRST_SHARED_PORT + (port - FIRST_OWN_PORT) * len(self._names) + [*self._names].index(str(actor))
+        return "::1" if host == "::1" else "127.0.0.1", port
+
+    def behind(self, address: Any) -> Any:
+        """Return the node's name and its own port for a result of `source_of`, and any other *address* as it is."""
+        number, place = divmod(address[1] - _FIRST_SHARED_PORT, len(self._names))
+        if FIRST_OWN_PORT + number in OWN_PORTS and is_this_host(address[0]) and not self.knows(address[1]):
+            return [*self._names][place], FIRST_OWN_PORT + number
+        return address
+
+    def on_loopback(self, port: Any) -> list[ActorId]:
+        """Return the nodes that had bound *port* of the loopback interface at their start."""
+        aliases = [actors for (bound, at), actors in self._bound.items() if at == port and bound in _THIS_HOST]
+        return list(dict.fromkeys(actor for actors in aliases for actor in actors))
+
     def find(self, own: ActorId, host: Any, port: Any) -> ActorId | None:
         """Return the node at an address, as *own* sees it. Return None if it may still start.
 
@@ -58,8 +87,7 @@ class AddressBook:
             return self._names[str(host)]
         found = self._bound.get((str(host), port), [])
         if not found and str(host) in _THIS_HOST:
-            aliases = [actors for (bound, at), actors in self._bound.items() if at == port and bound in _THIS_HOST]
-            found = list(dict.fromkeys(actor for actors in aliases for actor in actors))
+            found = self.on_loopback(port)
         if own in found:
             return own
         if len(found) == 1:

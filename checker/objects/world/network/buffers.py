@@ -11,12 +11,17 @@ from typing import Any, Final
 
 from checker.model.preemption import HELD_DATA
 from checker.model.system import ActorId
+from checker.objects.world.guard import refuse
 from checker.objects.world.network.addresses import Address
 from checker.objects.world.network.packets import Datagram, Segment
 from checker.objects.world.network.sockets import Sockets, StreamEnd
 
 READABLE, WRITABLE, FAILED, HUNG_UP = 0x1, 0x4, 0x8, 0x10  # POLLIN, POLLOUT, POLLERR and POLLHUP
 _FIRST_NUMBER: Final = 1_000_001  # no real file has it
+_MOST_UNREAD: Final = 1 << 24  # bytes; the buffers of Linux grow to 10 MiB for both sides together
+_NO_FLOW_CONTROL: Final = (
+    "gets more data while 16 MiB are unread, and a sender that waits for a full buffer is not modelled: send less"
+)
 
 
 def os_error(number: int) -> OSError:
@@ -47,8 +52,10 @@ class Buffer:
 class OpenSocket:
     """An entry of `Sockets.files`. Several numbers have the same one after `dup`."""
 
-    def __init__(self, buffer: Buffer) -> None:
-        self.buffer = buffer
+    inheritable: tuple[int, ...] = ()  # those of its numbers
+
+    def __init__(self, buffer: Buffer, family: int) -> None:
+        self.buffer, self.family = buffer, family
 
     def add_to(self, sockets: Sockets) -> int:
         """Give this socket the lowest free number, and return that."""
@@ -196,6 +203,8 @@ class TcpConnection(StreamBuffer, StreamEnd):
         """Move the first segment of the backlog into the buffer."""
         segment = self.backlog.pop(0)
         if segment.kind == "data":
+            if len(self.data) > _MOST_UNREAD:
+                refuse(_NO_FLOW_CONTROL)
             self.data += segment.data
         elif segment.kind == "end":
             self.has_got_end = self.has_ended = True
@@ -284,7 +293,7 @@ class Mailbox(Buffer):
     def send(self, data: bytes, target: Any) -> None:
         """Send one datagram."""
         self.sockets.peer_at(target)
-        self.sockets.send(target, Datagram(data, target[1], self.address or self.bind(None)))
+        self.sockets.send(data, self.address or self.bind(None), target)
         if self.is_own_port:
             self.unanswered = min(self.unanswered + 1, 2)
 

@@ -4,10 +4,14 @@ from __future__ import annotations
 
 import errno
 import socket
+import struct
 import sys
 from typing import Any, Final, NoReturn
 
-_FILE_NUMBER: Final = 1_000_000  # no real file has it
+from checker.objects.world.network.addresses import OWN_PORTS
+
+FILE_NUMBER: Final = 1_000_000  # no real file has it
+_RESETS: Final = struct.pack("ii", 1, 0)  # as SO_LINGER
 _BLOCKING: Final = frozenset(
     {"accept", "connect_ex", "makefile", "recv", "recv_into", "recvfrom", "send", "sendall", "sendmsg", "sendto"}
 )
@@ -19,6 +23,7 @@ class VirtualSocket:
     connection: Any = None
     server: Any = None
     reader: Any = None  # for `sock_recv`
+    queued: Any = ()  # the connections that had arrived when an event loop got this socket
     timeout: float | None = None
     is_closed = False
 
@@ -40,6 +45,11 @@ class VirtualSocket:
 
     def hand_over(self) -> None:
         """Do nothing: only an event loop can use this socket."""
+
+    @property
+    def chosen_port(self) -> int:
+        """Return the port that the program has named in `bind`, or 0."""
+        return 0 if self.local is None or self.local[1] in OWN_PORTS else int(self.local[1])
 
     def __enter__(self) -> VirtualSocket:
         return self
@@ -88,6 +98,11 @@ class VirtualSocket:
         """Return an option as it was set, or 0."""
         return self.options.get((level, option), 0)
 
+    @property
+    def resets_at_close(self) -> bool:
+        """Check whether `SO_LINGER` asks for a reset."""
+        return self.options.get((socket.SOL_SOCKET, socket.SO_LINGER)) == _RESETS
+
     def setblocking(self, flag: bool) -> None:
         """Set the timeout to None or 0."""
         self.timeout = None if flag else 0.0
@@ -109,7 +124,7 @@ class VirtualSocket:
 
     def fileno(self) -> int:
         """Return a number that no file has, or -1 if the socket is closed."""
-        return -1 if self.is_closed or (self.connection is not None and self.connection.was_closed) else _FILE_NUMBER
+        return -1 if self.is_closed or (self.connection is not None and self.connection.was_closed) else FILE_NUMBER
 
     def shutdown(self, how: int) -> None:
         """End the data to the peer, unless *how* concerns reading only."""

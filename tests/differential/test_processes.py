@@ -1,0 +1,113 @@
+"""A program prints the same lines in a process of its own and in a node."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from checker import ObjectSystem, UsageError
+
+from .network.runs import Run
+from .world.comparing import cases_in, only_linux
+
+pytestmark = only_linux
+
+START = """
+import asyncio, concurrent.futures, fcntl, io, mmap, os, pickle, random, socket, sqlite3, struct, sys, threading, time
+def see(function, *given, **named):
+    try: print(repr(function(*given, **named)))
+    except Exception as error: print(type(error).__name__, getattr(error, "errno", ""))
+def in_thread(*call):
+    thread = threading.Thread(target=see, args=call); thread.start(); thread.join()
+time.sleep(0.001)
+"""
+END = "\nprint('end', flush=True)\n"
+SERVER = """
+if sys.argv[1] == "server":
+    streams, datagrams = socket.create_server(("", 7000)), socket.socket(type=socket.SOCK_DGRAM)
+    datagrams.bind(("", 7000))
+    callers = [streams.accept() for _ in "ab"]
+    print({address[0] for _, address in callers}, len({address for _, address in callers}))
+    for data, address in [datagrams.recvfrom(9) for _ in range(3)]:
+        datagrams.sendto(f"{data.decode()} at {address[0]}".encode(), address)
+else:
+    sockets = [socket.socket(type=socket.SOCK_DGRAM) for _ in range(1 + (sys.argv[1] == "b"))]
+    for one in sockets[1:]: one.bind(("", 7001))
+    time.sleep(1)
+    connection = socket.create_connection(("127.0.0.1", 7000))
+    for one in sockets: one.sendto(sys.argv[1].encode(), ("127.0.0.1", 7000))
+    for one in sockets: print(*one.recvfrom(99))
+"""
+
+
+@pytest.fixture(autouse=True)
+def _in_empty_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("RAFTFRAME_SECOND_PROCESS", "off")
+
+
+def make(name, node):
+    lines = []
+    node.run_program(f"main.py {name}", on_stdout=lines.append)
+    return lines
+
+
+def lines_in_nodes(text, *names):
+    Path("main.py").write_text(START + text + END)
+    with Run(ObjectSystem(names, make, interleave="none")) as run:
+        for name in names:
+            run.finish(name, lambda lines: "end" in lines)
+        return [run.read(name, list)[:-1] for name in names]
+
+
+@pytest.mark.parametrize("text", [*cases_in("programs.txt")])
+def test_a_program_prints_what_it_prints_in_python(text):
+    [found] = lines_in_nodes(text, "node")
+    real = subprocess.run([sys.executable, "main.py"], capture_output=True, text=True, check=True, timeout=60)
+
+    assert found == real.stdout.splitlines()[:-1]
+
+
+def test_callers_of_the_loopback_interface_have_distinct_addresses_and_get_their_own_answers():
+    assert lines_in_nodes(SERVER, "server", "a", "b") == [
+        ["{'127.0.0.1'} 2"],
+        ["b'a at 127.0.0.1' ('127.0.0.1', 7000)"],
+        ["b'b at 127.0.0.1' ('127.0.0.1', 7000)"] * 2,
+    ]
+
+
+@pytest.mark.parametrize(
+    ("text", "words"),
+    [
+        ("open('log', 'wb').truncate(1 << 31)", "larger than 1 GiB"),
+        ("sqlite3.connect('', factory=lambda *given, **named: None)", "a function as factory"),
+        ("socket.close(socket.socket().detach())", "closes a socket by its number"),
+        ("s = socket.socket(type=2); s.setsockopt(socket.IPPROTO_IP, 8, 1); s.recvmsg(1)", "ancillary data"),
+        (
+            "server = socket.create_server(('', 0)); s = socket.create_connection(('node', server.getsockname()[1]))\n"
+            "while True: s.send(bytes(1 << 23)); time.sleep(1)",
+            "16 MiB are unread",
+        ),
+    ],
+)
+def test_a_call_beyond_the_model_is_refused(text, words):
+    with pytest.raises(UsageError, match=words):
+        lines_in_nodes(text, "node")
+
+
+@pytest.mark.parametrize(
+    ("text", "words"),
+    [
+        ("see(os.dup, 1)", "failed with EBADF"),
+        ("see(asyncio.run, asyncio.open_connection('metrics', 9))", "uses the address metrics:9"),
+    ],
+)
+def test_an_error_that_only_a_node_gets_is_reported_although_the_program_catches_it(text, words):
+    Path("main.py").write_text(START + text + END)
+    system = ObjectSystem(["node"], make, interleave="none")
+
+    with Run(system) as run:
+        run.finish("node", lambda lines: "end" in lines)
+
+    assert any(words in warning for warning in system.take_warnings())
