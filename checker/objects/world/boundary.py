@@ -15,7 +15,6 @@ import select
 import socket
 import sys
 import time
-import types
 import zlib
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
@@ -31,14 +30,13 @@ from checker.objects.ground.redirects import (
     original,
     outside,
     redirect,
-    redirect_method,
     rehash_tables,
 )
 from checker.objects.memory.foreign import OF_NODE
 from checker.objects.memory.holders import BASIC, Holder, Items
-from checker.objects.world import clocks, file_locks, files, randomness, refusals, replacements, shown_step
+from checker.objects.world import clocks, file_locks, files, packages, randomness, refusals, replacements, shown_step
 from checker.objects.world.guard import GUARD, refuse
-from checker.objects.world.refusals import close_module, refusal
+from checker.objects.world.refusals import close_module
 
 _HARMLESS_IN_OS: Final = (
     *("fspath", "strerror", "uname", "cpu_count", "sched_getaffinity", "sched_yield", "sysconf", "confstr"),
@@ -169,7 +167,7 @@ def _install_logging() -> None:
         redirect(method, partial(_configure, method))
     redirect(logging.Filterer.addFilter, _add_filter)
     redirect(logging.disable, _disable_logging)
-    redirect(logging.shutdown, lambda *_given: None)  # it would close the handlers of the real process
+    redirect(logging.shutdown, lambda *_given, **_named: None)  # it would close the handlers of the real process
     redirect(logging.Handler.__init__, _make_handler)
     redirect(logging.Handler.handle, _handle)
 
@@ -252,45 +250,12 @@ def _install_coverage(module: Any) -> None:
             redirect(function, partial(call_outside, function))
 
 
-def _refuse_calls(text: str, *names: str) -> Callable[[Any], None]:
-    """Return a hook that refuses functions of a library, before its C code can reach the machine."""
-
-    def install_refusals(module: Any) -> None:
-        for name in names:
-            function = getattr(module, name, None)
-            if isinstance(function, types.FunctionType | types.BuiltinFunctionType):
-                redirect(function, refusal(text))
-
-    return install_refusals
-
-
-def _refuse_library(package: str, *names: str) -> Callable[[Any], None]:
-    text = f"uses {package}, whose C code would reach real files or sockets: replace it during the test"
-    return _refuse_calls(text, *names)
-
-
-def _refuse_zeromq(module: Any) -> None:
-    """Refuse new contexts and sockets, and the use of those that exist before the search."""
-    refuse = refusal(
-        "uses ZeroMQ (zmq), which is not modelled: during the test, let it send through node.send(target, message), "
-        "or through plain sockets"
-    )
-    for kind, methods in (
-        (module.Context, ("__init__", "socket", "term")),
-        (module.Socket, ("__init__", "bind", "connect", "send", "recv", "recv_into", "send_multipart", "close")),
-        (module.Poller, ("poll",)),
-    ):
-        for name in methods:
-            if hasattr(kind, name):
-                redirect_method(kind, name, refuse)
-
-
 class LibraryHooks:
     """Redirects the functions of some modules, as soon as they are imported."""
 
     def __init__(self) -> None:
         self._module_count = 0
-        self._waiting: dict[str, Callable[[Any], None]] = {
+        self._waiting: dict[str, Callable[[Any], object]] = {
             "sqlite3": _install_databases,
             "logging.config": _install_log_configuration,
             "fcntl": _install_fcntl,
@@ -302,10 +267,7 @@ class LibraryHooks:
             "_posixshmem": close_module,
             "_posixsubprocess": close_module,
             "resource": partial(close_module, harmless=("getpagesize",)),
-            "duckdb": _refuse_library("duckdb", "connect"),
-            "psycopg2": _refuse_library("psycopg2", "connect"),
-            "uvloop": _refuse_library("uvloop", "new_event_loop", "run"),
-            "zmq": _refuse_zeromq,
+            **packages.HOOKS,
         }
 
     def add(self, name: str, hook: Callable[[Any], None]) -> None:

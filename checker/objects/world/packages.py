@@ -1,0 +1,88 @@
+"""Deals with the packages whose native code or own event loop would reach the real machine.
+
+Python announces none of their calls. So each package is refused by name, before it has an effect.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import types
+from collections.abc import Callable
+from functools import lru_cache, partial
+from typing import Any, Final
+
+from checker.objects.ground.redirects import RUNNING, Function, redirect, redirect_constructor, redirect_method
+from checker.objects.world.guard import refuse
+from checker.objects.world.refusals import refusal
+
+_NATIVE: Final = "uses {}, whose C code would reach real files or sockets: replace it during the test"
+_NETWORK: Final = (
+    "uses {}, which is not modelled: during the test, let it send through node.send(target, message), or through "
+    "plain sockets"
+)
+_REAL_CLOCK: Final = (
+    "pydantic compares its Past and Future types with the real clock, which is decades ahead of a node's: let a "
+    "validator compare with datetime.now()"
+)
+
+
+def _refuse_connect(module: Any) -> None:
+    if isinstance(function := getattr(module, "connect", None), types.FunctionType | types.BuiltinFunctionType):
+        redirect(function, refusal(_NATIVE.format(module.__name__)))
+
+
+def _refuse_methods(package: str, module: Any, **methods: str) -> None:
+    """Refuse the *methods* of each class that is named, also for objects that exist before the search."""
+    for kind, names in methods.items():
+        for name in {*names.split()} & {*dir(getattr(module, kind, None))}:
+            redirect_method(getattr(module, kind), name, refusal(_NETWORK.format(package)))
+
+
+def _replace_uvloop(module: Any) -> None:
+    """Give a node the simulated loop, which has the same interface."""
+    redirect_method(module.Loop, "__new__", lambda _kind: asyncio.new_event_loop())
+    if hasattr(module, "run"):
+        redirect(module.run, lambda main, **_named: asyncio.run(main))
+
+
+def _watch_pydantic(module: Any) -> None:
+    """Watch the validation, and not the types: a model may have been defined before the search."""
+    kind = module.SchemaValidator
+    for name in ("validate_python", "validate_json", "validate_strings", "validate_assignment"):
+        redirect_method(kind, name, partial(_validate, getattr(kind, name)))
+
+
+def _validate(method: Function, validator: Any, /, *given: Any, **named: Any) -> Any:
+    """Warn of a validator that reads the real clock. Refuse if that has rejected a value as not in the future."""
+    if _reads_clock(validator):
+        RUNNING.node._note_run_gap(_REAL_CLOCK)
+    try:
+        return method(validator, *given, **named)
+    except ValueError as error:
+        if any(one["type"] in ("date_future", "datetime_future") for one in getattr(error, "errors", list)()):
+            refuse(f"validates a time in the future, but {_REAL_CLOCK}")
+        raise
+
+
+@lru_cache
+def _reads_clock(validator: Any) -> bool:
+    return "'now_op':" in repr(validator.__reduce__())
+
+
+HOOKS: Final[dict[str, Callable[[Any], object]]] = {  # by module; each is called once that is imported
+    "duckdb": _refuse_connect,
+    "lmdb": lambda module: redirect_constructor(module.Environment, refusal(_NATIVE.format("lmdb"))),
+    "psycopg2": _refuse_connect,
+    "pydantic_core": _watch_pydantic,
+    "twisted.internet.posixbase": partial(
+        _refuse_methods, "Twisted's reactor", PosixReactorBase="run listenTCP listenUDP connectTCP"
+    ),
+    "uvloop": _replace_uvloop,
+    "zmq": partial(
+        _refuse_methods,
+        "ZeroMQ (zmq)",
+        Context="__init__ socket term",
+        Socket="__init__ bind connect send recv recv_into send_multipart close",
+        Poller="poll",
+    ),
+}

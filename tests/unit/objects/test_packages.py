@@ -1,0 +1,79 @@
+"""Packages whose native code reaches the machine work, or are refused by name. Most have small stand-ins here."""
+
+import asyncio
+import datetime
+import types
+
+import pydantic
+import pytest
+
+from checker import Bounds, Local, ObjectSystem, UsageError, check
+from checker.objects.world import packages
+
+
+class Lease(pydantic.BaseModel):
+    since: pydantic.PastDatetime | None = None
+    until: pydantic.FutureDatetime | None = None
+
+
+class Plain(pydantic.BaseModel):
+    until: datetime.datetime
+
+
+def report_of(act):
+    system = ObjectSystem(["it"], lambda _name, _node: [], events={"go": lambda log: log.append(bool(act()))})
+    return str(check(system, bounds=Bounds({"go": 1})))
+
+
+def in_a_minute():
+    return datetime.datetime.now(datetime.UTC) + datetime.timedelta(minutes=1)
+
+
+def test_pydantic_is_refused_where_the_real_clock_rejects_a_time():
+    with pytest.raises(UsageError, match=r"pydantic compares .* with the real clock.*test_packages.py:\d+"):
+        report_of(lambda: Lease(until=in_a_minute()))
+
+    assert Lease(until=in_a_minute()).until
+
+
+def test_pydantic_warns_only_of_models_that_read_the_real_clock():
+    assert "pydantic compares" in report_of(lambda: Lease(since=in_a_minute()))
+    assert "pydantic compares" not in report_of(lambda: Plain(until=in_a_minute()))
+
+
+def test_lmdb_is_refused_before_its_constructor_runs():
+    environment = type("Environment", (dict,), {})  # its constructor is written in C
+    packages.HOOKS["lmdb"](types.SimpleNamespace(Environment=environment))
+
+    with pytest.raises(UsageError, match="uses lmdb"):
+        report_of(lambda: environment(path="store"))
+
+    assert environment(path="store") == {"path": "store"}
+
+
+def test_a_reactor_of_twisted_that_exists_before_the_search_is_refused():
+    kind = type("PosixReactorBase", (), {"listenTCP": lambda _self, port: port})
+    reactor = kind()
+    packages.HOOKS["twisted.internet.posixbase"](types.SimpleNamespace(PosixReactorBase=kind))
+
+    with pytest.raises(UsageError, match="uses Twisted's reactor"):
+        report_of(lambda: reactor.listenTCP(80))
+
+    assert reactor.listenTCP(80) == 80
+
+
+def test_uvloop_gives_a_node_the_simulated_loop():
+    uvloop = types.SimpleNamespace(Loop=type("Loop", (), {}), run=lambda _main: "the real loop")
+    packages.HOOKS["uvloop"](uvloop)
+
+    async def make(_name, _node):
+        return [uvloop.Loop().run_until_complete, uvloop.run]
+
+    def sleep(calls):
+        calls[:] = [call(asyncio.sleep(3600, "woken")) for call in calls]
+
+    system = ObjectSystem(["it"], make, events={"go": sleep})
+    state = system.state_after("it", [Local("go")])
+
+    assert system.read(state, list) == ["woken", "woken"]
+    assert type(uvloop.Loop()) is uvloop.Loop
