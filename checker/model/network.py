@@ -13,23 +13,29 @@ If a connection is lost, the messages on it are gone in both directions, and bot
 `Disconnected`. An actor is told when the notice arrives, before anything else from this peer. What it sends to the peer
 before that goes to the old connection and is lost. What it sends later goes to a new connection.
 
-A crash has one exception. A real client is connected before its server accepts. So the crashed actor's acceptances of
-simulated sockets stay ahead of the notice, and the client sees a reset instead of a refusal.
+In a crash, some messages of the crashed actor stay ahead of the notice:
+
+* Its acceptances of simulated sockets stay, because a real client is connected before its server accepts. The client
+  sees a reset instead of a refusal.
+* A `FinalSend` stays, with all that is ahead of it: a stream has no holes. A crash between two steps needs no such
+  rule, since the search also tries the order in which the messages arrive before that crash.
+* Messages that have outlasted an earlier crash stay. Its notice is behind them.
 
 The kernels compute the same faster, and `tests/differential` compares them.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
-from typing import Final, Literal, NamedTuple, TypeAlias
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Final, Literal, NamedTuple, TypeAlias, TypeVar
 
 from attrs import frozen
 
 from checker.errors import UsageError, did_you_mean
 from checker.model.channels import Bag, Content, EverSent, Fifo
-from checker.model.system import ActorId, Disconnected, Message, Step
+from checker.model.system import ActorId, Disconnected, FinalSend, Message, Step
 
+T = TypeVar("T")
 Network: TypeAlias = Literal["unordered", "fifo", "ever-sent", "tcp"]
 DROPS: Final = "drops"
 DUPLICATES: Final = "duplicates"
@@ -47,6 +53,12 @@ def is_acceptance(message: Message) -> bool:
     return segment_kind(message) == "accept"
 
 
+def kept_in_crash(queue: Sequence[T], message_of: Callable[[T], Message]) -> list[T]:
+    """Return the part of *queue* that stays in flight when its source crashes without a `FinalSend`."""
+    notice = max((at for at, one in enumerate(queue) if isinstance(message_of(one), Disconnected)), default=0)
+    return [one for at, one in enumerate(queue) if at < notice or is_acceptance(message_of(one))]
+
+
 class Posting(NamedTuple):
     """A message enters its channel. One that `is_lost` goes to a connection that no longer exists."""
 
@@ -62,10 +74,13 @@ class Traffic(NamedTuple):
     broken: tuple[tuple[ActorId, ActorId], ...] = ()
     postings: tuple[Posting, ...] = ()
     is_crash: bool = False  # of the first actor in each broken connection
+    drained: frozenset[ActorId] = frozenset()  # the targets of its `FinalSend`s
 
-    def spares(self, source: ActorId, target: ActorId, message: Message) -> bool:
-        """Check whether *message* stays in flight although its connection breaks."""
-        return self.is_crash and is_acceptance(message) and (source, target) in self.broken
+    def kept(self, peer: ActorId, queue: Sequence[T], message_of: Callable[[T], Message]) -> Sequence[T]:
+        """Return the part of the *queue* to *peer*, the second actor of a broken connection, that stays in flight."""
+        if peer in self.drained:
+            return queue
+        return kept_in_crash(queue, message_of) if self.is_crash else ()
 
 
 @frozen
@@ -100,13 +115,17 @@ class NetworkRules:
         """
         breaks = self.has_connections and step.disconnects
         peers = [peer for peer in actors if peer != actor] if breaks else []
-        may_lose = self.has_connections and not breaks  # breaking a connection removes its old notices too
-        notices = [Posting(actor, peer, Disconnected(actor)) for peer in peers]
-        sent = [Posting(actor, one.target, one.message, may_lose and awaits_notice(one.target)) for one in step.sends]
-        postings = [*notices, *sent]
-        if breaks:  # a crash point can follow `accept` in the same step
-            postings.sort(key=lambda posting: not is_acceptance(posting.message))
-        return Traffic(tuple([(actor, peer) for peer in peers]), tuple(postings), breaks)
+        early = [one for one in step.sends if type(one) is FinalSend] if breaks else step.sends
+        postings = [
+            Posting(actor, one.target, one.message, self.has_connections and awaits_notice(one.target)) for one in early
+        ]
+        if not breaks:
+            return Traffic((), tuple(postings))
+        late = [Posting(actor, peer, Disconnected(actor)) for peer in peers]
+        late += [Posting(actor, one.target, one.message) for one in step.sends[len(early) :]]  # on new connections
+        late.sort(key=lambda posting: not is_acceptance(posting.message))  # a crash point can follow `accept`
+        broken = tuple([(actor, peer) for peer in peers])
+        return Traffic(broken, (*postings, *late), True, frozenset(one.target for one in early))
 
 
 def traffic_of_disconnect(first: ActorId, second: ActorId) -> Traffic:

@@ -117,6 +117,11 @@ class Send:
 
 
 @frozen
+class FinalSend(Send):
+    """A message that left the actor before it crashed in the same step. These come first in `Step.sends`."""
+
+
+@frozen
 class Step:
     """The reaction of one actor to one event.
 
@@ -125,7 +130,7 @@ class Step:
 
     `disconnects` means that the actor loses all its connections, as in a crash. It matters on the network `tcp` only:
     the messages on these connections are lost in both directions, and each peer is told. What the step sends goes out
-    on new connections.
+    on new connections, except for a `FinalSend`.
 
     `choice` is a short text that distinguishes this outcome from the other possible outcomes of the same event. Traces
     show it, and a replay makes the same choice.

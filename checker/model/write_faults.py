@@ -17,7 +17,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from checker.model.caveats import untried
-from checker.model.system import EventKind, SupportsGaps, System
+from checker.model.system import EventKind, FinalSend, Step, SupportsGaps, System
 
 SLOW_DISK: Final = "slow_disk"  # the setting that makes writes wait for FINISH_WRITE
 FINISH_WRITE: Final = "finish_write"
@@ -29,6 +29,8 @@ CRASHED_IN_WRITE: Final = "crashed_in_write"
 WRITE_FAILED: Final = "write_failed"
 """The mark of a step in which an armed failure fired."""
 FAULT_MARKS: Final = frozenset({CRASHED_IN_WRITE, WRITE_FAILED})
+MESSAGES_ARRIVE: Final = "its last messages arrive"
+"""The choice of a crash within a step, in which all that the node has sent until then reaches its peers."""
 ARMED_FOR_RESTART: Final = "armed_for_restart"
 """The mark of a step that arms a fault while another one waits."""
 
@@ -49,6 +51,11 @@ class FaultMark(str):
 def faulty_write(marks: Iterable[object]) -> str:
     """Return the name of the write at which a step with these *marks* met its fault, or an empty string."""
     return next((mark.write for mark in marks if isinstance(mark, FaultMark)), "")
+
+
+def has_final_sends(step: Step) -> bool:
+    """Check whether *step* is an outcome with the choice MESSAGES_ARRIVE."""
+    return bool(step.sends) and type(step.sends[0]) is FinalSend
 
 
 WRITE_OF_ERROR: Final = "_raftframe_write"

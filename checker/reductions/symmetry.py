@@ -341,7 +341,7 @@ class Symmetry:
 
     def _renamed(self, renaming: Permutation, value: Hashable) -> Hashable:
         if isinstance(value, Disconnected):
-            return Disconnected(renaming.names[value.peer])
+            return type(value)(renaming.names[value.peer])
         rename = self._rename
         try:
             renamed_value = rename(value, renaming.names)

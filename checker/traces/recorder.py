@@ -262,14 +262,14 @@ class MessagesInFlight:
         """Return the messages that *traffic* sends, and those that it loses."""
         sent, lost = list[SentMessage](), list[SentMessage]()
         for ends in traffic.broken:
-            between = [
-                copies
-                for (source, target, key), copies in self._copies.items()
-                if {source, target} == {*ends} and not traffic.spares(source, target, key.message)
-            ]
-            lost += sorted((one for copies in between for one in copies), key=lambda one: one.number)
-            for copies in between:
-                copies.clear()
+            between = [(one, key) for key, copies in self._copies.items() if {*key[:2]} == {*ends} for one in copies]
+            between.sort(key=lambda pair: pair[0].number)
+            forth = [pair for pair in between if pair[1][:2] == ends]
+            kept = {one.number for one, _ in traffic.kept(ends[1], forth, lambda pair: pair[1][2].message)}
+            for one, key in between:
+                if one.number not in kept:
+                    lost.append(one)
+                    self._copies[key].remove(one)
         for source, target, message, is_lost in traffic.postings:
             sent.append(self.send(source, target, message))
             if is_lost:

@@ -7,7 +7,7 @@ both directions: an actor's message is lost if the other direction has the notic
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple, TypeAlias
 
 import numpy as np
@@ -21,7 +21,7 @@ from checker.engine.tables.zobrist import WORD, zobrist_key
 from checker.errors import LimitError, StaleCheckpointError, UsageError
 from checker.model.copies import copy_of
 from checker.model.identity import MUTABLE, Interner
-from checker.model.network import is_acceptance
+from checker.model.network import is_acceptance, kept_in_crash
 from checker.model.state_space import DISCONNECTS, Channel, Content, EverSent, Fifo, StateSpace
 from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, Deliver, Disconnected, Event, Message
@@ -42,6 +42,14 @@ class Connection:
 
     def __bool__(self) -> bool:
         return bool(self.there or self.back)
+
+
+@frozen
+class _Drained(Disconnected):
+    """The notice that follows a `FinalSend`. It keeps its queue, and enters that as a plain notice.
+
+    A send is looked up by the content and the message alone, so this notice needs a number of its own.
+    """
 
 
 SlotContent: TypeAlias = Content | Connection
@@ -179,10 +187,14 @@ class ChannelTables:
         """Return the number of the notice to *target* that its connection to *source* was lost."""
         return self.message_id(source, target, Disconnected(self.actors[source]))
 
-    def disconnecting(self, actor: int) -> list[int]:
+    def disconnecting(self, actor: int, drained: Container[ActorId]) -> list[int]:
         """Return the notices by which *actor* loses all its connections. It sends them like messages."""
         self.may_lose_connections = self._connects
-        return [self.notice_id(actor, peer) for peer in range(len(self.actors)) if peer != actor and self._connects]
+        return [
+            self.message_id(actor, peer, (_Drained if name in drained else Disconnected)(self.actors[actor]))
+            for peer, name in enumerate(self.actors)
+            if peer != actor and self._connects
+        ]
 
     # --- contents -----------------------------------------------------------------------------------------------------
 
@@ -255,7 +267,9 @@ class ChannelTables:
         source, target = self.message_ends[message]
         forth, back = (held.there, held.back) if source <= target else (held.back, held.there)
         if message in self.notices:  # the source has lost the connection
-            forth, back = (*filter(self._is_acceptance, forth), message), ()
+            is_drained = type(self.messages[message][1]) is _Drained
+            kept = forth if is_drained else kept_in_crash(forth, lambda sent: self.messages[sent][1])
+            forth, back = (*kept, self.notice_id(source, target)), ()
         elif self._is_acceptance(message) and not self.notices.isdisjoint(forth):  # its step has ended in a crash
             at = next(at for at, sent in enumerate(forth) if sent in self.notices)
             forth = (*forth[:at], message, *forth[at:])

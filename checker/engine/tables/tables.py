@@ -89,6 +89,7 @@ from checker.model.step_runner import (
 from checker.model.system import (
     ActorId,
     Event,
+    FinalSend,
     Local,
     Send,
     State,
@@ -311,11 +312,13 @@ class Tables(ChannelTables):
                 break
         for send in step.sends:
             sends.append(self.message_id(actor, self._actor_index[send.target], send.message, copied=copied))
+        drained = [send.target for send in step.sends if type(send) is FinalSend] if step.disconnects else []
+        final = len(drained)
         if step.disconnects:
-            sends = [*self.disconnecting(actor), *sends]
+            sends[final:final] = self.disconnecting(actor, drained)
         self.transitions.append(
             InternedStep(
-                state, after, tuple(sends), seen, step.marks, step.outputs, step.choice, step.disconnects, left
+                state, after, tuple(sends), seen, step.marks, step.outputs, step.choice, step.disconnects, left, final
             )
         )
         return number
@@ -617,12 +620,13 @@ class Tables(ChannelTables):
 
     def rebuild_step(self, number: int) -> Step:
         """Return a transition as the `Step` that the system returned."""
-        _before, after, sent, _seen, marks, outputs, choice, disconnects, _left = self.transitions[number]
-        sends = tuple([self._send_of(message) for message in sent if message not in self.notices])
+        _before, after, sent, _seen, marks, outputs, choice, disconnects, _left, final = self.transitions[number]
+        sends = tuple(
+            (FinalSend if at < final else Send)(self.actors[self.message_ends[message][1]], self.messages[message][1])
+            for at, message in enumerate(sent)
+            if message not in self.notices
+        )
         return Step(self.states[after][1], sends, marks, outputs, choice, disconnects)
-
-    def _send_of(self, message: int) -> Send:
-        return Send(self.actors[self.message_ends[message][1]], self.messages[message][1])
 
     # --- states and events, there and back ----------------------------------------------------------------------------
 

@@ -26,8 +26,9 @@ class InternedStep(NamedTuple):
     marks: tuple[Mark, ...]
     outputs: tuple[Hashable, ...]
     choice: str
-    disconnects: bool  # `sends` then begins with the notices to all peers, on a network with connections
+    disconnects: bool  # `sends` then has the notices to all peers, on a network with connections
     left: int  # the number of further outcomes of the same event, which are the next transitions
+    final: int = 0  # so many of `sends` are `FinalSend`s; the notices follow them
 
 
 class Sent(NamedTuple):

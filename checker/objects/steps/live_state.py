@@ -15,12 +15,14 @@ from checker.objects.ground.values import ATOMS
 from checker.objects.memory.namespaces import Namespace
 from checker.objects.views.object_view import ObjectState, ObjectView, Question, kept_attributes
 from checker.objects.views.pictures import LiveViewer
+from checker.objects.world.node import Node
 
 
 class LiveReader(Protocol):
     """The part of a live node that its states use."""
 
     state: LiveState | None  # the newest one, until the run ends
+    node: Node
     read_names: set[str]  # of attributes that a property has read
 
     @property
@@ -115,6 +117,11 @@ def read_live(state: LiveState, question: Callable[[Any], Any]) -> Any:
 def live_clock_s(state: LiveState) -> float:
     """Return the wall clock of the node of *state*."""
     return _node_of(state).clock_s()
+
+
+def live_has_exited(state: LiveState) -> bool:
+    """Check whether the program of the node of *state* has ended."""
+    return _node_of(state).node.memory.has_exited
 
 
 def live_timeouts(state: LiveState) -> tuple[Timeout, ...]:

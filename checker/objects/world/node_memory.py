@@ -79,6 +79,11 @@ class NodeMemory:
         """Check whether the code cannot wait for another node yet. A program can do so from its first line."""
         return self.object is None and self.process is None
 
+    @property
+    def has_exited(self) -> bool:
+        """Check whether the node's program has ended, and stays down until a restart."""
+        return self.process is not None and self.process.has_exited
+
     def disarm(self) -> bool:
         """Forget the faults that wait for a write. Return False if there are none."""
         was_armed = self.waiting_fault is not None

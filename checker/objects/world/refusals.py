@@ -22,7 +22,8 @@ from typing import Any, Final, NoReturn
 from checker.objects.ground import raw_memory
 from checker.objects.ground.installation import is_installed
 from checker.objects.ground.redirects import RUNNING, Function, original, redirect, redirect_method
-from checker.objects.world.guard import StepAborted, refuse
+from checker.objects.world.guard import refuse
+from checker.objects.world.lifecycle import exit_at_once
 
 REPLACE: Final = "replace the call during the test"
 _SEND: Final = (
@@ -119,13 +120,9 @@ def close_module(module: types.ModuleType, harmless: Collection[str] = ()) -> No
             if name.startswith(_PROCESSES):
                 redirect(function, refusal(f"starts a process ({shown}.{name}), {_NO_ANSWER}: {_NO_PROCESS}"))
             elif name in ("_exit", "abort"):
-                redirect(function, partial(_end_process, f"{shown}.{name}"))
+                redirect(function, partial(exit_at_once, f"{shown}.{name}"))
             else:
                 redirect(function, refusal(_not_modelled(f"{shown}.{name}")))
-
-
-def _end_process(call: str, *_given: Any, **_named: Any) -> NoReturn:
-    raise StepAborted(f"ends the process ({call}): raise an exception instead")
 
 
 def refusal(text: str) -> Function:

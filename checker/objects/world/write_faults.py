@@ -124,15 +124,6 @@ def sync_point(file: disk.File | None, path: str) -> None:
         node.gaps.add(MAP_SYNC_GAP if is_mapped or node.failed_sync_loses_data else SYNC_GAP)
 
 
-def is_fail_stop(node: Node, error: BaseException | None) -> bool:
-    """Check whether *error*, which ends a step, is the node's way to stop after a failed write."""
-    if WRITE_FAILED in node.marks:
-        return True
-    while error is not None and INJECTED not in str(error) and "disk I/O error" not in str(error):  # as SQLite says
-        error = error.__cause__ or error.__context__
-    return error is not None and node.memory.has_failed_write
-
-
 def _name_of(kind: str, path: str) -> str:
     """Return a name that is the same in each checkout. Of a file outside the node's folder, it has the last part."""
     inner = (path + os.sep).removeprefix(RUNNING.node.folder.rstrip(os.sep) + os.sep).rstrip(os.sep)

@@ -109,7 +109,7 @@ class AdaptedCluster(RaftCluster):
 
     def outcomes(self, name: str, event: Event) -> Outcomes:
         self._nodes.may_pause = self._may_pause
-        return self.run.peek(self.indexes[name], event)
+        return super().outcomes(name, event)
 
     @property
     def _may_pause(self) -> bool:

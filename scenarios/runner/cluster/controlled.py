@@ -39,6 +39,7 @@ from checker.model.system import (
     Step,
 )
 from checker.model.tracebacks import failure_kind
+from checker.model.write_faults import MESSAGES_ARRIVE, has_final_sends
 from checker.runs.nodes import SavedNodes
 from checker.runs.rules import RunRules
 from checker.runs.run import MoveEffects, Run
@@ -229,14 +230,18 @@ class Cluster:
         return self.run.next_event(self.setup.kind(kind) or self.setup.kinds[kind])
 
     def outcomes(self, name: str, event: Event) -> Outcomes:
-        """Return the steps that *name* can take on *event*, without taking one. None of them holds a thread."""
-        return self.run.peek(self.indexes[name], event)
+        """Return the steps that *name* can take on *event*, without taking one.
+
+        None of them holds a thread or has a `FinalSend`. The seed selects among these, so one more would change runs.
+        """
+        outcomes = self.run.peek(self.indexes[name], event)
+        return outcomes if len(outcomes) < 2 else tuple(one for one in outcomes if not has_final_sends(one.step))
 
     def outcomes_for(self, name: str, event: Event, choice: str | None) -> Outcomes:
-        """Return the steps among which *choice* selects. Only a line that asks for it holds a thread."""
-        if not holds_thread(choice):
+        """Return the steps among which *choice* selects. Only a line that asks for it gets more than `outcomes`."""
+        if not holds_thread(choice) and MESSAGES_ARRIVE not in (choice or ""):
             return self.outcomes(name, event)
-        return self.run.peek(self.indexes[name], event, may_hold=True)
+        return self.run.peek(self.indexes[name], event, may_hold=holds_thread(choice))
 
     def outcomes_to_choose(self, name: str, event: Event) -> Outcomes:
         """Return the outcomes of which a line must select one. A cluster whose steps have only one returns none."""
@@ -518,7 +523,9 @@ class Cluster:
         if not outcomes:
             raise NothingToActOn(f"{describe_event(event)} is impossible at {name} now")
         if self.write_fault is not None and self.write_fault.server == name:
-            choice = self.write_fault.choice_among(outcomes, choice)
+            every = self.run.peek(self.indexes[name], event, may_hold=holds_thread(choice))
+            choice = self.write_fault.choice_among(every, choice)
+            outcomes = self.outcomes_for(name, event, choice)
         if choice is None:
             return outcomes[self.clock.choose(len(outcomes))]
         for outcome in outcomes:

@@ -18,6 +18,7 @@ from checker.model.write_faults import (
     POWER_FAILURE,
     arming_kind,
     faulty_write,
+    has_final_sends,
     loss_kind,
 )
 from scenarios.runner.cluster.controlled import Cluster
@@ -45,22 +46,25 @@ class WriteFault:
         self._loss: str | None = None
 
     def __str__(self) -> str:
+        loss = f" ({self._loss})" * bool(self._loss)
         if self.fault == CRASH:
-            return f"{self.server} crashes after write {self.point}"
+            return f"{self.server} crashes after write {self.point}{loss}"
         if self.fault == POWER_FAILURE:
-            return f"{self.server} loses power after write {self.point}" + f" ({self._loss})" * bool(self._loss)
-        return f"write {self.point} of {self.server} fails"
+            return f"{self.server} loses power after write {self.point}{loss}"
+        return f"write {self.point} of {self.server} fails{loss}"
 
     def begin(self) -> None:
         """Prepare the fault, before the block."""
 
     def choice_among(self, outcomes: Outcomes, choice: str | None) -> str | None:
-        """Return *choice*. If the power fails in this step, add what the disk loses in this run."""
-        if self.fault == POWER_FAILURE and self._loss is None:
-            steps = (outcome.step for outcome in outcomes if CRASHED_IN_WRITE in outcome.step.marks)
-            losses = [step.choice for step in steps if step.choice.startswith(choice or "")]
-            if losses:
-                self._loss = choice = losses[self.pick_loss(len(losses)) - 1]
+        """Return *choice*. If the server crashes in this step, add what the disk and the network lose in this run."""
+        steps = [outcome.step for outcome in outcomes if CRASHED_IN_WRITE in outcome.step.marks]
+        steps = [step for step in steps if step.choice.startswith(choice or "")]
+        if self._loss is None and any(self.fault == POWER_FAILURE or has_final_sends(step) for step in steps):
+            if not self.cluster.setup.network_rules.has_connections:  # only a reset tells the same messages apart
+                plain = [_messages_of(step) for step in steps if not has_final_sends(step)]
+                steps = [step for step in steps if not has_final_sends(step) or _messages_of(step) not in plain]
+            self._loss = choice = steps[self.pick_loss(len(steps)) - 1].choice
         return choice
 
     def see(self, step: Step, violations: Sequence[StepViolation]) -> None:
@@ -153,6 +157,10 @@ class PendingWriteFault(WriteFault):
 
     def end(self) -> None:
         complete_writes(self.cluster, self.server)
+
+
+def _messages_of(step: Step) -> list[object]:
+    return [(send.target, send.message) for send in step.sends]
 
 
 def follow_step(cluster: Cluster, server: str, cause: StepCause, marks: Sequence[str]) -> None:

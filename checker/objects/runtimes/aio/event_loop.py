@@ -42,6 +42,7 @@ from checker.objects.runtimes.aio.turns import (
     task_of,
 )
 from checker.objects.world.guard import StepInterrupted
+from checker.objects.world.lifecycle import is_injected, survives
 from checker.objects.world.network.sockets import SPLIT_GAP, Sockets
 from checker.objects.world.node import Node
 from checker.objects.world.replacements import LoopTimer
@@ -108,6 +109,12 @@ class NumberedTask(asyncio.Task[Any]):
         return f"{self.get_name()} {'has ended' if self.done() else 'waits'}"
 
 
+class HandlerTask(NumberedTask):
+    """Runs the coroutine that the handler of an event has returned. It counts as the main thread of its process."""
+
+    __slots__ = ()
+
+
 @frozen(repr=False)
 class PendingTimer:
     """A timer that can fire next, at its place in the order of deadlines."""
@@ -124,6 +131,8 @@ _AnyLoop: Any = asyncio.AbstractEventLoop  # its abstract methods that are missi
 
 class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class of type Any
     """Runs the tasks of one node, and keeps its timers, the next one first."""
+
+    _outer: VirtualLoop | None = None  # of an inner loop
 
     def __init__(self, node: Node, sockets: Sockets) -> None:
         self.node, self.sockets = node, sockets
@@ -178,7 +187,7 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
         for _ in held if overtakes else ():
             self._ready.popleft()
         if asyncio.iscoroutine(result):
-            result = self.create_task(result, eager_start=False)
+            result = self.create_task(result, kind=HandlerTask, eager_start=False)
             self._run_turn()  # the event has just said that it is possible, so nothing comes before its first lines
         for _ in range(MAX_TURNS if overtakes else 0):
             if self._ready and not STEP.has_run_service:
@@ -349,7 +358,9 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
 
     def make_inner_loop(self) -> VirtualLoop:
         """Return another loop of this node, for a plain function that blocks until a coroutine has ended."""
-        return VirtualLoop(self.node, self.sockets.for_inner_loop())
+        inner = VirtualLoop(self.node, self.sockets.for_inner_loop())
+        inner._outer, inner._errors = self, self._errors  # the caller of the inner loop must not catch them
+        return inner
 
     def run_until_complete(self, future: Any) -> Any:
         """Return the result of *future*. Timers fire in their order, and no other event comes in the meantime."""
@@ -361,8 +372,6 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
                 if not self._ready and not self._due:
                     self._wait_for_timer()
                 self._run_turn()
-        if self._errors:
-            raise self._errors.pop(0)
         return task.result()
 
     def _wait_for_timer(self) -> None:
@@ -380,7 +389,9 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
             )
 
     def close(self) -> None:
-        """Cancel the tasks, and let them end."""
+        """Cancel the tasks, and let them end. The outer loop learns whether the exceptions of others are read."""
+        if self._outer is not None:
+            self._outer.tasks.update(task for task in self.tasks if task.done() and task._log_traceback)
         tasks = sorted((task for task in self.tasks if not task.done()), key=hash)
         for task in tasks:
             task.cancel()
@@ -395,12 +406,20 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
 
     # --- tasks --------------------------------------------------------------------------------------------------------
 
-    def create_task(self, coro: Any, *, name: str | None = None, context: Any = None, **named: Any) -> Any:
+    def create_task(
+        self,
+        coro: Any,
+        *,
+        name: str | None = None,
+        context: Any = None,
+        kind: type[NumberedTask] = NumberedTask,
+        **named: Any,
+    ) -> Any:
         """Return a task."""
         is_eager = named.get("eager_start")
         if is_eager is None:
             is_eager = self._task_factory is not None
-        task = NumberedTask(self, coro, name=name or "", context=context, **({"eager_start": True} if is_eager else {}))
+        task = kind(self, coro, name=name or "", context=context, **({"eager_start": True} if is_eager else {}))
         if is_eager and not task.done() and position_of(task) is not None:
             STEP.has_run_service = True
             STEP.waiting.append(task)
@@ -431,8 +450,12 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
             if can_be_awaited(task, [one for one in self.tasks if not one.done()], self.node.gaps):
                 self.tasks.add(task)
             else:
-                message = f"{task.get_name()} raised, and nobody awaits it"
-                self.call_exception_handler({"message": message, "exception": task.exception(), "task": task})
+                self.abandon(task)
+
+    def abandon(self, task: asyncio.Task[Any]) -> None:
+        """Hand on the exception of a *task* that no other task can await."""
+        message = f"{task.get_name()} raised, and nobody awaits it"
+        self.call_exception_handler({"message": message, "exception": task.exception(), "task": task})
 
     # --- callbacks and timers -----------------------------------------------------------------------------------------
 
@@ -492,13 +515,13 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
         if self._exception_handler is not None and isinstance(error, Exception | None):
             self._exception_handler(self, context)
         elif not (isinstance(error, ConnectionError) and "client_connected_cb" in message):  # a client may go away
-            self._report(error or RuntimeError(message))
+            self.report(error or RuntimeError(message), is_main=type(context.get("task")) is HandlerTask)
 
-    def _report(self, error: BaseException) -> None:
-        """Let the step fail with *error*, unless it is one that asyncio logs, and the user ignores those."""
+    def report(self, error: BaseException, *, is_main: bool) -> None:
+        """End the step with *error*, unless the process survives it, or the user ignores what asyncio only logs."""
         is_ours = is_refusal(error) or package_of(type(error).__module__) == "checker"
-        if isinstance(error, Exception) and not is_ours:
-            if self.node.survives(error):
+        if isinstance(error, Exception) and not is_ours and not (is_main and is_injected(self.node, error)):
+            if survives(self.node, error):
                 return
             if LOGGED_ERRORS.are_ignored:
                 self.node.gaps.add(IGNORED_GAP)

@@ -22,6 +22,10 @@ AWAITED_GAP: Final = (
     "a task raised while another one could await it through an attribute, so the exception counted only if that await "
     "raised it, or the other task ended"
 )
+READ_GAP: Final = (
+    "a task raised, and a variable kept it after its event loop had stopped, so the exception counted only once that "
+    "variable was gone"
+)
 _CARRIERS: Final = ("builtins", "_asyncio", "asyncio", "collections", "_collections", "itertools")
 _NO_DATA: Final = (type, types.ModuleType, types.CodeType, types.BuiltinFunctionType, BaseException)
 
@@ -40,6 +44,14 @@ def can_be_awaited(failed: asyncio.Task[Any], running: Iterable[asyncio.Task[Any
         gaps.add(AWAITED_GAP)
         return True
     return False
+
+
+def can_be_read(failed: asyncio.Task[Any], variables: list[Any], gaps: set[str]) -> bool:
+    """Check whether the *variables* of a thread lead to a task whose loop has stopped, as after `asyncio.run`."""
+    is_found = _leads_to(failed, [variables], set())
+    if is_found:
+        gaps.add(READ_GAP)
+    return is_found
 
 
 def _leads_to(wanted: Any, found: list[Any], names: set[str]) -> bool:

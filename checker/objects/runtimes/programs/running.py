@@ -29,17 +29,12 @@ from checker.objects.runtimes.threads.scheduler import Scheduler
 from checker.objects.runtimes.threads.stacks import frames_from, passes_on
 from checker.objects.runtimes.threads.thread import NodeThread, place_of
 from checker.objects.world import disk
+from checker.objects.world.lifecycle import ProgramExitError
 from checker.objects.world.node import ProgramLaunch
 from checker.objects.world.process import HIDDEN, NodeProcess
 
 _MAIN_FUNCTIONS: Final = 3  # the locals of so many outermost functions are variables of the program
 _QUOTED_LINES: Final = 5
-
-
-class ProgramExitError(RuntimeError):
-    """A program has exited with a code other than 0. Its output is no part of a state, so only `details` has it."""
-
-    details: tuple[str, ...] = ()
 
 
 class RunningProgram(NodeProcess):

@@ -11,12 +11,14 @@ from typing import Any, Final
 
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.ground.redirects import original
-from checker.objects.runtimes.aio.event_loop import VirtualLoop
+from checker.objects.runtimes.aio.event_loop import HandlerTask, VirtualLoop
+from checker.objects.runtimes.aio.failed_tasks import can_be_read
 from checker.objects.runtimes.aio.turns import surely_runs_service
 from checker.objects.runtimes.threads.primitives import in_threads
 from checker.objects.runtimes.threads.scheduler import Scheduler
 from checker.objects.runtimes.threads.stacks import frames_from
 from checker.objects.runtimes.threads.thread import place_of
+from checker.objects.world.lifecycle import is_injected
 from checker.own_code import package_of
 
 _UNSAFE_GAP: Final = (
@@ -38,7 +40,7 @@ class ThreadLoop(VirtualLoop):
         scheduler.loops.append(self)
 
     def run_forever(self) -> None:
-        """Run callbacks until `stop`. Raise the first exception that nobody handles."""
+        """Run callbacks until `stop`. An exception that nobody handles ends the step, and the caller never sees it."""
         self._expect_idle()
         self._is_running = True
         asyncio._set_running_loop(self)
@@ -74,9 +76,16 @@ class ThreadLoop(VirtualLoop):
             if not self._ready:
                 self._forget_finished_tasks()
             if self._errors:
-                raise self._errors.pop(0)
+                scheduler.fail(self._errors.pop(0))
             if self._is_stopped:
                 return
+
+    def abandon(self, task: asyncio.Task[Any]) -> None:
+        """Leave *task* to `judge_failed_tasks` if the loop is about to return, since its caller may have the task."""
+        if self._is_stopped and self._exception_handler is None:
+            self._scheduler.failed_tasks += (task,)
+        else:
+            super().abandon(task)
 
     def has_work(self) -> bool:
         """Check whether the next turn can begin."""
@@ -203,6 +212,22 @@ def main_loop(scheduler: Scheduler) -> ThreadLoop:
     return loop
 
 
+def judge_failed_tasks(scheduler: Scheduler) -> None:
+    """Raise the exception of a task whose loop has stopped, once no thread can read it any more."""
+    tasks, threads = vars(scheduler).pop("failed_tasks"), [] if scheduler.node.memory.has_exited else scheduler.threads
+    variables = [thread.contents for thread in threads]
+    variables += [
+        one.f_globals for thread in threads for one in thread.own_frames() if one.f_code.co_name == "<module>"
+    ]
+    for task in (task for task in tasks if task._log_traceback):
+        if can_be_read(task, variables, scheduler.node.gaps):
+            scheduler.failed_tasks += (task,)
+        else:
+            VirtualLoop.abandon(loop := task.get_loop(), task)
+            if loop._errors:
+                raise loop._errors.pop(0)
+
+
 def make_object(scheduler: Scheduler, make: Callable[[], Any], needs_loop: bool) -> Any:
     """Return the object that *make* or its coroutine gives."""
     made = _make_in_loop(make) if needs_loop else make()
@@ -230,9 +255,15 @@ def call_handler(scheduler: Scheduler, loop: ThreadLoop, act: Callable[[], Any])
 
 
 def _call_in_loop(loop: ThreadLoop, act: Callable[[], Any], results: list[Any]) -> None:
-    result = act()
+    try:
+        result = act()
+    except Exception as error:
+        if not is_injected(loop.node, error):
+            raise
+        loop.report(error, is_main=True)
+        return
     if asyncio.iscoroutine(result):
-        loop.create_task(result)
+        loop.create_task(result, kind=HandlerTask)
     elif result is False:
         results.append(result)
 

@@ -20,6 +20,7 @@ from checker.objects.ground.clock import LateInstant
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.memory.holders import Holder
 from checker.objects.memory.places import PlaceFinder
+from checker.objects.runtimes.aio.event_loop import HandlerTask
 from checker.objects.runtimes.aio.stand_ins import STAND_INS
 from checker.objects.runtimes.aio.turns import STEP
 from checker.objects.runtimes.base import LOOP_TURN, TIMER, Action
@@ -167,7 +168,7 @@ class ThreadRuntime:
             if act() is False:
                 return False
             scheduler.wake_dozers()
-        elif process is not None and process.has_exited:
+        elif scheduler.node.memory.has_exited:
             return None if name == "on_message" else False
         elif main_loop is not None:
             if loop.call_handler(scheduler, main_loop, act) is False:
@@ -205,6 +206,8 @@ class ThreadRuntime:
                         result = act()
                 else:
                     result = act()
+                if scheduler.failed_tasks:
+                    loop.judge_failed_tasks(scheduler)
         finally:
             scheduler.step.is_open = scheduler.step.may_hold = False
         scheduler.end_step()
@@ -272,7 +275,8 @@ def _call_handler(scheduler: Scheduler, act: Action) -> Any:
     result = act()
     if type(result) is types.CoroutineType:
         process = scheduler.node.memory.process
-        ((process and process.loop_for(is_coroutine=True)) or loop.main_loop(scheduler)).create_task(result)
+        running = (process and process.loop_for(is_coroutine=True)) or loop.main_loop(scheduler)
+        running.create_task(result, kind=HandlerTask)
         return None
     return result
 

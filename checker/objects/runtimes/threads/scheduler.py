@@ -30,6 +30,7 @@ from checker.objects.runtimes.threads.tracing import Follower
 from checker.objects.runtimes.threads.usage import ThreadUsage
 from checker.objects.world.clocks import SERIAL_GAP
 from checker.objects.world.guard import GUARD, refuse
+from checker.objects.world.lifecycle import survives
 from checker.objects.world.node import Node
 
 DOZE_S: Final = 0.01  # so that a loop which polls the clock sees it move
@@ -92,6 +93,7 @@ class Scheduler:
     """
 
     next_hash = 0  # see `hashes.py`
+    failed_tasks: tuple[Any, ...] = ()  # of loops that have stopped; a thread may still read their exceptions
     has_started_thread = False  # only noted for a `line_chooser`, since it tells states apart
 
     def __init__(self, node: Node, settings: SchedulerSettings) -> None:
@@ -260,7 +262,7 @@ class Scheduler:
         self._enter(thread, thread.stack.switch)
         if thread.stack.dead:
             self._remove(thread)
-            if thread.error is not None and thread.thread is not None and self.node.survives(thread.error):
+            if thread.error is not None and thread.thread is not None and survives(self.node, thread.error):
                 thread.error = None
         if GUARD.interruption is not None or thread.error is not None:
             GUARD.overdue_advice = _SPIN_ADVICE if self.is_threaded else ""
@@ -391,7 +393,7 @@ class Scheduler:
         self.step.awaits_program = True
         self.suspend(never)
 
-    def fail(self, error: Exception) -> None:
+    def fail(self, error: BaseException) -> None:
         """End the step with *error*, which the running thread cannot catch."""
         if self.current is None:
             raise error

@@ -12,11 +12,12 @@ from typing import Any, Final
 from greenlet import GreenletExit, greenlet
 
 from checker.objects.ground.libraries import is_service_module
-from checker.objects.ground.redirects import real_thread
+from checker.objects.ground.redirects import RUNNING, real_thread
 from checker.objects.memory.awaitables import read_only_attributes
 from checker.objects.runtimes.aio.turns import name_of
 from checker.objects.runtimes.threads.call_sites import all_service_frames
 from checker.objects.runtimes.threads.stacks import read_stack
+from checker.objects.world.lifecycle import is_injected
 
 _DEFAULT_NAME: Final = re.compile(r"(Thread|ThreadPoolExecutor)-\d|asyncio_\d")
 
@@ -73,7 +74,7 @@ class NodeThread:
 
     def _run(self) -> None:
         try:
-            self.result = self.function()
+            self.result = self._call()
             if self.before_end is not None:
                 self.before_end()
         except GreenletExit:
@@ -81,6 +82,18 @@ class NodeThread:
         except BaseException as error:
             if self.thread is None or not isinstance(error, SystemExit):  # `sys.exit()` only ends a thread
                 self.error = error
+
+    def _call(self) -> Any:
+        """Call the function. If a thread dies of a failed write, the service's `excepthook` may stop the process."""
+        try:
+            return self.function()
+        except Exception as error:
+            hook = threading.excepthook
+            module = str(getattr(hook, "func", hook).__module__)
+            is_own = is_service_module(module) and not module.startswith("_pytest.")
+            if self.thread is not None and is_own and is_injected(RUNNING.node, error):
+                hook(threading.ExceptHookArgs((type(error), error, error.__traceback__, self.thread)))
+            raise
 
     @property
     def contents(self) -> tuple[Any, ...]:
