@@ -31,11 +31,15 @@ from checker.objects.ground.redirects import (
 )
 from checker.objects.world.callers import is_called_by_service
 from checker.objects.world.disk import fail
+from checker.objects.world.guard import GUARD
 from checker.objects.world.refusals import REPLACE, refusal
 
 WALL_GAP: Final = untried(
     "the code reads the wall clock, which only went forward and was right, but a real one can be set back: measure "
     "durations with time.monotonic()"
+)
+_WAIT_ADVICE: Final = (
+    '; this node has no other thread: if a later event ends the wait, write ObjectSystem(..., interleave="locks")'
 )
 SERIAL_GAP: Final = untried(
     "until a node started a thread, its handlers ran one at a time, even during a timed wait: "
@@ -177,6 +181,8 @@ def _wait(real: Function, condition: threading.Condition, timeout: float | None 
         _time_out(timeout)
     elif RUNNING.node.is_in_thread:
         RUNNING.node.need_threads()
+    else:
+        GUARD.overdue_advice = _WAIT_ADVICE
     return real(condition, None if timeout is None else 0)
 
 
@@ -191,6 +197,8 @@ def _get(real: Function, items: Any, block: bool = True, timeout: float | None =
     if block and timeout is not None and timeout > 0 and items.empty():
         _time_out(timeout)
         raise queue.Empty
+    if block and items.empty():
+        GUARD.overdue_advice = _WAIT_ADVICE
     return real(items, block, timeout)
 
 
