@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import sys
+from collections import deque
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import cache, partial
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.ground.redirects import original
@@ -64,7 +65,9 @@ class ThreadLoop(VirtualLoop):
         scheduler = self._scheduler
         while True:
             if not self.has_work():
-                scheduler.wait(self.has_work, self.timers[0].when() if self.timers else None)
+                (scheduler.block if vars(self).pop("_has_postponed", False) else scheduler.wait)(
+                    self.has_work, self.timers[0].when() if self.timers else None
+                )
             else:
                 scheduler.poll()
                 if scheduler.step.may_hold and any(map(surely_runs_service, self._ready)):
@@ -86,6 +89,12 @@ class ThreadLoop(VirtualLoop):
             self._scheduler.failed_tasks += (task,)
         else:
             super().abandon(task)
+
+    def postpone_timers(self) -> None:
+        """Keep overdue timers from firing in the turn of an impossible event. A live node cannot take that back."""
+        if self._ready:
+            self.timers[:0] = cast("deque[asyncio.TimerHandle]", self._ready)
+            self._ready, self._has_postponed = deque(asyncio.Handle(int, (), self) for _ in self._ready), True
 
     def has_work(self) -> bool:
         """Check whether the next turn can begin."""
@@ -248,13 +257,13 @@ def call_handler(scheduler: Scheduler, loop: ThreadLoop, act: Callable[[], Any])
     """Call a handler in *loop*. Return False if it has said at once that its event is impossible."""
     results: list[Any] = []
     idle = [one for one in scheduler.threads if one.is_ready == loop.has_work and not one.is_held]
-    loop.call_soon(_call_in_loop, loop, act, results)
+    loop.call_soon(_call_in_loop, loop, act, results, bool(idle))
     if idle:
         scheduler.switch_to(idle[0])
     return results.pop() if results else None
 
 
-def _call_in_loop(loop: ThreadLoop, act: Callable[[], Any], results: list[Any]) -> None:
+def _call_in_loop(loop: ThreadLoop, act: Callable[[], Any], results: list[Any], was_idle: bool) -> None:
     try:
         result = act()
     except Exception as error:
@@ -266,6 +275,8 @@ def _call_in_loop(loop: ThreadLoop, act: Callable[[], Any], results: list[Any]) 
         loop.create_task(result, kind=HandlerTask)
     elif result is False:
         results.append(result)
+        if was_idle:  # then the rest of this turn is overdue timers
+            loop.postpone_timers()
 
 
 @cache
