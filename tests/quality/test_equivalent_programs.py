@@ -1,0 +1,63 @@
+"""Equivalent programs get the same verdict, whatever their transport, runtime and clock."""
+
+from pathlib import Path
+
+import pytest
+
+from scenarios.runner import run_file
+from tests.unit.commands.conftest import call as call
+
+from .equivalent_stores import BUGS, VARIANTS
+
+RANDOM = ["--runs=12", *(f"--without={name}" for name in ("restarts", "power_failures", "tears", "disconnects"))]
+SAMPLE = {  # for CI: each bug, and each runtime on streams, whose data a crash treats in its own way
+    "reply_before_write-stream-task-tick",
+    "reply_before_write-stream-thread_program-timer",
+    "missing_sync-datagram-task-timer",
+    "rewrite_in_place-send-class-polling",
+    "ignored_error-stream-class-timer",
+    "broken_error_path-stream-task_program-polling",
+    "retry_applied_twice-datagram-thread-tick",
+    "dead_worker-stream-thread-tick",
+    "dead_worker-send-task_program-timer",
+    "restarted_timeout-send-class-tick",
+}
+
+
+def cause_of(text, system):
+    """Return the check that fails when the scenario *text* runs on *system*, or else its verdict."""
+    Path("a.scenario").write_text(text.replace("glue.py:buggy", f"glue.py:{system}"))
+    result = run_file("a.scenario")
+    assert not result.errors, result.errors[0].message
+    instance = result.instances[0]
+    return instance.cause.check if instance.verdict == "fail" else instance.verdict
+
+
+@pytest.fixture(
+    params=[pytest.param(one, id=str(one), marks=[pytest.mark.slow] * (str(one) not in SAMPLE)) for one in VARIANTS]
+)
+def variant(request, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    for name, text in request.param.files().items():
+        Path(name).write_text(text)
+    return request.param
+
+
+def test_a_scenario_fails_with_the_bug_and_passes_without(variant):
+    header = "scenario: a classic bug\nformat: 3\nsystem: glue.py:buggy\nnetwork: tcp\ninvariant: glue.py:holds\n\n"
+
+    causes = [cause_of(header + variant.scenario(), system) for system in ("buggy", "fixed")]
+
+    assert causes == [BUGS[variant.bug].check, "pass"]
+
+
+def test_a_search_and_its_saved_scenario_fail_with_the_bug_and_pass_without(variant, call):
+    size = [f"--bound={bound}" for bound in variant.bounds()] or RANDOM
+    words = "check", "--invariant=glue.py:holds", "--workers=1", *size
+
+    buggy = call(*words, "--system=glue.py:buggy", "--write=saved.scenario")
+    fixed = call(*words, "--system=glue.py:fixed")
+
+    assert (buggy[0], fixed[0]) == (1, 0), (buggy, fixed)
+    saved = Path("saved.scenario").read_text()
+    assert [cause_of(saved, system) for system in ("buggy", "fixed")] == [BUGS[variant.bug].check, "pass"], saved
