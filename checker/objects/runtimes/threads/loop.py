@@ -65,7 +65,7 @@ class ThreadLoop(VirtualLoop):
         scheduler = self._scheduler
         while True:
             if not self.has_work():
-                (scheduler.block if vars(self).pop("_has_postponed", False) else scheduler.wait)(
+                (scheduler.block if self.__dict__.pop("_has_postponed", False) else scheduler.wait)(
                     self.has_work, self.timers[0].when() if self.timers else None
                 )
             else:
@@ -224,7 +224,7 @@ def main_loop(scheduler: Scheduler) -> ThreadLoop:
 def judge_failed_tasks(scheduler: Scheduler) -> None:
     """Raise the exception of a task whose loop has stopped, once no thread can read it any more."""
     tasks, threads = vars(scheduler).pop("failed_tasks"), [] if scheduler.node.memory.has_exited else scheduler.threads
-    variables = [thread.contents for thread in threads]
+    variables: list[Any] = [thread.contents for thread in threads]
     variables += [
         one.f_globals for thread in threads for one in thread.own_frames() if one.f_code.co_name == "<module>"
     ]
