@@ -245,10 +245,11 @@ def start_client(node):
 """,
     "stream": """
     async def ask(self):
+        item = self.next_item()
         with suppress(OSError, EOFError):
             reader, writer = await asyncio.open_connection("server", 7000)
             with closing(writer):
-                writer.write(self.next_item().encode())
+                writer.write(item.encode())
                 self.acknowledged.add((await reader.readexactly(1)).decode())
 
 def start_client(node):
