@@ -38,7 +38,7 @@ test-extended: $(COMPILED) $(WITH_RAY) ## the extended tests, and one slow test 
 
 compile: $(COMPILED) ## compile the search kernels, which takes a minute after a change
 
-$(COMPILED): $(INSTALLED) $(shell find checker/engine checker/reductions checker/proofs -name '*.py')
+$(COMPILED): $(INSTALLED) $(shell find checker/engine -name '*.py')
 	@$(BIN)/raftframe doctor >/dev/null & \
 	  RAFTFRAME_KERNELS=native $(BIN)/raftframe check --bound timeouts=2 --bound commands=1 >/dev/null && wait $$!
 	@touch $@

@@ -137,10 +137,10 @@ def pytest_configure(config: pytest.Config) -> None:
     class DebuggedTests:
         @pytest.hookimpl(hookwrapper=True)
         def pytest_runtest_call(self) -> Generator[None, Any, None]:
-            if not _is_ours("checker.model.debugging"):
+            if not _is_ours("checker.model.describing.debugging"):
                 yield
                 return
-            from checker.model.debugging import DEBUGGING
+            from checker.model.describing.debugging import DEBUGGING
 
             before, DEBUGGING.pytest_config = DEBUGGING.pytest_config, config
             yield

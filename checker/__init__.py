@@ -34,6 +34,7 @@ from raftframe.exports import lazy_getattr
 
 if TYPE_CHECKING:  # imported when they are first used
     from checker.engine.graph import Graph
+    from checker.engine.spilling import Spill
     from checker.explore import (
         Checkpoint,
         Counterexample,
@@ -64,7 +65,6 @@ if TYPE_CHECKING:  # imported when they are first used
     from checker.raft.system import RaftSystem
     from checker.raft.timers import votes_restart_the_timer
     from checker.regression import check_schedule
-    from checker.spilling import Spill
     from checker.traces.minimise import minimise
     from checker.traces.replay import Execution, replay
 else:

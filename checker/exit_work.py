@@ -20,7 +20,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
-from checker.model.reachable_code import origin_of
+from checker.model.determinism.reachable_code import origin_of
 
 _ONLY_CLEAN_UP: Final = frozenset(
     {"logging", "weakref", "multiprocessing", "concurrent", "tempfile", "site", "rlcompleter", "readline"}

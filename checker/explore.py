@@ -304,8 +304,8 @@ def _validate_strategy(strategy: Strategy) -> None:
         known = "Reduced(...), Full(...), RandomWalks(...), Distributed(...) or Unbounded(...), from checker"
         raise UsageError(f"strategy is {strategy!r}; write {known}")
     if isinstance(strategy, Full) and not isinstance(strategy.storage, ExactStates | EveryTransition | None):
+        from checker.engine.spilling import Spill
         from checker.engine.store.checkpoints import Checkpoint
-        from checker.spilling import Spill
 
         if not isinstance(strategy.storage, Checkpoint | Spill):
             known = "ExactStates(...), Spill(...) or Checkpoint(...)"
@@ -313,7 +313,7 @@ def _validate_strategy(strategy: Strategy) -> None:
     if not isinstance(strategy, Distributed) and not (isinstance(strategy, Unbounded) and strategy.ray):
         expect_at_most("workers", strategy.workers or 1, MOST_WORKERS)
     if isinstance(strategy, Distributed):
-        from checker.distributed.exchange import MOST_OWNERS
+        from checker.engine.distributed.exchange import MOST_OWNERS
 
         if strategy.workers > MOST_OWNERS:
             raise UsageError(f"workers is {strategy.workers}; a distributed search has {MOST_OWNERS} at most")

@@ -29,8 +29,8 @@ from typing import TYPE_CHECKING, Any, Final, Literal, Protocol, TypeAlias
 from attrs import evolve, field, frozen
 
 from checker.errors import CheckerError, UsageError, did_you_mean
-from checker.model.debugging import DEBUGGING
-from checker.model.description import show
+from checker.model.describing.debugging import DEBUGGING
+from checker.model.describing.description import show
 from checker.model.properties import Monitor, MonitorMove
 from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, Deliver, Event, Local, State, Step

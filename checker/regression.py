@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Final
 
 from attrs import evolve
 
+from checker.engine.liveness.endless_run import EndlessRun
 from checker.errors import NondeterminismError, UsageError, did_you_mean
-from checker.liveness.endless_run import EndlessRun
-from checker.model.debugging import DEBUGGING
+from checker.model.describing.debugging import DEBUGGING
 from checker.model.properties import AnyProperty, ExactProperties, as_property, properties_for
 from checker.model.state_space import GlobalState, StateSpace
 from checker.model.step_runner import NO_HANDLER_ERROR

@@ -20,7 +20,7 @@ STANDARD_DIALECT: Final = "scenarios.raft.builtin.dialect:BuiltInRaft"
 DIALECTS: Final[Mapping[str, str]] = {
     "checker.raft.adapter.system:RaftAdapter": "scenarios.raft.adapter.dialect:AdaptedRaft",
     "checker.workloads.service:Service": "scenarios.services.dialect:ServiceDialect",
-    "checker.maelstrom.system:MaelstromTest": "scenarios.services.maelstrom:MaelstromDialect",
+    "checker.workloads.maelstrom.system:MaelstromTest": "scenarios.services.maelstrom:MaelstromDialect",
     "scenarios.gotest:GoProgram": "scenarios.gotest:GoDialect",
     "scenarios.gotest:GoRaft": "scenarios.gotest:GoRaftDialect",
 }

@@ -20,11 +20,11 @@ from typing import Any, Final
 from attrs import evolve, frozen
 
 from checker.errors import CannotCheckError, UsageError, did_you_mean
+from checker.model.describing.source_lines import PythonLine
+from checker.model.describing.tracebacks import details_of, with_condition, with_details
 from checker.model.properties import AllOf, Invariant, Predicate, Property, Reason
 from checker.model.sentences import condition_for, without_panic_place
-from checker.model.source_lines import PythonLine
 from checker.model.system import ActorId, State, System
-from checker.model.tracebacks import details_of, with_condition, with_details
 from checker.pipes.build import build_go_tests
 from checker.pipes.program import Program, ProgramError, own_line
 from checker.pipes.protocol import encode_quickly

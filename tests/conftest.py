@@ -12,8 +12,8 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from checker import exit_work
+from checker.model.determinism.second_process import SWITCH
 from checker.model.preemption import PREEMPTION
-from checker.model.second_process import SWITCH
 from tests.selection.reports import FileTimes, StrictSkips
 from tests.selection.tiers import Tiers, read_list
 

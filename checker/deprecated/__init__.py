@@ -1,13 +1,14 @@
 """Names that earlier releases of this package offered. `raftframe.deprecated.aliases` makes them work."""
 
-from checker.deprecated import objects
+from checker.deprecated import folders, objects
 from raftframe.deprecated.aliases import Deprecations, install
 
 TABLE = Deprecations(
     modules={
+        **folders.MODULES,
         **objects.MODULES,
         "checker.answer": "checker.search.run_search",
-        "checker.distributed.ray_crew": "checker.distributed.ray_pool",
+        "checker.distributed.ray_crew": "checker.engine.distributed.ray_pool",
         "checker.engine.checkpoints": "checker.engine.store.checkpoints",
         "checker.engine.memory": "checker.engine.tables.memory_estimate",
         "checker.graph": "checker.engine.graph",

@@ -65,7 +65,7 @@ def with_old_search_keywords(check: Callable[..., object]) -> Callable[..., obje
 
 
 def _strategy(*, order: str = "breadth", workers: int = 1, engine: str | Ray = "local", **how: Any) -> object:
-    from checker.spilling import Spill
+    from checker.engine.spilling import Spill
 
     if order not in ("breadth", "depth"):
         raise UsageError(f"order is {order!r}; {did_you_mean(order, ('breadth', 'depth'))}")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from attrs import Factory, define, frozen
 
-from checker.model.tracebacks import failure_kind
+from checker.model.describing.tracebacks import failure_kind
 
 
 @frozen

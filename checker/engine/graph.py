@@ -22,7 +22,7 @@ from checker.engine.store.graph_store import GraphStore
 from checker.engine.store.stores import ExactStore
 from checker.engine.tables.tables import Tables
 from checker.errors import LimitError, UsageError
-from checker.model.message_text import describe_message
+from checker.model.describing.message_text import describe_message
 from checker.model.state_space import Action, Delivery, Disconnect, GlobalState, LocalEvent
 from checker.model.system import ActorId, State
 from checker.traces.files import write_file

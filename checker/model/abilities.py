@@ -53,7 +53,7 @@ def _defines(system: object, name: str) -> bool:
 @cache
 def _is_ours(kind: type, name: str) -> bool:
     """Check whether *kind* is one of raftframe's classes, or inherits the member *name* from one."""
-    from checker.model.reachable_code import origin_of  # it is slow to import
+    from checker.model.determinism.reachable_code import origin_of  # it is slow to import
 
     ours = [base for base in kind.__mro__ if origin_of(base.__module__) == "shipped"]
     return kind in ours or any(_declares(base, name) for base in ours)

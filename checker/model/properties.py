@@ -26,16 +26,16 @@ from attrs import field, frozen
 
 from checker.errors import UsageError
 from checker.model.abilities import hook
-from checker.model.description import describe, shorten, show
-from checker.model.real_types import with_real_types, without_real_types
-from checker.model.returns import with_assertion, with_return
-from checker.model.system import ActorId, Event, State, Step
-from checker.model.tracebacks import (
+from checker.model.describing.description import describe, shorten, show
+from checker.model.describing.returns import with_assertion, with_return
+from checker.model.describing.tracebacks import (
     OUR_FOLDERS,
     Detailed,
     explain,
     with_details,
 )
+from checker.model.real_types import with_real_types, without_real_types
+from checker.model.system import ActorId, Event, State, Step
 
 MAX_SHOWN = 200  # characters of states in a reason
 MIN_SHOWN = 20  # characters of one of them

@@ -36,7 +36,7 @@ def rename_actors(thing: T, names: Mapping[Hashable, Hashable]) -> T:
 
     This looks into tuples, frozen sets and attrs classes. A tuple that is sorted and contains names is sorted again
     afterwards. For attrs values, the sort key is the field `server`, or `target` for stored messages. Any other order
-    must not depend on names, or else the system is not symmetric; `checker.reductions.symmetry` detects that.
+    must not depend on names, or else the system is not symmetric; `checker.engine.reductions.symmetry` detects that.
     """
     result: Any = _renamed(thing, names if isinstance(names, Renaming) else Renaming(names))
     return result  # type: ignore[no-any-return]  # of the same type: only names within it changed

@@ -10,7 +10,7 @@ import re
 from collections.abc import Collection, Iterable, Iterator
 from typing import Final
 
-from checker.model.description import strings_in
+from checker.model.describing.description import strings_in
 
 VALUE: Final = "{}"
 RETURNS: Final = "returns"

@@ -28,8 +28,8 @@ from typing import Any, Literal, TypeAlias, get_args
 from attrs import Attribute, Factory, field, frozen
 
 from checker.errors import UsageError, did_you_mean
-from checker.model.description import type_of_message
-from checker.model.message_text import describe_message, kind_of
+from checker.model.describing.description import type_of_message
+from checker.model.describing.message_text import describe_message, kind_of
 from checker.model.properties import AnyPredicate, AnyProperty, Predicate, as_predicate, as_tuple
 from checker.model.system import Disconnected, Message, System
 

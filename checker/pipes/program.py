@@ -19,8 +19,8 @@ from typing import Final
 
 from checker.errors import CannotCheckError, ProgramInterrupt
 from checker.machine import require_unix
-from checker.model.source_lines import PythonLine
-from checker.model.tracebacks import MOST_FRAMES, with_details, with_exception
+from checker.model.describing.source_lines import PythonLine
+from checker.model.describing.tracebacks import MOST_FRAMES, with_details, with_exception
 from checker.pipes.stacks import exception_in, exception_in_log
 from checker.programs import Stopping
 

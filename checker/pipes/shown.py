@@ -13,8 +13,8 @@ from contextlib import suppress
 from typing import Final
 
 from checker.errors import NondeterminismError
-from checker.model.debugging import DEBUGGING, MOST_LINES
-from checker.model.source_lines import PythonLine
+from checker.model.describing.debugging import DEBUGGING, MOST_LINES
+from checker.model.describing.source_lines import PythonLine
 from checker.model.system import ActorId
 from checker.pipes.connection import PipeConnection
 from checker.pipes.histories import EventHistory

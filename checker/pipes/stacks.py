@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from checker.model.tracebacks import exception_name, leading_words
+from checker.model.describing.tracebacks import exception_name, leading_words
 
 _TYPE: Final = re.compile(r"(?:[\w$]+\.)+[A-Z][\w$]*(?=:|$)|\w+(?:Error|Exception)\b")
 _PYTHON_FRAME: Final = re.compile(r'File ".+", line \d+, in (.+)')

@@ -30,11 +30,11 @@ from weakref import WeakValueDictionary
 from attrs import evolve
 
 from checker.errors import NondeterminismError, StaleCheckpointError, UsageError, did_you_mean
-from checker.model.debugging import DEBUGGING, HandlerCall
-from checker.model.description import describe_as_message
+from checker.model.describing.debugging import DEBUGGING, HandlerCall
+from checker.model.describing.description import describe_as_message
+from checker.model.describing.source_lines import LineTracer
 from checker.model.editions import NO_EDITION, NODES, Edition, read_edition
 from checker.model.live import LiveNodes
-from checker.model.source_lines import LineTracer
 from checker.model.system import ActorId, Event, EventKind, Local, Message, Send, Step
 from checker.model.system_info import default_crash_effects
 from checker.model.write_faults import FAIL_WRITE, FINISH_WRITE

@@ -30,9 +30,9 @@ from random import Random
 from typing import Any, Final, NamedTuple
 
 from checker.errors import UsageError
-from checker.model.description import shorten, show
+from checker.model.describing.description import shorten, show
+from checker.model.determinism.second_process import SEEDS, SWITCH, TIMEOUT_S, CannotCompare, SecondProcess
 from checker.model.properties import as_tuple
-from checker.model.second_process import SEEDS, SWITCH, TIMEOUT_S, CannotCompare, SecondProcess
 from checker.model.system import Local, Step
 from raftframe.api.app import AppAPI, SupportsChunkedState, SupportsReadOnlyOperations
 from raftframe.checked_app import CheckedApp

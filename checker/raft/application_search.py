@@ -22,8 +22,8 @@ from typing import Final, TypeAlias
 from attrs import evolve
 
 from checker.engine.discoveries import Discovery
+from checker.model.determinism.reachable_code import origin_of
 from checker.model.properties import Invariant, as_given
-from checker.model.reachable_code import origin_of
 from checker.model.real_types import without_real_types
 from checker.model.state_space import Action, GlobalState, LocalEvent, StateSpace, check_invariant
 from checker.model.step_runner import NO_HANDLER_ERROR

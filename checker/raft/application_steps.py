@@ -10,8 +10,8 @@ import sys
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 
-from checker.model.debugging import DEBUGGING, silenced
-from checker.model.description import describe, differences
+from checker.model.describing.debugging import DEBUGGING, silenced
+from checker.model.describing.description import describe, differences
 from checker.traces.trace import AppliedCommand, FieldChange
 from raftframe import Command, RecordingApp, StandardStateMap
 from raftframe.checked_app import CheckedApp

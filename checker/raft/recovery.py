@@ -14,9 +14,9 @@ from typing import Final
 import numpy as np
 from attrs import evolve, field, frozen
 
+from checker.engine.liveness.fair_graph import FREE, OUTSIDE, STRONG, FairGraph, Mask
+from checker.engine.liveness.lasso import Lasso, find_lasso
 from checker.engine.watchdog import Limits, never_stop
-from checker.liveness.fair_graph import FREE, OUTSIDE, STRONG, FairGraph, Mask
-from checker.liveness.lasso import Lasso, find_lasso
 from checker.model.properties import Predicate
 from checker.model.state_space import DROPS, Action, LocalEvent, StateSpace
 from checker.model.system import Bounds

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from checker.model.description import describe_as_message
+from checker.model.describing.description import describe_as_message
 from checker.model.system import ActorId, EventKind, Message, System
 from checker.raft.adapter.replicas import replica_properties
 from checker.raft.logs import describe_terms

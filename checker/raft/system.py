@@ -19,7 +19,7 @@ from typing import Final
 from attrs import evolve, field, frozen
 
 import raftframe
-from checker.model.debugging import DEBUGGING
+from checker.model.describing.debugging import DEBUGGING
 from checker.model.properties import Property
 from checker.model.renaming import rename_actors
 from checker.model.system import (

@@ -16,7 +16,7 @@ from typing import Any, cast
 from attrs import evolve, frozen
 
 from checker.linearizability.calls import ClientCall
-from checker.model.message_text import describe_message
+from checker.model.describing.message_text import describe_message
 from checker.model.properties import Property
 from checker.model.step_runner import NO_HANDLER_ERROR, StepViolation, describe_error
 from checker.model.system import ActorId, Deliver, Event, Local, Send, State, Step

@@ -9,10 +9,10 @@ from typing import Final
 
 from checker.errors import CannotCheckError, NondeterminismError, UsageError
 from checker.model.channels import ExactMessage
+from checker.model.determinism.second_process import RecordedStep
 from checker.model.forward import FORWARD
 from checker.model.live import Chooser, LiveNodes, choose
 from checker.model.preemption import PREEMPTION, holds_thread
-from checker.model.second_process import RecordedStep
 from checker.model.state_space import StateSpace
 from checker.model.step_runner import (
     DETERMINISTIC_STEP,

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from checker.model.channels import place_of
-from checker.model.message_text import describe_message
+from checker.model.describing.message_text import describe_message
 from checker.model.preemption import holds_thread
 from checker.model.state_space import Action, Delivery, Disconnect, Drop, LocalEvent
 from checker.model.system import Event, Local

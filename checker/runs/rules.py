@@ -7,8 +7,8 @@ from functools import cached_property
 from typing import Any
 
 from checker.model.abilities import hook
+from checker.model.describing.message_text import describe_message, kind_of
 from checker.model.environment import Timeout, elapsed_ms, is_environment
-from checker.model.message_text import describe_message, kind_of
 from checker.model.network import DROPS, DUPLICATES, rules_of
 from checker.model.state_space import GlobalState, StateSpace
 from checker.model.system import ActorId, Bounds, Disconnected, EventKind, State, System

@@ -7,10 +7,10 @@ from collections.abc import Callable, Iterable, Sequence
 from attrs import evolve, frozen
 
 from checker.engine.discoveries import Discovery
+from checker.model.describing.tracebacks import failure_kind
 from checker.model.properties import Invariant
 from checker.model.state_space import Action, StateSpace
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT
-from checker.model.tracebacks import failure_kind
 from checker.search.report import Counterexample, Witness
 from checker.traces.minimise import minimise
 from checker.traces.replay import Execution, Properties, ReplayError, all_violations, first_violations, replay_in_space

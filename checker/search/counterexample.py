@@ -8,8 +8,8 @@ from pathlib import Path
 
 from attrs import evolve, field, frozen
 
+from checker.engine.liveness.endless_run import EndlessRun
 from checker.errors import UsageError
-from checker.liveness.endless_run import EndlessRun
 from checker.model.properties import Property, as_given
 from checker.model.state_space import Action, StateSpace
 from checker.model.step_runner import DETERMINISTIC_STEP, UNCHANGED_INPUT

@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import frozen
 
-from checker.model.description import type_of_message
-from checker.model.message_text import describe_message, kind_of
+from checker.model.describing.description import type_of_message
+from checker.model.describing.message_text import describe_message, kind_of
+from checker.model.determinism.reachable_code import origin_of
 from checker.model.network import FAULT_EVENTS
-from checker.model.reachable_code import origin_of
 from checker.model.real_types import without_real_types
 from checker.model.state_space import DISCONNECTS, DROPS, DUPLICATES, StateSpace, event_of
 from checker.model.step_runner import event_name

@@ -11,6 +11,8 @@ from typing import Any
 from attrs import evolve
 
 from checker.engine.interface import Search
+from checker.engine.reductions.choice import ReductionChoice
+from checker.engine.reductions.symmetry import may_derive_images
 from checker.engine.search import FullSearch
 from checker.engine.store.checkpoints import Checkpoint, CheckpointWriter, instead_of_stale
 from checker.engine.store.graph_store import GraphStore
@@ -18,9 +20,9 @@ from checker.engine.store.stores import ExactStore, HashStore
 from checker.engine.walks import ActionClasses, RandomWalkSearch, WalkStore
 from checker.engine.workers import Workers
 from checker.errors import ForcedStop, StaleCheckpointError
+from checker.model.determinism.second_process import SWITCH, begin
+from checker.model.determinism.source_digest import NoDigestError, digest_of_system
 from checker.model.properties import Predicate, Property, StepRule
-from checker.model.second_process import SWITCH, begin
-from checker.model.source_digest import NoDigestError, digest_of_system
 from checker.model.state_space import StateSpace
 from checker.model.step_runner import DETERMINISTIC_STEP
 from checker.model.system import (
@@ -28,8 +30,6 @@ from checker.model.system import (
     SupportsReading,
     SupportsStepCost,
 )
-from checker.reductions.choice import ReductionChoice
-from checker.reductions.symmetry import may_derive_images
 from checker.search.by_rule import with_every_rule
 from checker.search.certificate import CertificateFile, has_same_answers
 from checker.search.liveness import check_liveness
@@ -162,8 +162,8 @@ def _make_search(problem: SearchProblem, strategy: Strategy) -> Search:
         "discoveries": problem.new_discoveries(),
     }
     if isinstance(strategy, Distributed):
-        from checker.distributed.ray_pool import RayPool
-        from checker.distributed.search import DistributedSearch, shape_of
+        from checker.engine.distributed.ray_pool import RayPool
+        from checker.engine.distributed.search import DistributedSearch, shape_of
 
         return DistributedSearch(
             pool=RayPool(strategy.workers, shape_of(tables, property_checker), strategy.address), **parts
@@ -184,7 +184,7 @@ def _make_search(problem: SearchProblem, strategy: Strategy) -> Search:
         asked = _describe_problem(problem.space, problem.properties, problem.predicates)
         keeper = CheckpointWriter(storage, asked, partial(has_same_answers, problem))
         return FullSearch(store=HashStore(row, fingerprint, keeper.links), checkpoint_writer=keeper, **parts)
-    from checker.spilling.store import SpilledStore
+    from checker.engine.spilling.store import SpilledStore
 
     return FullSearch(store=SpilledStore(row, fingerprint, storage), **parts)
 

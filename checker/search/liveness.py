@@ -13,11 +13,11 @@ import numpy as np
 from attrs import evolve, frozen
 
 from checker.engine.graph import Graph
+from checker.engine.liveness.conditions import states_where
+from checker.engine.liveness.events import GraphEvents, fair_graph
+from checker.engine.liveness.fair_graph import FREE, FairGraph, Mask
+from checker.engine.liveness.lasso import Lasso, find_lasso, find_path
 from checker.errors import UsageError
-from checker.liveness.conditions import states_where
-from checker.liveness.events import GraphEvents, fair_graph
-from checker.liveness.fair_graph import FREE, FairGraph, Mask
-from checker.liveness.lasso import Lasso, find_lasso, find_path
 from checker.model.properties import Predicate
 from checker.model.state_space import GlobalState, LocalEvent, StateSpace
 from checker.model.step_runner import DETERMINISTIC_STEP

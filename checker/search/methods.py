@@ -12,13 +12,13 @@ from functools import partial
 from attrs import evolve
 
 from checker.engine.interface import Search
+from checker.engine.proofs.network_abstraction import NetworkAbstraction, why_not_abstract
+from checker.engine.reductions.choice import ReductionChoice
+from checker.engine.reductions.normal import FUSED, SYMMETRY
+from checker.engine.reductions.search import WORK_OF_A_CHECK, WORK_OF_A_STEP, ReducedSearch
 from checker.engine.search import FullSearch
 from checker.engine.workers import Workers
 from checker.model.system import SupportsStepCost
-from checker.proofs.network_abstraction import NetworkAbstraction, why_not_abstract
-from checker.reductions.choice import ReductionChoice
-from checker.reductions.normal import FUSED, SYMMETRY
-from checker.reductions.search import WORK_OF_A_CHECK, WORK_OF_A_STEP, ReducedSearch
 from checker.search.problem import SearchProblem
 from checker.search.report import Report
 from checker.search.run_search import report_of

@@ -21,11 +21,11 @@ from functools import partial
 
 from attrs import evolve
 
+from checker.engine.reductions.choice import ReductionChoice
+from checker.engine.reductions.normal import SYMMETRY
+from checker.engine.reductions.search import WORK_OF_A_STEP
+from checker.engine.reductions.symmetry import NotSymmetric, may_derive_images
 from checker.engine.tables.memory_estimate import bytes_of_tables
-from checker.reductions.choice import ReductionChoice
-from checker.reductions.normal import SYMMETRY
-from checker.reductions.search import WORK_OF_A_STEP
-from checker.reductions.symmetry import NotSymmetric, may_derive_images
 from checker.search.evidence import Evidence
 from checker.search.methods import FullMethod, Method, ProofMethod, ReducedMethod
 from checker.search.problem import SearchProblem

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from attrs import field, frozen
 
 from checker.engine.discoveries import Discoveries
+from checker.engine.reductions.choice import ReductionChoice, choose_reductions
 from checker.engine.watchdog import Watchdog
 from checker.model.properties import Predicate
 from checker.model.properties import Predicates as Predicates
@@ -18,7 +19,6 @@ from checker.model.sample import Sample
 from checker.model.state_space import StateSpace
 from checker.model.step_runner import Outcomes
 from checker.model.temporal import Strength, TemporalProperty, conditions_of
-from checker.reductions.choice import ReductionChoice, choose_reductions
 from checker.search.report import Report
 from checker.search.strategy import Reduced, Strategy
 from checker.traces.replay import Properties

@@ -7,9 +7,9 @@ from contextlib import closing
 
 from attrs import evolve
 
-from checker.model.tracebacks import failure_kind
-from checker.reductions.choice import ReductionChoice
-from checker.reductions.symmetry import NotSymmetric
+from checker.engine.reductions.choice import ReductionChoice
+from checker.engine.reductions.symmetry import NotSymmetric
+from checker.model.describing.tracebacks import failure_kind
 from checker.search.methods import ReducedMethod
 from checker.search.portfolio import Portfolio
 from checker.search.problem import SearchProblem

@@ -11,7 +11,7 @@ from checker.engine.interface import Search
 from checker.engine.search_clock import SearchClock, cold_seconds
 from checker.engine.store.visited import collision_probability
 from checker.errors import ForcedStop
-from checker.model.tracebacks import condition_of
+from checker.model.describing.tracebacks import condition_of
 from checker.search.confirm import CounterexampleReplay
 from checker.search.counterexample import Counterexample
 from checker.search.evidence import Evidence

@@ -13,9 +13,9 @@ from attrs import evolve
 
 from checker.errors import EmptyPassWarning
 from checker.model.abilities import hook
+from checker.model.determinism.reachable_code import origin_of
 from checker.model.network import FAULT_EVENTS
 from checker.model.properties import Property
-from checker.model.reachable_code import origin_of
 from checker.model.state_space import DROPS, DUPLICATES, FAULTS, StateSpace
 from checker.model.system import EventKind, Feature
 from checker.model.system_info import describe_fault_model, record_for_pytest, system_name

@@ -10,10 +10,10 @@ from contextlib import closing
 
 from attrs import evolve
 
+from checker.engine.proofs.network_abstraction import SliceResult
+from checker.engine.reductions.search import WORK_OF_A_STATE, ReducedSearch
 from checker.engine.workers import Workers
 from checker.model.step_runner import StateConstraint
-from checker.proofs.network_abstraction import SliceResult
-from checker.reductions.search import WORK_OF_A_STATE, ReducedSearch
 from checker.search.problem import SearchProblem
 
 

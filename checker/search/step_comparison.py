@@ -9,8 +9,8 @@ from attrs import evolve
 from checker.engine.discoveries import Discovery
 from checker.engine.layout import IMPOSSIBLE
 from checker.engine.tables.tables import Tables
-from checker.model.properties import StepRule
-from checker.model.second_process import (
+from checker.model.describing.step_differences import describe_result, explain_differences
+from checker.model.determinism.second_process import (
     MAX_STEPS,
     TIMEOUT_S,
     CannotCompare,
@@ -19,7 +19,7 @@ from checker.model.second_process import (
     begin,
     find_difference,
 )
-from checker.model.step_differences import describe_result, explain_differences
+from checker.model.properties import StepRule
 from checker.model.step_runner import DETERMINISTIC_STEP, describe_event
 from checker.model.system import System
 from checker.search.confirm import FOUND_BY_COMPARING, CounterexampleReplay

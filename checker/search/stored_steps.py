@@ -1,9 +1,9 @@
 """Keeps distinct steps on disk, so that the next search of the same system need not run its code again.
 
 A file has the steps of one system, with all its options. Its name is a hash of everything that they depend on (see
-`checker/model/source_digest.py`). The steps are kept as the system returned them, so properties and bounds may change:
-step rules and monitors see each step again. Steps that violated a property, or that a step could change in place, are
-not kept.
+`checker/model/determinism/source_digest.py`). The steps are kept as the system returned them, so properties and bounds
+may change: step rules and monitors see each step again. Steps that violated a property, or that a step could change in
+place, are not kept.
 
 As a second line of defence, a sample of the steps runs again when a file is loaded.
 If one has another result, all files of the system are deleted.
@@ -28,8 +28,8 @@ from checker.engine.layout import IMPOSSIBLE
 
 # The rules for the folder are those of machine code. They stay there, because a change there compiles all kernels anew.
 from checker.engine.tables.tables import Tables
+from checker.model.determinism.source_digest import digest_of_question
 from checker.model.identity import MUTABLE, Interner, is_same
-from checker.model.source_digest import digest_of_question
 from checker.model.step_runner import Outcomes, StepObservers, observe_steps, run_step
 from checker.model.system import Event, State, Steps, System
 

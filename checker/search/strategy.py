@@ -14,8 +14,8 @@ from checker.engine.walk_settings import RandomWalks as RandomWalks
 from checker.errors import UsageError
 
 if TYPE_CHECKING:
+    from checker.engine.spilling import Spill
     from checker.engine.store.checkpoints import Checkpoint
-    from checker.spilling import Spill
     from checker.traces.signature import Signature
 
 SHRINK_TIME_S: Final = 10.0

@@ -12,10 +12,10 @@ from functools import reduce
 
 from attrs import evolve
 
+from checker.engine.proofs.network_abstraction import NetworkAbstraction
+from checker.engine.reductions.search import WORK_OF_A_STEP
 from checker.engine.walks import ActionClasses, RandomWalkSearch, WalkStore
 from checker.engine.watchdog import Limits
-from checker.proofs.network_abstraction import NetworkAbstraction
-from checker.reductions.search import WORK_OF_A_STEP
 from checker.search.evidence import Evidence
 from checker.search.problem import SearchProblem
 from checker.search.report import Report

@@ -11,8 +11,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 from checker.model.caveats import CaveatKind, split_caveats
+from checker.model.determinism.second_process import SWITCHED_OFF
 from checker.model.environment import CLOCK_RESET_WARNING
-from checker.model.second_process import SWITCHED_OFF
 from checker.model.system_info import without_edition
 from checker.model.write_faults import armed_by
 from checker.runs import RECOVERS

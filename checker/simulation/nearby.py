@@ -30,7 +30,8 @@ from typing import Final, NamedTuple, TypeAlias, cast
 from attrs import evolve, field, frozen
 
 from checker.deprecated.traces import exception_type
-from checker.model.debugging import DEBUGGING
+from checker.model.describing.debugging import DEBUGGING
+from checker.model.describing.tracebacks import failure_kind
 from checker.model.environment import is_environment
 from checker.model.forward import FORWARD
 from checker.model.preemption import HELD, holds_thread
@@ -38,7 +39,6 @@ from checker.model.state_space import DISCONNECTS, DROPS, DUPLICATES, Action, St
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT
 from checker.model.system import Bounds, Event, Local, replayable_kinds, scripted_kinds
 from checker.model.system_info import crash_effects_of
-from checker.model.tracebacks import failure_kind
 from checker.objects.runtimes.base import LOOP_TURN, TIMER
 from checker.runs.checks import CoverageCounts
 from checker.runs.moves import LOCAL, Move

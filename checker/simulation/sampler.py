@@ -16,16 +16,16 @@ from checker.engine.search_clock import REAL_CLOCK, SearchClock
 from checker.engine.watchdog import never_stop
 from checker.model.abilities import hook
 from checker.model.caveats import split_caveats
+from checker.model.describing.tracebacks import condition_of
+from checker.model.determinism.second_process import RecordedStep
 from checker.model.environment import seed_kind
 from checker.model.lanes import Lanes, set_urgent
 from checker.model.live import StaleState, SupportsLiveNodes, TimeIsUp
 from checker.model.network import FAULT_EVENTS
 from checker.model.properties import StepRule
-from checker.model.second_process import RecordedStep
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT
 from checker.model.system import SupportsGaps
 from checker.model.system_info import SupportsWarnings
-from checker.model.tracebacks import condition_of
 from checker.objects.ground.redirects import original
 from checker.runs.checks import CoverageCounts
 from checker.runs.moves import DELIVER

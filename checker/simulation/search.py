@@ -16,10 +16,10 @@ from checker.errors import ForcedStop, ProgramInterrupt, UsageError, expect
 from checker.machine import peak_resident_bytes, usable_cores
 from checker.model.abilities import hook
 from checker.model.caveats import join_caveats, split_caveats, untried
+from checker.model.determinism.second_process import TIMEOUT_S, CannotCompare, begin, find_difference
 from checker.model.editions import edition_of
 from checker.model.live import TimeIsUp
 from checker.model.properties import StepRule
-from checker.model.second_process import TIMEOUT_S, CannotCompare, begin, find_difference
 from checker.model.state_space import FAULTS, validate_system
 from checker.model.system import Bounds, SupportsGaps, SupportsNetworkValidation, System
 from checker.model.system_info import system_name

@@ -15,15 +15,15 @@ from attrs import Factory, evolve, frozen
 
 from checker.engine.search_clock import REAL_CLOCK
 from checker.model.abilities import hook
+from checker.model.describing.message_text import describe_message
+from checker.model.describing.tracebacks import condition_of, exception_of, failure_kind
 from checker.model.environment import EXACT_CLOCK, elapse_kind, elapsed_ms
 from checker.model.forward import FORWARD
 from checker.model.live import StaleState, TimeIsUp
-from checker.model.message_text import describe_message
 from checker.model.properties import StepRule
 from checker.model.state_space import Action
 from checker.model.step_runner import NO_HANDLER_ERROR, StepViolation
 from checker.model.system import Event, Local, State, Step
-from checker.model.tracebacks import condition_of, exception_of, failure_kind
 from checker.runs.checks import CoverageCounts
 from checker.runs.moves import ENVIRONMENT, LOCAL, Move
 from checker.runs.replaying import repeat_move

@@ -207,7 +207,7 @@ class SamplerPool:
     def _connect(self, packed: bytes, seeds: Sequence[int], ray: bool | str) -> list[SamplerLink]:
         if not ray:
             return [_WorkerProcess(packed, seed) for seed in seeds]
-        from checker.distributed.ray_pool import RayCluster
+        from checker.engine.distributed.ray_pool import RayCluster
 
         self._cluster = RayCluster(None if ray is True else ray, len(seeds))
         try:

@@ -16,11 +16,11 @@ from typing import Final
 
 from attrs import evolve, frozen
 
-from checker.model.message_text import kind_of
+from checker.model.describing.message_text import kind_of
+from checker.model.describing.source_lines import SURVIVED_ERROR, PythonLine, StepSource
+from checker.model.describing.tracebacks import condition_of, raising_place
 from checker.model.preemption import HELD
-from checker.model.source_lines import SURVIVED_ERROR, PythonLine, StepSource
 from checker.model.step_runner import NO_HANDLER_ERROR
-from checker.model.tracebacks import condition_of, raising_place
 from checker.model.write_faults import CRASHED_IN_WRITE, FAULT_MARKS, WRITE_FAILED
 from checker.traces.trace import SCRIPT, FieldChange, SentMessage, StepKind, Trace, TraceStep, Violation
 

@@ -14,9 +14,9 @@ from typing import Protocol, runtime_checkable
 from attrs import evolve
 
 from checker.model.abilities import Ability
-from checker.model.description import differences
-from checker.model.message_text import describe_message
-from checker.model.step_differences import MAX_DIFFERENCES, describe_fields
+from checker.model.describing.description import differences
+from checker.model.describing.message_text import describe_message
+from checker.model.describing.step_differences import MAX_DIFFERENCES, describe_fields
 from checker.model.step_runner import (
     NO_HANDLER_ERROR,
     HandlerError,

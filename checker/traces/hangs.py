@@ -13,8 +13,8 @@ from typing import Final, TypeAlias
 
 from attrs import evolve
 
-from checker.model.message_text import kind_of
-from checker.model.source_lines import PythonLine
+from checker.model.describing.message_text import kind_of
+from checker.model.describing.source_lines import PythonLine
 from checker.traces.blame import MOST_LINES, looping_steps, source_excerpts, waiting_lines
 from checker.traces.lines import event_line, message_line, messages_of, one_line
 from checker.traces.trace import SCRIPT, SentMessage, StepKind, Trace, TraceStep

@@ -10,9 +10,9 @@ from collections import Counter
 from collections.abc import Iterable, Mapping
 from typing import Final
 
-from checker.model.description import shorten
+from checker.model.describing.description import shorten
+from checker.model.describing.message_text import kind_of
 from checker.model.environment import is_environment
-from checker.model.message_text import kind_of
 from checker.traces.trace import MARKS, NOTHING, Departure, SentMessage, StepKind, Trace, TraceStep
 
 _VALUE: Final = re.compile(r"[\[{].*[\]}]|\S+")  # a sentence is never shortened, only the values in it

@@ -15,7 +15,7 @@ from typing import Final, Literal, Protocol, TypeAlias, TypeVar
 
 from attrs import frozen
 
-from checker.model.message_text import describe_message, kind_of
+from checker.model.describing.message_text import describe_message, kind_of
 from checker.model.system import Message, System
 
 EVENT, DELIVER, DROP, DUPLICATE, DISCONNECT = "event", "deliver", "drop", "duplicate", "disconnect"

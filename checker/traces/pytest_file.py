@@ -19,7 +19,7 @@ from typing import Final
 from attrs import frozen
 
 from checker.errors import UsageError
-from checker.model.description import show
+from checker.model.describing.description import show
 from checker.model.step_runner import DETERMINISTIC_STEP, UNCHANGED_INPUT
 from checker.traces.lines import one_line
 from checker.traces.schedule import REPEAT

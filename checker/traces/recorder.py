@@ -11,11 +11,11 @@ from attrs import evolve
 
 from checker.model.abilities import hook
 from checker.model.channels import ExactMessage
-from checker.model.debugging import DEBUGGING, HandlerCall, silenced
-from checker.model.message_text import describe_message
+from checker.model.describing.debugging import DEBUGGING, HandlerCall, silenced
+from checker.model.describing.message_text import describe_message
+from checker.model.describing.pickled import describe_pickled
+from checker.model.describing.source_lines import LazySource, LazyWaits, LineTracer, StepSource
 from checker.model.network import Traffic, segment_kind
-from checker.model.pickled import describe_pickled
-from checker.model.source_lines import LazySource, LazyWaits, LineTracer, StepSource
 from checker.model.state_space import (
     Delivery,
     Disconnect,

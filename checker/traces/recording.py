@@ -10,8 +10,8 @@ from typing import Any, Final, Protocol, runtime_checkable
 from attrs import evolve
 
 from checker.model.abilities import Ability
-from checker.model.description import Description, differences
-from checker.model.step_differences import describe_fields
+from checker.model.describing.description import Description, differences
+from checker.model.describing.step_differences import describe_fields
 from checker.model.step_runner import describe_error
 from checker.model.system import (
     ActorId,

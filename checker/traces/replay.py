@@ -11,6 +11,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from attrs import evolve, frozen
 
 from checker.errors import CheckerError
+from checker.model.describing.tracebacks import condition_of, failure_kind, with_condition
 from checker.model.forward import FORWARD
 from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.properties import AnyProperty, Invariant, Monitor, Property, StepRule, as_property, as_tuple
@@ -26,7 +27,6 @@ from checker.model.state_space import (
 )
 from checker.model.step_runner import NO_HANDLER_ERROR, StepViolation, describe_error
 from checker.model.system import ActorId, Bounds, State, System
-from checker.model.tracebacks import condition_of, failure_kind, with_condition
 from checker.traces.recorder import trace_of
 from checker.traces.schedule import Schedule, exact_transition, schedule_of, similar_transition
 from checker.traces.signature import is_other_bug

@@ -25,8 +25,8 @@ from attrs import evolve, frozen
 
 from checker.errors import UsageError, did_you_mean
 from checker.model.channels import place_of
-from checker.model.description import describe_as_message
-from checker.model.message_text import describe_message, kind_of
+from checker.model.describing.description import describe_as_message
+from checker.model.describing.message_text import describe_message, kind_of
 from checker.model.state_space import (
     DISCONNECTS,
     DROPS,

@@ -12,9 +12,9 @@ from typing import Final
 
 from attrs import evolve, frozen
 
+from checker.model.describing.tracebacks import condition_of, exception_of
 from checker.model.properties import PropertyMistake
 from checker.model.sentences import sentences_of
-from checker.model.tracebacks import condition_of, exception_of
 from checker.traces.trace import Trace, Violation
 
 FIGURE_2: Final = "figure 2"

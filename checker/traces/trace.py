@@ -14,9 +14,9 @@ from typing import Any, Final
 
 from attrs import evolve, field, frozen
 
-from checker.model.debugging import HandlerCall
-from checker.model.description import Description
-from checker.model.source_lines import LazySource
+from checker.model.describing.debugging import HandlerCall
+from checker.model.describing.description import Description
+from checker.model.describing.source_lines import LazySource
 
 
 class StepKind(StrEnum):

@@ -16,7 +16,7 @@ from typing import Final
 
 from attrs import field, frozen
 
-from checker.model.description import ABSENT
+from checker.model.describing.description import ABSENT
 from checker.traces.hangs import with_losses
 from checker.traces.lines import event_line, one_line
 from checker.traces.trace import FieldChange, SentMessage, StepKind, Trace, TraceStep

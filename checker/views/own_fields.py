@@ -9,7 +9,7 @@ from typing import Final
 from attrs import evolve
 
 from checker.model.abilities import hook
-from checker.model.description import Description, differences
+from checker.model.describing.description import Description, differences
 from checker.model.system import State, System
 from checker.traces.trace import FieldChange, OwnFields, Trace
 

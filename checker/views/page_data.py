@@ -45,9 +45,9 @@ from typing import Final
 
 from attrs import define, field
 
-from checker.model.message_text import kind_of
-from checker.model.pickled import describe_pickled
-from checker.model.tracebacks import details_of
+from checker.model.describing.message_text import kind_of
+from checker.model.describing.pickled import describe_pickled
+from checker.model.describing.tracebacks import details_of
 from checker.traces.blame import SHORT_RUN, looping_steps, source_excerpts
 from checker.traces.hangs import idle_ranges
 from checker.traces.lines import message_line, messages_of, one_line

@@ -17,7 +17,7 @@ from typing import Final
 
 from attrs import evolve
 
-from checker.model.description import MAX_TEXT, ValueText, excerpts
+from checker.model.describing.description import MAX_TEXT, ValueText, excerpts
 from checker.model.environment import elapsed_ms, is_environment
 from checker.model.write_faults import (
     CRASH,

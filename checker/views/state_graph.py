@@ -11,7 +11,7 @@ from typing import Final
 
 from attrs import frozen
 
-from checker.model.description import ABSENT, shorten
+from checker.model.describing.description import ABSENT, shorten
 from checker.views.embedding import escaped, hash_for_policy, read_asset
 
 MAX_STATES: Final = 500

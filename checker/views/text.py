@@ -27,10 +27,10 @@ from typing import IO
 from attrs import evolve, frozen
 
 from checker.deprecated.traces import is_generated_title
-from checker.model.description import MAX_TEXT
+from checker.model.describing.description import MAX_TEXT
+from checker.model.describing.tracebacks import details_of
 from checker.model.environment import is_environment
 from checker.model.step_runner import NO_HANDLER_ERROR
-from checker.model.tracebacks import details_of
 from checker.traces.blame import SHORT_RUN, blamed_step, explained_excerpts, is_hang, line_of_change, looping_steps
 from checker.traces.fitting import PRINTED_WIDTH, wrap_line
 from checker.traces.hangs import hang_lines, idle_ranges, stretches

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from checker.model.description import excerpts
+from checker.model.describing.description import excerpts
 from checker.traces.lines import message_line, one_line
 from checker.views.diagram import Diagram
 

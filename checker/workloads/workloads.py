@@ -12,10 +12,10 @@ from checker.errors import UsageError, did_you_mean
 from checker.linearizability.calls import ClientCall
 from checker.linearizability.judge import judge
 from checker.linearizability.models import SequentialModel, as_plain, model_of_class
-from checker.model.description import show
+from checker.model.describing.description import show
+from checker.model.describing.tracebacks import with_condition
 from checker.model.editions import Edition
 from checker.model.properties import as_tuple
-from checker.model.tracebacks import with_condition
 from checker.objects.ground.values import thaw
 from checker.workloads.operations import NEW, OLD, Operation, operation_text, parse_operation, value_of, value_text
 

@@ -12,7 +12,7 @@ from attrs import evolve
 from checker.errors import UsageError
 from scenarios.cli import COMMANDS
 from scenarios.commands.common import json_option, print_json
-from scenarios.commands.installation import manual_folder
+from scenarios.commands.projects.installation import manual_folder
 
 if TYPE_CHECKING:
     from scenarios.language.vocabulary import Vocabulary

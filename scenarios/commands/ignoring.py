@@ -9,7 +9,7 @@ import click
 from attrs import evolve
 
 from checker.errors import UsageError, did_you_mean
-from checker.model.logged_errors import LOGGED_ERRORS
+from checker.model.describing.logged_errors import LOGGED_ERRORS
 
 if TYPE_CHECKING:
     from scenarios.language.loaded import Instance

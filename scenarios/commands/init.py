@@ -17,10 +17,10 @@ from click.core import ParameterSource
 
 from checker.errors import UsageError
 from checker.pipes.build import missing_tool
-from scenarios.commands import cargo, go_module
 from scenarios.commands.common import json_option, print_json
-from scenarios.commands.installation import source_url, wheel, wheel_name
-from scenarios.commands.scaffold import (
+from scenarios.commands.projects import cargo, go_module
+from scenarios.commands.projects.installation import source_url, wheel, wheel_name
+from scenarios.commands.projects.scaffold import (
     COPIES,
     LIBRARY,
     SUFFIX,

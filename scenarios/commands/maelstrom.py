@@ -20,7 +20,7 @@ _SYSTEM: Final = '''"""A Maelstrom test, for scenarios and --system. `raftframe 
 
 from pathlib import Path
 
-from checker.maelstrom import MaelstromTest
+from checker.workloads.maelstrom import MaelstromTest
 
 test = MaelstromTest(
     Path(__file__).parent / {program!r},
@@ -104,7 +104,7 @@ def command(action: str, program: Path | None, as_json: bool, **flags: Any) -> N
     raftframe maelstrom test -w broadcast --bin node.py --node-count 3 --nemesis partition
     raftframe maelstrom test -w lin-kv --bin raft.py --node-count 3 --concurrency 2n --rate 20
     """
-    from checker.maelstrom import MaelstromTest  # slow to import, and help is not
+    from checker.workloads.maelstrom import MaelstromTest  # slow to import, and help is not
 
     if action != "test":
         raise UsageError(f"`maelstrom {action}` is not supported; write `maelstrom test`")

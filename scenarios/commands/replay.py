@@ -78,7 +78,7 @@ def command(
 
     The exit code is that of `raftframe run`.
     """
-    from checker.model.debugging import DEBUGGING
+    from checker.model.describing.debugging import DEBUGGING
 
     import_module("pdb")  # the first step then makes it stop in the right frame, also at a breakpoint of a property
     if debugs and as_json:
@@ -291,7 +291,7 @@ def _search_again(
 
     Otherwise return the verdict, its reason and the failing run. The searches are those of a written pytest file.
     """
-    from checker.liveness.endless_run import EndlessRun
+    from checker.engine.liveness.endless_run import EndlessRun
     from checker.regression import search_endless_runs, search_every_step
     from checker.search.confirm import FOUND_BY_COMPARING
 

@@ -45,7 +45,7 @@ def command(
     """Render SOURCE: a trace as JSON (from --trace), or a scenario, which is run first (file.scenario[N=3] for one
     instance).
     """
-    from checker.model.debugging import DEBUGGING, without_breakpoints  # slow to import, and help is not
+    from checker.model.describing.debugging import DEBUGGING, without_breakpoints  # slow to import, and help is not
 
     form = "json" if as_json else form or ("html" if output is not None and output.suffix == ".html" else "text")
     try:

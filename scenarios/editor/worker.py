@@ -15,7 +15,7 @@ from typing import Any
 
 from attrs import asdict
 
-from scenarios.commands.stalls import watch_calls
+from scenarios.commands.processes.stalls import watch_calls
 from scenarios.editor.document import EditorProblem, problem_in, reader_of
 from scenarios.editor.states import StateRecorder
 from scenarios.language.layout import split_lines

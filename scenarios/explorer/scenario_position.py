@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 from attrs import evolve, frozen
 
 from checker.errors import UsageError
-from checker.model.message_text import kind_of
+from checker.model.describing.message_text import kind_of
 from checker.model.properties import as_property, properties_for, without_states
 from checker.traces.json_format import to_json
 from checker.traces.pytest_file import ImportableName, attribute_with, render_pytest
@@ -33,7 +33,7 @@ from scenarios.language.editing import with_headers
 from scenarios.language.vocabulary import NETWORK_BUDGETS
 from scenarios.runner.cluster.messages import Envelope
 from scenarios.runner.cluster.trace_recorder import COMMAND
-from scenarios.runner.counterexample import headers_of, in_a_line
+from scenarios.runner.counterexamples.counterexample import headers_of, in_a_line
 from scenarios.runner.dialect import Dialect
 from scenarios.runner.files import load_to_run, run_loaded
 from scenarios.runner.next_events import NextEvent

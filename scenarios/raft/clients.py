@@ -15,7 +15,7 @@ from attrs import define, evolve, field, frozen
 from checker.history import Call, HistoryEvent, PossibleOrders, Return
 from checker.linearizability.calls import ClientCall
 from checker.linearizability.plain import problem_with
-from checker.model.debugging import DEBUGGING
+from checker.model.describing.debugging import DEBUGGING
 from checker.raft.client_history import orders_after
 from raftframe import Command
 from raftframe import effects as fx

@@ -21,8 +21,8 @@ from scenarios.raft.setup import RaftSetup
 from scenarios.raft.tree import Has, OutcomeIs
 from scenarios.raft.unstarted import warn_of_unstarted
 from scenarios.runner.cluster.controlled import Cluster
+from scenarios.runner.counterexamples.replay import Replayer
 from scenarios.runner.dialect import Dialect, Handlers
-from scenarios.runner.replay import Replayer
 
 
 class RaftDialect(RaftSetup, Dialect):

@@ -12,7 +12,7 @@ from scenarios.raft.cluster import RaftCluster
 from scenarios.raft.setup import RaftSetup
 from scenarios.raft.store import HINT, command_text, is_operation
 from scenarios.raft.tree import Has, VaryRequest
-from scenarios.runner.counterexample import CounterexampleFile
+from scenarios.runner.counterexamples.counterexample import CounterexampleFile
 from scenarios.runner.errors import ActionError
 from scenarios.runner.exploration import Plan
 

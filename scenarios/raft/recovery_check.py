@@ -13,10 +13,10 @@ from checker.simulation.guide import Inconclusive
 from checker.simulation.variants import SimulationConfig
 from scenarios.raft import tree as raft
 from scenarios.raft.plan import RaftPlan
+from scenarios.runner.counterexamples.saved_steps import is_about_recovery
 from scenarios.runner.errors import ActionError
 from scenarios.runner.exploration import Plan, fail_with, plan_of
 from scenarios.runner.run import AnyRun
-from scenarios.runner.saved_steps import is_about_recovery
 from scenarios.runner.unbounded import open_arguments
 
 

@@ -13,9 +13,9 @@ from checker.traces.lines import fold_text
 from checker.traces.trace import Trace
 from scenarios.language.text import quoted, unquoted
 from scenarios.runner.cluster.trace_recorder import ReplayableEvent
-from scenarios.runner.counterexample import in_a_line, replayable_events_of
+from scenarios.runner.counterexamples.counterexample import in_a_line, replayable_events_of
+from scenarios.runner.counterexamples.endless_file import EndlessFile, endless_counterexample
 from scenarios.runner.dialect import Dialect, Handlers
-from scenarios.runner.endless_file import EndlessFile, endless_counterexample
 
 
 def recovery_scenario(

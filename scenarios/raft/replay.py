@@ -8,8 +8,8 @@ from scenarios.raft.clients import Operation
 from scenarios.raft.cluster import RESEND, RaftCluster
 from scenarios.raft.words import AGAIN
 from scenarios.runner.cluster.trace_recorder import MessageName, ReplayableEvent
+from scenarios.runner.counterexamples.replay import Replayer
 from scenarios.runner.errors import ActionError
-from scenarios.runner.replay import Replayer
 
 
 class RaftReplayer(Replayer):

@@ -7,7 +7,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Final, TypeAlias
 
-from checker.model.debugging import DEBUGGING
+from checker.model.describing.debugging import DEBUGGING
 from checker.model.step_runner import describe_error
 from checker.model.system import State
 from checker.raft.features import EXPIRE_TRANSFER, PASS_TIME

@@ -28,7 +28,7 @@ from scenarios.runner.cluster.controlled import Cluster, describe_envelope
 from scenarios.runner.cluster.setup import Setup
 from scenarios.runner.cluster.write_faults import ArmedFault, PendingWriteFault, WriteFault
 from scenarios.runner.conditions import Conditions
-from scenarios.runner.replay import Replayer
+from scenarios.runner.counterexamples.replay import Replayer
 from scenarios.runner.resolving import Resolver
 from scenarios.runner.user_code import reported_name
 

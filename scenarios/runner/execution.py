@@ -27,6 +27,7 @@ from scenarios.language.diagnostics import Diagnostic, Severity
 from scenarios.language.loaded import Instance, KnownBug, header_warnings
 from scenarios.language.tree import walk_all
 from scenarios.runner.cluster.trace_recorder import TraceRecorder
+from scenarios.runner.counterexamples.saved_steps import ignored_by_header, saved_lines, with_matcher
 from scenarios.runner.dialect import Dialect, Handlers, Overrides
 from scenarios.runner.errors import SetupError, explanation_of
 from scenarios.runner.failure_report import find_origins
@@ -35,7 +36,6 @@ from scenarios.runner.importing import Folders, importing_from
 from scenarios.runner.reporting import Reporter, Sources
 from scenarios.runner.results import EXPECTATIONS, Failure, InstanceResult, RunInterrupt, Verdict, cause_of, in_order
 from scenarios.runner.run import AnyRun, ScenarioRun
-from scenarios.runner.saved_steps import ignored_by_header, saved_lines, with_matcher
 from scenarios.runner.setting_up import (
     NO_OVERRIDES,
     code_folders,

@@ -20,11 +20,11 @@ from checker.engine.watchdog import ProgressCallback, never_stop
 from checker.errors import UsageError
 from checker.explore import Counterexample as Violated
 from checker.explore import Limits, Report, check
+from checker.model.describing.tracebacks import condition_of
 from checker.model.properties import ExactProperties, Invariant, Monitor, Predicate, Property, whole_state
 from checker.model.state_space import EventFilter, GlobalState, make_state
 from checker.model.system import ActorId, Bounds, State, expect_events
 from checker.model.temporal import Eventually, EventuallyAlways, LeadsTo, TemporalProperty
-from checker.model.tracebacks import condition_of
 from checker.search import wording
 from checker.search.facts import Missed, Why
 from checker.traces.files import write_file
@@ -41,17 +41,17 @@ from scenarios.runner.cluster.trace_recorder import ReplayableEvent
 from scenarios.runner.cluster.values import shown
 from scenarios.runner.cluster_state import ClusterState, capture_state
 from scenarios.runner.conditions import Conditions
-from scenarios.runner.counterexample import (
+from scenarios.runner.counterexamples.counterexample import (
     ONLY_IN_SEARCHES,
     CounterexampleFile,
     SavedCondition,
     counterexample_of,
     replayable_events_of,
 )
+from scenarios.runner.counterexamples.endless_file import endless_counterexample
+from scenarios.runner.counterexamples.replay import Replayer
 from scenarios.runner.crashed import Down, WithCrashed, seeing_through, unwrapped
-from scenarios.runner.endless_file import endless_counterexample
 from scenarios.runner.errors import ActionError, NeedsRun, NotReached, Unresolved
-from scenarios.runner.replay import Replayer
 from scenarios.runner.resolving import Variables
 from scenarios.runner.results import Exploration, ExploredRun, report_name
 from scenarios.runner.run import AnyRun, StopRun, Watcher

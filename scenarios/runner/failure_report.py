@@ -13,7 +13,7 @@ from typing import Final
 
 from attrs import evolve
 
-from checker.model.tracebacks import details_of
+from checker.model.describing.tracebacks import details_of
 from checker.traces.blame import blamed_step, source_excerpts
 from checker.traces.fitting import PRINTED_WIDTH, wrap_line
 from checker.traces.hangs import is_fault, stretches

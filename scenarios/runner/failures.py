@@ -8,9 +8,9 @@ from typing import Any, Final
 
 from attrs import evolve, field, frozen
 
+from checker.model.describing.tracebacks import details_of, with_details
 from checker.model.properties import without_states
 from checker.model.state_space import Action
-from checker.model.tracebacks import details_of, with_details
 from checker.traces.signature import Signature
 from checker.traces.trace import Trace, Violation
 from scenarios.language.diagnostics import Diagnostic, render

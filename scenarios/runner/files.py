@@ -11,8 +11,8 @@ from warnings import warn
 
 from attrs import evolve
 
-from checker.model.debugging import DEBUGGING, without_breakpoints
-from checker.model.logged_errors import LOGGED_ERRORS
+from checker.model.describing.debugging import DEBUGGING, without_breakpoints
+from checker.model.describing.logged_errors import LOGGED_ERRORS
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.write_faults import LATE_WRITE
 from checker.programs import programs_of
@@ -27,13 +27,13 @@ from scenarios.language.layout import split_lines
 from scenarios.language.loaded import Instance, LoadedFile
 from scenarios.language.loader import load
 from scenarios.language.vocabulary import MODES
+from scenarios.runner.counterexamples.saved_steps import needs_search
 from scenarios.runner.dialect import Handlers, Overrides, Progress
 from scenarios.runner.execution import execute_instance
 from scenarios.runner.importing import importing_from
 from scenarios.runner.reporting import Sources
 from scenarios.runner.results import Failure, FileResult, InstanceResult, RunInterrupt, Verdict, report_name
 from scenarios.runner.run import AnyRun, Recording
-from scenarios.runner.saved_steps import needs_search
 from scenarios.runner.setting_up import NO_OVERRIDES, code_folders, vocabulary_by_import
 from scenarios.runner.verbs import HANDLERS
 from scenarios.saved_reports import scenarios_in
@@ -174,12 +174,12 @@ def execute_guarded(
     if run is None or to_line is not None or result.verdict is Verdict.SKIP:
         return result, run
     if result.verdict is Verdict.PASS and overrides.seed is None and (seeds := run.setup.nearby_seeds(run)):
-        from scenarios.runner.regression import search_seeds  # slow to import: the search
+        from scenarios.runner.counterexamples.regression import search_seeds  # slow to import: the search
 
         return search_seeds(result, run, seeds, overrides), run
     if not needs_search(run):
         return result, run
-    from scenarios.runner.regression import search_nearby  # slow to import: the search
+    from scenarios.runner.counterexamples.regression import search_nearby  # slow to import: the search
 
     return search_nearby(result, run, evolve(overrides, event_logs=None, ends_early=False)), run
 

@@ -14,9 +14,9 @@ from typing import Generic, TypeAlias, TypeVar
 from attrs import define, evolve, field, frozen
 
 from checker.errors import is_refusal
+from checker.model.describing.tracebacks import details_of
 from checker.model.properties import PropertyMistake
 from checker.model.step_runner import NO_HANDLER_ERROR, describe_error
-from checker.model.tracebacks import details_of
 from scenarios.language import tree
 from scenarios.language.diagnostics import Diagnostic, Via
 from scenarios.language.loaded import Instance

@@ -15,7 +15,7 @@ from typing import Any
 from checker.activity import ACTIVITY
 from checker.errors import UsageError, did_you_mean
 from checker.model.abilities import hook
-from checker.model.description import show
+from checker.model.describing.description import show
 from checker.model.factories import record_factory
 from checker.model.live import SupportsSizes
 from checker.model.state_space import initial_state, validate_system

@@ -11,8 +11,8 @@ from typing import Final
 
 from checker.traces.trace import StepKind
 from scenarios.language import terms, tree
+from scenarios.runner.counterexamples.saved_steps import saved_lines
 from scenarios.runner.run import AnyRun
-from scenarios.runner.saved_steps import saved_lines
 
 _ACTIVE_STEPS: Final = (StepKind.LOCAL, StepKind.DELIVER, StepKind.CRASH, StepKind.RESTART)
 _ABSENT_VALUES: Final = (terms.Number(0), terms.Word("false"), terms.Word("none"), terms.Items(()))

@@ -21,8 +21,8 @@ from scenarios.language.tree import Statement
 from scenarios.runner.cluster.controlled import Cluster
 from scenarios.runner.cluster.node_timers import ClusterTimers
 from scenarios.runner.cluster.trace_recorder import COMMAND, ReplayableEvent, StepCause, Wording
+from scenarios.runner.counterexamples.replay import Replayer
 from scenarios.runner.errors import NothingToActOn
-from scenarios.runner.replay import Replayer
 from scenarios.runner.resolving import Resolver
 from scenarios.services.vocabulary import ServiceCall
 

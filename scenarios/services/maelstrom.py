@@ -6,12 +6,12 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 
 from checker.errors import UsageError
-from checker.maelstrom.preemption import nearby_seeds
-from checker.maelstrom.script import CallStep, ScriptPlayer
-from checker.maelstrom.system import MaelstromTest
 from checker.runs.clock import PERIOD_MS, Condition
 from checker.runs.run import Packet
 from checker.simulation.guide import Inconclusive
+from checker.workloads.maelstrom.preemption import nearby_seeds
+from checker.workloads.maelstrom.script import CallStep, ScriptPlayer
+from checker.workloads.maelstrom.system import MaelstromTest
 from checker.workloads.operations import operation_text, parse_operation
 from scenarios.language import tree
 from scenarios.runner.cluster.node_timers import ClusterTimers

@@ -8,7 +8,7 @@ from typing import Any
 from checker.search.report import Counterexample
 from checker.workloads.service import CALLS
 from scenarios.language import tree
-from scenarios.runner.counterexample import CounterexampleFile
+from scenarios.runner.counterexamples.counterexample import CounterexampleFile
 from scenarios.runner.exploration import Plan
 
 

@@ -9,7 +9,7 @@ import pytest
 from attrs import evolve
 
 from checker import Bounds, check
-from checker.model.tracebacks import with_details
+from checker.model.describing.tracebacks import with_details
 from checker.traces.trace import Trace, Violation
 from checker.views import render_html
 from examples.mutex import mutexes, one_holder

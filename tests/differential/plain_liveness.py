@@ -7,7 +7,7 @@ from itertools import combinations
 
 from attrs import frozen
 
-from checker.liveness.fair_graph import FREE, STRONG
+from checker.engine.liveness.fair_graph import FREE, STRONG
 
 PlainEdge = tuple[int, int, int]  # source, target, event; a target below 0 is not known
 

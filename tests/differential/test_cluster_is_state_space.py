@@ -15,7 +15,7 @@ from checker.model.state_space import FAULTS, NETWORKS, Delivery, LocalEvent, St
 from checker.model.system import Bounds, Deliver, EventKind, Send, Step
 from scenarios.language.loaded import Header
 from scenarios.language.loader import load
-from scenarios.runner.counterexample import replayable_events_of
+from scenarios.runner.counterexamples.counterexample import replayable_events_of
 from scenarios.runner.dialect import Dialect, Overrides
 from scenarios.runner.execution import begin_run
 from scenarios.runner.exploration import Plan

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from checker import Bounds, Local, ObjectSystem, check
-from checker.model.second_process import SWITCH
+from checker.model.determinism.second_process import SWITCH
 
 from .idioms import in_objects, on_disk, outside_objects, unique_values
 

@@ -7,13 +7,13 @@ from collections.abc import Hashable, Mapping
 import pytest
 from attrs import frozen
 
+from checker.engine.reductions.symmetry import NotSymmetric, Symmetry, reduced_state
 from checker.engine.tables.tables import Tables
 from checker.model import renaming
 from checker.model.renaming import rename_actors
 from checker.model.state_space import StateSpace
 from checker.model.system import ActorId, Bounds, Event, EventKind, State, Step
 from checker.raft.system import RaftSystem
-from checker.reductions.symmetry import NotSymmetric, Symmetry, reduced_state
 from raftframe import Options, StandardStateMap
 from raftframe.api.app import RecordingApp
 

@@ -24,11 +24,11 @@ from checker import (
     Spill,
     check,
 )
+from checker.engine.liveness import kernel
 from checker.engine.native import compiled as native
 from checker.engine.native.compiled import FOLDER, KERNELS, compiled
+from checker.engine.reductions.choice import REDUCTIONS
 from checker.engine.tables import sparse
-from checker.liveness import kernel
-from checker.reductions.choice import REDUCTIONS
 from checker.search import methods, portfolio
 from examples.raft_core import election_safety, raft_core
 from tests.example_counts import examples
@@ -139,7 +139,7 @@ def test_a_kernel_goes_on_as_python_until_its_code_is_ready(is_killed, tmp_path,
 @pytest.mark.slow
 def test_code_that_is_not_ready_at_the_end_is_there_for_the_next_run(tmp_path) -> None:
     program = (
-        "import numpy as np; from checker.engine.native import compiled; from checker.liveness import kernel\n"
+        "import numpy as np; from checker.engine.native import compiled; from checker.engine.liveness import kernel\n"
         "compiled.PATIENCE_S = -1; kernel.has_own_loop(np.array([0, 1]), np.array([0], np.int32))"
     )
     subprocess.run([sys.executable, "-c", program], env={**os.environ, FOLDER: str(tmp_path), KERNELS: ""}, check=True)

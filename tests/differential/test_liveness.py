@@ -9,10 +9,10 @@ import numpy as np
 import pytest
 from attrs import evolve
 
+from checker.engine.liveness.events import GraphEvents, fair_graph
+from checker.engine.liveness.fair_graph import OUTSIDE, FairGraph, Mask
+from checker.engine.liveness.lasso import Lasso, find_lasso
 from checker.explore import ExactStates, Full, Limits
-from checker.liveness.events import GraphEvents, fair_graph
-from checker.liveness.fair_graph import OUTSIDE, FairGraph, Mask
-from checker.liveness.lasso import Lasso, find_lasso
 from checker.model.state_space import Delivery, GlobalState, LocalEvent, StateSpace
 from checker.model.temporal import Fairness
 from tests.example_counts import examples

@@ -10,19 +10,19 @@ import numpy as np
 import pytest
 
 from checker.engine.layout import IMPOSSIBLE, SEEN
+from checker.engine.proofs import network_abstraction
+from checker.engine.proofs.network_abstraction import NetworkAbstraction, why_not_abstract
+from checker.engine.reductions.choice import REDUCTIONS
+from checker.engine.reductions.steps import LocalSteps
+from checker.engine.reductions.symmetry import ReducedState, reduced_state
 from checker.engine.watchdog import Limits, Watchdog
 from checker.explore import Full, Report, check
 from checker.model import sample
 from checker.model.properties import AnyProperty, Invariant, Monitor, StepRule
 from checker.model.state_space import DROPS, DUPLICATES, GlobalState, StateSpace
 from checker.model.system import Bounds
-from checker.proofs import network_abstraction
-from checker.proofs.network_abstraction import NetworkAbstraction, why_not_abstract
 from checker.raft.spaces import Space
 from checker.raft.system import RaftSystem
-from checker.reductions.choice import REDUCTIONS
-from checker.reductions.steps import LocalSteps
-from checker.reductions.symmetry import ReducedState, reduced_state
 from checker.search.problem import Predicates, SearchProblem
 from checker.search.slices import search_slice
 from checker.traces.replay import Properties, replay_in_space
@@ -193,7 +193,7 @@ def test_steps_derived_by_symmetry_are_those_of_the_code(
     """The proof runs the code for one image of each step. Run it for all that the kernel asked for, and compare."""
     monkeypatch.setattr(sample, "FIRST", 0)  # test none of them during the proof
     monkeypatch.setattr(sample, "EVERY", 1 << 40)
-    monkeypatch.setattr("checker.reductions.symmetry.may_derive_images", lambda *_: True)
+    monkeypatch.setattr("checker.engine.reductions.symmetry.may_derive_images", lambda *_: True)
     if servers:
         space = Space(bounds=bounds, servers=servers, options=Options())
         system = space.cluster()

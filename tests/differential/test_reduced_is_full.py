@@ -10,11 +10,11 @@ from attrs import frozen
 from hypothesis import assume, given, settings
 from hypothesis import strategies as st
 
+from checker.engine.reductions import search
 from checker.explore import Full, Limits, Reduced, Report, check
 from checker.model.properties import Invariant, Monitor, Predicate, StepRule
 from checker.model.state_space import StateSpace
 from checker.model.system import ActorId, Bounds, State, System
-from checker.reductions import search
 from examples.raft_core import Server, election_safety, raft_core
 from tests.example_counts import examples
 

@@ -7,14 +7,14 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from checker.engine.property_checks import PropertyChecker
+from checker.engine.reductions import search
+from checker.engine.reductions.normal import NormalForms
+from checker.engine.reductions.search import ReducedSearch
+from checker.engine.reductions.symmetry import ReducedState
 from checker.engine.tables.tables import Tables, View
 from checker.engine.watchdog import Limits, Watchdog
 from checker.model.state_space import StateSpace
 from checker.model.system import Bounds
-from checker.reductions import search
-from checker.reductions.normal import NormalForms
-from checker.reductions.search import ReducedSearch
-from checker.reductions.symmetry import ReducedState
 from examples.raft_core import raft_core
 from tests.example_counts import examples
 

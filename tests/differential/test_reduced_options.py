@@ -8,11 +8,11 @@ from typing import Any
 import attrs
 import pytest
 
+from checker.engine.reductions.choice import REDUCTIONS
 from checker.explore import Reduced
 from checker.model.system import ActorId, State
 from checker.raft.spaces import Space
 from checker.raft.system import OperatorEvent, RaftServer, Request
-from checker.reductions.choice import REDUCTIONS
 from raftframe import Options, Role
 from raftframe.events import Reconfigure
 from raftframe.membership import Change

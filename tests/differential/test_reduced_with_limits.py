@@ -8,12 +8,12 @@ from typing import Any
 
 import pytest
 
+from checker.engine.reductions.choice import REDUCTIONS
 from checker.engine.tables.tables import Tables
 from checker.explore import Full, Limits, Reduced, Report, check
 from checker.model.properties import Invariant
 from checker.model.state_space import StateSpace
 from checker.model.system import ActorId, Bounds, State
-from checker.reductions.choice import REDUCTIONS
 from checker.search import methods, portfolio
 
 from .crashing_systems import draw_crashing

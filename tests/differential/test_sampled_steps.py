@@ -23,7 +23,7 @@ def _no_step_is_tested(monkeypatch: pytest.MonkeyPatch) -> None:
     """Let the fast ways do all the work: no step runs twice, and no image of a step runs at all."""
     monkeypatch.setattr(sample, "FIRST", 0)
     monkeypatch.setattr(sample, "EVERY", 1 << 40)
-    monkeypatch.setattr("checker.reductions.symmetry.may_derive_images", lambda _space, tested: not tested.every)
+    monkeypatch.setattr("checker.engine.reductions.symmetry.may_derive_images", lambda _space, tested: not tested.every)
 
 
 def _found(report: Report) -> tuple[Report, list[object]]:

@@ -12,9 +12,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from checker.engine import search
+from checker.engine.spilling import Spill
 from checker.explore import Full, Limits, Report, check
 from checker.model.system import ActorId, Bounds, State
-from checker.spilling import Spill
 from examples.raft_core import Role, Server, election_safety, raft_core
 from tests.example_counts import examples
 

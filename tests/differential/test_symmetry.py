@@ -12,6 +12,8 @@ from attrs import evolve, frozen
 from hypothesis import assume, given, settings
 from hypothesis import strategies as st
 
+from checker.engine.reductions.choice import REDUCTIONS
+from checker.engine.reductions.symmetry import may_derive_images
 from checker.explore import ExactStates, Full, Limits, Reduced, check
 from checker.model.properties import StepRule
 from checker.model.sample import Sample
@@ -32,8 +34,6 @@ from checker.model.system import (
 from checker.raft.properties import RAFT_PROPERTIES
 from checker.raft.spaces import Space
 from checker.raft.system import RaftSystem
-from checker.reductions.choice import REDUCTIONS
-from checker.reductions.symmetry import may_derive_images
 from checker.traces.replay import Properties
 from examples.raft_core import Role, election_safety, raft_core
 from raftframe import Options, StandardStateMap

@@ -10,7 +10,7 @@ from contextlib import closing
 import pytest
 
 from checker import Bounds, Full, Local, ObjectSystem, check
-from checker.model.second_process import SWITCH
+from checker.model.determinism.second_process import SWITCH
 
 from . import threaded_programs
 

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from benchmarks.planted_bugs import from_the_beginning
+from checker.engine.proofs.network_abstraction import NetworkAbstraction, why_not_abstract
 from checker.model.state_space import StateSpace
-from checker.proofs.network_abstraction import NetworkAbstraction, why_not_abstract
 from checker.raft.mutants import MUTANTS, Mutant, find_mutant
 from checker.traces.replay import Properties
 from tests.differential.test_network_abstraction import abstraction

@@ -17,7 +17,12 @@ from scenarios.raft.builtin.field_writes import FieldWrite
 from scenarios.raft.builtin.setup import plain_parts
 from scenarios.raft.words import INVARIANTS
 from scenarios.runner.cluster.trace_recorder import ReplayableEvent
-from scenarios.runner.counterexample import CounterexampleFile, counterexample_of, replay_attempt, replayable_events_of
+from scenarios.runner.counterexamples.counterexample import (
+    CounterexampleFile,
+    counterexample_of,
+    replay_attempt,
+    replayable_events_of,
+)
 from scenarios.runner.files import run_loaded
 from scenarios.runner.verbs import HANDLERS
 

@@ -7,9 +7,9 @@ from itertools import combinations
 
 import pytest
 
+from checker.engine.reductions.choice import REDUCTIONS
 from checker.explore import Limits, Reduced, Report, check
 from checker.raft.mutants import MUTANTS, Mutant
-from checker.reductions.choice import REDUCTIONS
 
 QUICK = ("forgets_vote_on_step_down", "forgets_vote_on_restart", "forgets_term_on_restart", "never_hands_over")
 EVERY = REDUCTIONS

@@ -9,8 +9,8 @@ import pytest
 
 from checker import PipeSystem, Unbounded, build_program, check
 from checker.errors import UsageError
+from checker.model.describing.tracebacks import explain
 from checker.model.system import MESSAGE_DISCARDED, Bounds, Deliver, Local
-from checker.model.tracebacks import explain
 from checker.pipes import ProgramError
 from checker.traces.blame import waiting_lines
 from tests.contract.pipes import TRANSCRIPTS, first_difference

@@ -10,7 +10,7 @@ from click.testing import CliRunner
 
 from checker import UsageError
 from scenarios.cli import raftframe
-from scenarios.commands import go_module
+from scenarios.commands.projects import go_module
 from tests.rafts.test_init import ACTIONLINT
 from tests.rafts.tools import run
 

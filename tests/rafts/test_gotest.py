@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from checker import PipeSystem, UsageError, build_program
-from checker.model.source_lines import PythonLine
+from checker.model.describing.source_lines import PythonLine
 from checker.pipes.build import build_go_tests
 from scenarios.gotest import _line_of_error
 from tests.rafts.tools import BIN, run

@@ -5,8 +5,8 @@ import shutil
 import pytest
 
 from checker import Bounds, PipeSystem, build_program, check
+from checker.model.describing.tracebacks import explain
 from checker.model.system import Local
-from checker.model.tracebacks import explain
 from checker.pipes import ProgramError
 from checker.traces.blame import waiting_lines
 from tests.contract.pipes import TRANSCRIPTS, first_difference

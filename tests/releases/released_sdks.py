@@ -3,7 +3,7 @@
 import tempfile
 from pathlib import Path
 
-from scenarios.commands.scaffold import RELEASED_FILES, digest_of
+from scenarios.commands.projects.scaffold import RELEASED_FILES, digest_of
 
 from .support import RELEASES, source_of
 

@@ -24,7 +24,7 @@ from raftframe.effects import Done
 from raftframe.server_state import Snapshot
 from raftframe.sessions import NO_SESSIONS
 from raftframe.storage import sqlite_file
-from scenarios.commands.go_module import LOCK_FORMAT
+from scenarios.commands.projects.go_module import LOCK_FORMAT
 from scenarios.language.header import NEWEST_FORMAT
 
 from .interface import PACKAGES

@@ -8,8 +8,8 @@ from click.testing import CliRunner
 
 from scenarios.cli import raftframe
 from scenarios.commands import init
-from scenarios.commands.installation import wheel_name
-from scenarios.commands.scaffold import COPIES, LIBRARY, RELEASED_FILES, library_files
+from scenarios.commands.projects.installation import wheel_name
+from scenarios.commands.projects.scaffold import COPIES, LIBRARY, RELEASED_FILES, library_files
 
 from .released_sdks import digests_of_releases
 from .support import project_of

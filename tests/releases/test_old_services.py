@@ -4,9 +4,9 @@ import pytest
 
 from checker import Bounds, ObjectSystem, RaftAdapter, Unbounded, check
 from checker.errors import UsageError
-from checker.maelstrom.workloads import RegisterWorkload
 from checker.workloads import KeyValue, Service
 from checker.workloads.clients import ClientState, WorkloadClient
+from checker.workloads.maelstrom.workloads import RegisterWorkload
 from checker.workloads.operations import NEW, OLD
 from examples.small_raft import cluster, server
 

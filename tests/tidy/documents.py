@@ -29,7 +29,7 @@ from pathlib import Path
 
 from attrs import frozen
 
-from checker.model.second_process import SWITCH
+from checker.model.determinism.second_process import SWITCH
 
 from .commands import run_raftframe
 from .repository import ROOT, files

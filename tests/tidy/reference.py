@@ -11,10 +11,11 @@ PAGE = ROOT / "docs" / "api.md"
 INTRODUCTION = """# Python reference
 
 Each package exports these names: write `from checker import check`. Each entry has the first sentence of its docstring,
-and links to the source with the rest; so does `help(check)`. The subpackages `checker.workloads`, `checker.maelstrom`,
-`raftframe.api` (interfaces to implement) and `raftframe.states` (rules to override) are public too.
+and links to the source with the rest; so does `help(check)`. The subpackages `checker.workloads`,
+`checker.workloads.maelstrom`, `raftframe.api` (interfaces to implement) and `raftframe.states` (rules to override)
+are public too.
 """
-PUBLIC = (*PACKAGES, "checker.workloads", "checker.maelstrom", "raftframe.api", "raftframe.states")
+PUBLIC = (*PACKAGES, "checker.workloads", "checker.workloads.maelstrom", "raftframe.api", "raftframe.states")
 
 
 def _definition(module, name):

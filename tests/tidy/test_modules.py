@@ -107,7 +107,7 @@ def test_a_scenario_that_passes_loads_no_search_and_no_pages(tmp_path: Path) -> 
     loaded = _loaded_by("run", str(path))
 
     assert "scenarios.runner.execution" in loaded
-    assert not loaded & {*HEAVY, "asyncio", "raftframe.server", "scenarios.commands.suite_page"} - {"lark"}
+    assert not loaded & {*HEAVY, "asyncio", "raftframe.server", "scenarios.commands.results.suite_page"} - {"lark"}
     assert not loaded & {"checker.explore", "checker.objects", "checker.raft.mutants", "checker.views"}
 
 

@@ -1,12 +1,13 @@
-"""Functions stay short enough to be read in one go."""
+"""Functions and folders stay small enough to be taken in at once."""
 
 from __future__ import annotations
 
 import ast
 
-from .repository import python_files, shown, tree
+from .repository import ROOT, python_files, shown, tree
 
 LONGEST_FUNCTION = 70
+MOST_MODULES, MOST_PACKAGES = 30, 13
 
 
 def test_no_function_is_longer_than_a_screen() -> None:
@@ -20,3 +21,10 @@ def test_no_function_is_longer_than_a_screen() -> None:
     ]
 
     assert not long, "\n".join(long)
+
+
+def test_no_folder_is_crowded():
+    folders = [path.parent for package in ("checker", "scenarios") for path in (ROOT / package).rglob("__init__.py")]
+
+    assert [shown(one) for one in folders if len([*one.glob("*.py")]) > MOST_MODULES] == []
+    assert [shown(one) for one in folders if len([*one.glob("*/__init__.py")]) > MOST_PACKAGES] == []

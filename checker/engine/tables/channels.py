@@ -19,7 +19,7 @@ from checker.engine.tables.arrays import Column
 from checker.engine.tables.sparse import Sparse
 from checker.engine.tables.zobrist import WORD, zobrist_key
 from checker.errors import LimitError, StaleCheckpointError, UsageError
-from checker.model.copies import copy_of
+from checker.model.determinism.copies import copy_of
 from checker.model.identity import MUTABLE, Interner
 from checker.model.network import is_acceptance, kept_in_crash
 from checker.model.state_space import DISCONNECTS, Channel, Content, EverSent, Fifo, StateSpace

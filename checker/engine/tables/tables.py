@@ -60,7 +60,7 @@ from checker.engine.tables.sparse import Sparse
 from checker.engine.tables.transitions import InternedStep, Sent, TransitionArrays
 from checker.engine.tables.zobrist import WORD, zobrist_key
 from checker.errors import ProgramInterrupt, StaleCheckpointError, UsageError
-from checker.model.copies import copy_of
+from checker.model.determinism.copies import copy_of
 from checker.model.identity import MUTABLE, Interner, is_same
 from checker.model.sample import Sample
 from checker.model.searched_events import is_searched_at, searched_event

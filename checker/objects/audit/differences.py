@@ -6,8 +6,8 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any, Final
 
-from checker.model.description import ABSENT, describe, shorten, show
-from checker.model.step_differences import MAX_TEXT, explain_differences
+from checker.model.describing.description import ABSENT, describe, shorten, show
+from checker.model.describing.step_differences import MAX_TEXT, explain_differences
 from checker.model.step_runner import describe_event
 from checker.model.system import Local, Send
 from checker.objects.ground.choices import NodeEvent, without_options

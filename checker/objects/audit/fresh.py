@@ -24,7 +24,7 @@ from collections.abc import Callable, Hashable
 from contextlib import suppress
 from typing import Any, BinaryIO, Final, NoReturn
 
-from checker.model.second_process import SWITCH
+from checker.model.determinism.second_process import SWITCH
 from checker.objects.ground.redirects import outside
 from checker.objects.world.guard import GUARD, BlockingCallError
 

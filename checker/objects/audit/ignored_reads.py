@@ -10,7 +10,7 @@ import ast
 from collections.abc import Collection, Iterable, Iterator
 from types import CodeType
 
-from checker.model.statements import function_source
+from checker.model.describing.statements import function_source
 
 
 def describe_ignored_reads(functions: Iterable[tuple[CodeType, set[str]]], ignored: Iterable[str]) -> list[str]:

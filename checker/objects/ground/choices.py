@@ -13,7 +13,7 @@ from typing import Final, TypeAlias, TypeVar
 from attrs import frozen
 
 from checker.errors import UsageError
-from checker.model.description import describe, shorten
+from checker.model.describing.description import describe, shorten
 from checker.model.live import Chooser
 from checker.model.preemption import LOOP_PAUSES, PREEMPTION, holds_thread
 from checker.model.step_runner import MAX_OUTCOMES

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from functools import cache
 
-from checker.model.description import CARRIERS, LIBRARIES
+from checker.model.describing.description import CARRIERS, LIBRARIES
 from checker.own_code import package_of
 
 

@@ -15,7 +15,7 @@ from typing import Any, Final, TypeVar
 
 import attrs
 
-from checker.model.description import show
+from checker.model.describing.description import show
 from checker.objects.ground.clock import INSTANTS
 from checker.objects.memory.holders import holder_of
 from checker.objects.memory.namespaces import Namespace

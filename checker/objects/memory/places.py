@@ -27,7 +27,7 @@ from typing import Any, Final
 
 from attrs import define, evolve, frozen
 
-from checker.model.description import show
+from checker.model.describing.description import show
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.libraries import LIBRARIES, is_service_module
 from checker.objects.ground.raw_memory import body_of

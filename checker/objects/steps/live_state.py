@@ -7,7 +7,7 @@ from functools import partial
 from typing import Any, Protocol
 
 from checker.errors import UsageError
-from checker.model.description import describe
+from checker.model.describing.description import describe
 from checker.model.environment import Timeout
 from checker.model.real_types import builtin_type
 from checker.objects.ground.sources import public_class

@@ -8,9 +8,9 @@ from contextlib import suppress
 from functools import partial
 from types import FrameType
 
-from checker.model.debugging import DEBUGGING
+from checker.model.describing.debugging import DEBUGGING
+from checker.model.describing.source_lines import LineTracer, PythonLine, checked_frames, is_checked_code
 from checker.model.forward import FORWARD
-from checker.model.source_lines import LineTracer, PythonLine, checked_frames, is_checked_code
 from checker.objects.ground.choices import NodeEvent
 from checker.objects.memory.messages import unpack
 from checker.objects.steps.runner import History, ObjectRunner

@@ -9,7 +9,7 @@ from typing import Any, Protocol, TypeAlias
 
 from attrs import field, frozen
 
-from checker.model.description import describe
+from checker.model.describing.description import describe
 from checker.model.real_types import builtin_type
 from checker.model.system import ActorId
 from checker.objects.ground.choices import NodeEvent, Taken

@@ -10,7 +10,7 @@ from typing import Any
 
 from attrs import evolve
 
-from checker.model.description import Description, describe, is_surrounding
+from checker.model.describing.description import Description, describe, is_surrounding
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.memory.paths import identity
 from checker.objects.memory.places import ABSENT, StatePlace

@@ -22,7 +22,7 @@ from contextlib import suppress
 from functools import cache, partial
 from typing import Any, Final
 
-from checker.model.debugging import DEBUGGING
+from checker.model.describing.debugging import DEBUGGING
 from checker.objects.ground.raw_memory import require_known_layout
 from checker.objects.ground.redirects import (
     RUNNING,
@@ -219,7 +219,7 @@ def _handle_in_program(handler: logging.Handler, record: logging.LogRecord) -> A
 
 
 def _install_databases(module: Any) -> None:
-    from checker.objects.world import databases  # it imports sqlite3, which Python may lack
+    from checker.objects.world.sqlite import databases  # it imports sqlite3, which Python may lack
 
     databases.install(module)
 

@@ -12,8 +12,8 @@ from checker.objects.ground.clock import START
 from checker.objects.ground.redirects import RUNNING, original
 from checker.objects.world import disk
 from checker.objects.world.callers import calling_module
-from checker.objects.world.database_files import is_log
 from checker.objects.world.disk import File
+from checker.objects.world.sqlite.database_files import is_log
 
 FOLDER_MODE: Final = 0o755
 _TIMES_GAP: Final = "the code reads file timestamps, which were all the same: keep a time in the file or in its name"

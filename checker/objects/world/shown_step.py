@@ -12,7 +12,7 @@ import sys
 from types import FrameType, TracebackType
 from typing import Any, Final
 
-from checker.model.debugging import DEBUGGING, MOST_LINES
+from checker.model.describing.debugging import DEBUGGING, MOST_LINES
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.redirects import RUNNING, outside, redirect
 from checker.objects.world.output import OUTPUT

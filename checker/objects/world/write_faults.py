@@ -15,7 +15,7 @@ import os
 from typing import Final
 
 from checker.model.caveats import untried
-from checker.model.source_lines import note_disk_fault
+from checker.model.describing.source_lines import note_disk_fault
 from checker.model.write_faults import (
     CRASH,
     FAIL,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from checker.model.description import show
+from checker.model.describing.description import show
 from checker.objects.ground.values import FrozenDict, FrozenList
 from raftframe import Log
 

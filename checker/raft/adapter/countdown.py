@@ -11,7 +11,7 @@ from operator import itemgetter
 
 from attrs import frozen
 
-from checker.model.description import show
+from checker.model.describing.description import show
 from checker.model.step_runner import describe_error
 from checker.model.system import State, System
 from checker.pipes.system import PipeState, PipeSystem

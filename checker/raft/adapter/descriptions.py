@@ -7,10 +7,10 @@ from collections.abc import Collection
 from contextlib import suppress
 from typing import Final
 
-from checker.model.description import Description, describe, describe_as_message, shorten, show
+from checker.model.describing.description import Description, describe, describe_as_message, shorten, show
+from checker.model.describing.pickled import describe_pickled
+from checker.model.describing.step_differences import describe_fields
 from checker.model.forward import FORWARD
-from checker.model.pickled import describe_pickled
-from checker.model.step_differences import describe_fields
 from checker.model.system import Disconnected, Message, State, System
 from checker.objects.memory.messages import unpack
 from checker.objects.world.network.packets import PACKETS, describe_packet

@@ -6,7 +6,7 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Final
 
 from checker.errors import did_you_mean
-from checker.model.description import show
+from checker.model.describing.description import show
 from checker.raft.adapter.views import AdapterError
 
 OUTSIDERS: Final = "outsiders"  # the setting that says how many of the last servers begin outside the cluster

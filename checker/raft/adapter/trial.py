@@ -25,13 +25,13 @@ from attrs import fields, frozen
 
 from checker.activity import ACTIVITY
 from checker.errors import UsageError
-from checker.model.description import show
+from checker.model.describing.description import show
+from checker.model.describing.tracebacks import explanation_of
 from checker.model.forward import FORWARD
 from checker.model.live import LiveNodes, StaleState
 from checker.model.preemption import PREEMPTION
 from checker.model.step_runner import describe_error
 from checker.model.system import Deliver, Event, Local, State, Step
-from checker.model.tracebacks import explanation_of
 from checker.objects.world.network.packets import Segment
 from checker.raft.adapter.commands import describe_difference
 from checker.raft.adapter.fault_free import MOST_MESSAGES, FaultFreeRun, first_leader

@@ -13,7 +13,7 @@ from typing import Any, Final, TypeVar, cast
 from attrs import field, frozen
 
 from checker.errors import UsageError, did_you_mean
-from checker.model.description import describe_as_message, show
+from checker.model.describing.description import describe_as_message, show
 from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, Message, Send, State, SupportsReading, System
 from checker.objects.ground.values import FrozenDict, FrozenList

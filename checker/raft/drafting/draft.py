@@ -21,13 +21,13 @@ from typing import Any, Final
 from attrs import evolve, frozen
 
 from checker.errors import CannotCheckError, CheckerError, UsageError
-from checker.model.description import CARRIERS, shorten, show
+from checker.model.describing.description import CARRIERS, shorten, show
+from checker.model.describing.tracebacks import explanation_of
+from checker.model.determinism.second_process import SWITCH
 from checker.model.forward import FORWARD
 from checker.model.preemption import PREEMPTION
-from checker.model.second_process import SWITCH
 from checker.model.step_runner import describe_error
 from checker.model.system import Local
-from checker.model.tracebacks import explanation_of
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.runtimes.base import TIMER

@@ -9,7 +9,7 @@ from typing import Any, Final
 from attrs import define, field
 
 from checker.errors import UsageError
-from checker.model.description import shorten, show
+from checker.model.describing.description import shorten, show
 from checker.model.step_runner import describe_error
 from checker.raft.adapter.spellings import canonical_type, message_fields, own_fields, word_of
 from checker.raft.drafting.guesses import ServerGuess

@@ -7,10 +7,10 @@ from copy import copy
 from typing import Any, Final
 
 from checker.errors import CannotCheckError, CheckerError, UsageError
+from checker.model.describing.tracebacks import explanation_of
 from checker.model.live import Chooser
 from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, Event, Local, Message, State, Step
-from checker.model.tracebacks import explanation_of
 from checker.objects.memory.messages import unpack
 from checker.objects.runtimes.base import TIMER
 from checker.objects.steps.timed_event import TimedEvent

@@ -12,11 +12,11 @@ from attrs import evolve, field, frozen
 
 from checker.deprecated.traces import gone_server
 from checker.errors import UsageError
+from checker.model.describing.tracebacks import condition_of, with_condition
 from checker.model.live import StaleState
 from checker.model.properties import Property
 from checker.model.state_space import GlobalState, StateSpace
 from checker.model.system import Bounds, System
-from checker.model.tracebacks import condition_of, with_condition
 from checker.raft.simulation.hints import RaftHints
 from checker.runs.checks import CoverageCounts
 from checker.runs.run import Found, MoveCounts, Run, RunEnds

@@ -20,8 +20,8 @@ from checker.activity import ACTIVITY
 from checker.errors import ForcedStop, UsageError
 from scenarios.commands.check.flags import FLAGS, CheckOptions, with_flags
 from scenarios.commands.common import EXIT_CODES, GroupedCommand, print_json, search_progress
-from scenarios.commands.formats import OutputFormat, format_option
-from scenarios.commands.signals import ended_by_ctrl_c, interrupted_at, is_interrupted_here
+from scenarios.commands.processes.signals import ended_by_ctrl_c, interrupted_at, is_interrupted_here
+from scenarios.commands.results.formats import OutputFormat, format_option
 
 if TYPE_CHECKING:
     from scenarios.commands.check.files import WrittenFiles
@@ -68,7 +68,7 @@ def command(form: OutputFormat, **values: Any) -> None:
 def _check(options: CheckOptions, form: OutputFormat, stop: Callable[[], bool]) -> str:
     """Search, write the files and print the report. Return the verdict."""
     begin_s = time.perf_counter()
-    from checker.model.debugging import without_breakpoints  # these are slow to import, and help is not
+    from checker.model.describing.debugging import without_breakpoints  # these are slow to import, and help is not
     from checker.traces.baseline import outdated_hint
     from scenarios.commands.check.files import validate_files, write_files
     from scenarios.commands.check.known_findings import baseline_of, compare, findings_for, record_findings
@@ -161,7 +161,7 @@ def _print_rest(
             click.echo(f"  search again: {options.command_line()}")
         print_files(files)
     if form.annotate is not None:
-        from scenarios.commands.annotations import annotations_of_check
+        from scenarios.commands.results.annotations import annotations_of_check
 
         headline = f"raftframe check: {result.verdict}, {result.summary or report.summary(' '.join(options.bounds))}"
         form.annotate(result.verdict, headline, annotations_of_check(report, options, references), [report.system_info])

@@ -25,7 +25,7 @@ from scenarios.raft.builtin.recovery_file import recovery_file
 from scenarios.raft.builtin.setup import find_application, plain_parts
 from scenarios.raft.recovery_scenario import recovery_scenario
 from scenarios.runner.cluster.trace_recorder import ReplayableEvent
-from scenarios.runner.counterexample import (
+from scenarios.runner.counterexamples.counterexample import (
     ONLY_IN_SEARCHES,
     SavedCondition,
     counterexample_of,
@@ -33,8 +33,8 @@ from scenarios.runner.counterexample import (
     in_a_line,
     replayable_events_of,
 )
+from scenarios.runner.counterexamples.endless_file import searching_counterexample
 from scenarios.runner.dialect import Dialect
-from scenarios.runner.endless_file import searching_counterexample
 from scenarios.runner.setting_up import own_dialect, text_of_setting
 from scenarios.runner.user_code import load_name
 from scenarios.runner.verbs import HANDLERS

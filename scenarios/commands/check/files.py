@@ -15,7 +15,7 @@ from attrs import evolve, frozen
 
 from checker.errors import CheckerError, UsageError
 from checker.model.abilities import hook
-from checker.model.debugging import DEBUGGING
+from checker.model.describing.debugging import DEBUGGING
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.temporal import TemporalProperty
 from checker.search.report import Counterexample
@@ -30,7 +30,7 @@ from checker.views.index_page import LONGEST_NAME, IndexEntry, file_names, rende
 from scenarios.commands.check.flags import FLAGS, CheckOptions, Source
 from scenarios.commands.check.known_findings import BaselineResult
 from scenarios.commands.check.subject import Subject
-from scenarios.commands.signals import interrupted_at
+from scenarios.commands.processes.signals import interrupted_at
 from scenarios.runner.importing import folders_of
 from scenarios.runner.own_code import check_reference
 from scenarios.runner.user_code import importable_name, load_name

@@ -224,7 +224,7 @@ def _print_exclusions(report: Report, options: CheckOptions) -> None:
 
 def _print_samples(report: Report) -> None:
     """Print which steps were tested: twice, against an earlier run, and in a process with another hash seed."""
-    from checker.model.second_process import SWITCH
+    from checker.model.determinism.second_process import SWITCH
 
     if not report.tested_every_step:
         click.echo("  a sample of these ran twice, with equal results; --test-every-step runs all twice")

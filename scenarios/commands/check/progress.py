@@ -11,7 +11,7 @@ from attrs import evolve
 from checker.activity import ACTIVITY
 from checker.engine.watchdog import ProgressCallback, SearchProgress
 from checker.model.caveats import join_caveats
-from checker.model.description import shorten
+from checker.model.describing.description import shorten
 from checker.search.report import Report
 from checker.traces.lines import one_line
 from checker.traces.signature import Signature

@@ -224,7 +224,7 @@ def _strategy(options: CheckOptions, kind: SearchKind) -> Strategy:
             given = _given(folder=options.checkpoint_folder, every_s=options.checkpoint_every_s)
             return Full(Checkpoint(resume=options.resume, **given), workers)
         case SearchKind.SPILL:
-            from checker.spilling import Spill
+            from checker.engine.spilling import Spill
 
             memory_bytes = options.spill_above_mib and options.spill_above_mib << 20
             return Full(Spill(**_given(folder=options.spill_folder, memory_bytes=memory_bytes)), workers)

@@ -16,8 +16,8 @@ import click
 from attrs import evolve, field, frozen
 
 from checker.errors import UsageError, did_you_mean
+from checker.model.describing.logged_errors import LOGGED_ERRORS
 from checker.model.live import SupportsSettings
-from checker.model.logged_errors import LOGGED_ERRORS
 from checker.model.properties import Property
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.system import System

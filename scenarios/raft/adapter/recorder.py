@@ -8,7 +8,7 @@ from weakref import WeakKeyDictionary
 
 from attrs import evolve
 
-from checker.model.debugging import DEBUGGING, HandlerCall
+from checker.model.describing.debugging import DEBUGGING, HandlerCall
 from checker.model.system import ActorId, State, Step, System
 from checker.objects.steps.state import NodeState, record_of
 from checker.raft.adapter.properties import server_of

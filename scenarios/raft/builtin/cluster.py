@@ -13,10 +13,10 @@ from typing import Any, Literal, TypeAlias, cast
 
 from attrs import evolve
 
+from checker.model.describing.tracebacks import exception_of, raising_place, with_exception
 from checker.model.properties import Property
 from checker.model.step_runner import NO_HANDLER_ERROR, Outcomes, StepViolation
 from checker.model.system import ActorId, Event, Local, Send, State, Step
-from checker.model.tracebacks import exception_of, raising_place, with_exception
 from checker.raft.features import ELAPSE, PASS_TIME
 from checker.raft.logs import NO_LOG, describe_log
 from checker.raft.operations.traits import RaftTraits, TickLengths

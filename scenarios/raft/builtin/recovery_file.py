@@ -10,9 +10,9 @@ from checker.search.report import Counterexample
 from raftframe.quorum import majority
 from scenarios.raft.builtin.dialect import BuiltInRaft
 from scenarios.runner.cluster.trace_recorder import ReplayableEvent
-from scenarios.runner.counterexample import replayable_events_of
+from scenarios.runner.counterexamples.counterexample import replayable_events_of
+from scenarios.runner.counterexamples.endless_file import EndlessFile, endless_counterexample
 from scenarios.runner.dialect import Handlers
-from scenarios.runner.endless_file import EndlessFile, endless_counterexample
 
 
 def recovery_file(

@@ -14,7 +14,7 @@ from typing import Any, Final, cast
 from attrs import define, evolve, field, frozen
 
 from checker.engine.watchdog import ProgressCallback, never_stop
-from checker.model.debugging import DEBUGGING
+from checker.model.describing.debugging import DEBUGGING
 from checker.model.properties import Predicate
 from checker.model.state_space import GlobalState
 from checker.model.system import ActorId, State

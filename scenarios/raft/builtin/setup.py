@@ -17,7 +17,7 @@ from typing import Any, TypeAlias
 from attrs import evolve, field, fields, frozen
 
 from checker.errors import UsageError
-from checker.model.description import show
+from checker.model.describing.description import show
 from checker.model.properties import Invariant, Monitor, Property, StepRule
 from checker.model.step_runner import describe_error
 from checker.raft.application import application_property, problem_with_parameters

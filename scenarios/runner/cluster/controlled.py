@@ -23,6 +23,7 @@ from typing import Any, ClassVar, Final, TypeAlias, cast
 
 from attrs import frozen
 
+from checker.model.describing.tracebacks import failure_kind
 from checker.model.preemption import holds_thread
 from checker.model.properties import Property
 from checker.model.state_space import initial_state
@@ -38,7 +39,6 @@ from checker.model.system import (
     State,
     Step,
 )
-from checker.model.tracebacks import failure_kind
 from checker.model.write_faults import MESSAGES_ARRIVE, has_final_sends
 from checker.runs.nodes import SavedNodes
 from checker.runs.rules import RunRules

@@ -15,7 +15,7 @@ from typing import Any, Final
 from attrs import define, field, frozen
 
 from checker.model.channels import ExactMessage
-from checker.model.message_text import describe_message
+from checker.model.describing.message_text import describe_message
 from checker.model.system import Message
 from checker.runs.run import Packet, Run
 from scenarios.language.terms import Operator, Stage

@@ -7,7 +7,7 @@ from collections.abc import Collection, Hashable, Mapping, Sequence
 from typing import ClassVar, Final
 
 from checker.model.abilities import hook
-from checker.model.message_text import describe_message, kind_of
+from checker.model.describing.message_text import describe_message, kind_of
 from checker.model.network import rules_of
 from checker.model.properties import Property
 from checker.model.step_runner import StepObservers, run_step

@@ -11,7 +11,7 @@ from functools import partial
 from typing import Any, Final, TypeAlias
 
 from checker.errors import did_you_mean
-from checker.model.description import describe
+from checker.model.describing.description import describe
 from raftframe.values import key_of, text_of
 from scenarios.language.terms import Operator
 from scenarios.runner.errors import ActionError

@@ -17,9 +17,10 @@ from click.testing import CliRunner
 
 from checker import UsageError
 from scenarios.cli import raftframe
-from scenarios.commands import init, installation
+from scenarios.commands import init
 from scenarios.commands.check import read_command_line
 from scenarios.commands.defaults import with_project_defaults
+from scenarios.commands.projects import installation
 from scenarios.explorer.tree import RunTree
 from scenarios.language.help_text import COMMON_VERBS
 from scenarios.language.loader import load

@@ -20,7 +20,7 @@ from contextlib import suppress
 from pathlib import Path
 
 import raftframe_entry
-from scenarios.commands import signals
+from scenarios.commands.processes import signals
 
 COMMAND = int(os.environ.setdefault("COMMAND_PID", str(os.getpid())))
 WORK = {"check": "checker.simulation.sampler:Sampler._take_run", "run": "scenarios.runner.files:execute_instance"}

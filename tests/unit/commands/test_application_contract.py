@@ -15,7 +15,7 @@ import pytest
 
 from bank_app.app import BankingApp
 from checker import UsageError, check_application
-from checker.model.second_process import SWITCH
+from checker.model.determinism.second_process import SWITCH
 from raftframe import Applied
 
 from .calling import Call

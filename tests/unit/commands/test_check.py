@@ -152,7 +152,7 @@ def test_ctrl_c_ends_with_what_was_found() -> None:
     words = ["check", "--bound", "timeouts=6", "--bound", "commands=4", "--bound", "crashes=2"]
     code = (
         "import checker.engine.watchdog as watch, os, signal, sys; from scenarios.cli import main\n"
-        "import scenarios.commands.signals as signals; signals.CTRL_C_S = 600\n"
+        "import scenarios.commands.processes.signals as signals; signals.CTRL_C_S = 600\n"
         "check = watch.Watchdog.check_limits\n"
         "def press(self, *given):\n"
         "    watch.Watchdog.check_limits = check\n"

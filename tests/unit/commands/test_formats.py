@@ -11,9 +11,9 @@ from typing import Any
 
 import pytest
 
-from scenarios.commands.annotations import Annotation
-from scenarios.commands.github import LARGEST_SUMMARY_BYTES, show_on_github, workflow_command
-from scenarios.commands.sarif import as_sarif
+from scenarios.commands.results.annotations import Annotation
+from scenarios.commands.results.github import LARGEST_SUMMARY_BYTES, show_on_github, workflow_command
+from scenarios.commands.results.sarif import as_sarif
 from scenarios.language.terms import Span
 from tests.unit.views.samples import departing, two_leaders
 

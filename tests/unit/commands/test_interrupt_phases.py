@@ -59,7 +59,7 @@ COMPILER = "checker.engine.native.compiled:Compiled._find_code"
 SIDE_SEARCH = "checker.search.run_search:report_of"
 RECOVERY = "checker.workloads.recovery:ServiceRecovery.problem"
 AUDIT = "checker.objects.audit.fresh:FreshProcess._await"
-COMPARISON = "checker.model.second_process:SecondProcess.compare"
+COMPARISON = "checker.model.determinism.second_process:SecondProcess.compare"
 SHRINKING = "checker.simulation.shrink:Shrinker._attempt"
 CONFIRMING = "checker.search.confirm:CounterexampleReplay.failure"
 WRITING = "scenarios.commands.check.counterexamples:scenario_of_run"
@@ -182,7 +182,9 @@ def test_a_thread_of_the_user_does_not_keep_the_process_alive(tmp_path):
     thread = "import threading\nthreading.Thread(target=threading.Event().wait, name='poller').start()\n"
     (tmp_path / "own.py").write_text(FILES["own.py"] + thread)
     (tmp_path / "a.scenario").write_text(FILES["a.scenario"])
-    program = "import raftframe_entry, scenarios.commands.signals as s; s.THREADS_S = 0.1; raftframe_entry.main()"
+    program = (
+        "import raftframe_entry, scenarios.commands.processes.signals as s; s.THREADS_S = 0.1; raftframe_entry.main()"
+    )
 
     command, environment = [sys.executable, "-c", program, "run", "."], os.environ | {"PYTHONPATH": str(ROOT)}
     done = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, timeout=300)

@@ -12,7 +12,7 @@ from contextlib import suppress
 import pytest
 
 from checker import ObjectSystem
-from scenarios.commands.signals import ended_by_ctrl_c, sigterm_as_ctrl_c
+from scenarios.commands.processes.signals import ended_by_ctrl_c, sigterm_as_ctrl_c
 from tests.unit.validation.test_etcd import trace
 
 PASSING = "scenario: one\nservers:   3\n\nelect s1\nexpect s1 is leader\n"
@@ -116,7 +116,7 @@ def test_a_node_cannot_catch_the_interrupt(number):
 
 STUBBORN = """
 import contextlib, os, signal, time
-from scenarios.commands import signals, workers
+from scenarios.commands.processes import signals, workers
 
 def job(_):
     with contextlib.suppress(KeyboardInterrupt):

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
+from scenarios.commands.results.suite import groups_of
 from scenarios.commands.run import command
-from scenarios.commands.suite import groups_of
 from scenarios.runner.files import run_file
 
 FAILING, PASSING = "portable/elections/longer_log_of_an_older_term_loses", "portable/elections/first_election"

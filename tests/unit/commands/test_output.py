@@ -14,10 +14,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from scenarios.cli import raftframe
-from scenarios.commands import github
-from scenarios.commands.annotations import Annotation
 from scenarios.commands.output import guarded, print_document, printable
-from scenarios.commands.sarif import as_sarif
+from scenarios.commands.results import github
+from scenarios.commands.results.annotations import Annotation
+from scenarios.commands.results.sarif import as_sarif
 from tests.example_counts import examples
 
 

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from checker.activity import ACTIVITY
-from scenarios.commands import progress_lines
-from scenarios.commands.progress_lines import SWITCH, print_lines
+from scenarios.commands.processes import progress_lines
+from scenarios.commands.processes.progress_lines import SWITCH, print_lines
 
 ROOT = Path(__file__).parents[3]
 # Ten seconds pass whenever the activity changes, and at no other time.
@@ -18,7 +18,7 @@ FAKE_CLOCK = """
 import queue, types
 import raftframe_entry
 from checker.activity import ACTIVITY, Activity
-from scenarios.commands import progress_lines
+from scenarios.commands.processes import progress_lines
 
 ticks, sleeps, threads = queue.SimpleQueue(), queue.SimpleQueue(), []
 start, task = progress_lines._thread.start_new_thread, Activity.task

@@ -37,7 +37,7 @@ from scenarios.explorer.explorer import Explorer
 from scenarios.explorer.scenario_position import ScenarioPosition
 from scenarios.explorer.tree import RunTree
 from scenarios.language.loaded import Header
-from scenarios.runner.counterexample import replayable_events_of
+from scenarios.runner.counterexamples.counterexample import replayable_events_of
 from scenarios.runner.importing import importing_from
 from scenarios.runner.setting_up import own_dialect
 from scenarios.session import ScenarioSession

@@ -12,7 +12,7 @@ import pytest
 from checker import Bounds, check
 from checker.model.state_space import FAULTS, EventFilter, StateSpace
 from scenarios.language.loaded import Header
-from scenarios.runner.counterexample import replay, replayable_events_of
+from scenarios.runner.counterexamples.counterexample import replay, replayable_events_of
 from scenarios.runner.files import run_file
 from scenarios.runner.setting_up import own_dialect
 

@@ -11,10 +11,10 @@ from pathlib import Path
 
 import pytest
 
-from checker.model.second_process import SWITCH
+from checker.model.determinism.second_process import SWITCH
 from checker.objects.audit import fresh
-from scenarios.commands import workers
-from scenarios.commands.workers import run_in_workers, worker_count
+from scenarios.commands.processes import workers
+from scenarios.commands.processes.workers import run_in_workers, worker_count
 
 ROOT = Path(__file__).parents[3]
 SYSTEM = """
@@ -145,7 +145,7 @@ def test_a_dead_worker_loses_only_its_file(call):
 
 
 def test_ctrl_c_keeps_the_results_so_far(call, monkeypatch):
-    monkeypatch.setattr("scenarios.commands.signals.CTRL_C_S", 600)  # no worker is killed for being slow
+    monkeypatch.setattr("scenarios.commands.processes.signals.CTRL_C_S", 600)  # no worker is killed for being slow
     write_suite("hang", "go", "interrupt", "go")
 
     code, output, _ = call("run", ".", "--workers", "2", "--json")

@@ -7,8 +7,8 @@ from unittest import mock
 
 from attrs import asdict
 
-from checker.distributed.exchange import Shape
-from checker.distributed.owner_pool import InProcessPool
+from checker.engine.distributed.exchange import Shape
+from checker.engine.distributed.owner_pool import InProcessPool
 from checker.explore import Distributed, Report, check
 from checker.model.system import System
 
@@ -26,7 +26,7 @@ def check_in_shares(system: System, *, workers: int, **options: Any) -> Report:
     def crew(size: int, shape: Shape, _address: str | None) -> InProcessPool:
         return InProcessPool(size, shape)
 
-    with mock.patch("checker.distributed.ray_pool.RayPool", crew):
+    with mock.patch("checker.engine.distributed.ray_pool.RayPool", crew):
         return check(system, strategy=Distributed(workers), **options)
 
 

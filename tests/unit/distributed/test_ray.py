@@ -17,8 +17,8 @@ import pytest
 from bank_app.app import BankingApp
 from benchmarks.planted_bugs import open_arguments
 from checker import Unbounded
-from checker.distributed import ray_pool
-from checker.distributed.ray_pool import LostWorkers, RayCluster, RayPool
+from checker.engine.distributed import ray_pool
+from checker.engine.distributed.ray_pool import LostWorkers, RayCluster, RayPool
 from checker.errors import UsageError
 from checker.explore import Distributed, Full, Limits, Report, check
 from checker.model.system import Bounds

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from checker.distributed import search
-from checker.distributed.owner import Owner
+from checker.engine.distributed import search
+from checker.engine.distributed.owner import Owner
 from checker.engine.layout import UInt8s, UInt64s
 from checker.errors import UsageError
 from checker.explore import Distributed, Full, Limits, check

@@ -172,7 +172,7 @@ def name_of(function: Callable[..., Any]) -> str:
 SEARCH = """
 import sys
 from benchmarks.engine import TlaSpace, explore
-print(explore(TlaSpace(3, 1, 0, 0, 0), 1).states, "numba" in sys.modules, "checker.distributed" in sys.modules)
+print(explore(TlaSpace(3, 1, 0, 0, 0), 1).states, "numba" in sys.modules, "checker.engine.distributed" in sys.modules)
 """
 
 

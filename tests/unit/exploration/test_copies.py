@@ -13,7 +13,7 @@ from attrs import frozen
 from hypothesis import given
 from hypothesis import strategies as st
 
-from checker.model.copies import rebuild
+from checker.model.determinism.copies import rebuild
 from checker.model.system import Deliver, Local
 
 

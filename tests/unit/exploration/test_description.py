@@ -12,7 +12,7 @@ import pytest
 from attrs import frozen
 
 from checker.model import properties
-from checker.model.description import MAX_TEXT, describe, describe_as_message, differences
+from checker.model.describing.description import MAX_TEXT, describe, describe_as_message, differences
 from checker.objects.ground.clock import START, Instant
 
 

@@ -7,12 +7,12 @@ from typing import Any
 
 import pytest
 
+from checker.engine.reductions.search import ReducedSearch
 from checker.errors import UsageError
 from checker.explore import ExactStates, Full, Limits, Reduced, Report, check
 from checker.model.properties import Invariant
 from checker.model.state_space import make_state
 from checker.model.system import ActorId, Bounds, Deliver, Event, EventKind, Local, Send, State, Step
-from checker.reductions.search import ReducedSearch
 from checker.search import confirm
 from checker.traces.replay import Execution
 from examples.raft_core import Server, raft_core

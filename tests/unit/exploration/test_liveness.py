@@ -26,9 +26,9 @@ from checker import (
     check,
     check_schedule,
 )
+from checker.engine.liveness.endless_run import EndlessRun
 from checker.errors import UsageError
 from checker.explore import Limits, RandomWalks
-from checker.liveness.endless_run import EndlessRun
 from checker.traces.json_format import from_json, to_json
 from checker.traces.schedule import Schedule
 

@@ -12,15 +12,15 @@ from attrs import evolve
 
 from checker.engine import watchdog
 from checker.engine.layout import BROKEN
+from checker.engine.reductions.choice import REDUCTIONS
+from checker.engine.reductions.search import WORK_OF_A_STEP
+from checker.engine.reductions.symmetry import NotSymmetric, Symmetry
 from checker.engine.tables.tables import Tables
 from checker.engine.watchdog import Watchdog
 from checker.explore import Full, Limits, Reduced, Report, check
 from checker.model.properties import Monitor, MonitorMove
 from checker.model.state_space import StateSpace
 from checker.model.system import ActorId, Bounds, Deliver, Event, EventKind, Send, Step
-from checker.reductions.choice import REDUCTIONS
-from checker.reductions.search import WORK_OF_A_STEP
-from checker.reductions.symmetry import NotSymmetric, Symmetry
 from checker.search import methods, portfolio
 from checker.search.methods import FullMethod, Method, ProofMethod, ReducedMethod
 from checker.search.problem import Predicates, SearchProblem

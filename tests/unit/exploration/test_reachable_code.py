@@ -8,7 +8,7 @@ import sys
 
 import pytest
 
-from checker.model.reachable_code import ReachableCode
+from checker.model.determinism.reachable_code import ReachableCode
 
 PRELUDE = """
 import collections, contextvars, dataclasses, enum, functools, math, os, re, types, attrs
@@ -117,7 +117,7 @@ def test_an_attribute_that_is_called_open_is_no_file(load) -> None:
 @pytest.mark.slow
 def test_raft_has_the_same_hash_in_every_process_and_after_a_search() -> None:
     program = (
-        "import sys; from checker import *; from checker.model.reachable_code import ReachableCode\n"
+        "import sys; from checker import *; from checker.model.determinism.reachable_code import ReachableCode\n"
         "system = find_mutant('counts_stale_votes').system()\n"
         "sys.argv[1:] and check(system, bounds=Bounds({'timeouts': 1}))\n"
         "code = ReachableCode(system); print(code.is_shipped, code.digest)"

@@ -8,10 +8,10 @@ from typing import Any
 import pytest
 from attrs import frozen
 
+from checker.engine.reductions.choice import REDUCTIONS
 from checker.errors import UsageError
 from checker.explore import Full, Limits, Reduced, Report, check
 from checker.model.system import ActorId, Bounds, Deliver, Event, EventKind, Local, Send, State, Step
-from checker.reductions.choice import REDUCTIONS
 from examples.raft_core import Role, election_safety, raft_core
 
 

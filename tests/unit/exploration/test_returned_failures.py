@@ -12,8 +12,8 @@ import pytest
 
 from checker import Bounds, Full, Invariant, Monitor, MonitorMove, ObjectSystem, StepRule, Unbounded, check
 from checker.engine.property_checks import violation_reason
+from checker.model.describing.tracebacks import condition_of
 from checker.model.properties import as_property
-from checker.model.tracebacks import condition_of
 from checker.traces.signature import Signature
 from checker.workloads import KeyValue, Service
 

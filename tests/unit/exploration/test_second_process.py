@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from checker.explore import Full, Reduced, check
-from checker.model import second_process
-from checker.model.second_process import SWITCH
+from checker.model.determinism import second_process
+from checker.model.determinism.second_process import SWITCH
 from checker.model.step_runner import DETERMINISTIC_STEP
 from checker.model.system import Bounds, Step
 from checker.raft.mutants import MUTANTS

@@ -4,9 +4,9 @@ import pickle
 
 import pytest
 
+from checker.model.describing.tracebacks import exception_of
 from checker.model.step_runner import HandlerError
 from checker.model.system import Local
-from checker.model.tracebacks import exception_of
 from checker.pipes.program import failure_text
 from checker.pipes.stacks import exception_in_log
 from checker.traces.signature import FIGURE_2, Signature

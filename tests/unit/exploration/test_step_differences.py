@@ -11,7 +11,7 @@ import pytest
 from attrs import evolve, field, frozen
 
 from checker.explore import check
-from checker.model.step_differences import describe_result, explain_differences
+from checker.model.describing.step_differences import describe_result, explain_differences
 from checker.model.system import ActorId, Bounds, Event, EventKind, Local, Send, State, Step, Steps, System
 
 GO = Local("go")

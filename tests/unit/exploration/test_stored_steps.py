@@ -13,7 +13,7 @@ import pytest
 from attrs import evolve
 
 from checker.explore import Report, check
-from checker.model.second_process import SWITCH, RecordedStep
+from checker.model.determinism.second_process import SWITCH, RecordedStep
 from checker.model.system import Bounds
 from checker.raft.properties import RAFT_PROPERTIES
 from checker.raft.system import RaftSystem

@@ -6,7 +6,7 @@ import runpy
 
 import pytest
 
-from checker.model.tracebacks import MOST_FRAMES, explain
+from checker.model.describing.tracebacks import MOST_FRAMES, explain
 
 
 def explained(tmp_path, source):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from checker.model.message_text import describe_message
+from checker.model.describing.message_text import describe_message
 from checker.model.system import ActorId, Message, State
 from checker.traces.recording import describe_state
 

@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from checker.engine import watchdog
+from checker.engine.reductions.choice import REDUCTIONS
 from checker.engine.search_clock import SearchClock
 from checker.engine.tables.memory_estimate import STEP_BYTES, bytes_of, bytes_of_tables
 from checker.engine.tables.tables import Tables
@@ -14,7 +15,6 @@ from checker.engine.watchdog import SearchProgress, Watchdog, expected_states
 from checker.explore import Full, Limits, Reduced, check
 from checker.model.state_space import StateSpace
 from checker.model.system import Bounds
-from checker.reductions.choice import REDUCTIONS
 from examples.raft_core import RaftCore, raft_core
 
 from .toys import Counters

@@ -13,12 +13,12 @@ from attrs import asdict, evolve
 from checker.engine import search
 from checker.engine.layout import Int64s, Number
 from checker.engine.native.compiled import atomic_fetch_add, call, compiled
+from checker.engine.reductions import shares
+from checker.engine.reductions.choice import REDUCTIONS
 from checker.engine.workers import PATIENCE, Workers
 from checker.errors import UsageError
 from checker.explore import ExactStates, Full, Limits, Reduced, Report, check
 from checker.model.system import ActorId, Bounds, State
-from checker.reductions import shares
-from checker.reductions.choice import REDUCTIONS
 from checker.search.strategy import Strategy
 from examples.raft_core import Role, Server, election_safety, raft_core
 

@@ -9,7 +9,7 @@ from textwrap import indent
 import pytest
 
 from checker.errors import UsageError
-from checker.maelstrom import MaelstromTest
+from checker.workloads.maelstrom import MaelstromTest
 from tests.unit.maelstrom.test_command import _in_empty_folder, invoke  # noqa: F401  # a fixture
 
 pytestmark = pytest.mark.extended

@@ -3,10 +3,10 @@
 import pytest
 
 from checker.linearizability.calls import ClientCall
-from checker.maelstrom.protocol import JsonMessage, compact
-from checker.maelstrom.services import CATCH_UP_MS, CATCH_UP_REPLIES, StoreState, serve
-from checker.maelstrom.workloads import WORKLOADS, neighbours_in
 from checker.workloads.clients import FAILED, UNKNOWN
+from checker.workloads.maelstrom.protocol import JsonMessage, compact
+from checker.workloads.maelstrom.services import CATCH_UP_MS, CATCH_UP_REPLIES, StoreState, serve
+from checker.workloads.maelstrom.workloads import WORKLOADS, neighbours_in
 
 
 def client_of(service):

@@ -6,14 +6,14 @@ from random import Random
 
 import pytest
 
-from checker.maelstrom import MaelstromTest
-from checker.maelstrom.history import IndexedHistory, IndexedKeeper
-from checker.maelstrom.script import BeginStep, CachedTimers, CallStep, PartitionStep, ScriptPlayer, WaitStep
-from checker.maelstrom.workloads import WORKLOADS
 from checker.runs.clock import NodeTimers
 from checker.runs.run import Run
 from checker.workloads.clients import FAILED, OK, UNKNOWN, CallOutcome, OperationRequest
 from checker.workloads.history import CallHistory, HistoryKeeper
+from checker.workloads.maelstrom import MaelstromTest
+from checker.workloads.maelstrom.history import IndexedHistory, IndexedKeeper
+from checker.workloads.maelstrom.script import BeginStep, CachedTimers, CallStep, PartitionStep, ScriptPlayer, WaitStep
+from checker.workloads.maelstrom.workloads import WORKLOADS
 
 EXAMPLE = Path(__file__).parents[3] / "examples" / "maelstrom_broadcast.py"
 

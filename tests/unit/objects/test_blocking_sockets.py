@@ -16,7 +16,7 @@ import requests
 
 from checker import Bounds, Local, ObjectSystem, Unbounded, check
 from checker.errors import UsageError
-from checker.model.second_process import SWITCH
+from checker.model.determinism.second_process import SWITCH
 from checker.workloads import Service
 
 SERVER = "server", 7000

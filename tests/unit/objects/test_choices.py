@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from checker import Bounds, Full, check
-from checker.model.second_process import SWITCH
+from checker.model.determinism.second_process import SWITCH
 from checker.objects import Node, ObjectSystem
 from checker.traces.replay import replay
 

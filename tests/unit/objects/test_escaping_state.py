@@ -14,7 +14,7 @@ import threading
 import pytest
 
 from checker import Bounds, ObjectSystem, UsageError, check
-from checker.model.second_process import SWITCH
+from checker.model.determinism.second_process import SWITCH
 from checker.objects.world import guard
 from checker.objects.world.guard import GUARD
 

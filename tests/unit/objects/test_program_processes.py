@@ -11,7 +11,7 @@ from contextlib import closing
 import pytest
 
 from checker import UsageError, check
-from checker.model.description import describe
+from checker.model.describing.description import describe
 
 from .test_programs import WAIT, after, programs, write
 

@@ -20,10 +20,10 @@ from textwrap import dedent
 import pytest
 
 from checker import Bounds, Deliver, Limits, Local, ObjectSystem, Unbounded, UsageError, check
-from checker.model.description import describe, differences
+from checker.model.describing.description import describe, differences
+from checker.model.determinism.reachable_code import ReachableCode
 from checker.model.environment import SEED_PREFIX
 from checker.model.exclusive import without_logs
-from checker.model.reachable_code import ReachableCode
 from checker.objects.memory.messages import pack
 from checker.objects.world.network.packets import Segment
 

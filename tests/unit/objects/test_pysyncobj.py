@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from checker import Bounds, Reduced, check
-from checker.model.second_process import SWITCH
+from checker.model.determinism.second_process import SWITCH
 from checker.model.state_space import EventFilter
 
 pytest.importorskip("pysyncobj", reason="pip install pysyncobj==0.3.17")

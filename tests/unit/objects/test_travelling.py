@@ -12,7 +12,7 @@ import pytest
 
 from checker import Bounds, ExactStates, Full, Limits, RandomWalks, check
 from checker.engine.store.checkpoints import Checkpoint
-from checker.model.second_process import SWITCH
+from checker.model.determinism.second_process import SWITCH
 from checker.objects import Node, ObjectSystem
 from checker.traces.replay import replay
 from examples.mutex import mutexes, one_holder

@@ -13,8 +13,8 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
+from checker.model.describing.tracebacks import details_of
 from checker.model.system import Local
-from checker.model.tracebacks import details_of
 from checker.pipes import PipeSystem
 from checker.pipes.program import ProgramTimeoutError, failure_text
 from scenarios.commands.replay import command

@@ -12,10 +12,10 @@ import pytest
 
 from checker import Bounds, check
 from checker.errors import UsageError
+from checker.model.describing.tracebacks import explain
 from checker.model.lanes import Lanes, ask, shared_nodes
 from checker.model.preemption import PREEMPTION
 from checker.model.system import Deliver, Local
-from checker.model.tracebacks import explain
 from checker.pipes import PipeSystem, ProgramError, connection, live
 from tests.unit.pipes.walks import compare_runs
 

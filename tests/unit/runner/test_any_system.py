@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from scenarios.language.loader import load
 from scenarios.language.text import quoted
 from scenarios.runner import Verdict, run_file, run_instance
-from scenarios.runner.counterexample import counterexample_of
+from scenarios.runner.counterexamples.counterexample import counterexample_of
 from scenarios.runner.verbs import HANDLERS
 from scenarios.session import LineError, ScenarioSession
 from tests.unit.commands.conftest import call  # noqa: F401  # a fixture

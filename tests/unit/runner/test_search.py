@@ -11,7 +11,7 @@ from checker.traces.minimise import minimise
 from checker.traces.trace import Violation
 from scenarios.language.loader import load
 from scenarios.runner import Verdict, run_file, run_instance, run_loaded
-from scenarios.runner.counterexample import CounterexampleFile, replay, replay_attempt
+from scenarios.runner.counterexamples.counterexample import CounterexampleFile, replay, replay_attempt
 from scenarios.runner.setting_up import dialect_of
 
 from .support import fails, passes, run

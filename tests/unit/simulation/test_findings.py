@@ -89,7 +89,7 @@ def fake_ray_cluster(*_):
 @pytest.mark.extended
 @pytest.mark.parametrize("ray", [False, True])
 def test_the_counts_of_workers_add_up(ray, monkeypatch):
-    monkeypatch.setattr("checker.distributed.ray_pool.RayCluster", fake_ray_cluster)
+    monkeypatch.setattr("checker.engine.distributed.ray_pool.RayCluster", fake_ray_cluster)
     alone, announced = [simulate(runs=30, seed=seed).violations for seed in (0, 1)], []
 
     report = simulate(runs=30, workers=2, ray=ray, on_finding=lambda signature, _: announced.append(str(signature)))

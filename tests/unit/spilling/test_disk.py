@@ -12,11 +12,11 @@ from typing import Any
 import numpy as np
 import pytest
 
+from checker.engine.spilling import Spill
+from checker.engine.spilling.disk import SpillDisk
 from checker.errors import DiskError, UsageError
 from checker.explore import Full, Report, check
 from checker.model.system import Bounds
-from checker.spilling import Spill
-from checker.spilling.disk import SpillDisk
 from examples.raft_core import election_safety, raft_core
 
 ROOT = Path(__file__).parents[3]

@@ -12,10 +12,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from checker.engine.layout import UInt64s
+from checker.engine.spilling import Spill, runs
+from checker.engine.spilling.disk import SpillDisk
+from checker.engine.spilling.runs import FAN_IN, SortedFiles
 from checker.engine.workers import Workers
-from checker.spilling import Spill, runs
-from checker.spilling.disk import SpillDisk
-from checker.spilling.runs import FAN_IN, SortedFiles
 from tests.example_counts import examples
 
 # Words that crowd at both ends, at the bounds of pieces, and anywhere.

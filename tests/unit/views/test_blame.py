@@ -14,8 +14,8 @@ from attrs import evolve
 
 from checker import Bounds, ObjectSystem, Unbounded, check
 from checker.model.caveats import join_caveats
+from checker.model.describing.source_lines import LineTracer
 from checker.model.environment import CLOCK_RESET_WARNING
-from checker.model.source_lines import LineTracer
 from checker.objects.world.write_faults import FIRST_START_GAP, SECOND_FAILURE_GAP
 from checker.pipes.program import failure_text
 from checker.traces.blame import blamed_lines, blamed_step, explained_excerpts, source_excerpts, waiting_lines

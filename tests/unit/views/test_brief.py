@@ -7,8 +7,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from checker.model.description import describe, differences
-from checker.model.pickled import describe_pickled
+from checker.model.describing.description import describe, differences
+from checker.model.describing.pickled import describe_pickled
 from checker.objects.ground.clock import Instant
 from checker.traces.hangs import hang_lines, idle_ranges
 from checker.traces.lines import fold_text

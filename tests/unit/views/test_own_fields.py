@@ -5,7 +5,7 @@ import pickle
 import pytest
 
 from checker import Bounds, RaftAdapter, check
-from checker.model.description import Description
+from checker.model.describing.description import Description
 from checker.traces.trace import OwnFields
 from checker.views import render_html, render_text
 from checker.views.own_fields import field_texts, with_own_fields

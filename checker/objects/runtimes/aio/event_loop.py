@@ -22,8 +22,8 @@ from attrs import frozen
 
 from checker.errors import is_refusal
 from checker.model.caveats import untried
+from checker.model.describing.logged_errors import IGNORED_GAP, LOGGED_ERRORS, mark_as_logged
 from checker.model.exclusive import without_logs
-from checker.model.logged_errors import IGNORED_GAP, LOGGED_ERRORS, mark_as_logged
 from checker.objects.ground.choices import Unfinished, option_texts
 from checker.objects.ground.clock import NEVER_S, Instant
 from checker.objects.ground.libraries import is_service_module

@@ -5,7 +5,7 @@ from __future__ import annotations
 import linecache
 from typing import Final
 
-from checker.model.tracebacks import with_exception
+from checker.model.describing.tracebacks import with_exception
 from checker.objects.ground.redirects import outside
 from checker.objects.runtimes.threads.scheduler import ENDED, Scheduler
 from checker.objects.runtimes.threads.thread import NodeThread, place_of

@@ -13,7 +13,7 @@ from typing import Any
 
 from greenlet import getcurrent
 
-from checker.model.source_lines import LineTracer
+from checker.model.describing.source_lines import LineTracer
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.runtimes.threads.stacks import frames_from
 from checker.objects.world.guard import GUARD

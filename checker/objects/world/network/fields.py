@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from attrs import frozen
 
-from checker.model.description import describe
+from checker.model.describing.description import describe
 from checker.objects.ground.values import FrozenDict
 
 _PLAIN: Final = frozenset({int, str, bytes, bool})

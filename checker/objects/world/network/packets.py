@@ -6,7 +6,7 @@ from typing import Any, Final, TypeAlias
 
 from attrs import field, frozen
 
-from checker.model.description import describe, shorten
+from checker.model.describing.description import describe, shorten
 from checker.objects.world.network.addresses import Address
 from checker.objects.world.network.fields import NO_FIELDS, Fields, words_of
 from checker.objects.world.network.payloads import describe_payload

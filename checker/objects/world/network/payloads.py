@@ -15,7 +15,7 @@ from typing import Any, Final
 
 import msgpack
 
-from checker.model.description import describe, describe_as_message, shorten
+from checker.model.describing.description import describe, describe_as_message, shorten
 
 HTTP_REQUEST: Final = re.compile(rb"([A-Z]+) (\S+) HTTP/1\.[01]\r\n")
 _HTTP_RESPONSE: Final = re.compile(rb"HTTP/1\.[01] (\d{3}) ?([^\r\n]*)\r\n")

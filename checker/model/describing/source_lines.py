@@ -1,0 +1,333 @@
+"""Finds the lines of the user's Python code that set the fields and sent the messages of one step.
+
+The step is taken again under a trace function, so a run pays nothing until it is reported. After each line, the tracer
+compares the attributes and global variables that the code names. It calls no code of the user.
+"""
+
+from __future__ import annotations
+
+import dis
+import linecache
+import re
+import sys
+from collections import deque
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from contextlib import suppress
+from functools import lru_cache
+from itertools import islice
+from pathlib import Path
+from types import CodeType, FrameType, FunctionType, MemberDescriptorType, ModuleType
+from typing import Any, Final
+
+from attrs import evolve, frozen
+
+from checker.model.describing.description import CARRIERS
+from checker.model.describing.tracebacks import is_users
+from checker.own_code import package_of
+
+_MOST_WORK: Final = 1_000_000  # values that are compared in one step, which must stay far below its time limit
+_MOST_NAMES: Final = 16  # of a function whose lines are all compared with every name; it may write through an alias
+_MOST_ITEMS: Final = 400  # that are compared in one value
+_DEEPEST: Final = 3  # attributes in a row, as in `self.raft.log.entries`
+_MOST_FRAMES: Final = 4
+_ATOMS: Final = (int, float, str, bytes, bool, type(None))
+_LIBRARIES: Final = CARRIERS | {"attr", "attrs", "loguru", "msgpack", "numpy", "pydantic", "structlog", "_pytest"}
+_MANGLING: Final = re.compile(r"^_[A-Z][A-Za-z0-9]*(?=__)")  # of a private attribute
+_UNSET: Final = object()
+SURVIVED_ERROR: Final = "a thread or task raised "  # begins a mark, which ends with the `place` of the line
+
+
+@frozen
+class PythonLine:
+    """A line of the user's code. In one step, it was the last to change the variables in `sets`, or it `sends`."""
+
+    path: str
+    number: int
+    function: str
+    sets: tuple[str, ...] = ()
+    sends: bool = False
+    caller: PythonLine | None = None  # of a line that sends or waits, since that is often in a helper
+
+    @classmethod
+    def of(cls, frame: FrameType, number: int | None = None) -> PythonLine:
+        """Return the line *number* of *frame*, by default its current line."""
+        return cls(frame.f_code.co_filename, number or frame.f_lineno or 0, frame.f_code.co_name)
+
+    @classmethod
+    def of_stack(cls, frames: Sequence[FrameType]) -> PythonLine:
+        """Return the line of the first of *frames*, with the others as its callers."""
+        callers = frames[1:_MOST_FRAMES]
+        return evolve(cls.of(frames[0]), caller=cls.of_stack(callers) if callers else None)
+
+    def callers(self) -> list[PythonLine]:
+        """Return the known callers, the innermost first."""
+        return [] if self.caller is None else [self.caller, *self.caller.callers()]
+
+    @property
+    def place(self) -> str:
+        """The file's name and the line's number: `my_raft.py:57`."""
+        return f"{Path(self.path).name}:{self.number}"
+
+    @property
+    def text(self) -> str:
+        """The source, or an empty string if the file cannot be read."""
+        return linecache.getline(self.path, self.number).strip()
+
+    def condition(self) -> PythonLine | None:
+        """Return the `if` or `elif` whose block has this line, if there is one."""
+        lines = linecache.getlines(self.path)[: self.number]
+        for number, text in reversed([*enumerate(lines, 1)]):
+            if text.strip()[:1] not in ("", "#", ")") and _indent(text) < _indent(lines[-1]):
+                is_condition = text.lstrip().startswith(("if ", "elif "))
+                return PythonLine(self.path, number, self.function) if is_condition else None
+        return None
+
+    def __str__(self) -> str:
+        return f"{self.place} in {self.function}{f': {self.text}' if self.text else ''}"
+
+
+def _indent(text: str) -> int:
+    return len(text) - len(text.lstrip())
+
+
+@frozen
+class StepSource:
+    """The user's code in one step.
+
+    `effects` has the lines that set or send something, and `returns` the last line of each function, both in the order
+    of execution. `waits` has the lines at which the node's tasks and threads wait after the step. `executed` has
+    each line that ran, once. `disk_fault` is the line whose file operation has failed, or was the last before a crash.
+    """
+
+    effects: tuple[PythonLine, ...] = ()
+    returns: tuple[PythonLine, ...] = ()
+    waits: tuple[PythonLine, ...] = ()
+    executed: tuple[PythonLine, ...] = ()
+    disk_fault: PythonLine | None = None
+
+
+class LazySource:
+    """The `StepSource` of a step, which is found on first use. A pickled copy has it only if it was used before."""
+
+    __slots__ = ("_find", "_found")
+
+    def __init__(self, find: Callable[[], StepSource] = StepSource, found: StepSource | None = None) -> None:
+        self._find, self._found = find, found
+
+    def __call__(self) -> StepSource:
+        """Return the source. It is empty if the step cannot be repeated, or runs no Python code of the user."""
+        if self._found is None:
+            self._found = StepSource()
+            with suppress(Exception, SystemExit):  # a report without source lines is better than none
+                self._found = self._find()
+        return self._found
+
+    def waits(self) -> tuple[PythonLine, ...]:
+        """Return the lines at which the node waits after the step."""
+        return self().waits
+
+    def __reduce__(self) -> Any:
+        return type(self), (StepSource, self._found)
+
+
+class LazyWaits(LazySource):
+    """The source of a step in another language. It has only waits, so nothing else repeats the step."""
+
+    __slots__ = ()
+
+    def __call__(self) -> StepSource:
+        """Return an empty source."""
+        return StepSource()
+
+    def waits(self) -> tuple[PythonLine, ...]:
+        """Return the lines at which the node waits after the step."""
+        return super().__call__().waits
+
+
+def is_checked_code(frame: FrameType) -> bool:
+    """Check whether *frame* belongs neither to raftframe, nor to Python, nor to a common library."""
+    return is_users(frame) and str(frame.f_globals.get("__name__")).partition(".")[0] not in _LIBRARIES
+
+
+def checked_frames(frame: FrameType | None) -> Iterator[FrameType]:
+    """Yield the user's frames on the stack of *frame*, the innermost first."""
+    while frame is not None:
+        if is_checked_code(frame):
+            yield frame
+        frame = frame.f_back
+
+
+def note_disk_fault() -> None:
+    """Tell a running tracer that an injected fault hits the current file operation."""
+    if isinstance(tracer := sys.gettrace(), LineTracer) and tracer.disk_fault is None:
+        frames = [frame for frame in checked_frames(sys._getframe()) if frame.f_trace is tracer]
+        tracer.disk_fault = PythonLine.of_stack(frames) if frames else None
+
+
+class LineTracer:
+    """A trace function that collects the `StepSource` of the handlers that it has `run`."""
+
+    IS_ENVIRONMENT = True  # a snapshot leaves it as it is
+
+    def __init__(self) -> None:
+        self.waits: tuple[PythonLine, ...] = ()
+        self.disk_fault: PythonLine | None = None
+        self._writes: dict[str, PythonLine] = {}
+        self._effects: dict[PythonLine, None] = {}
+        self._senders: dict[PythonLine, PythonLine | None] = {}  # with their callers
+        self._returns: dict[PythonLine, None] = {}
+        self._executed: dict[PythonLine, None] = {}
+        self._lines: dict[FrameType, int] = {}  # the line that each frame is executing
+        self._known: dict[str, list[list[Any]]] = {}  # by a variable's name: pairs of its owner and its contents
+        self._names: dict[CodeType, dict[int | None, dict[str, None]]] = {}  # by line
+        self._result: object = None  # of the latest return
+        self._count_sends: Callable[[], int] = int
+        self._sent, self._work_left = 0, _MOST_WORK
+
+    def run(
+        self, work: Callable[[], object], count_sends: Callable[[], int] = int, resumed: Iterable[FrameType] = ()
+    ) -> None:
+        """Trace *work*. *resumed* has the frames of waiting threads, which get no call event."""
+        self._count_sends, self._sent, before = count_sends, count_sends(), sys.gettrace()
+        for frame in resumed:
+            frame.f_trace = frame.f_trace or self
+            self._lines[frame] = frame.f_lineno
+            self._changed_names(frame)
+        sys.settrace(self)
+        try:
+            work()
+        except BaseException:
+            self._work_left = 0
+            raise
+        finally:
+            sys.settrace(before)
+            for frame in self._lines:
+                if frame.f_trace is self:
+                    frame.f_trace = None
+            self._lines, self._known, self._result = {}, {}, None
+
+    def source(self) -> StepSource:
+        """Return what was traced. After too much work, the last writer of a variable is unknown."""
+        if self._work_left <= 0:
+            return StepSource(waits=self.waits)
+        effects = []
+        for line in self._effects:
+            names = tuple(name for name, writer in self._writes.items() if writer == line)
+            if names or line in self._senders:
+                effects.append(evolve(line, sets=names, sends=line in self._senders, caller=self._senders.get(line)))
+        return StepSource(tuple(effects), tuple(self._returns), self.waits, tuple(self._executed), self.disk_fault)
+
+    def __call__(self, frame: FrameType, event: str, argument: object) -> LineTracer | None:
+        """Handle one event of `sys.settrace`."""
+        if self._work_left <= 0:
+            return None
+        if (sent := self._count_sends()) > self._sent:
+            self._note_send(frame)
+        self._sent = sent
+        if event == "call" and (frame.f_code.co_name.endswith(("comp>", "expr>")) or not is_checked_code(frame)):
+            return None
+        self._work_left -= 10
+        if event == "call" and frame.f_back in self._lines:
+            self._note_writes(frame.f_back)
+        self._note_writes(frame)
+        self._lines[frame] = frame.f_lineno
+        if event == "call" or len(frame.f_code.co_names) > _MOST_NAMES:
+            self._changed_names(frame)  # other code has made those changes
+        if event == "line":
+            self._executed[PythonLine.of(frame)] = None
+        if event == "return":
+            line = PythonLine.of(frame, self._lines.pop(frame))
+            if argument is not self._result or type(argument) in _ATOMS:  # otherwise it only passes a result on
+                self._returns.pop(line, None)
+                self._returns[line], self._result = None, argument
+        return self
+
+    def _note_send(self, frame: FrameType) -> None:
+        stack = [PythonLine.of(own, self._lines[own]) for own in checked_frames(frame) if own in self._lines]
+        if stack:
+            self._effects[stack[0]] = None
+            self._senders[stack[0]] = stack[1] if len(stack) > 1 else None
+
+    def _note_writes(self, frame: FrameType) -> None:
+        if frame in self._lines:
+            for name in self._changed_names(frame):
+                line = self._writes[_MANGLING.sub("", name)] = PythonLine.of(frame, self._lines[frame])
+                self._effects[line] = None
+
+    def _changed_names(self, frame: FrameType) -> list[str]:
+        """Return the variables of *frame* that have changed since they were last seen."""
+        changed = []
+        for owner, name, value in _variables_of(frame, self._names_of(frame)):
+            pairs, contents = self._known.setdefault(name, []), _contents_of(value)
+            self._work_left -= 5 + len(contents) + len(pairs) // 10
+            pair = next((pair for pair in pairs if pair[0] is owner), None)
+            if pair is None:
+                pairs.append([owner, contents])
+            elif len(pair[1]) != len(contents) or not all(map(_is_same, pair[1], contents)):
+                pair[1] = contents
+                changed.append(name)
+        return changed
+
+    def _names_of(self, frame: FrameType) -> Collection[str]:
+        """Return the global variables and attributes that a short function names, or the line of a long one."""
+        code = frame.f_code
+        if len(code.co_names) <= _MOST_NAMES:
+            return code.co_names
+        if code not in self._names:
+            lines = self._names[code] = {}
+            for instruction in dis.get_instructions(code):
+                if instruction.opcode in dis.hasname and instruction.positions is not None:
+                    lines.setdefault(instruction.positions.lineno, {})[instruction.argval] = None
+        return self._names[code].get(self._lines[frame], ())
+
+
+def _variables_of(frame: FrameType, names: Collection[str]) -> Iterator[tuple[object, str, object]]:
+    """Yield the owner, name and value of each global variable and attribute of *frame* that has one of *names*."""
+    module = frame.f_globals
+    variables: list[tuple[object, str, object]] = [(module, name, module[name]) for name in names if name in module]
+    variables += [(module, name, frame.f_locals.get(name, _UNSET)) for name in _assigned_nonlocals(frame.f_code)]
+    yield from variables
+    owners = [*frame.f_locals.values(), *(value for _, _, value in variables)]
+    for _ in range(_DEEPEST):
+        variables = [(owner, name, _attribute(owner, name)) for owner in filter(_has_data, owners) for name in names]
+        yield from variables
+        owners = [value for _, _, value in variables]
+
+
+@lru_cache(maxsize=1024)
+def _assigned_nonlocals(code: CodeType) -> tuple[str, ...]:
+    stored = {step.argval for step in dis.get_instructions(code) if step.opname == "STORE_DEREF"}
+    return tuple(name for name in code.co_freevars if name in stored)
+
+
+def _has_data(value: object) -> bool:
+    kind = type(value)
+    is_foreign = package_of(kind.__module__) in ("builtins", "checker", "raftframe")
+    return kind in (ModuleType, FunctionType, type) or not is_foreign
+
+
+def _attribute(owner: object, name: str) -> object:
+    try:
+        if type(slot := getattr(type(owner), "__dict__", {}).get(name)) is MemberDescriptorType:
+            return slot.__get__(owner)
+        return object.__getattribute__(owner, "__dict__").get(name, _UNSET)
+    except AttributeError:
+        return _UNSET
+
+
+def _contents_of(value: object) -> list[object]:
+    """Return a flat list that changes with *value* or with its items."""
+    if value is _UNSET or type(value) in _ATOMS:
+        return [value]
+    waiting: list[Any] = [value]
+    contents: list[object] = []
+    for item in waiting:
+        base: Any = next((base for base in (dict, list, tuple, set, deque) if issubclass(type(item), base)), None)
+        contents.append(item if base is None else base.__len__(item))
+        if base is not None:
+            waiting += islice(dict.items(item) if base is dict else base.__iter__(item), _MOST_ITEMS - len(waiting))
+    return contents
+
+
+def _is_same(old: object, new: object) -> bool:
+    return old is new or (type(old) is type(new) and type(old) in _ATOMS and old == new)

@@ -1,0 +1,1 @@
+"""The real SQLite on the simulated disk of a node."""

@@ -1,0 +1,1 @@
+"""Writes the projects of `raftframe init`."""

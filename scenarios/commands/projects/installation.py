@@ -1,0 +1,89 @@
+"""Finds out how another machine can install this very raftframe: from a URL, or from a wheel of the installed files."""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import importlib.metadata
+import io
+import json
+import re
+import zipfile
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+from checker.pipes.libraries import INSTALLED_SDK, sdk_folder
+
+HOME: Final = Path(__file__).resolve().parents[3]
+_PACKAGES: Final = ("raftframe", "checker", "scenarios", "bank_app")
+_MANUAL: Final = "raftframe_manual"
+_BUILT: Final = ("__pycache__", "target", "Cargo.lock")
+_PUBLIC_URL: Final = re.compile(r"https://[\w./~%+-]+")  # without a user, a port or a query, which may hold a secret
+
+
+def manual_folder() -> Path:
+    """Return the folder of the manual: that of a clone, or else the one that the wheel has installed."""
+    return HOME / ("docs" if (HOME / "pyproject.toml").exists() else _MANUAL)
+
+
+def source_files(folder: Path) -> Iterator[tuple[str, Path]]:
+    """Yield each file below *folder* with its name there, but for hidden ones and those that a build has made."""
+    for path in sorted(folder.iterdir()):
+        if path.name in _BUILT or path.name.startswith("."):
+            continue
+        if path.is_dir():
+            yield from ((f"{path.name}/{name}", file) for name, file in source_files(path))
+        elif path.is_file():
+            yield path.name, path
+
+
+def source_url() -> str | None:
+    """Return the URL of the commit or the archive that pip has installed (PEP 610), or None for any other source."""
+    with suppress(ValueError, KeyError, TypeError):
+        origin = json.loads(importlib.metadata.distribution("raftframe").read_text("direct_url.json") or "")
+        if not _PUBLIC_URL.fullmatch(origin["url"]) or "subdirectory" in origin:
+            return None
+        if "archive_info" in origin:
+            return str(origin["url"])
+        url = f"{origin['vcs_info']['vcs']}+{origin['url']}@{origin['vcs_info']['commit_id']}"
+        return url if re.fullmatch(r"[\w./~%+:@-]+", url) else None
+    return None
+
+
+def wheel_name() -> str:
+    """Return the name that pip demands of the file with `wheel()`."""
+    return f"raftframe-{importlib.metadata.version('raftframe')}-py3-none-any.whl"
+
+
+def wheel() -> bytes:
+    """Return a wheel of the installed files. Building one from the source would need a clone and a network."""
+    installed = importlib.metadata.distribution("raftframe")
+    about = f"raftframe-{installed.version}.dist-info"
+    files = {name: path.read_bytes() for name, path in _installed_files()}
+    for name in ("METADATA", "entry_points.txt", "licenses/LICENSE", "WHEEL"):
+        if (text := installed.read_text(name)) is not None:
+            files[f"{about}/{name}"] = text.encode()
+    record = "".join(f"{name},sha256={_digest(data)},{len(data)}\n" for name, data in files.items())
+    files[f"{about}/RECORD"] = f"{record}{about}/RECORD,,\n".encode()
+    with zipfile.ZipFile(packed := io.BytesIO(), "w") as archive:
+        for name, data in files.items():
+            entry = zipfile.ZipInfo(name)  # it has a fixed date, so the same files give the same wheel
+            entry.external_attr = 0o100644 << 16
+            archive.writestr(entry, data, zipfile.ZIP_DEFLATED, compresslevel=1)
+    return packed.getvalue()
+
+
+def _installed_files() -> Iterator[tuple[str, Path]]:
+    yield "raftframe_entry.py", HOME / "raftframe_entry.py"
+    folders = {package: HOME / package for package in _PACKAGES} | {
+        _MANUAL: manual_folder(),
+        INSTALLED_SDK: sdk_folder(),
+    }
+    for top, folder in folders.items():
+        yield from ((f"{top}/{name}", path) for name, path in source_files(folder))
+
+
+def _digest(data: bytes) -> str:
+    return base64.urlsafe_b64encode(hashlib.sha256(data).digest()).rstrip(b"=").decode()

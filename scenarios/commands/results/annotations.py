@@ -1,0 +1,189 @@
+"""Collects what a command has found as annotations: messages about lines of the user's files, as CI systems show them.
+
+`github.py` prints them for GitHub, `sarif.py` as SARIF.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Iterator, Mapping
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from attrs import evolve, frozen
+
+from scenarios.language.terms import Span
+
+if TYPE_CHECKING:
+    from checker.explore import Counterexample, Report
+    from checker.traces.trace import Trace
+    from scenarios.commands.check.flags import CheckOptions
+    from scenarios.language.diagnostics import Diagnostic
+    from scenarios.runner import FileResult, InstanceResult
+
+MOST_SHOWN_STEPS = 30
+
+
+@frozen(kw_only=True)
+class Annotation:
+    """A violation, a failed check, or the reason why there is no verdict.
+
+    `rule` is the name of the property or check. `subject` is the scenario or the command that has found it. `place` is
+    None if no file of the user is concerned. `trace` is the run to draw.
+    """
+
+    rule: str
+    subject: str
+    headline: str
+    notes: tuple[str, ...] = ()
+    place: Span | None = None
+    is_error: bool = True
+    trace: Trace | None = None
+    signature: str = ""  # of a finding of `check`
+    count: int = 0  # of the random runs that failed with it
+
+    @property
+    def message(self) -> str:
+        """The headline, the first step that departs from standard Raft, and the notes, each on its own line."""
+        return "\n".join((self.headline, *self.departure, *self.notes))
+
+    @property
+    def departure(self) -> tuple[str, ...]:
+        """Lines about the first step that departs from a reference such as standard Raft, if one does."""
+        from checker.traces.lines import first_departure
+
+        return () if self.trace is None else first_departure(self.trace)
+
+
+# --- raftframe run ---------------------------------------------------------------------------------------------------
+
+
+def annotations_of_run(results: Iterable[FileResult]) -> list[Annotation]:
+    """Return an annotation for each failed check, each cut search, each unmet premise, and each file with errors.
+
+    The instances of a scenario often fail in the same way. The first annotation about each line comes before all
+    others, because GitHub shows only ten.
+    """
+    found: list[Annotation] = []
+    for result in results:
+        found += [_of_diagnostic(error, "error", result.path) for error in result.errors]
+        for instance in result.instances:
+            found += () if instance.ok and instance.unmet_premise is None else _of_instance(instance)
+    firsts = {(each.place, each.rule): each for each in reversed(found)}
+    return sorted(found, key=lambda each: firsts[each.place, each.rule] is not each)
+
+
+def _of_instance(instance: InstanceResult) -> Iterator[Annotation]:
+    from scenarios.raft.adapter.portable import is_in_suite
+
+    trace = whole = instance.trace_with_sources
+    for failure in instance.failures:
+        annotation = _of_diagnostic(failure.diagnostic, failure.check, instance.id, trace)
+        # A failed line of the user's own scenario is the best place. A conformance scenario is not in the repository.
+        if whole is not None and failure is instance.cause and (failure.is_property or is_in_suite(instance.id)):
+            annotation = evolve(annotation, place=_suspect_line(whole.blamed or whole) or annotation.place)
+        yield annotation
+        trace = None  # one picture has all failures of a run
+    if instance.unmet_premise is not None:
+        place = Span(instance.id.partition("[")[0], instance.unmet_premise.line, 1, 0)
+        yield Annotation(
+            rule="not-exercised", subject=instance.id, headline=instance.reason, place=place, is_error=False
+        )
+    elif not instance.failures:
+        line = next((search.line for search in instance.explorations if not search.complete), 1)
+        place = Span(instance.id.partition("[")[0], line, 1, 0)
+        yield Annotation(
+            rule=instance.verdict, subject=instance.id, headline=instance.reason, place=place, is_error=False
+        )
+
+
+def _suspect_line(trace: Trace) -> Span | None:
+    """Return the line of the repository that raises, that the report quotes first for its cause, or that hangs."""
+    from checker.model.describing.tracebacks import raising_place
+    from checker.model.step_runner import NO_HANDLER_ERROR
+    from checker.traces.blame import blamed_step, source_excerpts, waiting_lines
+
+    root, step, violation = repository_root(), blamed_step(trace), trace.violation
+    # A step that raises is not repeated, so its file has only a name.
+    if has_raised := violation and violation.property == NO_HANDLER_ERROR:
+        raising = raising_place(violation.reason)
+        places = [(path, raising[1]) for path in root.rglob(raising[0])] if raising else []
+    else:
+        quoted = source_excerpts(trace).get(step, ()) if step else waiting_lines(trace)
+        places = [(Path(line.path).resolve(), line.number) for line in quoted]
+    own = [
+        Span(str(path), line, 1, 0)
+        for path, line in places
+        if root in path.parents and "site-packages" not in path.parts
+    ]
+    return own[0] if own and not (has_raised and own[1:]) else None  # Many projects have several files `main.go`.
+
+
+def repository_root() -> Path:
+    """Return the folder that the paths of annotations start from."""
+    return Path(os.environ.get("GITHUB_WORKSPACE") or Path.cwd()).resolve()
+
+
+def _of_diagnostic(diagnostic: Diagnostic, rule: str, subject: str, trace: Trace | None = None) -> Annotation:
+    lines = (diagnostic.label, diagnostic.message)  # a failed check: the actual value says most
+    headline, *rest = filter(None, reversed(lines) if diagnostic.is_error else lines)
+    place = diagnostic.mark or diagnostic.span
+    notes = (*rest, *diagnostic.notes)
+    return Annotation(rule=rule, subject=subject, headline=headline, notes=notes, place=place, trace=trace)
+
+
+# --- raftframe check -------------------------------------------------------------------------------------------------
+
+
+def annotations_of_check(report: Report, options: CheckOptions, references: Mapping[str, str]) -> list[Annotation]:
+    """Return an annotation for each violation, a warning for each departure, and one without a verdict.
+
+    *references* has the user's own properties by name.
+    """
+    command = options.command_line()
+    found = [
+        _of_counterexample(one, _code(options, references.get(one.property)), options) for one in report.violations
+    ]
+    found += [evolve(_of_counterexample(one, _code(options), options), is_error=False) for one in report.departures]
+    if report.verdict == "unknown":
+        headline = report.summary(" ".join(options.bounds))
+        found.append(
+            Annotation(rule="unknown", subject=command, headline=headline, place=_code(options), is_error=False)
+        )
+    return found
+
+
+def _of_counterexample(failure: Counterexample, place: Span | None, options: CheckOptions) -> Annotation:
+    from checker.traces.lines import fold_text, folded_steps, loop_text
+
+    command = (options if failure.seed is None else evolve(options, seed=failure.seed)).command_line()
+    trace, folded = failure.trace, folded_steps(failure.trace)
+    steps = [f"  {number}. {step}" for number, step in enumerate(trace.schedule, 1)]
+    if folded:
+        steps[folded.start - 1 :] = [
+            f"  {text}" for text in (fold_text(trace, range(folded.start, len(steps) + 1)), *loop_text(trace))
+        ]
+    shown = steps[-MOST_SHOWN_STEPS:]
+    which = f"the last {len(shown)} of {len(steps)} steps:" if len(shown) < len(steps) else "after these steps:"
+    return Annotation(
+        rule=failure.property,
+        subject=command,
+        headline=failure.reason,
+        notes=(which, *shown, f"reproduce: {command}"),
+        place=_suspect_line(trace) or place,
+        trace=trace,
+        signature=str(failure.signature()),
+        count=failure.count,
+    )
+
+
+def _code(options: CheckOptions, violated: str | None = None) -> Span | None:
+    """Return where the property with the reference *violated* is defined, or else the user's code that was checked.
+
+    Return None if all of it is raftframe's own.
+    """
+    from scenarios.commands.systems import definition_of
+
+    code = (violated, options.reference, options.state_map, options.app)
+    references = (each for each in code if each is not None and ":" in each)
+    return next(filter(None, map(definition_of, references)), None)

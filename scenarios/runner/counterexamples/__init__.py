@@ -1,0 +1,1 @@
+"""Saves counterexamples as scenario files, and replays them after the code has changed."""
