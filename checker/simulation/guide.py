@@ -108,6 +108,10 @@ class Guide(Hints):
         """Check whether a request of a client has succeeded in *run*."""
         return True
 
+    def doubts(self) -> Sequence[str]:
+        """Return warnings about the runs so far, which a worker must pass on to the report."""
+        return ()
+
     def succeeded_operations(self, run: Run) -> Collection[str]:
         """Return the names of the operations of a workload that have succeeded in *run*."""
         return ()

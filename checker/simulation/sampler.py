@@ -203,7 +203,7 @@ class Sampler:
         system = hook(system, "system", system)  # the user's, if an adapter wraps it
         if isinstance(system, SupportsWarnings) and isinstance(system, SupportsGaps):
             own.not_explored = [*split_caveats(system.not_explored())]
-        own.not_explored += self._triage.warnings()
+        own.not_explored += [*self._triage.warnings(), *self.guide.doubts()]
         return self._own + evolve(own, pending_failures=self._triage.waiting)
 
     def close(self) -> None:

@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from random import Random
 from typing import Any, Final
 
+from checker.model.caveats import split_caveats
 from checker.model.properties import Property
 from checker.model.state_space import StateSpace
 from checker.model.system import EventKind
@@ -58,6 +59,10 @@ class ServiceGuide(Guide):
     def own_properties(self) -> Sequence[Property]:
         """Return the property of the workload."""
         return self.service.properties
+
+    def doubts(self) -> Sequence[str]:
+        """Return the warning of the workload, if it has one."""
+        return split_caveats(self.service.workload and self.service.workload._warning)
 
     def succeeded_operations(self, run: Run) -> Collection[str]:
         """Return the operations with a result in *run*. They all count if its history is missing or incomplete."""

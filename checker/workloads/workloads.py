@@ -23,6 +23,10 @@ MOST_KEYS: Final = 10_000
 MOST_ACCOUNTS: Final = 200  # each pair has its own operations
 _CAS_NONE: Final = "cas-none"
 _UNEXPLAINED: Final = "no order of the calls explains that"
+_UNDECIDED: Final = (
+    "a history had too many calls without a result to decide whether it is linearizable, so a wrong result in it may "
+    "have passed: limit them with --bound calls=N"
+)
 
 
 class Workload:
@@ -43,6 +47,7 @@ class Workload:
     """If True, each probe like the last is called at every node, until `disagreement` accepts the results."""
 
     _probes_all = False  # the operations outside the probes must get an answer too
+    _warning: str | None = None  # about the histories that it has judged
     _may_refuse = True  # and a refusal counts, as for an empty queue
     _has_preconditions = True  # an operation may wait or be refused until another one is called
 
@@ -158,7 +163,13 @@ class _Sequential(Workload):
         """Return a sentence unless the calls with the key of *last* are linearizable."""
         key, model = self.key_of(last), self._model()
         part = [call for call in calls if self.key_of(call.operation) == key]
-        return None if judge(part, lambda given: (list(given), model)).verdict == "pass" else _UNEXPLAINED
+        return None if self._may_be_linearizable(part, model) else _UNEXPLAINED
+
+    def _may_be_linearizable(self, calls: Sequence[ClientCall], model: SequentialModel) -> bool:
+        verdict = judge(calls, lambda given: (list(given), model)).verdict
+        if verdict == "unknown":  # Fifty calls that block can take effect in more orders than the search may try.
+            self._warning = _UNDECIDED
+        return verdict != "fail"
 
 
 class KeyValue(_Sequential):
@@ -453,7 +464,7 @@ class Linearizable(_Sequential):
             return state, after == state and (answer is None or answer is False)
 
         model = SequentialModel(self._specification.initial, apply)
-        return judge([*calls, question], lambda given: (list(given), model)).verdict == "pass"
+        return self._may_be_linearizable([*calls, question], model)
 
     def apply(self, state: Any, operation: Operation) -> tuple[Any, Any]:
         """Call the method of the model."""
