@@ -166,6 +166,8 @@ def expected_states(levels: Sequence[int]) -> int | None:
         size *= math.exp(middle + slope * ((len(growth) + 1) / 2 + ahead))
         if size < 1:
             return total
+        if size == math.inf:
+            break
         total += int(size)
     return None
 

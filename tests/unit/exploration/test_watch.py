@@ -167,3 +167,7 @@ def test_nothing_is_amiss_where_everything_happened() -> None:
     report = check(Counters(), bounds=Bounds({"goes": 2}), strategy=Full())
 
     assert (report.never_enabled, report.first_depth) == ((), {"counted": 1, "go": 1})
+
+
+def test_levels_whose_growth_hardly_slows_give_no_estimate():
+    assert expected_states([1, 100, 10_000, 999_999]) is None
