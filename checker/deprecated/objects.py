@@ -7,7 +7,8 @@ _LAYERS: Final = {
     "memory": "awaitables foreign holders key_parts lifetimes messages paths places restoring saved_contents "
     "snapshots survey variables",
     "views": "attributes frozen_copies pictures pure_methods",
-    "world": "databases disk file_calls files guard node output randomness refusals replacements time_jumps",
+    "world": "disk file_calls files guard node output randomness refusals replacements time_jumps",
+    "world.sqlite": "databases",
     "world.network": "addresses packets payloads raw_sockets sockets",
     "runtimes.aio": "event_loop executors loop_network stand_ins transports turns",
     "steps": "control runner state",
