@@ -8,7 +8,9 @@ import re
 import subprocess
 import sys
 import tempfile
+from collections.abc import Sequence
 from pathlib import Path
+from typing import Any
 
 from benchmarks.fidelity import guards, known, selection
 
@@ -17,21 +19,21 @@ COMPARED = ("same", "refused", "warned", *known.FAILURES)
 LEFT_OUT = ("private", "outside", "process", "no baseline")
 
 
-def side(**job):
+def side(**job: object) -> Any:
     """Run one side of one module, in a process whose current, temporary and home folder is new."""
     with tempfile.TemporaryDirectory() as folder:
         home, answer = Path(folder, "home").resolve(), Path(folder, "answer.json")
         home.mkdir()
         answer.write_text(json.dumps(job))
         env = {**os.environ, "TMPDIR": str(home), "HOME": str(home), "no_proxy": "*", "PYTHONPATH": str(ROOT)}
-        command = [sys.executable, "-m", "benchmarks.fidelity.sides", answer]
+        command = [sys.executable, "-m", "benchmarks.fidelity.sides", str(answer)]
         done = subprocess.run(command, cwd=home, env=env, input=b"", capture_output=True)
         if done.returncode:
             sys.exit(f"{job['module']}: {done.stderr.decode(errors='replace')[-2000:]}")
         return json.loads(answer.read_text().replace(str(home), "HOME").replace(sys.base_prefix, "PYTHON"))
 
 
-def compare(module, classes, options):
+def compare(module: str, classes: str, options: argparse.Namespace) -> dict[str, tuple[str, str]]:
     """Return the outcome and a detail for each chosen test of *module*."""
     baseline = options.out / f"real_{sys.version.split()[0]}_{module}.json"
     if not baseline.exists():
@@ -43,17 +45,17 @@ def compare(module, classes, options):
     return {f"{module}.{name}": (one, " ".join(text.split())[:600]) for name, (one, text) in (left_out | found).items()}
 
 
-def table_of(counts):
+def table_of(counts: dict[str, collections.Counter[str]]) -> str:
     """Return a Markdown table with a row for each module."""
     columns = COMPARED + LEFT_OUT
-    rows = [["module", "compared", *columns], ["---"] * (2 + len(columns))]
+    rows: list[Sequence[object]] = [["module", "compared", *columns], ["---"] * (2 + len(columns))]
     rows += [
         [name, sum(map(one.__getitem__, COMPARED)), *map(one.__getitem__, columns)] for name, one in counts.items()
     ]
     return "".join(f"| {' | '.join(map(str, row))} |\n" for row in rows)
 
 
-def main():
+def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.fidelity", description=__doc__)
     parser.add_argument("modules", nargs="?", default="", help="a pattern for the modules of suites.txt")
     parser.add_argument("--tests", default="", help="a pattern for CLASS.METHOD")
@@ -62,7 +64,8 @@ def main():
     options = parser.parse_args()
     guards.require_isolation()
     options.out.mkdir(parents=True, exist_ok=True)
-    outcomes, counts = {}, {}
+    outcomes: dict[str, tuple[str, str]] = {}
+    counts: dict[str, collections.Counter[str]] = {}
     for module, classes in selection.suites().items():
         if re.search(options.modules, module) and (found := compare(module, classes, options)):
             outcomes |= found

@@ -1,6 +1,7 @@
 """Reads differences.txt, and compares it with the outcomes of a run."""
 
 import re
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import NamedTuple
 
@@ -17,7 +18,7 @@ class KnownDifference(NamedTuple):
     reason: str
 
 
-def read_differences(text):
+def read_differences(text: str) -> list[KnownDifference]:
     """Return the entries of *text*. Raise ValueError for a line that is no entry, or an entry without a reason."""
     found = []
     for paragraph in text.strip().split("\n\n"):
@@ -34,7 +35,9 @@ def read_differences(text):
     return found
 
 
-def surprises(outcomes, differences, version):
+def surprises(
+    outcomes: Mapping[str, tuple[str, str]], differences: list[KnownDifference], version: str
+) -> Iterator[str]:
     """Yield a line for each failure that *differences* lacks, and for each of its entries that no longer holds."""
     expected = {one.test: one.outcome for one in differences if version in one.versions}
     for test, (outcome, detail) in outcomes.items():

@@ -9,7 +9,10 @@ import re
 import sys
 import threading
 import unittest
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
+from types import ModuleType
+from typing import Any
 
 # A test is never started, on either side, if its source or that of one of its helpers matches.
 # `outside` is a guard: some of CPython's tests set the machine's clock or hostname.
@@ -24,13 +27,13 @@ BY_SOURCE = {
 }
 
 
-def suites():
+def suites() -> dict[str, str]:
     """Return the pattern of the classes to run, for each module of suites.txt."""
     lines = Path(__file__).with_name("suites.txt").read_text().splitlines()
     return {name: "".join(classes) or ".*" for name, *classes in (line.split() for line in lines if line[0] != "#")}
 
 
-def tests_of(module, classes):
+def tests_of(module: ModuleType, classes: str) -> Iterator[tuple[str, str | None]]:
     """Yield the name of each test, and the reason to leave it out, if any."""
     for name, kind in vars(module).items():
         if isinstance(kind, type) and issubclass(kind, unittest.TestCase) and re.fullmatch(classes, name):
@@ -40,7 +43,7 @@ def tests_of(module, classes):
                 yield f"{name}.{method}", next((why for why in texts if re.search(BY_SOURCE[why], texts[why])), None)
 
 
-def source_of(kind, names):
+def source_of(kind: type, names: list[str]) -> str:
     """Return the source of these methods, and of all that they call on `self`."""
     text = ""
     for name in names:  # it grows
@@ -51,12 +54,12 @@ def source_of(kind, names):
     return text
 
 
-def load(name):
+def load(name: str) -> Any:
     """Import a module of tests. On both sides, its fixtures use no symbolic links, fresh C modules or `_thread`."""
     from test import lock_tests, support
     from test.support import import_helper, os_helper, threading_helper
 
-    def import_fresh(name, blocked=(), **_named):
+    def import_fresh(name: str, blocked: Sequence[str] = (), **_named: object) -> Any:
         return fresh(name, blocked=blocked) if blocked else __import__(name)
 
     fresh, import_helper.import_fresh_module = import_helper.import_fresh_module, import_fresh
@@ -64,7 +67,7 @@ def load(name):
     support.use_resources, support.verbose, support.reap_children = [], 0, lambda: None
     threading_helper.wait_threads_exit = lambda *_: contextlib.nullcontext()  # both count real threads
     threading_helper.threading_cleanup = lambda *_: None
-    module = importlib.import_module(f"test.{name}")
+    module: Any = importlib.import_module(f"test.{name}")
     lock_tests.start_new_thread = _start_thread
     if name == "test_socket":
         module.thread = argparse.Namespace(start_new_thread=_start_thread, exit=sys.exit, allocate_lock=threading.Lock)
@@ -74,28 +77,29 @@ def load(name):
     return module
 
 
-def _start_thread(function, arguments):
+def _start_thread(function: Callable[..., object], arguments: Sequence[object]) -> int | None:
     (thread := threading.Thread(target=function, args=arguments, daemon=True)).start()
     return thread.ident
 
 
-def _use_default_loop(module):
+def _use_default_loop(module: ModuleType) -> None:
     """Give the tests of asyncio the loop that a program gets, in place of one with a scripted clock."""
     utils = importlib.import_module("test.test_asyncio.utils")
 
-    def new_loop(self, _clock=None):
+    def new_loop(self: Any, _clock: object = None) -> asyncio.AbstractEventLoop:
         self.set_event_loop(loop := asyncio.new_event_loop())
         return loop
 
-    def set_up(self):
+    def set_up(self: Any) -> None:
         utils.TestCase.setUp(self)
         self.loop = new_loop(self)
 
-    def new_task(_self, loop, coro, name="TestTask", context=None):
+    def new_task(_self: object, loop: Any, coro: object, name: str = "TestTask", context: object = None) -> Any:
         return loop.create_task(coro, name=name, context=context)
 
     utils.TestCase.close_loop, utils.TestCase.new_test_loop = staticmethod(lambda loop: loop.close()), new_loop
-    for kind in [one for one in vars(module).values() if isinstance(one, type)]:
+    kinds: list[Any] = [one for one in vars(module).values() if isinstance(one, type)]
+    for kind in kinds:
         for name in {"create_event_loop", "new_loop"} & vars(kind).keys() if "runners" not in module.__name__ else ():
             setattr(kind, name, lambda _self: asyncio.new_event_loop())
         if kind.__name__ == "BaseTaskTests":

@@ -11,37 +11,40 @@ import sys
 import tempfile
 import traceback
 import unittest
+from collections.abc import Callable
 from pathlib import Path
+from typing import Any, TypeAlias
 
 from benchmarks.fidelity import guards, one_test, selection
 
 STEP_S, WALL_S = 30, 60  # with raftframe's default of 5 s for a step, a busy machine changes the results
 MOST_STEPS = 5_000
+Finish: TypeAlias = Callable[[list[str]], object]
 
 
-def run_for_real(name, finish):
+def run_for_real(name: str, finish: Finish) -> None:
     """Run a test in a new folder within the current one, which it may not leave."""
     guards.confine(finish)
     os.chdir(tempfile.mkdtemp())
     finish(one_test.run(name))
 
 
-def make(_name, node):
-    def on_stdout(line):
+def make(_name: object, node: Any) -> tuple[Any, Any]:
+    def on_stdout(line: str) -> None:
         if line.startswith(one_test.PREFIX):
             node.reply(line)
 
     return node, node.run_program([Path(one_test.__file__)], on_stdout=on_stdout)
 
 
-def write_name(parts, name):
+def write_name(parts: Any, name: str) -> None:
     parts[0].write_stdin(name + "\n")
 
 
 class OneNode:
     """A system of one node without faults. Each message arrives at once, and time passes when all is idle."""
 
-    def __init__(self, *, saves_states):
+    def __init__(self, *, saves_states: bool) -> None:
         os.environ["RAFTFRAME_SECOND_PROCESS"] = "off"
         from checker import ObjectSystem
         from checker.objects.world.guard import GUARD
@@ -50,9 +53,9 @@ class OneNode:
         interleave = "none" if saves_states else "awaits"
         self.system = ObjectSystem(["node"], make, on_command=write_name, interleave=interleave)
         self.live = None if saves_states else self.system.live()
-        self.first = self.system.initial("node") if saves_states else self.live.begin(0)["node"]
+        self.first = self.system.initial("node") if self.live is None else self.live.begin(0)["node"]
 
-    def run(self, name, finish):
+    def run(self, name: str, finish: Finish) -> None:
         """Run a test, and hand its outcome and a detail to *finish*."""
         from checker import UsageError
 
@@ -73,10 +76,10 @@ class OneNode:
             detail = " || ".join([detail, *warnings])
         finish(["same" if outcome == "pass" else outcome, detail])
 
-    def _drive(self, name):
+    def _drive(self, name: str) -> Any:
         from checker import ClientCommand, Deliver, Local
 
-        state, events = self.first, collections.deque([ClientCommand(text=name)])
+        state, events = self.first, collections.deque[Any]([ClientCommand(text=name)])
         for _ in range(MOST_STEPS):
             step = self._take(state, events.popleft() if events else Local("loop_turn"))
             if step is None and not events:
@@ -92,14 +95,14 @@ class OneNode:
                         return json.loads(line.removeprefix(one_test.PREFIX))
         return ["hang", f"no end after {MOST_STEPS} steps"]
 
-    def _take(self, state, event, choice=""):
+    def _take(self, state: Any, event: Any, choice: str = "") -> Any:
         if self.live:
             return self.live.step(0, "node", state, event, choice)
         steps = self.system.step("node", state, event)
         return next((one for one in steps if one.choice == choice), steps[0]) if isinstance(steps, tuple) else steps
 
 
-def in_child(run, name):
+def in_child(run: Callable[[str, Finish], None], name: str) -> Any:
     """Return what run(name, finish) hands to `finish` in a forked process."""
     reader, writer = os.pipe()
     if not (child := os.fork()):
@@ -115,7 +118,7 @@ def in_child(run, name):
     return json.loads(data) if data else ["internal", f"the process ended with status {status}"]
 
 
-def work(job):
+def work(job: dict[str, Any]) -> dict[str, Any]:
     """Return the outcome of each test: of those that *job* names in a node, or else of all for real."""
     try:
         module = selection.load(job["module"])
