@@ -41,6 +41,8 @@ nav:
   - Reference:
       - Scenarios: docs/scenarios.md
       - Simulation and search: docs/search.md
+      - The Raft adapter: docs/adapter.md
+      - Switches: docs/switches.md
       - The simulated world: docs/world.md
       - The built-in Raft: docs/raft.md
       - Python API: docs/api.md
