@@ -81,7 +81,7 @@ def test_the_stated_totals_match_the_tables() -> None:
 
 
 def test_the_table_of_public_rafts_counts_only_exercised_scenarios_as_passed():
-    page = (ROOT / "docs" / "your_raft.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "adapter.md").read_text(encoding="utf-8")
     rows = re.findall(r"`(\S+)adapter\.py` \| (\d+) \| (\d+) \| (\d+) \|", page)
     runs = json.loads((ROOT / "tests" / "rafts" / "runs.json").read_bytes())
 
