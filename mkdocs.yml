@@ -20,6 +20,9 @@ nav:
   - raftframe: README.md
   - Start:
       - Tutorial: docs/tutorial.md
+      - Write scenarios: docs/writing_scenarios.md
+      - Check invariants in CI: docs/ci.md
+      - Read and replay a counterexample: docs/counterexamples.md
       - Your Raft: docs/your_raft.md
       - Classes and asyncio: docs/your_code.md
       - Testing a service: docs/services.md
@@ -27,7 +30,6 @@ nav:
       - Bugs in public Rafts: docs/bugs.md
   - Guides:
       - Debugging: docs/debugging.md
-      - CI: docs/ci.md
       - Editors: docs/editors.md
       - Model checking: docs/checking.md
       - Threads: docs/threads.md
