@@ -2,6 +2,11 @@
 
 A signature has no line number, path or value of the run, so it survives moved code and another schedule. Baselines
 store its text: changing that text is a change of their format.
+
+Some different bugs share a signature. Two places that return the same words are numbered, but not in Go, not if the
+words come from a table, and not if they stand on the line of their condition. The operand that failed is named, but
+not inside a node's method, a sum, an argument, a tuple that is looped over, a variable that an `assert` tests, or the
+`if` before a returned sentence or a `raise`. A lost write has the signature of the next read, which is what fails.
 """
 
 from __future__ import annotations
