@@ -27,6 +27,7 @@ nav:
       - Classes and asyncio: docs/your_code.md
       - Testing a service: docs/services.md
       - Maelstrom nodes: docs/maelstrom.md
+      - What a pass does not show: docs/limits.md
       - Bugs in public Rafts: docs/bugs.md
   - Guides:
       - Debugging: docs/debugging.md
@@ -45,6 +46,7 @@ nav:
       - Simulation and search: docs/search.md
       - The Raft adapter: docs/adapter.md
       - Switches: docs/switches.md
+      - Python nodes and services: docs/python.md
       - The simulated world: docs/world.md
       - The built-in Raft: docs/raft.md
       - Python API: docs/api.md
