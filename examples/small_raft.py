@@ -1,4 +1,4 @@
-"""A small Raft that knows nothing of raftframe, and its adapter. docs/your_raft.md goes through both."""
+"""A small Raft that knows nothing of raftframe, and its adapter."""
 
 from __future__ import annotations
 
