@@ -1,6 +1,7 @@
 """A saga that books a flight and a hotel over HTTP, and cancels both if either fails."""
 
 import asyncio
+import os
 import sqlite3
 
 PORT = 8080
@@ -17,8 +18,11 @@ class Table:
         self.status = dict(self.db.execute("SELECT id, status FROM trips"))
 
     def set(self, trip, status):
-        with self.db:
-            self.db.execute("INSERT OR REPLACE INTO trips VALUES (?, ?)", (trip, status))
+        try:
+            with self.db:
+                self.db.execute("INSERT OR REPLACE INTO trips VALUES (?, ?)", (trip, status))
+        except sqlite3.OperationalError:
+            os._exit(1)  # The next start resumes each open saga.
         self.status[trip] = status
 
 
