@@ -34,7 +34,7 @@ def sampled(variant, seed, mode, phases=12):
 @pytest.mark.parametrize("raft", [small_raft.raft, STICKY], ids=["going forward", "looking ahead"])
 def test_live_servers_take_the_steps_of_the_adapter(raft):
     variant, kinds = open_variant(raft, raft.properties), set()
-    for seed in range(3):
+    for seed in range(6):
         live, _ = sampled(variant, seed, Mode.FAST, phases=6)
         stepped = new_run(variant, seed, Mode.STEPPED)
 

@@ -192,7 +192,7 @@ def test_two_bugs_of_a_raft_behind_one_property_are_two_findings(search):
 @pytest.mark.extended
 def test_a_rule_that_every_run_breaks_first_absorbs_no_bug():
     properties = [checked for checked in boastful.properties if checked.name == "election_safety"]
-    strategy = Unbounded(runs=300, recovery=False)
+    strategy = Unbounded(runs=600, recovery=False)
 
     report = check(boastful, properties=properties, stop_at_first=False, strategy=strategy)
 
