@@ -5,10 +5,12 @@ import os
 import subprocess
 import sys
 import tarfile
+from pathlib import Path
 
 import pytest
 
 from checker import Bounds, Checkpoint, Full, Limits, ObjectSystem, check
+from checker.objects.memory.paths import contents
 
 from .old_examples import EXAMPLES, copy_examples
 
@@ -83,3 +85,17 @@ def test_a_checkpoint_resumes_if_the_same_events_can_happen(before, after, bound
     resumed, fresh = search(after, Checkpoint(folder=tmp_path, resume=True)), search(after, None)
 
     assert (resumed.verdict, resumed.states, resumed.not_resumed) == (verdict, fresh.states, ())
+
+
+class Journal:
+    def __init__(self, _name, _node):
+        self.file = Path("journal").open("ab", buffering=0)  # noqa: SIM115
+
+
+def test_an_open_file_has_the_fields_that_stored_fingerprints_cover():
+    system = ObjectSystem(["a"], Journal)
+
+    paths = system.read(system.initial("a"), contents)
+
+    fields = {path.split(".")[2] for path in paths}
+    assert fields == {"_number", "_target", "closefd", "mode", "name"}

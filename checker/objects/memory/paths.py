@@ -169,11 +169,16 @@ def contents(
 
 
 def _parts_with_data(thing: Any) -> Iterator[tuple[str, Any]]:
-    """Yield the parts of *thing*, and the data that it holds if its class is written in C."""
+    """Yield the parts of *thing*, and the data that it holds if its class is written in C.
+
+    Checkpoints store a hash of each node's `contents`, which reach into our stand-ins for files, sockets and tasks. A
+    new field of a stand-in would make the checkpoints of all releases stale, so its class lists it in `LATER_FIELDS`.
+    """
     holder = holder_of(type(thing))
     if holder is not None and holder.write is not None:
         yield from ((f"<{number}>", item) for number, item in enumerate(holder.read(thing)))
-    yield from parts(thing)
+    later = getattr(type(thing), "LATER_FIELDS", "").split()
+    yield from (part for part in parts(thing) if part[0][1:] not in later)
 
 
 def ignored_names(kind: type, ignore: Iterable[str]) -> set[str]:

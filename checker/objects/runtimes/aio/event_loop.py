@@ -81,6 +81,7 @@ class NumberedTask(asyncio.Task[Any]):
     """The same for tasks."""
 
     __slots__ = ("_number", "_title")
+    LATER_FIELDS = "_title"
     _log_destroy_pending: bool  # private to asyncio
 
     def __init__(self, loop: VirtualLoop, coroutine: Any, **named: Any) -> None:

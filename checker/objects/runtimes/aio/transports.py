@@ -58,6 +58,8 @@ _FlowControl: Any = vars(asyncio.transports)["_FlowControlMixin"]
 class TransportBase(ProtocolOwner, _FlowControl):  # type: ignore[misc]  # a base class of type Any
     """The members that streams and datagrams have in common. Whatever is written is sent at once."""
 
+    LATER_FIELDS = "_high_water _low_water _protocol_paused"
+
     def get_protocol(self) -> Any:
         """Return the protocol that gets the data."""
         return self.protocol

@@ -52,6 +52,7 @@ class Buffer:
 class OpenSocket:
     """An entry of `Sockets.files`. Several numbers have the same one after `dup`."""
 
+    LATER_FIELDS = "family"
     inheritable: tuple[int, ...] = ()  # those of its numbers
 
     def __init__(self, buffer: Buffer, family: int) -> None:
