@@ -62,7 +62,7 @@ class ServiceGuide(Guide):
 
     def doubts(self) -> Sequence[str]:
         """Return the warning of the workload, if it has one."""
-        return split_caveats(self.service.workload and self.service.workload._warning)
+        return split_caveats(self.service.workload._warning if self.service.workload else None)
 
     def succeeded_operations(self, run: Run) -> Collection[str]:
         """Return the operations with a result in *run*. They all count if its history is missing or incomplete."""
