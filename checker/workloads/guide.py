@@ -45,10 +45,7 @@ class ServiceGuide(Guide):
         self.service = service
         self.tests_recovery = service.workload is not None or service.recovered is not None
         self.background, self.deadline_kinds = service.background, service._deadline_kinds
-        self.ticks = {
-            name: gap for name, gap in service.timers.items() if name not in (*self.deadline_kinds, FAIL_CALL)
-        }
-        self.tick_period_ms = service.tick_period_ms
+        self.ticks, self.tick_period_ms = service._ticks, service.tick_period_ms
         faults = {kind.budget or kind.name: FAULT_WEIGHT for kind in service.local_kinds if kind.name in service.faults}
         self.weights = {**faults, CALLS: CALL_WEIGHT, RETRIES: RETRY_WEIGHT, **service.weights}
 
@@ -119,8 +116,11 @@ class ServiceGuide(Guide):
         return ending
 
     def recovers_quickly(self, run: Run, ending: Any) -> bool:
-        """End the faults of *run*, and check whether it recovers while the clock jumps far."""
-        return ServiceRecovery(self.service, run, ending).passes_quickly()
+        """End the faults of *run*, and check whether it recovers while the clock jumps far.
+
+        A stated time allows no such attempt, because the whole check would follow it and grant that time again.
+        """
+        return not self.service.recovery_time_ms and ServiceRecovery(self.service, run, ending).passes_quickly()
 
     def recovery_problem(self, run: Run, ending: Any, *, is_hasty: bool = False) -> Stuck | None:
         """End the faults of *run*, and continue it. Return how it is stuck then, or None."""

@@ -3,16 +3,20 @@
 Messages take no time. A *round* has one tick, and lasts for the period of ticks. If that is unknown, it lasts until the
 latest pending deadline of any node, or until one node has had `MOST_TIMERS`.
 
-A wait allows a day, which has too many heartbeats to simulate. So it takes `recovery_rounds` on the real schedule, then
-lets the clock jump between the rounds, and then takes as many rounds again. A jump is like a pause of all nodes. After
-it, the tick comes first and the overdue timers follow by deadline, so no timer fires that a tick would have restarted.
-A deadline that the code polls has no such protection, and `ServiceRecovery` repeats that wait with shorter jumps.
+A wait takes rounds until the service's `recovery_time_s` has passed, and skips no timer and no tick.
+
+Without a stated time, a wait allows a day. Releases have promised that, so the default cannot become shorter. A day has
+too many heartbeats to simulate. So the wait takes `recovery_rounds` on the real schedule, then lets the clock jump
+between the rounds, and then takes as many rounds again. A jump is like a pause of all nodes. After it, the tick comes
+first and the overdue timers follow by deadline, so no timer fires that a tick would have restarted. A deadline that the
+code polls has no such protection, and `ServiceRecovery` repeats that wait with shorter jumps.
 """
 
 from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterable, Iterator
+from itertools import islice, takewhile
 from random import Random
 from typing import Final
 
@@ -34,6 +38,7 @@ LONGEST_TICK_MS: Final = 10_000  # between two ticks without a stated period, un
 USUAL_TICK_MS: Final = 1_000  # the same while a condition must stay true, where a long pause could end it for good
 LASTING_MS: Final = 60_000  # for which a condition must stay true, unless a pending timer is longer
 MOST_LASTING_TICKS: Final = 600  # in that time; each `recovers` that passes has to take them all
+LEAST_ATTEMPTS: Final = 10  # of a probe in a stated time, so that a service that recovers late in it is still called
 SHORT_ROUND: Final = 2  # the number of a round with few timers, in which no RPC fails
 QUICK_JUMPS_MS: Final = (0, *(100 * 3**power for power in range(10)))  # they add up to almost an hour
 GRADUAL_MARGIN: Final = 4  # a client backs off, so it may call long after a timeout has ended
@@ -61,11 +66,13 @@ class ServiceClock(VirtualClock):
     """The clock of *service*. *fire* tries a local event at a node.
 
     tick_ms: the longest round of a service with ticks, if it has one.
+    limit_ms: the longest that the next round may last. With such a limit, it also takes time if nothing is due.
     rare_ms: such a round does not wait for a timer that is further away than this. An hour between two ticks would end
         a timeout that each tick restarts.
     """
 
     tick_ms: int | None = None
+    limit_ms: int | None = None
     rare_ms: float = math.inf
 
     def __init__(
@@ -79,7 +86,7 @@ class ServiceClock(VirtualClock):
         super().__init__(settle, timers=timers, tick=self._fire_ticks)
         self._service, self.timers, self._random, self._fire, self._fails_calls = service, timers, random, fire, False
         self.is_polled = "clock" in timers.run.rules.named_environment
-        self.has_ticks = service._has_ticks
+        self.has_ticks = bool(service._ticks)
         self.period_ms = service.tick_period_ms if self.has_ticks else None
 
     def _fire_ticks(self, _number: int) -> Iterator[bool]:
@@ -96,6 +103,7 @@ class ServiceClock(VirtualClock):
         neither always wins against a timer. The first rounds are short, because a counterexample shows them.
         """
         fired, remaining_ms = self.timers.fired, self.timers.remaining_ms()
+        begin_ms, limit_ms, self.limit_ms = self.now_ms, self.limit_ms, None
         self._fails_calls = number < 2 or (number // 10).bit_count() == 1
         for _ in range(MOST_TIMERS if remaining_ms and number // 10 % 2 and not self.period_ms else 1):
             self.tick_after(0)
@@ -110,14 +118,17 @@ class ServiceClock(VirtualClock):
                 length_ms = min(length_ms, self.tick_ms)
             elif self.has_ticks and self.is_polled and number // 10 % 2:  # or a timer sets the period of ticks
                 length_ms = min(length_ms, PERIOD_MS << number % 10)
-            if length_ms:
+            if length_ms := min(length_ms, limit_ms or length_ms):
                 self.advance(length_ms, lambda: until() or max(fired.values(), default=0) >= most)
+        if limit_ms and self.now_ms == begin_ms:  # no timer is pending, or one keeps firing without a delay
+            self.jump(min([limit_ms, *filter(None, self.timers.remaining_ms())]))
 
 
 class ServiceWaits:
     """The waits of one recovery check in *run*. One that *is_hasty* gives up early.
 
     busy_since: the first move since which the messages have not ceased, or None.
+    deadline_ms: the end of the current wait, if the service states its time.
     jumped_ms: the time that the clocks have jumped in the current wait.
     has_skipped_timers: the code reads those clocks, and they have jumped over ticks or timers.
     late_results: the calls from before a wait that have succeeded in it. They show that a queue moves.
@@ -129,6 +140,7 @@ class ServiceWaits:
         self.clock.rare_ms = LONGEST_TICK_MS
         self.busy_since: int | None = None
         self._settled_steps, self.jumped_ms, self.has_skipped_timers = -1, 0, False
+        self.deadline_ms = math.inf
         self.late_results: set[int] = set()
 
     def settle(self, _until: Condition = bool) -> None:
@@ -151,14 +163,31 @@ class ServiceWaits:
         self._settled_steps = run.step_count
 
     def rounds(self) -> Iterator[None]:
-        """Yield before each round of one wait. Raise Inconclusive if a backlog shrinks and never ends."""
-        count, begin_ms = self._service.recovery_rounds, self.clock.now_ms
+        """Return an item for each round of one wait. It raises Inconclusive if a backlog shrinks and never ends."""
+        time_ms, count = self._service.recovery_time_ms, self._service.recovery_rounds
+        self.deadline_ms = self.clock.now_ms + (time_ms or math.inf)
+        rounds = self._exact_rounds(time_ms, LEAST_ATTEMPTS) if time_ms else self._rounds_of_a_day()
         if self._is_hasty:
             last_step = self._run.step_count + HASTY_STEPS
-            for _ in range(min(count, HASTY_ROUNDS)):
-                if self._run.step_count < last_step:
-                    yield
-            return
+            first = islice(rounds if time_ms else [None] * count, HASTY_ROUNDS)
+            return takewhile(lambda _: self._run.step_count < last_step, first)
+        return rounds
+
+    def _exact_rounds(self, duration_ms: int, least: int) -> Iterator[None]:
+        """Yield before each round of the next *duration_ms*, at *least* so often unless ticks have a period."""
+        clock, end_ms = self.clock, self.clock.now_ms + duration_ms
+        longest_ms = clock.period_ms or max(1, duration_ms // least)
+        while clock.now_ms < end_ms:
+            clock.limit_ms = min(longest_ms, end_ms - clock.now_ms)
+            yield
+
+    def next_attempt_ms(self) -> float:
+        """Return the time at which a client calls again at the latest."""
+        patience_ms = (self._service.recovery_time_ms or math.inf) / LEAST_ATTEMPTS
+        return min(self.deadline_ms, self.clock.now_ms + patience_ms)
+
+    def _rounds_of_a_day(self) -> Iterator[None]:
+        count, begin_ms = self._service.recovery_rounds, self.clock.now_ms
         yield from self._with_backlog(count)
         has_jumped, waited_ms = self.clock.is_polled, self.clock.now_ms - begin_ms
         if self.clock.is_polled:
@@ -197,6 +226,13 @@ class ServiceWaits:
             clock.jump(next_ms - clock.now_ms)
             gap_ms *= 1 if clock.is_polled else 2
         clock.take_round(SHORT_ROUND, until)
+
+    def watch(self, until: Condition) -> None:
+        """Do `outlast` without a jump, which could itself make a condition false."""
+        for _ in self._exact_rounds(LASTING_MS, self._service.recovery_rounds):
+            self.clock.take_round(MOST_TIMERS - 1, until)
+            if until():
+                return
 
     def gradual_rounds(self, duration_ms: int) -> Iterator[None]:
         """Do `rounds`, but let several times *duration_ms* pass in equal jumps, shorter than its last ones."""

@@ -1,4 +1,8 @@
-"""The end of a test of an eventually consistent workload: the network heals, ten seconds pass, and clients read."""
+"""The end of a test of an eventually consistent workload: the network heals, time passes, and clients read.
+
+This is the recovery check of a service that has a stated time, no condition, and one probe. It cannot wait as other
+services do, because its verdict must be Maelstrom's: messages keep their latency, and no client calls meanwhile.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +18,6 @@ from checker.workloads.clients import OK, ClientState, outcome_text
 from checker.workloads.maelstrom.script import CallStep, FinalStep, ScriptPlayer
 from checker.workloads.recovery import CONVERGENCE, history_of
 
-QUIET_MS: Final = 10_000
 EARLY_READS_MS: Final = (200, 1_000, 2_000)  # the waits before each
 PATIENT_EVERY: Final = 4
 """Seeds, with which nobody reads early. An early read saves time, but may repair a node, or precede a late mistake."""
@@ -57,10 +60,12 @@ class FinalReads(Recovery):
     def _converge(self) -> None:
         if self._ending.seed % PATIENT_EVERY and self._converges_early():
             return
-        self._wait(QUIET_MS)
+        quiet_ms = self._player.test.recovery_time_ms
+        assert quiet_ms is not None, "every test states it"
+        self._wait(quiet_ms)
         reads = self._read_all()
         if (problem := self._problem_with(reads)) is not None:
-            self._fail(problem[0], f"after {QUIET_MS // 1000} s without faults or requests, {problem[1]}")
+            self._fail(problem[0], f"after {quiet_ms // 1000} s without faults or requests, {problem[1]}")
         if all(read.outcome != OK for read in reads.values()):
             raise Inconclusive
 

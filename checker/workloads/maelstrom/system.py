@@ -122,7 +122,7 @@ class MaelstromTest(Service):
         if workload == "broadcast":
             self.setup_requests[TOPOLOGY] = {"topology": neighbours_in(topology, nodes)}
         system = self._node_system((*env, str(Path(program).resolve()), *args), nodes, actors, concurrency, control)
-        super().__init__(system, WORKLOADS[workload](), clients=concurrency, faults_at=())
+        super().__init__(system, WORKLOADS[workload](), clients=concurrency, faults_at=(), recovery_time_s=10)
         if not rate:  # a test without requests can pass although none has succeeded
             self.success_mark = None
         self.clients = {
@@ -220,8 +220,8 @@ class MaelstromTest(Service):
         return _without_noise(whole)
 
     @property
-    def _has_ticks(self) -> bool:
-        return False  # `init` and `topology` happen once
+    def _ticks(self) -> dict[str, int]:
+        return {}  # `init` and `topology` happen once
 
     def _named_environment(self) -> Collection[str]:
         """Give the seed and the time also to code with threads, since they decide its preemptions."""

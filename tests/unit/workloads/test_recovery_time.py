@@ -82,8 +82,167 @@ class Flickers:
         self.is_well = not self.is_well
 
 
-def test_a_condition_may_come_and_go():
-    assert recovers(service_of(Flickers))
+class FlapsByTicks(CountedLease):
+    def tick(self):
+        self.age += 1
+        self.is_well = self.age % 30 > 0
+
+
+class FlapsByTimer:
+    """Is unwell for a second after each *gap_s*, so many *times*."""
+
+    def __init__(self, gap_s, times):
+        self.gap_s, self.times = gap_s, times
+        self.rise()
+
+    def rise(self):
+        self.is_well, self.times = True, self.times - 1
+        if self.times >= 0:
+            asyncio.get_running_loop().call_later(self.gap_s, self.fall)
+
+    def fall(self):
+        self.is_well = False
+        asyncio.get_running_loop().call_later(1, self.rise)
+
+
+@pytest.mark.parametrize(
+    "flapping", [(Flickers,), (FlapsByTicks, False), (FlapsByTimer, 0.5, 10**9), (FlapsByTimer, 45, 10**9)]
+)
+@pytest.mark.parametrize(
+    ("options", "passes"),
+    [({}, True), ({"edition": "0.7"}, False), ({"edition": "0.7", "opt_out": ["stable_recovery"]}, True)],
+)
+def test_edition_0_7_fails_a_flapping_condition(flapping, options, passes):
+    assert recovers(service_of(*flapping, **options)) == passes
+
+
+@pytest.mark.parametrize(("gap_s", "times"), [(30, 1), (50, 3), (0.5, 20)])
+def test_a_condition_may_relapse_before_it_stays_true(gap_s, times):
+    assert recovers(service_of(FlapsByTimer, gap_s, times, edition="0.7"))
+
+
+class ShortLease:
+    """Renews a lease of 300 ms, which a pause of a second would end."""
+
+    def __init__(self, has_timer):
+        self.last, self.has_timer = time.monotonic(), has_timer
+        self.renew()
+
+    def renew(self):
+        self.is_well, self.last = time.monotonic() < self.last + 0.3, time.monotonic()
+        if self.has_timer:
+            asyncio.get_running_loop().call_later(0.1, self.renew)
+
+
+class TickedShortLease(ShortLease):
+    tick = ShortLease.renew
+
+
+@pytest.mark.parametrize(("kind", "period_s"), [(ShortLease, None), (TickedShortLease, 0.1), (TickedShortLease, None)])
+def test_the_jumps_of_the_check_are_not_taken_for_flapping(kind, period_s):
+    assert recovers(service_of(kind, kind is ShortLease, tick_period_s=period_s, edition="0.7"))
+
+
+def test_a_search_reports_a_flapping_condition():
+    report = check(service_of(FlapsByTimer, 5, 10**9, edition="0.7"), strategy=Unbounded(runs=30, workers=1))
+
+    assert [violation.reason for violation in report.violations] == [
+        "recovered does not stay true: it becomes false again and again"
+    ]
+
+
+class ReadyByTimer:
+    """Becomes well after *delay_s*. Until then it drops each request."""
+
+    def __init__(self, delay_s):
+        self.is_well = False
+        asyncio.get_running_loop().call_later(delay_s, setattr, self, "is_well", True)
+
+    def start(self, request):
+        if self.is_well:
+            request.ok(request.id)
+
+
+class ReadyAmongHeartbeats(ReadyByTimer):
+    def __init__(self, delay_s):
+        super().__init__(delay_s)
+        self.beat()
+
+    def beat(self):
+        asyncio.get_running_loop().call_later(0.01, self.beat)
+
+
+class ReadyByTicks(ReadyByTimer):
+    def __init__(self, delay_s):
+        self.is_well, self.ticks = False, round(delay_s / 0.01)
+
+    def tick(self):
+        self.ticks -= 1
+        self.is_well = self.ticks <= 0
+
+
+class ReadyByPolling(ReadyByTimer):
+    def __init__(self, delay_s):
+        self.is_well, self.deadline = False, time.monotonic() + delay_s
+
+    def tick(self):
+        self.is_well = time.monotonic() >= self.deadline
+
+
+class ReadyOnRequest:
+    def __init__(self, delay_s):
+        self.deadline = time.monotonic() + delay_s
+
+    def start(self, request):
+        if time.monotonic() >= self.deadline:
+            request.ok(request.id)
+
+
+def probed(kind, delay_s, **options):
+    events = {"tick": kind.tick} if hasattr(kind, "tick") else {}
+    system = ObjectSystem(["a"], lambda *_: kind(delay_s), events=events)
+    return Service(system, UniqueIds(), start=kind.start, faults_at=[], **options)
+
+
+READY = [ReadyByTimer, ReadyAmongHeartbeats, ReadyByTicks, ReadyByPolling]
+
+
+@pytest.mark.parametrize("delay_s", [4.95, 5.05])
+@pytest.mark.parametrize(
+    ("make", "kind"), [*((service_of, kind) for kind in READY), *((probed, kind) for kind in (*READY, ReadyOnRequest))]
+)
+def test_a_stated_time_is_exact(make, kind, delay_s):
+    assert recovers(make(kind, delay_s, recovery_time_s=5, tick_period_s=0.01)) == (delay_s < 5)
+
+
+class SlowAnswers:
+    def __init__(self, delay_s):
+        self.delay_s = delay_s
+
+    async def start(self, request):
+        await asyncio.sleep(self.delay_s)
+        request.ok(request.id)
+
+
+@pytest.mark.parametrize(
+    ("delay_s", "reasons"), [(4, []), (7, ["`generate` succeeds at no node (a: no reply), even after 5 s"])]
+)
+def test_a_search_grants_the_stated_time_only_once(delay_s, reasons):
+    service = probed(SlowAnswers, delay_s, recovery_time_s=5)
+
+    report = check(service, strategy=Unbounded(runs=30, workers=1))
+
+    assert [violation.reason for violation in report.violations] == reasons
+
+
+def test_a_stated_time_needs_the_period_of_ticks():
+    with pytest.raises(UsageError, match="tick counts as one: add tick_period_s"):
+        check(service_of(Flickers, recovery_time_s=5))
+
+
+def test_a_wrong_recovery_time_is_refused():
+    with pytest.raises(UsageError, match="recovery_time_s is 0; write the seconds"):
+        service_of(Flickers, recovery_time_s=0)
 
 
 class RestartedTimer:
