@@ -147,7 +147,7 @@ def test_a_search_reports_a_flapping_condition():
     report = check(service_of(FlapsByTimer, 5, 10**9, edition="0.7"), strategy=Unbounded(runs=30, workers=1))
 
     assert [violation.reason for violation in report.violations] == [
-        "recovered does not stay true: it becomes false again and again"
+        "recovered does not stay true: it keeps becoming false"
     ]
 
 
