@@ -32,7 +32,6 @@ nav:
   - Guides:
       - Debugging: docs/debugging.md
       - Editors: docs/editors.md
-      - Model checking: docs/checking.md
       - Threads: docs/threads.md
       - Go: docs/go.md
       - Rust: docs/rust.md
@@ -40,15 +39,16 @@ nav:
       - MIT's lab: docs/lab.md
       - Your application: docs/application.md
       - Real servers: docs/servers.md
-      - Recordings: docs/recordings.md
   - Reference:
       - Scenarios: docs/scenarios.md
       - Simulation and search: docs/search.md
+      - Model checking: docs/checking.md
       - The Raft adapter: docs/adapter.md
       - Switches: docs/switches.md
       - Python nodes and services: docs/python.md
       - The simulated world: docs/world.md
       - The built-in Raft: docs/raft.md
+      - Recordings: docs/recordings.md
       - Python API: docs/api.md
       - JSON: docs/json.md
       - Pipe protocol: docs/pipes.md
