@@ -132,6 +132,7 @@ def with_a_scenario(arguments: str, folder: Path) -> list[str]:
         "check --bound timeouts=1",
         "check --bound timeouts=2 --mutant votes_for_everybody --trace FILE.json",
         "check --bound timeouts=2 --limit depth=2",
+        "check --runs 5 --workers 1",
         "run FILE",
         "replay FILE",
         "show FILE",
