@@ -16,7 +16,9 @@ PAGE = ROOT / "docs" / "bugs.md"
 TITLES_AND_TEXTS = re.split(r"^## (.*)\n", PAGE.read_text(encoding="utf-8"), flags=re.MULTILINE)[1:]
 SECTIONS = dict(zip(TITLES_AND_TEXTS[::2], TITLES_AND_TEXTS[1::2], strict=True))
 LIBRARIES = [title for title in SECTIONS if title != "Pitfalls"]
-FIRST_SENTENCE = re.compile(r"\s*`(?P<adapter>\S+\.py)`; the tests? (?:is|are) in\s\[.+?\]\((?P<tests>.+?)\)")
+FIRST_SENTENCE = re.compile(
+    r"\s*The adapter is `(?P<adapter>\S+\.py)`, and the tests are in\s\[.+?\]\((?P<tests>.+?)\)"
+)
 
 
 def _paths(library: str) -> tuple[Path, Path]:
@@ -32,12 +34,10 @@ def _paths(library: str) -> tuple[Path, Path]:
 
 
 def _rows(section: str) -> list[dict[str, str]]:
-    """Return the table of *section*. Each row also has its `library`, and the `prefix` of its test names."""
+    """Return the table of *section*. Each row also has its `library`."""
     lines = [line for line in SECTIONS[section].splitlines() if line.startswith("|")]
     headings, _, *rows = ([cell.strip() for cell in line.split("|")[1:-1]] for line in lines)
-    keys = [heading.partition(",")[0] for heading in headings]
-    common = {"library": section, "prefix": "".join(re.findall(r"`(\w+)`", lines[0]))}
-    return [common | dict(zip(keys, row, strict=True)) for row in rows]
+    return [{"library": section} | dict(zip(headings, row, strict=True)) for row in rows]
 
 
 @pytest.mark.parametrize("section", SECTIONS)
@@ -55,7 +55,7 @@ def test_each_portable_file_exists_and_is_a_recorded_failure(section: str) -> No
 def test_each_bug_has_a_test_in_the_linked_file(section: str) -> None:
     for row in _rows(section):
         defined = re.findall(r"\b(?:def|func|fn|void) (\w+)\(", _paths(row["library"])[1].read_text(encoding="utf-8"))
-        names = {row["prefix"] + name for name in re.findall(r"`(\w+)`", row["test"])}
+        names = set(re.findall(r"`(\w+)`", row["test"]))
         assert names, row
         assert names - set(defined) == set()
 
