@@ -24,6 +24,7 @@ from checker.objects.world.node import Node
 
 Observation = dict[str, str]  # the texts of a node's values, by path
 _OUTCOME: Final = "the step"
+_LIBRARIES: Final = CARRIERS | {"asyncio", "fastapi"}  # the schemas of its routes name each model by its address
 
 
 class Judge:
@@ -99,7 +100,7 @@ def _observe(runner: ObjectRunner, node: Node, reaction: Reaction | None) -> Obs
     if reaction is None:
         return _observe_failure(None)
     thing = node.memory.object
-    found = contents([thing], ignore=runner.ignore, stops_at=CARRIERS | {"asyncio"})
+    found = contents([thing], ignore=runner.ignore, stops_at=_LIBRARIES)
     found = {type(thing).__name__ + path.removeprefix("list[0]"): text for path, text in found.items()}
     for name, value in (("files", node.memory.files), ("", readable(reaction))):
         found |= {name + path.removeprefix("dict"): text for path, text in contents(value).items()}

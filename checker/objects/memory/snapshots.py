@@ -303,7 +303,8 @@ class Snapshotter(ForeignObjects):
             return lambda member: self._out.extend((kind, member._name_ or member._value_))
         if is_value_class(kind):  # equal values can behave differently, as Decimal("1") and Decimal("1.0") do
             return self._value
-        if getattr(kind, "IS_ENVIRONMENT", False):
+        # The schema of a route of FastAPI never changes, but names its model by an address, which a replay changes.
+        if getattr(kind, "IS_ENVIRONMENT", False) or str(kind.__module__).startswith("fastapi._compat"):
             return lambda _thing: self._out.append(kind)
         if issubclass(kind, weakref.ref) or kind in weakref.ProxyTypes:
             return self._weak
