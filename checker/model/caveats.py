@@ -24,13 +24,14 @@ class CaveatKind(Enum):
 
 
 class Caveat(str):
-    """A warning of one line. If *text* is a `Caveat` already, it keeps its kind."""
+    """A warning of one line. If *text* is a `Caveat` already, it keeps its kind, and the `path` of a missed file."""
 
     kind: CaveatKind
+    path: str
 
-    def __new__(cls, text: str, kind: CaveatKind = CaveatKind.OTHER) -> Self:
+    def __new__(cls, text: str, kind: CaveatKind = CaveatKind.OTHER, path: str = "") -> Self:
         made = super().__new__(cls, text)
-        made.kind = text.kind if isinstance(text, Caveat) else kind
+        made.kind, made.path = (text.kind, text.path) if isinstance(text, Caveat) else (kind, path)
         return made
 
 
