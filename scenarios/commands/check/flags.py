@@ -153,7 +153,7 @@ class CheckOptions:
         (), "--invariant FILE.py:NAME", HOLDS, "Check your own invariant too.",
         searches=NO_RECOVERY, sources=NO_SCENARIO, is_common=True)
     deadlines: tuple[str, ...] = _flag(
-        (), "--deadline NAME=N", HOLDS, "Fail if election, contact, repair or step_down takes over N timeouts.",
+        (), "--deadline NAME=N", HOLDS, "Fail if election, contact, repair, step_down or transfer exceeds N timeouts.",
         searches=SearchKind.SAMPLED, sources=Source.SYSTEM)
     ignore: tuple[str, ...] = _flag((), "--ignore NAME", HOLDS, "Disable a default property.", searches=NO_RECOVERY)
     walks: int | None = _flag(
