@@ -47,6 +47,7 @@ def command(start: tuple[str, ...], hints: str | None) -> None:
       ignore                attributes that are no part of the state: ["label"]
       on_message(s, sender, message), tick(s), timeout(s), heartbeat(s)
 
+    The adapter is printed before it is validated, with other candidates for the command as comments.
     The exit code is 1 if the draft does not work yet.
 
     \b
@@ -67,14 +68,14 @@ def command(start: tuple[str, ...], hints: str | None) -> None:
     reference = start[0] if is_function else f"{hints}:__name__" if hints else ""
     place, _, name = reference.rpartition(":")
     progress = partial(click.echo, file=sys.stderr)  # the output of the servers is discarded, but not this
+    propose = partial(click.echo, file=sys.stdout)
     with importing_from(folders_of_files([reference])), relaxed_gc(), redirect_stdout(sys.stderr):  # a module may print
         module = _module_with_hints(reference)
         ACTIVITY.status = "drafting the adapter"
         try_suite = partial(_refusal_of_suite, module)
-        draft = draft_adapter(vars(module), name if is_function else start, progress, try_suite)
-    click.echo(draft.text)
-    if draft.problem:
-        click.echo(f"the draft does not work yet: {draft.problem}", err=True)
+        problem = draft_adapter(vars(module), name if is_function else start, progress, propose, try_suite)
+    if problem:
+        click.echo(f"the draft does not work yet: {problem}", err=True)
         raise click.exceptions.Exit(1)
     verdict = "passes validation" if module.raft.trial.error is None else "runs the suite, without validation"
     if module.raft.trial.error is None and not module.raft.trial.is_whole:

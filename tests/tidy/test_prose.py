@@ -23,7 +23,6 @@ EXCEPTIONS = {
     "it decodes bytes": ("views/page_data.py",),
     "a signature is made of the user's own sentence": ("model/sentences.py",),
     "these read the errors of SQLite and of Go's compiler": ("world/write_faults.py", "raft/lab.py"),
-    "a refused step has no fields yet; test_draft_programs.py fails if the sentence changes": ("drafting/draft.py",),
     "it is a seeded bug": ("mutants/own_fields.py",),
 }
 

@@ -7,6 +7,7 @@ a timer begin each run when they have done so.
 from __future__ import annotations
 
 import re
+import traceback
 from collections.abc import Callable, Coroutine, Mapping
 from contextlib import suppress
 from functools import partial
@@ -18,7 +19,9 @@ from attrs import frozen
 from checker.errors import CheckerError
 from checker.model.forward import FORWARD
 from checker.model.preemption import PREEMPTION
+from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, Event, Local, State, Step, Steps
+from checker.objects.ground.sources import source_named
 from checker.objects.runtimes.base import TIMER
 from checker.objects.steps.opening import events_by_actor
 from checker.objects.steps.timed_event import TimedEvent
@@ -28,6 +31,7 @@ from checker.objects.world.output import OUTPUT
 from checker.raft.adapter.fault_free import MOST_MESSAGES, FaultFreeRun
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.timers import MOST_TICKS, Test, sequences
+from checker.raft.adapter.views import AdapterError
 from checker.raft.view import FOLLOWER, LEADER, VOTE_TYPES
 from checker.runs.nodes import UncheckedNodes
 from checker.runs.rules import RunRules
@@ -62,16 +66,17 @@ def refusal_wrappers(events: Mapping[str, str | None]) -> dict[str, Wrapper]:
     return {events.get(event) or event: _read_or_refuse if event == "read" else _run_or_refuse for event in _REQUESTS}
 
 
-def _run_or_refuse(_node: Node, act: Callable[[], Any], refused: bool | None = None) -> Any:
+def _run_or_refuse(node: Node, act: Callable[[], Any], refused: bool | None = None) -> Any:
     try:
         result = act()
     except Exception as error:
         if is_refusal(error):
             return refused
+        _blame_adapter(node, error)
         raise
     if type(result) is not CoroutineType:
         return result
-    wrapped: Any = _await_or_refuse(result, refused)
+    wrapped: Any = _await_or_refuse(node, result, refused)
     wrapped.__name__, wrapped.__qualname__ = result.__name__, result.__qualname__  # traces name the task by them
     return wrapped
 
@@ -79,13 +84,28 @@ def _run_or_refuse(_node: Node, act: Callable[[], Any], refused: bool | None = N
 _read_or_refuse: Final = partial(_run_or_refuse, refused=False)
 
 
-async def _await_or_refuse(request: Coroutine[Any, Any, Any], refused: bool | None) -> Any:
+async def _await_or_refuse(node: Node, request: Coroutine[Any, Any, Any], refused: bool | None) -> Any:
     try:
         return await request
     except Exception as error:
         if is_refusal(error):
             return refused
+        _blame_adapter(node, error)
         raise
+
+
+def _blame_adapter(node: Node, error: Exception) -> None:
+    """Raise AdapterError if *node* runs a program, and *error* has passed through none of its code.
+
+    Without a program, the adapter and the Raft may share a file. An assertion is the user's own check of the Raft.
+    """
+    if node.memory.process is None or isinstance(error, AssertionError | CheckerError):
+        return
+    if not any(source_named(frame.f_globals.get("__name__")) for frame, _ in traceback.walk_tb(error.__traceback__)):
+        raise AdapterError(
+            f"the adapter's client call raised {describe_error(error)} at {node.name}, outside the program's code; "
+            "correct the call, or catch the error if it is a refusal"
+        ) from error
 
 
 def may_read_clock(system: ObjectSystem) -> bool:

@@ -92,7 +92,8 @@ def message_fields(
     *message* is a dict, an object, a protobuf or gRPC message, a pair (type, fields), or bytes with JSON, msgpack,
     pickle or HTTP. Of several messages in the same bytes, return the last successful response, or else the last one.
 
-    *decode* turns any other format into a dict or an object. It gets each message without the length in front of it.
+    *decode* turns any other format into a dict or an object. It gets each message without the length in front of it,
+    if both were sent together. Otherwise it may also get the length alone, and must return None for that.
     *aliases* translates your own names of types and fields: `{"ping": "AppendEntries", "yes": "vote_granted"}`. A field
     that is translated to a type gives that type to messages that have no other.
     """

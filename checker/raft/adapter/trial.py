@@ -16,7 +16,6 @@ import sys
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import closing, suppress
-from enum import Enum, auto
 from functools import partial
 from operator import attrgetter
 from typing import Final, cast
@@ -29,7 +28,7 @@ from checker.model.describing.description import show
 from checker.model.describing.tracebacks import explanation_of
 from checker.model.forward import FORWARD
 from checker.model.live import LiveNodes, StaleState
-from checker.model.preemption import PREEMPTION
+from checker.model.preemption import MERGING, PREEMPTION
 from checker.model.step_runner import describe_error
 from checker.model.system import Deliver, Event, Local, State, Step
 from checker.objects.world.network.packets import Segment
@@ -110,22 +109,12 @@ class _RaftRaised(Exception):
     """A server went wrong after the first election. That is a finding: the search or the scenario reports it."""
 
 
-class TrialCheck(Enum):
-    """The check of the trial that has failed, if `raftframe draft` can correct its guess for that."""
-
-    MATCH_INDEX = auto()
-    PREVIOUS_INDEX = auto()
-    COMMIT_FIELD = auto()
-    PERSISTENCE = auto()
-
-
 class TrialError(AdapterError):
     """The views do not show what must have happened.
 
     `what` says that in one line. `facts` adds the state of the cluster, and the message also has the way out.
     """
 
-    check: TrialCheck | None = None
     facts = ""
     what = ""
 
@@ -270,7 +259,7 @@ class _Trial(FaultFreeRun):
         self.beat_until("s1", lambda: self.take("s1", "command"))
         self.beat_until("s1", lambda: self.view("s1").commit == self.view("s1").log.last_index)
 
-    def wrong(self, what: str, check: TrialCheck | None = None) -> AdapterError:
+    def wrong(self, what: str) -> AdapterError:
         rows = [
             f"\n  {name}: {view.role}, term {view.term}, vote {view.vote}, commit {view.commit}, applied "
             f"{view.applied}, "
@@ -283,7 +272,7 @@ class _Trial(FaultFreeRun):
         way_out = "if the adapter is right, write trial=False: scenarios and searches then show the Raft's bug"
         facts = f"{headline}\nthe servers:{''.join(rows)}{messages}"
         error = TrialError(f"{facts}\n{way_out}")
-        error.what, error.facts, error.check = what, facts, check
+        error.what, error.facts = what, facts
         return error
 
     def values(self, field: str) -> str:
@@ -296,9 +285,9 @@ class _Trial(FaultFreeRun):
                 return f": {difference}"
         return ""
 
-    def expect(self, holds: object, otherwise: str, check: TrialCheck | None = None) -> None:
+    def expect(self, holds: object, otherwise: str) -> None:
         if not holds:
-            raise self.wrong(otherwise, check)
+            raise self.wrong(otherwise)
 
     # --- the checks ---------------------------------------------------------------------------------------------------
 
@@ -458,7 +447,6 @@ class _Trial(FaultFreeRun):
             f"the followers have stored index {last}, but acknowledge {max(indexes, default=0)}; `index` of an "
             f"{APPENDED} "
             f"is the last index that matches, not the next one. Leave it out if the message has none",
-            TrialCheck.MATCH_INDEX,
         )
         carried = [view for view, _, _ in self.sent if view.type == APPEND and view.entries and view.index is not None]
         end = max(((view.index or 0) + (view.entries or 0) for view in carried), default=last)
@@ -466,7 +454,6 @@ class _Trial(FaultFreeRun):
             end == last,
             f"the last entry has the index {last}, but `index` plus `entries` of its {APPEND} is {end}; `index` is "
             "that of the entry before the new ones",
-            TrialCheck.PREVIOUS_INDEX,
         )
         self._check_fields()
 
@@ -481,7 +468,6 @@ class _Trial(FaultFreeRun):
                 self.expect(
                     (message.commit or 0) <= after.commit,
                     f"a leader with commit index {after.commit} sent {message}; check `commit` in message=",
-                    TrialCheck.COMMIT_FIELD,
                 )
                 self.expect(
                     message.index is None
@@ -609,7 +595,6 @@ class _Trial(FaultFreeRun):
             f"{before.log.last_index}, and has {first.term} and {first.log.last_index}. "
             f"Let it store them in files{syncing}, or if this Raft "
             f'keeps nothing on disk, write events={{"restart": None}}',
-            TrialCheck.PERSISTENCE,
         )
 
 
@@ -654,6 +639,18 @@ def grants_a_vote(stepper: Stepper) -> bool:
         probe.take("s1", "timeout")
         probe.finish_election()
     return any(view.type == VOTE and view.grant for view, _, _ in probe.sent)
+
+
+def votes_at_once(stepper: Stepper) -> bool:
+    """Check whether all servers vote without any time passing, both after their start and just after a heartbeat."""
+    probe = _Trial(stepper)
+    with suppress(Exception), FORWARD, MERGING.only_if(False):  # a file will show it
+        for candidate in stepper.names[:2]:
+            for kind in ("timeout", "heartbeat"):
+                probe.take(candidate, kind)
+                probe.settle()
+        return sum(view.type == VOTE and bool(view.grant) for view, _, _ in probe.sent) == 2 * len(stepper.names[1:])
+    return False
 
 
 def writes_in_background(stepper: Stepper) -> bool:

@@ -12,7 +12,7 @@ from typing import Any, Final, TypeVar, cast
 
 from attrs import field, frozen
 
-from checker.errors import UsageError, did_you_mean
+from checker.errors import CannotCheckError, did_you_mean
 from checker.model.describing.description import describe_as_message, show
 from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, Message, Send, State, SupportsReading, System
@@ -51,6 +51,7 @@ MESSAGE_FIELDS: Final = ("type", "term", "index", "log_term", "entries", "commit
 REPLY_FIELDS: Final = ("command", "read", "value")
 NO_OPS: Final[tuple[object, ...]] = (None, "", b"")  # as the command of an entry
 
+_UNREAD_MESSAGE: Final = "let it, or decode, return None for anything but a whole message of Raft, such as a length"
 _MOST_RECENT: Final = 4_096
 _BESIDE_ROLE_AND_LOG: Final = tuple(name for name in SERVER_FIELDS if name not in ("role", "log"))
 _TERM_AND_COMMAND: Final = attrgetter("term", "command")
@@ -63,8 +64,11 @@ ReadFields = Callable[[Any], Any]
 Waiting = tuple[tuple[int, int, int], ...]
 
 
-class AdapterError(UsageError):
-    """The adapter is wrong, not the Raft behind it. The message names the argument of `RaftAdapter` to mend."""
+class AdapterError(CannotCheckError):
+    """The adapter is wrong, not the Raft behind it. The message names the argument of `RaftAdapter` to mend.
+
+    Within a step, it ends the search or the scenario. Any other exception there would be a violation by the Raft.
+    """
 
 
 class ImpossibleValueError(AdapterError):
@@ -148,8 +152,9 @@ class _Fields:
         try:
             self.given = thing if read is None else read(thing)
         except Exception as error:
+            way_out = _UNREAD_MESSAGE if argument == "message" else "let it handle that case too"
             fact = f"the adapter's {argument}= raised {describe_error(error)} on {_named(thing)}"
-            raise impossible_value(fact, fact) from error
+            raise AdapterError(f"{fact}; {way_out}") from error
         given = self.given
         is_mapping = isinstance(given, (dict, Mapping))  # the test for a dict is much faster
         self.get: Callable[[str], Any] = given.get if is_mapping else lambda name: getattr(given, name, None)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import inspect
-import math
 import os
 import re
 import signal
@@ -18,16 +17,18 @@ from pathlib import Path
 from platform import python_version
 from typing import Any, Final
 
-from attrs import evolve, frozen
+from attrs import evolve
 
-from checker.errors import CannotCheckError, CheckerError, UsageError
+from checker.errors import CheckerError, UsageError
+from checker.model.caveats import Caveat
 from checker.model.describing.description import CARRIERS, shorten, show
 from checker.model.describing.tracebacks import explanation_of
 from checker.model.determinism.second_process import SWITCH
+from checker.model.editions import LATEST
 from checker.model.forward import FORWARD
-from checker.model.preemption import PREEMPTION
+from checker.model.preemption import MERGING, PREEMPTION
 from checker.model.step_runner import describe_error
-from checker.model.system import Local
+from checker.model.system import Bounds, Local
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.runtimes.base import TIMER
@@ -38,17 +39,10 @@ from checker.objects.world.network.packets import Segment
 from checker.objects.world.output import OUTPUT
 from checker.raft.adapter import AdapterError
 from checker.raft.adapter.events import find_events
-from checker.raft.adapter.ordinary import is_refusal
-from checker.raft.adapter.spellings import plain_name, word_of
-from checker.raft.drafting.command_lines import (
-    LEAST_SERVERS,
-    START,
-    names_the_cluster,
-    start_function,
-    with_empty_arguments,
-    with_wait,
-)
-from checker.raft.drafting.commands import command_calls, methods_of, required_parameters
+from checker.raft.adapter.ordinary import is_refusal, refusal_wrappers
+from checker.raft.adapter.programs import LEAST_SERVERS, RaftProgram
+from checker.raft.adapter.spellings import plain_name
+from checker.raft.drafting.commands import Candidate, command_calls, methods_of, required_parameters
 from checker.raft.drafting.guesses import (
     Guess,
     Observation,
@@ -61,15 +55,17 @@ from checker.raft.drafting.guesses import (
 )
 from checker.raft.drafting.hints import unused_hints
 from checker.raft.drafting.messages import sample_of
-from checker.raft.drafting.source import AdapterSource
-from checker.raft.drafting.validating import DOUBTFUL_COMMAND, validate
+from checker.raft.drafting.source import NO_COMMAND, PROGRAM_HINTS, AdapterSource
 from checker.raft.drafting.values import Values, hinted_path, literal, values_of
 from checker.raft.drafting.watching import UnknownServers
 from checker.raft.view import APPEND, REQUEST_VOTE
 
 START_CPU_S: Final = 6.0  # for starting servers in which no role and no term is recognised
 BLIND_CPU_S: Final = 3.0  # for an election in which no role and no message is recognised
-CALLS_CPU_S: Final = 10.0  # for calls that turn out to propose no command
+CALLS_CPU_S: Final = 6.0  # since the start; no further call is tried then, so that the draft appears within ten seconds
+_MOST_CALLS: Final = 12  # that are tried
+_MOST_CANDIDATES: Final = 6  # that are printed
+_NUMBERS: Final = (7309, 7411)  # of guessed commands; no index, term or usual port has these digits
 _MOST_ROUNDS: Final = 40  # timers that send, until an election or a commit
 LARGEST_CLUSTER: Final = 9  # of the conformance suite
 _MANY_POLLS: Final = 10  # timers before an election
@@ -81,77 +77,91 @@ _METHODS: Final = {
     "timeout": r"(on|handle)?(election)?time(out|r)|(start|begin|run)election|campaign|becomecandidate",
     "heartbeat": r"(on|handle|send|broadcast)?(heartbeats?(timeout|timer)?)|broadcastappendentries",
 }
-_WANTED_FILE: Final = re.compile(r"files=\['([^']+)'\]")
 _CONFIGURATION: Final = re.compile(r"conf|setting|cluster|peers|nodes|servers|hosts|\.(ini|cfg|toml|ya?ml|env)$")
 _SILENT: Final = "it sent nothing. Check the addresses of its peers. If it has no timer of its own, write tick(s)"
-_UNBOUND: Final = "which no node had bound"
 _SLOW_START: Final = "the servers start slowly, and have shown no role and no term; the hint server(s) lifts this limit"
 _EARLY_COMMIT: Final = "`commit` rose before any follower had the entry: the field is wrong, or the Raft has a bug"
-_NO_COMMAND: Final = "lambda s, number: ..., which proposes a command"
-
-
-@frozen
-class Draft:
-    """The Python of an adapter. `problem` says why it does not work, and lists the guesses, or is empty."""
-
-    text: str
-    problem: str
+_TIMERS: Final = ("tick", "timeout", "heartbeat")
 
 
 def draft_adapter(
-    namespace: dict[str, Any], start: str | Sequence[str], progress: Callable[[str], None], try_suite: Callable[[], str]
-) -> Draft:
-    """Return the rest of an adapter. *namespace* has the globals of the user's file.
+    namespace: dict[str, Any],
+    start: str | Sequence[str],
+    progress: Callable[[str], None],
+    propose: Callable[[str], None],
+    try_suite: Callable[[], str],
+) -> str:
+    """Call *propose* with the rest of an adapter, and then validate it. Return why it does not work, or nothing.
 
-    *start* is a list of command lines, or the name of a function: cluster(names), which returns an `ObjectSystem`, or
-    start(name, names[, node]), which returns one server. try_suite() returns why the suite refuses the adapter `raft`
-    in *namespace*, or nothing. Raise UsageError if the servers do not start, or elect nobody.
+    *namespace* has the globals of the user's file. *start* is a list of command lines, or the name of a function:
+    cluster(names), which returns an `ObjectSystem`, or start(name, names[, node]), which returns one server.
+    try_suite() returns why the suite refuses the adapter `raft` in *namespace*, or nothing. Raise UsageError if the
+    servers do not start, or elect nobody.
     """
-    if isinstance(start, str):
-        source, counts_servers = AdapterSource(namespace, start), False
+    source = _source_of(namespace, start)
+    for warning in [*unused_hints(source), *_copied_libraries(source)]:
+        progress(f"warning: {warning}")
+    drafter = Drafter(source, progress)
+    try:
+        drafter.watch()
+    except CheckerError as error:
+        raise UsageError(f"{error}\n{source.guesses()}") from error
+    except KeyboardInterrupt:
+        if source.fields:
+            propose(source.text())
+        raise
+    propose(source.text())
+    for warning in source.limits() + ([_EARLY_COMMIT] if drafter.commits_alone else []):
+        progress(f"warning: {warning}")
+    if missing := source.missing():
+        problem = f"fill in {', '.join(missing)}"
+    elif drafter.commits_alone and "commit" not in source.fields and source.hinted_options.get("trial", True):
+        problem = f"{_EARLY_COMMIT}. If server(s) is right, write the hint adapter_options = dict(trial=False)"
     else:
-        source = AdapterSource(namespace, START, start_function(start))
-        counts_servers = len(start) == 1 and not names_the_cluster(start[0]) and not source.hint("files")
+        progress("validating the adapter")
+        problem = _problem_of(source) or try_suite()
+    return problem and f"{problem}\n{source.guesses()}"
+
+
+def _source_of(namespace: dict[str, Any], start: str | Sequence[str]) -> AdapterSource:
+    source = (
+        AdapterSource(namespace, start)
+        if isinstance(start, str)
+        else AdapterSource(namespace, "", RaftProgram(start, {}))
+    )
+    if source.program:
+        hints = {name: namespace[name] for name in PROGRAM_HINTS if name in namespace and source.takes(name)}
+        source.program = evolve(source.program, **hints)
         if len(start) > 1:
             source.size, source.size_reason = len(start), "one server for each command line"
     if type(size := namespace.get("servers")) is int:
         if size < LEAST_SERVERS or (source.size_reason and size != source.size):
             raise UsageError(f"servers is {size}; write {LEAST_SERVERS} or more, and give one command line or as many")
-        source.size, source.size_reason, counts_servers = size, "the hint `servers`", False
-    for warning in [*unused_hints(source), *_copied_libraries(source)]:
-        progress(f"warning: {warning}")
-    watcher = _Watcher(source, progress, counts_servers=counts_servers)
+        source.size, source.size_reason = size, "the hint `servers`"
+    source.options["edition"] = Guess(literal(LATEST), "")
+    return source
+
+
+def _problem_of(source: AdapterSource) -> str:
     try:
-        with OUTPUT.discarded(), FORWARD, PREEMPTION.only_if(False), _without_second_process():
-            watcher.watch()
+        adapter = source.adapter()
+        adapter.validate_network(adapter.network, Bounds({}))  # as each scenario and search does
     except CheckerError as error:
-        raise UsageError(f"{error}\n{source.guesses()}") from error
-    guesses = source.handlers | source.fields
-    if missing := [name for name, guess in guesses.items() if guess.code is None] + source.messages.missing:
-        problem = f"fill in {', '.join(missing)}"
-    elif watcher.commits_alone and "commit" not in guesses and source.hinted_options.get("trial", True):
-        problem = f"{_EARLY_COMMIT}. If server(s) is right, write the hint adapter_options = dict(trial=False)"
-    else:
-        progress("validating the adapter")
-        problem = validate(source) or try_suite()
-        for warning in source.limits() + ([_EARLY_COMMIT] if watcher.commits_alone else []):
-            progress(f"warning: {warning}")
-    if source.doubts_command:
-        progress(f"warning: {DOUBTFUL_COMMAND}")
-    return Draft(source.text(), problem and f"{problem}\n{source.guesses()}")
+        return str(error)
+    return ""
 
 
 def _copied_libraries(source: AdapterSource) -> list[str]:
     """Return a warning if libraries count as modules of the program."""
     names = [name for name in sorted(CARRIERS) if (spec := PathFinder.find_spec(name)) and is_user_file(spec.origin)]
     text = f"libraries outside of site-packages make each start slow: {', '.join(names)}"
-    return [text] if names and source.start_lines else []
+    return [text] if names and source.program else []
 
 
 @contextmanager
 def _after_cpu_time(limit_s: float, act: Callable[[], None]) -> Iterator[None]:
-    """Call *act* repeatedly when the code within this context has used *limit_s*, if there is a timer for that."""
-    if not hasattr(signal, "setitimer") or threading.current_thread() is not threading.main_thread():
+    """Call *act* repeatedly when the code within this context has used *limit_s*, unless that is 0."""
+    if not limit_s or not hasattr(signal, "setitimer") or threading.current_thread() is not threading.main_thread():
         yield
         return
     before = signal.signal(signal.SIGPROF, lambda *_: act())
@@ -176,25 +186,36 @@ def _without_second_process() -> Iterator[None]:
             os.environ[SWITCH] = before
 
 
-class _Watcher:
-    """Fills *source* with guesses. With *counts_servers*, the program's own configuration decides the cluster size."""
+class Drafter:
+    """Fills *source* with guesses. If it only *infers*, it reads nothing but the user's fields, and guesses no limit.
 
-    def __init__(self, source: AdapterSource, progress: Callable[[str], None], *, counts_servers: bool) -> None:
-        self.source, self.progress, self.counts_servers = source, progress, counts_servers
+    missing_guard: what a follower does instead of refusing a command, or nothing.
+    """
+
+    def __init__(self, source: AdapterSource, progress: Callable[[str], None], *, infers: bool = False) -> None:
+        self.source, self.progress, self.infers = source, progress, infers
+        self.counts_servers = bool(source.program and not source.program.has_any_size and not source.size_reason)
         self.timeout = self.heartbeat = TIMER  # the system's names for these events
-        self.command = "command"
-        self.commits_alone = False
+        self.command, self.missing_guard = "command", ""
+        self.commits_alone = self.has_started = False
         self._has_seen_raft, self._is_overdue = bool(source.hint("server")), False
         self._latest: ObjectSystem | None = None  # even if it has not started, it knows the files that it missed
+        self._calls_end_s = time.process_time() + CALLS_CPU_S
 
     def watch(self) -> None:
         """Guess the events, elect a server, give it two commands, and guess the fields."""
+        with OUTPUT.discarded(), FORWARD, PREEMPTION.only_if(False), MERGING.only_if(False), _without_second_process():
+            self._watch()
+
+    def _watch(self) -> None:
         source, calls = self.source, {}
         self.progress("starting the servers")
-        with _after_cpu_time(START_CPU_S, self._end_blind_start):
-            if source.arguments > 1:
-                calls = self._guess_handlers(self._first_start())
-            system = self._system_with(calls)
+        with _after_cpu_time(0 if self._has_seen_raft else START_CPU_S, self._end_blind_start):
+            system = self._first_start() if source.arguments > 1 else self._system(source, source.size)
+            if source.arguments > 1 and not self.infers:
+                calls = self._guess_handlers(system)
+                system = self._system_with(calls)
+        self.has_started = True
         self.progress("watching an election")
         cluster, start = self._elect(system)
         if self.counts_servers and LEAST_SERVERS <= len(cluster.reached) < source.size:
@@ -203,26 +224,32 @@ class _Watcher:
         elected = cluster.everybody()
         source.messages.keep_samples(cluster.contents)
         self._guess_fields(cluster, start, elected)
+        self._guess_network(cluster)
         if any(kind.name == "command" for kind in cluster.system.local_kinds):
-            self._commit(cluster, "command")
+            self._commit(cluster, "command", (0, 1))
         elif source.arguments > 1:
-            cluster = self._try_commands(cluster, {} if self._is_blind(cluster) else calls)
+            cluster = self._try_commands(cluster, calls)
         source.messages.guess_aliases(cluster.contents)
         server = self._guess_fields(cluster, start, elected)
         if server.first_index == 0:
             source.options["first_index"] = Guess("0", "the commit index of the first entry is 0")
-        if any(type(message) is Segment for message in cluster.messages):
-            source.options["network"] = Guess('"tcp"', "the servers use streams")
-        elif cluster.system.runner.driver.listens_at_start:
-            source.options["network"] = Guess('"tcp"', "a server listens on a TCP port")
         source.messages.learn([*cluster.contents], server, partial(self._request_of_follower, cluster.fork()))
-        if all(guess.code for guess in source.fields.values()):
+        if not all(guess.code for guess in source.fields.values()):
+            return
+        self.missing_guard = _missing_guard(cluster, self.command, server.log_path)
+        self._guess_timer_work(cluster)
+        if not self.infers:
             with suppress(UsageError):
                 commit = cluster.values_after(0, Local(self.command, 2)).get(server.commit_path)
                 self.commits_alone = commit != cluster.history[-1].get(server.commit_path)
-            self._guess_habits(cluster, server.log_path)
+            self._guess_habits()
             self._guess_disk(cluster, start[-1], (server.term_path, server.log_path))
-            self._guess_timer_work(cluster)
+
+    def _guess_network(self, cluster: UnknownServers) -> None:
+        if any(type(message) is Segment for message in cluster.messages):
+            self.source.options["network"] = Guess('"tcp"', "the servers use streams")
+        elif cluster.system.runner.driver.listens_at_start:
+            self.source.options["network"] = Guess('"tcp"', "a server listens on a TCP port")
 
     # --- starting -----------------------------------------------------------------------------------------------------
 
@@ -231,8 +258,9 @@ class _Watcher:
         if self._is_overdue and not GUARD.is_paused:
             StepInterrupted(_SLOW_START)  # the user's next line raises it
 
-    def _system_with(self, calls: Mapping[str, Guess]) -> ObjectSystem:
-        return self._system(evolve(self.source, handlers={**self.source.handlers, **calls}), self.source.size)
+    def _system_with(self, calls: Mapping[str, Candidate]) -> ObjectSystem:
+        events = {kind: Guess(_as_event(call), "") for kind, call in calls.items() if call.is_complete}
+        return self._system(evolve(self.source, handlers=self.source.handlers | events), self.source.size)
 
     def _system(self, source: AdapterSource, size: int, *, is_probe: bool = False) -> ObjectSystem:
         if self._is_overdue:
@@ -242,7 +270,9 @@ class _Watcher:
             if not isinstance(system, ObjectSystem):
                 raise UsageError(f"{source.name}(names) returned {shorten(show(system))}; return an ObjectSystem")
             self._latest = system
-            if is_probe and source.start_lines:  # after a failure, `initial` starts all programs again for each server
+            if self.infers:  # as in the adapter, which tells its own errors from those of the Raft
+                system.wrap_events(refusal_wrappers({}))
+            if is_probe and source.program:  # after a failure, `initial` starts all programs again for each server
                 system._made(system.actors[-1])
                 return system
             states = [*map(system.initial, system.actors)]
@@ -250,8 +280,9 @@ class _Watcher:
         except CheckerError:
             raise
         except Exception as error:
-            name = "the program" if source.start_lines else source.name
-            name += " or the hint files(names)" if source.hint("files") else ""
+            name = "the program" if source.program else source.name
+            has_function = source.hint("files") or (source.program and callable(source.program.files))
+            name += " or the function files(names)" if has_function else ""
             version = f"; it runs on raftframe's Python {python_version()}" if isinstance(error, SyntaxError) else ""
             raise UsageError(f"{name} raised {describe_error(error)}{version}{explanation_of(error)}") from error
         return system
@@ -262,53 +293,50 @@ class _Watcher:
         while True:
             try:
                 system = self._system(source, source.size)
-            except UsageError as error:
-                if self._add_files(self._wanted_files(str(error))):
+            except UsageError:
+                if self._add_files(self._wanted_files()):
                     continue
-                if not (self.counts_servers and _UNBOUND in str(error) and self._count_servers()):
+                if not (self.counts_servers and self._count_servers(has_started=False)):
                     raise
             else:  # any other file may be the state of an earlier run
-                wanted = self._wanted_files("")
+                wanted = self._wanted_files()
                 if not self._add_files([name for name in wanted if _CONFIGURATION.search(Path(name).name.lower())]):
                     break
-        if source.start_lines:
-            system = self._await_program(system)
+        if source.program and source.program.start_wait_s is None:
+            system = self._await_program(source.program, system)
         if self.counts_servers:
-            self._count_servers()
+            self._count_servers(has_started=True)
         return system
 
-    def _count_servers(self) -> bool:
-        """Let the cluster end before the first server that does not start. Check whether it has grown."""
+    def _count_servers(self, *, has_started: bool) -> bool:
+        """Let the cluster end before the first server that does not start. Check whether it has grown.
+
+        Too few servers may not start either, because they call the others.
+        """
         source, before = self.source, self.source.size
         if not source.size_reason:
             source.size_reason = "the command line names no peers, so the program decides"
             if self._starts(LARGEST_CLUSTER):
                 source.size = LARGEST_CLUSTER
             for size in range(source.size + 1, LARGEST_CLUSTER):
-                try:
-                    source.size = len(self._system(source, size, is_probe=True).actors)
-                except UsageError as error:
-                    if _UNBOUND not in str(error):
-                        break
+                if self._starts(size):
+                    source.size, has_started = size, True
+                elif has_started:
+                    break
         return source.size > before
 
-    def _await_program(self, first: ObjectSystem) -> ObjectSystem:
+    def _await_program(self, program: RaftProgram, first: ObjectSystem) -> ObjectSystem:
         """Let the start include the sleeps before the program listens and has a server, if a few suffice."""
-        if (wait_s := self.source.namespace.get("start_wait_s")) is not None:
-            if type(wait_s) not in (int, float) or not 0 <= wait_s < math.inf:
-                raise UsageError(f"start_wait_s is {wait_s!r}; write a number of seconds, or 0")
-            self.source.start_lines = with_wait(self.source.start_lines, "time.sleep(start_wait_s)")
-            return self._system(self.source, self.source.size)
         system, source, wait_ms = first, self.source, 0
         with suppress(UsageError):  # the election will show it
             for _ in range(_MOST_SLEEPS):
                 state = system.initial(system.actors[0])
-                if system.read(state, _is_ready):
-                    self.source.start_lines = source.start_lines
+                if system.read(state, partial(_is_ready, source.hint("server") if self.infers else None)):
+                    self.source.program = source.program
+                    self.source.start_reasons += [f"start_wait_s={wait_ms / 1000}: it sleeps first"] * bool(wait_ms)
                     return system
                 wait_ms += 1 + min((timer.left_ms for timer in system._pending_timers(state)), default=0)
-                wait = f"time.sleep({wait_ms / 1000})  # guess: the program sleeps before it is ready"
-                source = evolve(source, start_lines=with_wait(self.source.start_lines, wait))
+                source = evolve(source, program=evolve(program, start_wait_s=wait_ms / 1000))
                 system = self._system(source, source.size)
         return first
 
@@ -318,17 +346,33 @@ class _Watcher:
         except UsageError:
             return False
 
-    def _wanted_files(self, error: str) -> list[str]:
-        gaps = sorted(self._latest.runner.driver.gaps) if self._latest else []
-        return [name for name in _WANTED_FILE.findall(" ".join([error, *gaps])) if Path(name).is_file()]
+    def _wanted_files(self) -> list[str]:
+        gaps = map(Caveat, self._latest.runner.driver.gaps) if self._latest else ()
+        return [gap.path for gap in gaps if Path(gap.path).is_file()]
 
     def _add_files(self, names: Sequence[str]) -> bool:
-        new = [] if self.source.hint("files") else sorted({*names} - {*self.source.files})
-        self.source.files += new
-        return bool(new)
+        source = self.source
+        is_given = source.hint("files") or (source.program and source.program.files not in (None, source.files))
+        if is_given or not (new := sorted({*names} - {*source.files})):
+            return False
+        source.files = source.files + new
+        source.start_reasons += [f"files has {name}: the servers read it at their start" for name in new]
+        source.program = source.program and evolve(source.program, files=source.files)
+        return True
 
-    def _guess_handlers(self, system: ObjectSystem) -> dict[str, Guess]:
-        """Guess all handlers but that of commands. Return the candidates for that one, each as an event."""
+    def _guess_handlers(self, system: ObjectSystem) -> dict[str, Candidate]:
+        """Guess all handlers but that of commands. Return the candidates for that one, each with an event's name."""
+        source, state = self.source, system.initial(system.actors[0])
+        if not source.program:
+            self._guess_methods(system)
+        for kind in (*(_TIMERS if source.program else _METHODS), "command"):
+            if inspect.isfunction(source.namespace.get(kind)):
+                source.handlers[kind] = Guess(kind, "")
+        calls = [] if "command" in source.handlers else system.read(state, command_calls)[:_MOST_CALLS]
+        source.candidates = [Guess(_as_event(call), "not tried") for call in calls[:_MOST_CANDIDATES]]
+        return {f"call_{number}": call for number, call in enumerate(calls)}
+
+    def _guess_methods(self, system: ObjectSystem) -> None:
         state, handlers = system.initial(system.actors[0]), self.source.handlers
         methods = system.read(state, _parameters_of_methods)
         found = {kind: [m for m in methods if re.fullmatch(_METHODS[kind], plain_name(m) or "?")] for kind in _METHODS}
@@ -343,11 +387,6 @@ class _Watcher:
             is_sender_last = re.search("send|from|src|source|peer|addr", methods[receiver][-1].lower())
             given = "m" if len(methods[receiver]) == 1 else "m, sender" if is_sender_last else "sender, m"
             handlers["on_message"] = Guess(f"lambda s, sender, m: s.{receiver}({given})", "by its name")
-        for kind in (*_METHODS, "command"):
-            if inspect.isfunction(self.source.namespace.get(kind)):
-                handlers[kind] = Guess(kind, "")
-        calls = [] if "command" in handlers else command_calls(partial(system.read, state))
-        return {f"call_{n}": Guess(f"lambda s, number: {call}", "the log grew") for n, call in enumerate(calls)}
 
     # --- watching -----------------------------------------------------------------------------------------------------
 
@@ -355,8 +394,12 @@ class _Watcher:
         """Return a cluster whose first server leads, and the values at its start."""
         source = self.source
         self._find_timers(system)
-        cluster = UnknownServers(system, partial(values_of, hint=source.hint("server")))
-        start, end_s = cluster.everybody(), time.process_time() + BLIND_CPU_S
+        read = partial(values_of, hint=source.hint("server"))
+        cluster = UnknownServers(system, partial(read, walks=not self.infers))
+        start = [cluster.read(place, read) for place in range(len(system.actors))]  # with the names of the servers
+        if self.infers:
+            _check_fields(cluster.read(0, source.namespace["server"]))
+        end_s = time.process_time() + BLIND_CPU_S
         cluster.gives_up = lambda: time.process_time() > end_s and self._is_blind(cluster)
 
         def leads() -> bool:
@@ -401,39 +444,41 @@ class _Watcher:
     def _run_until(self, cluster: UnknownServers, kind: str, holds: Callable[[], bool], rounds: int) -> bool:
         return cluster.run_until(kind, holds, rounds, polls=self.timeout == self.heartbeat)
 
-    def _try_commands(self, elected: UnknownServers, calls: Mapping[str, Guess]) -> UnknownServers:
-        """Choose one of *calls* whose commands reach a follower's log, and return the cluster after it.
-
-        The first one that a follower refuses wins. Any other may be an internal part of the client call.
-        """
-        before, raised, end_s = elected.everybody(), "", time.process_time() + CALLS_CPU_S
-        chosen, log = elected, ""
-        for kind, guess in calls.items():
-            call, cluster = str(guess.code).partition(": ")[2], elected.fork()
-            if time.process_time() > end_s:
-                raised += f"; there was no time for {call} and less likely calls"
-                break
-            if log and _missing_guard(elected, kind, log):
+    def _try_commands(self, elected: UnknownServers, calls: Mapping[str, Candidate]) -> UnknownServers:
+        """Choose the first of *calls* that works, and return the cluster after it. The others stay candidates."""
+        source, chosen, others = self.source, elected, []
+        for kind, call in calls.items():
+            if not call.is_complete:
+                reason = "fill in the arguments"
+            elif chosen is not elected or time.process_time() > self._calls_end_s or self._is_blind(elected):
+                reason = "not tried"
+            elif not (reason := self._try_command(cluster := elected.fork(), kind, call)):
+                source.handlers["command"] = Guess(_as_event(call), "the number reached the logs")
+                self.command, chosen = kind, cluster
                 continue
-            self.progress(f"trying {call}")
-            try:
-                self._commit(cluster, kind)
-            except UsageError as error:  # a wrong call may raise
-                self.progress(f"  dropped: {str(error).splitlines()[0]}")
-                if isinstance(error, CannotCheckError) or grown_lists(before[0], cluster.history[-1], 1):
-                    raised = raised or f"; after {call}, {str(error).splitlines()[0]}"
-                continue
-            if has_replicated(before, cluster.everybody()):
-                self.source.handlers["command"], self.command, chosen = guess, kind, cluster
-                log = grown_lists(before[0], cluster.history[-1], 2)[0]
-                self.source.doubts_command = bool(_missing_guard(cluster, kind, log))
-                if not self.source.doubts_command:
-                    break
-        self.source.handlers.setdefault("command", Guess(None, _NO_COMMAND + raised))
+            others.append(Guess(_as_event(call), reason))
+        source.handlers.setdefault("command", Guess(None, NO_COMMAND))
+        source.candidates = others[:_MOST_CANDIDATES]
         return chosen
 
-    def _commit(self, cluster: UnknownServers, kind: str) -> None:
-        """Give two commands to the leader. Give up early on a guessed call that appends nothing."""
+    def _try_command(self, cluster: UnknownServers, kind: str, call: Candidate) -> str:
+        """Give *call* to the leader twice, and once to a follower. Return why it is no client call, or nothing."""
+        before = cluster.everybody()
+        self.progress(f"trying {call.code}")
+        try:
+            self._commit(cluster, kind, _NUMBERS)
+        except UsageError as error:  # a wrong call may raise
+            return str(error).splitlines()[0]
+        if not has_replicated(before, cluster.everybody(), _NUMBERS):
+            return "the number did not reach the logs"
+        if guard := _missing_guard(cluster, kind, grown_lists(before[0], cluster.history[-1], 2)[0]):
+            return (
+                f'the number reached the logs, but it may be internal: {guard}; it needs habits=["unguarded_commands"]'
+            )
+        return ""
+
+    def _commit(self, cluster: UnknownServers, kind: str, numbers: Sequence[int]) -> None:
+        """Give commands with *numbers* to the leader. Give up early on a guessed call that appends nothing."""
 
         def has_appended() -> bool:
             return kind == "command" or bool(grown_lists(before, cluster.history[-1], 1))
@@ -442,7 +487,7 @@ class _Watcher:
             now = cluster.history[-1]
             return any("commit" in path.lower() and now[path] != before.get(path) for path in now)
 
-        for number in (0, 1):
+        for number in numbers:
             before = cluster.history[-1]
             cluster.take(cluster.first, Local(kind, number))
             if not self._run_until(cluster, self.heartbeat, has_appended, 1):
@@ -456,7 +501,11 @@ class _Watcher:
         appends = [(end, values) for end, values in ends if end is not None]
         seen = Observation(start, elected, cluster.everybody(), cluster.history, appends)
         server = guess_server(seen, source.hinted_options.get("first_index"), has_fixed_size=bool(source.size_reason))
-        source.fields = {name: guess for name, guess in server.fields.items() if hinted_path(name) not in start[0]}
+
+        def is_hinted(name: str) -> bool:
+            return any(hinted_path(name) in path for path in start[0])
+
+        source.fields = {name: guess for name, guess in server.fields.items() if self.infers or not is_hinted(name)}
         return server
 
     def _request_of_follower(self, cluster: UnknownServers) -> dict[str, Any] | None:
@@ -475,12 +524,11 @@ class _Watcher:
         history, fields = cluster.history, self.source.fields
         victory = bisect_left(range(len(history)), True, key=lambda n: bool(guess_role(history[: n + 1]).code))
         polls = sum(cluster.by_timer[:victory])
-        sleeping_starts = self.source.size - 1 if "events" in self.source.options else 0  # these never recur
         if (
-            cluster.late_answers > sleeping_starts
+            cluster.late_answers
             or polls < _MANY_POLLS
             or victory == len(history)
-            or self.source.hint("server")
+            or (self.source.hint("server") and not self.infers)
         ):
             return
         role = f"repr({fields['role'].code}).lower()"
@@ -491,29 +539,16 @@ class _Watcher:
 
     # --- limits, which make the suite skip scenarios ------------------------------------------------------------------
 
-    def _guess_habits(self, cluster: UnknownServers, log: str) -> None:
-        source, habits = self.source, {}
-        if reason := _missing_guard(cluster, self.command, log):
-            habits["unguarded_commands"] = reason
-        for size in (2, LARGEST_CLUSTER):
-            if not source.size_reason and not self._starts(size):
-                source.size_reason = f"a cluster of {size} does not start"
-        if not source.size_reason and not self._starts(1) and not self._try_empty_arguments():
-            habits["no_single_server"] = "a single server does not start"
+    def _guess_habits(self) -> None:
+        source, habits = self.source, {"unguarded_commands": self.missing_guard} if self.missing_guard else {}
+        if not source.program:  # the suite leaves out the sizes at which a program does not start
+            for size in (2, LARGEST_CLUSTER):
+                if not source.size_reason and not self._starts(size):
+                    source.size_reason = f"a cluster of {size} does not start"
+            if not source.size_reason and not self._starts(1):
+                habits["no_single_server"] = "a single server does not start"
         if habits:
             source.options["habits"] = Guess(literal([*habits]), "; ".join(habits.values()))
-
-    def _try_empty_arguments(self) -> bool:
-        """Pass no peers as an empty argument if a single server then leads. It might take that for a peer's name."""
-        source = evolve(self.source, start_lines=with_empty_arguments(self.source.start_lines))
-        with suppress(Exception):
-            cluster, fields = UnknownServers(self._system(source, 1)), source.field_reader()
-            leads = partial(cluster.read, 0, lambda server: "leader" in word_of(fields(server)["role"]).lower())
-            cluster.gives_up = lambda: cluster.read(0, lambda server: fields(server)["term"] > _FEW_ROUNDS)
-            if self._run_until(cluster, self.timeout, leads, _FEW_ROUNDS):
-                self.source.start_lines = source.start_lines
-                return True
-        return False
 
     def _guess_disk(self, cluster: UnknownServers, start: Values, paths: Sequence[str]) -> None:
         """Turn restarts off if the last server loses its term and its log, which are at *paths*, and syncs no file."""
@@ -525,11 +560,23 @@ class _Watcher:
                 self.source.options["events"] = Guess('{"restart": None}', "a restart lost the term and the log")
 
 
+def _as_event(call: Candidate) -> str:
+    return f"lambda s, number: {call.code}"
+
+
+def _check_fields(fields: Mapping[str, Any]) -> None:
+    for name in ("role", "term", "log", "commit"):
+        if name not in fields:
+            raise UsageError(f"server= returns no {name!r}, only {', '.join(fields)}; add it under that name")
+
+
 def _missing_guard(cluster: UnknownServers, kind: str, log: str) -> str:
     """Return what a follower does instead of refusing the command *kind*, or nothing."""
     try:
         if cluster.values_after(1, Local(kind, 2)).get(log) != cluster.everybody()[1].get(log):
             return "a follower appended a command"
+    except AdapterError:
+        raise
     except UsageError as error:
         if not (isinstance(error.__cause__, Exception) and is_refusal(error.__cause__)):
             return f"on a command, the follower {str(error).splitlines()[0]}"
@@ -545,10 +592,13 @@ def _has_role_or_term(server: Any) -> bool:
     return bool(roles_in([values])) or any(path.rstrip('"]').lower().endswith("term") for path in values)
 
 
-def _is_ready(program: Any) -> bool:
+def _is_ready(server: Callable[[Any], Any] | None, program: Any) -> bool:
+    """Check whether *program* listens, and has the fields of *server*, or else a role or a term."""
     sockets = RUNNING.node.memory.sockets
     listens = sockets.endpoints or sockets.servers or ("calls" in vars(sockets) and sockets.calls.servers)
-    return bool(listens) and _has_role_or_term(program)
+    with suppress(Exception):  # its variables may be unassigned yet
+        return bool(listens and (server or _has_role_or_term)(program))
+    return False
 
 
 def _parameters_of_methods(server: Any) -> dict[str, list[str]]:

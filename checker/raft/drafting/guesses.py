@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache
 from typing import Any, Final
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from checker.raft.adapter.spellings import plain_name
 from checker.raft.drafting.values import Entries, Named, Values, hinted_path, literal
@@ -19,10 +19,14 @@ _BOOKKEEPING: Final = re.compile("index|idx|time|commit|applied|ack|future|callb
 
 @frozen
 class Guess:
-    """A Python expression, and the evidence for it. Without an expression, `reason` says what to write."""
+    """A Python expression, and the evidence for it. Without an expression, `reason` says what to write.
+
+    `place` is the expression for a field as the Raft has it, before any conversion. The short form needs only that.
+    """
 
     code: str | None
     reason: str
+    place: str = ""
 
 
 @frozen
@@ -78,10 +82,10 @@ def guess_server(seen: Observation, first_index: int | None = None, *, has_fixed
     is_count = first_index == first == 0 and path is not None and last == _length(seen.end[0], path)
     for name, guess in indexes.items():
         if is_count:
-            indexes[name] = Guess(f"{guess.code} - 1", f"{guess.reason}; it counts the entries")
+            indexes[name] = Guess(f"{guess.code} - 1", f"{guess.reason}; it counts the entries", guess.place)
         elif first_index == 0 and seen.start[0].get(guess.code or "") == 0:
-            indexes[name] = Guess(f"{guess.code} or -1", f"{guess.reason}; 0 is taken to mean none")
-    term = Guess(term.code and term.code + _plus(shift), term.reason)
+            indexes[name] = Guess(f"{guess.code} or -1", f"{guess.reason}; 0 is taken to mean none", guess.place)
+    term = evolve(term, code=term.code and term.code + _plus(shift))
     vote = _guess_vote(seen, has_fixed_size=has_fixed_size)
     fields = {"role": guess_role(seen.history), "term": term, "vote": vote, "log": log, **indexes}
     count = _length(seen.end[0], path or "") - _length(seen.start[0], path or "")
@@ -157,15 +161,15 @@ def guess_role(history: Sequence[Values]) -> Guess:
         if "leader" in names[-1] and any(role in name for name in names[:-1] for role in _ROLES[:2]):
             reason = f"it was {', '.join(map(str, dict.fromkeys(words)))}"
             if all(name.removeprefix("state").removesuffix("state") in (*_ROLES, "precandidate") for name in names):
-                return Guess(path, reason)
-            return Guess(f"next(r for r in {literal(_ROLES)} if r in repr({path}).lower())", reason)
+                return Guess(path, reason, path)
+            return Guess(f"next(r for r in {literal(_ROLES)} if r in repr({path}).lower())", reason, path)
     for path in [path for path in changed if re.search("role|state|status|mode", _last_name(path))]:
         values = _changes(history, path)
         if len(values) >= 3 == len(set(map(repr, values))):
             first = dict.fromkeys(one.name if isinstance(one, Named) else one for one in values)
             table = literal(dict(zip(first, _ROLES, strict=True)))
             name = ".name" if isinstance(values[0], Named) else ""
-            return Guess(f"{table}[{path}{name}]", "it had these values, in this order")
+            return Guess(f"{table}[{path}{name}]", "it had these values, in this order", path)
     flags = [
         [path for path in paths if role in _last_name(path) and type(history[0].get(path)) is bool] for role in _ROLES
     ]
@@ -182,7 +186,7 @@ def _guess_term(seen: Observation) -> Guess:
         first, last = seen.start[0].get(path), seen.elected[0][path]
         is_shared = any(one.get(path) == last for one in seen.elected[1:])
         if type(first) is int and type(last) is int and last > first and is_shared:
-            return Guess(path, f"it went from {first} to {last} on s1 and its voters")
+            return Guess(path, f"it went from {first} to {last} on s1 and its voters", path)
     return Guess(None, "the current term")
 
 
@@ -197,7 +201,7 @@ def _guess_vote(seen: Observation, *, has_fixed_size: bool) -> Guess:
         if code := _as_name(_identifiers(seen, vote), path, has_fixed_size=has_fixed_size):
             if code != path or nobody not in (None, ""):
                 code = f"None if {path} in {literal(tuple(dict.fromkeys((None, nobody, '', -1))))} else {code}"
-            return Guess(code, f"it was {literal(vote)} after the election of s1")
+            return Guess(code, f"it was {literal(vote)} after the election of s1", path)
     return Guess("None", "no vote was recognised, so some rules are off; the hint server(s) can add it")
 
 
@@ -243,21 +247,24 @@ def grown_lists(before: Values, after: Values, least: int) -> list[str]:
     return sorted(paths, key=lambda path: not any("term" in step.lower() for step in after[path].items[-1]))
 
 
-def has_replicated(before: Sequence[Values], after: Sequence[Values]) -> bool:
-    """Check whether the first server has two new, different entries, and another server has got one of them."""
-    for path in grown_lists(before[0], after[0], 2):
-        new = after[0][path].items[_length(before[0], path) :]
-        own = [{value for step, value in item.items() if not _BOOKKEEPING.search(step.lower())} for item in new]
-        copies = [{*item.values()} for other in after[1:] if _length(other, path) for item in other[path].items]
-        if any(parts != own[0] for parts in own) and any(parts <= copy for parts in own for copy in copies):
-            return True
-    return False
+def has_replicated(before: Sequence[Values], after: Sequence[Values], numbers: Sequence[int]) -> bool:
+    """Check whether a list of the first server has got all *numbers*, and that of another server the first one."""
+
+    def has(values: Values, path: str, number: int) -> bool:
+        return bool(_length(values, path)) and str(number) in repr(values[path].items)
+
+    return any(
+        all(has(after[0], path, number) for number in numbers) and any(has(one, path, numbers[0]) for one in after[1:])
+        for path in grown_lists(before[0], after[0], len(numbers))
+    )
 
 
 def _guess_log(seen: Observation, path: str | None, led_terms: Sequence[Any], shift: int) -> Guess:
     missing = Guess(None, "all entries, as pairs (term, command)")
     if path is None:
-        return Guess(None, f"{missing.reason}; no list grew with the commands")
+        lists = (path for path, value in seen.end[0].items() if type(value) is Entries)
+        named = [path for path in lists if re.search(r"(log|entries)\w*\W*$", path.lower())]
+        return Guess(None, f"{missing.reason}; no list grew with the commands", next(iter(named), ""))
     added = seen.end[0][path].items[_length(seen.elected[0], path) :]
     repeated = [item for item in added if added.count(item) > 1]  # no-ops
     one, other = ([item for item in added if item not in repeated] + [*added] * 2)[:2]
@@ -269,7 +276,7 @@ def _guess_log(seen: Observation, path: str | None, led_terms: Sequence[Any], sh
     skipped = _length(seen.start[0], path)
     entries = f"list({path})[{skipped}:]" if skipped else path
     reason = "it grew with each command" + (", after a placeholder" if skipped else "")
-    return Guess(f"[({_read(terms[0])}{_plus(shift)}, {command}) for e in {entries}]", reason)
+    return Guess(f"[({_read(terms[0])}{_plus(shift)}, {command}) for e in {entries}]", reason, path)
 
 
 def _read(step: str) -> str:
@@ -317,5 +324,5 @@ def _guess_index(seen: Observation, field: str, word: str) -> Guess:
     paths = [path for path in seen.end[0] if word in _last_name(path) and type(seen.end[0][path]) is int]
     rising = [path for path in paths if _changes(seen.history, path)[1:]]
     for path in _by_name(rising or paths, f"{field}index", f"last{field}", f"{field}idx", f"{field}len", field)[:1]:
-        return Guess(path, f"it was {', '.join(map(str, _changes(seen.history, path)))}")
+        return Guess(path, f"it was {', '.join(map(str, _changes(seen.history, path)))}", path)
     return Guess(None, f"the index of the last {field} entry".replace("commit entry", "committed entry"))

@@ -46,7 +46,9 @@ def _reason_of_hint(source: AdapterSource, name: str) -> str:
         return "for that, write a list"
     if name == "servers" and type(value) is not int:
         return "for that, write a number"
-    return f"wait in {source.name} instead" if name == "start_wait_s" and not source.start_lines else ""
+    if name == "on_message" and source.program:
+        return "a program gets its messages from its sockets"
+    return f"wait in {source.name} instead" if name == "start_wait_s" and not source.program else ""
 
 
 def _reason_of_other(source: AdapterSource, name: str) -> str:
@@ -54,5 +56,5 @@ def _reason_of_other(source: AdapterSource, name: str) -> str:
         return f"write adapter_options = dict({name}=...)"
     if name in SERVER_FIELDS:
         return f"write def server(s): return dict({name}=...)"
-    is_suspect = source.start_lines or get_close_matches(name, _HINTS, cutoff=0.8)  # else the file may be a whole Raft
+    is_suspect = source.program or get_close_matches(name, _HINTS, cutoff=0.8)  # else the file may be a whole Raft
     return did_you_mean(name, _HINTS, listed_in="`raftframe draft --help`") if is_suspect else ""

@@ -66,7 +66,7 @@ class MessageDraft:
     notes: list[str] = field(factory=list)
     samples: list[str] = field(factory=list)
     _aliases: dict[str, str] = field(factory=dict)
-    _corrections: list[str] = field(factory=list)
+    _corrections: list[tuple[str, str, str]] = field(factory=list)  # a condition, a reason and a statement
 
     def _fields(self, content: Any) -> dict[str, Any] | None:
         try:
@@ -76,7 +76,8 @@ class MessageDraft:
             return None if fields is None else _checked(fields)
         except Exception as error:
             name = "message" if self.hint else "decode"
-            raise UsageError(f"{name} raised {describe_error(error)} on {sample_of(content)}") from error
+            way_out = "let it return None for anything but a whole message of Raft, such as a length"
+            raise UsageError(f"{name} raised {describe_error(error)} on {sample_of(content)}; {way_out}") from error
 
     def known(self, contents: Sequence[Any]) -> dict[str, dict[str, Any]]:
         """Return the fields of the first message of each type."""
@@ -169,7 +170,7 @@ class MessageDraft:
             self.notes += [
                 f"MISSING: no {' or '.join(lacking)} was recognised. For other names, write",
                 'message_aliases = {"ping": "AppendEntries"}. For another format, write decode(data), which returns',
-                "a message as a dict. Then draft again. Each message must show its type by itself. These were read:",
+                "a message as a dict. Each message must show its type by itself. These were read:",
                 *(f"  {sample}" for sample in self.samples),
             ]
         for kind in [kind for kind in _WANTED if kind in known]:
@@ -178,12 +179,14 @@ class MessageDraft:
                 self.missing.append(f"the `grant` of {kind}")
                 self.notes += [
                     f"MISSING: no field of {kind} was read as True or False. For another name, write",
-                    'message_aliases = {"agreed": "grant"}. For other values, write decode(data). Then draft again.',
+                    'message_aliases = {"agreed": "grant"}. For other values, write decode(data).',
                 ]
             elif unread:
                 self.notes.append(f"{kind} shows no {', '.join(unread)}, so some rules are off; message= can add that.")
         if self.hint is None:
             self._count_as(server, contents, later_request)
+            if server.log_path:
+                self._leave_out_other_meanings(server, contents)
 
     def _count_as(self, server: ServerGuess, contents: Sequence[Any], later_request: Callable[[], Any]) -> None:
         least = {"index": server.first_index - 1, "log_term": -1, "commit": server.first_index - 1}
@@ -213,17 +216,33 @@ class MessageDraft:
             reason = f"an empty log has the last index {index}"
             self._correct('f and f.get("log_term") in (0, -1)', reason, f'f["index"] = {least["index"]}')
 
-    def ignore(self, kind: str, name: str, reason: str) -> None:
-        """Leave out the field *name* of the messages of *kind*."""
-        self._correct(f'f and f["type"] == "{kind}"', f"{reason}, so some rules are off", f'f["{name}"] = None')
+    def _leave_out_other_meanings(self, server: ServerGuess, contents: Sequence[Any]) -> None:
+        """Leave out each index that ends elsewhere than the log, such as a next index. Rules would misread it."""
+        read = [fields for fields in map(self._fields, contents) if fields]
+        matched = [one["index"] for one in read if one["type"] == APPENDED and one["grant"]]
+        ends = [self.last_index(one) for one in contents if (self._fields(one) or {}).get("entries")]
+        commits = [one["commit"] for one in read if one["type"] == APPEND]
+        last = server.last_index
+        for kind, name, values, allowed in (
+            (APPENDED, "index", matched, [last]),
+            (APPEND, "index", ends, [last]),
+            (APPEND, "commit", commits, range(-1, last + 1 + server.commit_is_count)),
+        ):
+            if (most := max((value for value in values if value is not None), default=last)) not in allowed:
+                reason = f"the {name} of {kind} reaches {most}, and the log {last}, so some rules are off"
+                self._correct(f'f and f["type"] == "{kind}"', reason, f'f["{name}"] = None')
+
+    def described_samples(self) -> list[str]:
+        """Return a line for each sample."""
+        return [f"message read as {sample}" for sample in self.samples]
 
     def reasons(self) -> list[str]:
         """Return each guess in words."""
         aliases = [f"{own} means {usual}" for own, usual in self._aliases.items()]
-        return aliases + [line.partition("# guess: ")[2] for line in self._corrections if "# guess: " in line]
+        return aliases + [reason for _, reason, _ in self._corrections if reason]
 
     def _correct(self, condition: str, reason: str, statement: str) -> None:
-        self._corrections += [f"    if {condition}:{f'  # guess: {reason}' if reason else ''}", f"        {statement}"]
+        self._corrections.append((condition, reason, statement))
 
     def lines(self) -> list[str]:
         """Return the function `raft_message`, or no lines if the adapter needs none."""
@@ -235,4 +254,7 @@ class MessageDraft:
             return []
         given = ("m" if self.decode is None else "m, decode") + (f", aliases={' | '.join(tables)}" if tables else "")
         first = f"    f = message_fields({given})" + ("  # guess: by their names and order" if self._aliases else "")
-        return ["def raft_message(m):", first, *self._corrections, "    return f", "", ""]
+        lines = ["def raft_message(m):", first]
+        for condition, reason, statement in self._corrections:
+            lines += [f"    if {condition}:{f'  # guess: {reason}' if reason else ''}", f"        {statement}"]
+        return [*lines, "    return f", "", ""]

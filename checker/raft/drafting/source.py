@@ -3,21 +3,25 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, Final, cast
 
-from attrs import define, field
+from attrs import define, evolve, field
 
 from checker.errors import UsageError, did_you_mean
 from checker.raft.adapter import RaftAdapter
-from checker.raft.drafting.commands import HELPERS, required_parameters
+from checker.raft.adapter.programs import Conventions, RaftProgram
+from checker.raft.drafting.commands import required_parameters
 from checker.raft.drafting.guesses import Guess
 from checker.raft.drafting.messages import MessageDraft
 from checker.raft.drafting.values import literal
 
 _IMPORTED: Final = ("ObjectSystem", "RaftAdapter", "message_fields", "running_objects")
 PARAMETERS: Final = {"server": "s", "message": "m", "files": "names", "decode": "data"}
-OPTIONS: Final = [*inspect.signature(RaftAdapter).parameters.keys() - {"system", "server", "message"}]
+PROGRAM_HINTS: Final = ("files", "start_wait_s", "ignore")
+_PASSED_HINTS: Final = (*PROGRAM_HINTS, "message", "decode", "message_aliases")  # arguments of the short form
+OPTIONS: Final = [*inspect.signature(RaftAdapter).parameters.keys() - {"system", "server", "command", *_PASSED_HINTS}]
+NO_COMMAND: Final = "lambda s, number: ..., the client call; `raftframe help adapter` has examples"
 
 
 def server_names(count: int) -> tuple[str, ...]:
@@ -30,18 +34,20 @@ class AdapterSource:
     """The parts of an adapter.
 
     namespace: the globals of the user's file, with her hints.
-    name: the function that starts a server, or makes a cluster. `start_lines` define it for a command line.
+    name: the function that starts a server, or makes a cluster. A command line has a `program` instead.
     handlers: the events, and `on_message`.
     size: the number of servers. If `size_reason` is not empty, no other number works.
-    doubts_command: the client call is a guess, and a follower does not refuse it.
+    candidates: other calls that may propose a command.
+    start_reasons: the guesses about the start of the program, in words.
     """
 
     namespace: dict[str, Any]
     name: str
-    start_lines: list[str] = field(factory=list)
+    program: RaftProgram | None = None
     size: int = 3
     size_reason: str = ""
-    doubts_command: bool = False
+    candidates: list[Guess] = field(factory=list)
+    start_reasons: list[str] = field(factory=list)
     files: list[str] = field(factory=list)
     handlers: dict[str, Guess] = field(factory=dict)
     fields: dict[str, Guess] = field(factory=dict)
@@ -61,12 +67,12 @@ class AdapterSource:
     def hint(self, name: str) -> Callable[[Any], Any] | None:
         """Return the user's function *name*, or None. Beside her own `start`, its parameter tells if it is a hint."""
         function = self.namespace.get(name)
-        if name == "decode" and callable(function):
+        if callable(function) and (name == "decode" or self.program):
             return cast(Callable[[Any], Any], function)
         if name == self.name or not inspect.isfunction(function):
             return None
         parameters = [parameter.name for parameter in required_parameters(function)]
-        return function if self.start_lines or parameters == [PARAMETERS[name]] else None
+        return function if parameters == [PARAMETERS[name]] else None
 
     def _table(self, name: str) -> dict[str, Any]:
         table = self.namespace.get(name, {})
@@ -82,7 +88,7 @@ class AdapterSource:
     @property
     def arguments(self) -> int:
         """The number of arguments of the function `name`."""
-        count = 3 if self.start_lines else len(required_parameters(self.namespace[self.name]))
+        count = 3 if self.program else len(required_parameters(self.namespace[self.name]))
         if count not in (1, 2, 3):
             raise UsageError(
                 f"{self.name} must be a function: start(name, names) or start(name, names, node), which returns a "
@@ -92,22 +98,21 @@ class AdapterSource:
 
     def cluster(self, size: int) -> Any:
         """Return the system of *size* servers."""
-        return self._run(self._cluster_lines())[self._cluster_name](server_names(size))
+        if self.program is None:
+            return self.evaluate(self._cluster_name, self._cluster_lines())(server_names(size))
+        events = {name: self.evaluate(guess.code) for name, guess in self.handlers.items() if guess.code}
+        return evolve(self.program, events={**self.program.events, **events})(server_names(size))
 
     def adapter(self) -> RaftAdapter:
         """Return a new adapter, which becomes the variable `raft` of the namespace."""
-        adapter: RaftAdapter = self._run(self.text().splitlines())["raft"]
+        adapter: RaftAdapter = self.evaluate("raft", self.text().splitlines())
         return adapter
 
-    def field_reader(self) -> Callable[[Any], dict[str, Any]]:
-        """Return the function that reads the fields of a server."""
-        reader: Callable[[Any], dict[str, Any]] = self._run([*self._field_lines()])["raft_fields"]
-        return reader
-
-    def _run(self, lines: list[str]) -> dict[str, Any]:
+    def evaluate(self, code: str, lines: Sequence[str] = ()) -> Any:
+        """Execute *lines* in the namespace, and return the value of the expression *code* there."""
         text = "\n".join([f"from checker import {', '.join(_IMPORTED)}", *lines])
         exec(compile(text, "<draft>", "exec"), self.namespace)
-        return self.namespace
+        return eval(compile(code, "<draft>", "eval"), self.namespace)
 
     @property
     def _cluster_name(self) -> str:
@@ -116,7 +121,7 @@ class AdapterSource:
     @property
     def _start_call(self) -> str:
         given = ["name", "names", "node"][: self.arguments]
-        if self.arguments == 3 and not self.start_lines:
+        if self.arguments == 3:
             last = required_parameters(self.namespace[self.name])[-1].name
             given[-1] = "node.send" if "send" in last.split("_") else "node"
         return f"{self.name}({', '.join(given)})"
@@ -133,25 +138,55 @@ class AdapterSource:
             arguments["files"] = Guess(literal(self.files), "the servers read these at their start")
         if isinstance(self.namespace.get("ignore"), list | tuple):
             arguments["ignore"] = Guess("ignore", "")
-        calls = " ".join(guess.code or "" for guess in events.values())
-        blocks = [self.start_lines, *(text.splitlines() for name, text in HELPERS.items() if f"{name}(" in calls)]
         return [
-            *(line for block in blocks if block for line in (*block, "", "")),
             *(f"def {self._cluster_name}(names):", "    return ObjectSystem(", "        names,"),
             *_rows(arguments, "        {}="),
-            *("        events={", *_rows(events, '            "{}": '), "        },", "    )", "", ""),
+            *(
+                "        events={",
+                *_rows(events, '            "{}": '),
+                *self._candidate_rows('            # "command": '),
+            ),
+            *("        },", "    )", "", ""),
         ]
 
-    def _field_lines(self) -> Iterator[str]:
-        rows, search = [*_rows(self.fields, '        "{}": ')], "running_objects(s)"
-        yield "def raft_fields(s):"
-        if any(search in row for row in rows):
-            yield f"    objects = {search}"
-        yield "    return {"
-        yield from (row.replace(search, "objects") for row in rows)
-        if self.hint("server"):
-            yield "        **server(s),"
-        yield from ("    }", "", "")
+    def _candidate_rows(self, start: str) -> list[str]:
+        return [f"{start}{guess.code},  # {guess.reason}" for guess in self.candidates]
+
+    def _field_rows(self, fields: Mapping[str, Guess]) -> list[str]:
+        return [*_rows(fields, '        "{}": '), *["        **server(s),"] * bool(self.hint("server"))]
+
+    def _option_rows(self, options: Mapping[str, Guess]) -> list[str]:
+        own = {name: guess for name, guess in options.items() if name not in self.hinted_options}
+        return [*_rows(own, "    {}="), *["    **adapter_options,"] * bool(self.hinted_options), ")"]
+
+    def _short_form(self, lines: Sequence[str]) -> Iterator[str]:
+        """Yield the adapter for the command *lines*. It leaves out all that the adapter infers by itself."""
+        yield from ("raft = RaftAdapter(", f"    {literal([*lines] if lines[1:] else lines[0])},")
+        events = {**self.handlers}
+        yield from _rows({"command": events.pop("command", Guess(None, NO_COMMAND))}, "    {}=")
+        yield from self._candidate_rows("    # command=")
+        places = {
+            name: Guess(guess.place, guess.reason if guess.code else "by its name") if guess.place else guess
+            for name, guess in self.fields.items()
+        }
+        yield from ("    server=lambda s: {", *self._field_rows(places), "    },")
+        options: dict[str, Guess] = {
+            name: Guess(name, "") for name in _PASSED_HINTS if name in self.namespace and self.takes(name)
+        }
+        if self.size_reason and not lines[1:]:
+            options["servers"] = Guess(str(self.size), self.size_reason)
+        options |= {name: guess for name, guess in self.options.items() if name not in Conventions._fields}
+        if events:
+            given = options.get("events", Guess("{}", ""))
+            own = ", ".join(f'"{name}": {guess.code}' for name, guess in events.items())
+            options["events"] = Guess(f"{{{own}}} | {given.code}".removesuffix(" | {}"), given.reason)
+        yield from self._option_rows(options)
+
+    def takes(self, name: str) -> bool:
+        """Check whether the hint *name* has the type that a program needs."""
+        if name == "ignore":
+            return isinstance(self.namespace[name], list | tuple)
+        return name not in PARAMETERS or self.hint(name) is not None
 
     def _adapter_lines(self) -> Iterator[str]:
         yield "raft = RaftAdapter("
@@ -162,28 +197,27 @@ class AdapterSource:
         yield "    server=raft_fields,"
         if self.messages.lines():
             yield "    message=raft_message,"
-        elif self.start_lines:  # without it, each run would hold one more election to find that out
-            yield "    message=message_fields,"
-        yield from _rows({k: guess for k, guess in self.options.items() if k not in self.hinted_options}, "    {}=")
-        if self.hinted_options:
-            yield "    **adapter_options,"
-        yield ")"
+        yield from self._option_rows(self.options)
 
     def text(self) -> str:
         """Return the Python to append to the user's file."""
-        lines = [
-            *self._cluster_lines(),
-            *self._field_lines(),
-            *self.messages.lines(),
-            *(f"# {note}" for note in self.messages.notes),
-            *self._adapter_lines(),
-        ]
+        notes = [f"# {note}" for note in self.messages.notes]
+        if self.program:
+            lines = [*notes, *self._short_form(self.program.lines)]
+        else:
+            fields = ["def raft_fields(s):", "    return {", *self._field_rows(self.fields), "    }", "", ""]
+            lines = [*self._cluster_lines(), *fields, *self.messages.lines(), *notes, *self._adapter_lines()]
         used = [name for name in _IMPORTED if any(name in line for line in lines)]
         return "\n".join(["", "", f"from checker import {', '.join(used)}", "", "", *lines])
 
+    def missing(self) -> list[str]:
+        """Return the names of the parts that the user has to write."""
+        fields = {name: guess for name, guess in self.fields.items() if not (self.program and guess.place)}
+        return [name for name, guess in (self.handlers | fields).items() if guess.code is None] + self.messages.missing
+
     def limits(self) -> list[str]:
         """Return a warning for each guess that makes the suite skip scenarios, faults or rules."""
-        names = [name for name in ("habits", "events", "opt_out") if name not in self.hinted_options]
+        names = [name for name in ("habits", "events") if name not in self.hinted_options]
         guesses = {name: self.options[name] for name in names if name in self.options}
         guesses |= {name: guess for name, guess in self.fields.items() if guess.code == "None"}
         return [f"the guess {name}={guess.code} tests less: {guess.reason}" for name, guess in guesses.items()]
@@ -194,13 +228,12 @@ class AdapterSource:
         start = self.namespace.get(self.name)
         if inspect.isclass(start) and len(required_parameters(start)) in (2, 3):
             rows.append(f"start: {self._start_call}; for other arguments, write a function start(name, names, node)")
-        if self.files:
-            rows.append(f"files: {', '.join(self.files)}")
+        rows += self.start_reasons
         for name, guess in (self.handlers | self.fields | self.options).items():
             if guess.reason and name not in self.hinted_options:
                 rows.append(f"{name}: {guess.code or 'MISSING: ' + guess.reason}")
         rows += [f"messages: {reason}" for reason in self.messages.reasons()]
-        rows += [f"message read as {sample}" for sample in self.messages.samples]
+        rows += self.messages.described_samples()
         return "\n  ".join(["the guesses so far (`raftframe draft --help` lists the hints that replace them):", *rows])
 
 

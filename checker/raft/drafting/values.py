@@ -44,13 +44,13 @@ class Entries:
 Values = dict[str, Any]  # by the Python expression that reads each from the server `s`
 
 
-def values_of(server: Any, hint: Callable[[Any], Any] | None = None) -> Values:
+def values_of(server: Any, hint: Callable[[Any], Any] | None = None, *, walks: bool = True) -> Values:
     """Return copies of the numbers, strings and lists that the attributes of *server* lead to, the nearest first.
 
-    Before them come the fields that *hint* returns, the user's function `server`.
+    Before them come the fields that *hint* returns, the user's function `server`. Unless it *walks*, these are all.
     """
     found: Values = {}
-    for path, value in chain(_hinted_fields(server, hint), walk(server)):
+    for path, value in chain(_hinted_fields(server, hint), walk(server) if walks else ()):
         if is_atom(value) or (type(value) is tuple and value and all(map(is_atom, value))):
             found[path] = _copy(value)
         elif isinstance(value, list | deque | tuple | UserList):
@@ -71,10 +71,10 @@ def _hinted_fields(server: Any, hint: Callable[[Any], Any] | None) -> list[tuple
     try:
         fields = {} if hint is None else hint(server)
     except Exception as error:
-        raise UsageError(f"the hint server(s) raised {describe_error(error)}") from error
+        raise UsageError(f"the function server(s) raised {describe_error(error)}") from error
     if not isinstance(fields, Mapping):
         raise UsageError(
-            f"the hint server(s) returned a {type(fields).__name__}; return a dict, such as dict(term=s.t)"
+            f"the function server(s) returned a {type(fields).__name__}; return a dict, such as dict(term=s.t)"
         )
     return [(hinted_path(name), value) for name, value in fields.items()]
 

@@ -49,7 +49,7 @@ class UnknownServers:
     """Runs *system* without faults. `history` has the values of the first server after each of its steps."""
 
     def __init__(self, system: ObjectSystem, read: Callable[[Any], Values] = values_of) -> None:
-        self._read = read
+        self._read = system.runner.question = read  # each step answers it, which saves a replay
         self.system, self.first = system, system.actors[0]
         self._run = Run.on(_DraftNodes(system), RunRules(system))
         self._run.on_step = self._observe

@@ -64,6 +64,7 @@ class RaftControl(ABC):
 
     idle_rounds: the rounds of heartbeats since a server last changed or sent something new.
     ends_connects: a `connect` that blocks its server is refused. Otherwise `connects` only watches them.
+    expires_voters: voters forget their leader before an election. That is needless if they vote anyway.
     """
 
     endless_error: ClassVar[type[Exception]]
@@ -81,6 +82,7 @@ class RaftControl(ABC):
         self.ended_waits: dict[tuple[int, int], int] = {}  # by a candidate and its term
         self.connects: PendingConnects | None = None
         self.ends_connects = False
+        self.expires_voters = True
         self._has_blocked = False  # all servers run the same code, so each connect may then block one
         self._refused: set[Link] = set()  # a client, and the peer to which its connect was ended
         self._sent: set[tuple[int, object, MessageView]] = set()

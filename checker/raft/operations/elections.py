@@ -135,7 +135,7 @@ def forget_leader(raft: RaftControl, servers: Iterable[int], *, may_campaign: bo
             for packet in list(raft.waiting()):
                 if packet not in known and not raft.run.rules.is_tcp:
                     raft.drop(packet)
-        elif kind is not None and raft.keeps_term(server, kind):
+        elif kind is not None and raft.expires_voters and raft.keeps_term(server, kind):
             raft.fire(server, kind)
 
 

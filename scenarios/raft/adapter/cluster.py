@@ -23,6 +23,7 @@ from checker.raft.adapter import RaftAdapter
 from checker.raft.adapter.events import RETRY_DISTANCES
 from checker.raft.adapter.faults import FIRST_MISDIRECTED, MISDIRECTED, MISDIRECTED_COMMAND, UNGUARDED_COMMAND
 from checker.raft.adapter.properties import server_of, state_machine_safety
+from checker.raft.adapter.trial import votes_at_once
 from checker.raft.adapter.views import Confirmation
 from checker.raft.operations.control import no_packet
 from checker.raft.operations.progress import followed_leader, next_timer
@@ -60,6 +61,8 @@ MOST_EXCEPTIONS: Final = 40
 """The suite then stops waiting for a Raft on asyncio. Each exception costs a replay, and the file has failed."""
 STEPS_WITH_PAUSES: Final = 200
 """Later steps of the suite pause no event loop. Each such outcome replays the server, which takes quadratic time."""
+STEPS_WITHOUT_MERGING: Final = 400
+"""Most scenarios of the suite end earlier. A longer one may wait in a cycle, which only merged states show."""
 
 
 class AdaptedCluster(RaftCluster):
@@ -76,7 +79,7 @@ class AdaptedCluster(RaftCluster):
         self.control = AdaptedControl(self, self.system)
         self._numbers: dict[tuple[str, int], str] = {}  # the name of each command and read, by its number
         self.snapshots: dict[str, ServerView] = {}  # each server after its last line `snapshot`
-        self.gives_up_after_violation = self.is_asyncio_in_suite = False
+        self.gives_up_after_violation = self.is_asyncio_in_suite = self._is_program_in_suite = False
         self.has_half_open_connection = False  # a `connect` has arrived, and the way back was cut
 
     # Reading the cluster
@@ -98,17 +101,21 @@ class AdaptedCluster(RaftCluster):
         self._nodes = AdaptedNodes(self.system, states)
         return self._nodes
 
-    def fail_calls_in_order(self) -> None:
-        """Let the pending RPCs of a Python program fail in one order. Each other order would replay the server.
+    def spare_programs(self) -> None:
+        """Leave out the events that would only cost a Python program a replay of its server.
 
-        Other systems keep the order by the seed, on which their baselines depend.
+        Its pending RPCs fail in one order. If it votes at any time, no time passes at the voters before an election:
+        to find their last poll before a campaign, the adapter would fire one poll too many, and undo that.
+        Its states are merged only in a long run. Other systems keep all of this, since their baselines depend on it.
         """
         system = self.system.system
         if isinstance(system, ObjectSystem) and system.runner.driver.new_process is not None:
-            self._nodes.fails_any_call = False
+            self._nodes.fails_any_call, self._is_program_in_suite = False, True
+            self.control.expires_voters = not self.system.shows(votes_at_once)
 
     def outcomes(self, name: str, event: Event) -> Outcomes:
         self._nodes.may_pause = self._may_pause
+        self._nodes.merges = not self._is_program_in_suite or self.step_count >= STEPS_WITHOUT_MERGING
         return super().outcomes(name, event)
 
     @property

@@ -28,7 +28,7 @@ from scenarios.language.text import name_in_line
 from scenarios.language.vocabulary import ORIGINAL_VERBS, Vocabulary
 from scenarios.raft.adapter import verbs
 from scenarios.raft.adapter.cluster import READ_FEATURES, AdaptedCluster
-from scenarios.raft.adapter.portable import is_in_suite, short_name
+from scenarios.raft.adapter.portable import OtherSize, is_in_suite, short_name
 from scenarios.raft.adapter.replacements import SWITCHES
 from scenarios.raft.adapter.replay import AdaptedReplayer
 from scenarios.raft.adapter.vocabulary import ADAPTED_RAFT
@@ -96,11 +96,14 @@ class AdaptedRaft(RaftDialect):
 
     @classmethod
     def size_for(cls, system: Any, servers: int | None, path: str) -> int | None:
-        """The conformance suite demands five servers. An adapter may have no ports or names for more."""
-        if servers is not None and servers > max(SIZES) and is_in_suite(path):
+        """The conformance suite demands five servers. An adapter may have no ports or names for more.
+
+        A command line promises no size at all. For example, its list of peers may not be empty.
+        """
+        if servers is not None and (servers > max(SIZES) or system._is_program) and is_in_suite(path):
             try:
-                large = system.with_servers(servers)
-                initial_state(large, large.actors[-1])
+                other = system.with_servers(servers)
+                initial_state(other, other.actors[-1])
             except UsageError:
                 return None
         return servers
@@ -156,7 +159,9 @@ class AdaptedRaft(RaftDialect):
         if reason is not None:
             way_out = "give RaftAdapter a function of the names"
             way_out += " that can make this many" * ((self.header.server_count or 0) > max(SIZES))
-            return f"{reason}; {way_out}" if mode == "sim" else reason
+            if self.system._is_program:
+                way_out = "let {peers:...} in the command line, or files=, give the program a cluster of any size"
+            return OtherSize.of(reason, way_out) if mode == "sim" else reason
         needs = {*self.needs, *["single_server"] * (len(self.actors) == 1)}
         needs -= {"newcomers"} if self.system.chosen_settings.get(OUTSIDERS) else set()
         for habit in self.system.habits:
@@ -219,7 +224,7 @@ class AdaptedRaft(RaftDialect):
         has_loop = "loop_turn" in self.kinds and not self.system.has_threads
         run.cluster.is_asyncio_in_suite = has_loop and is_in_suite(run.instance.id)
         if is_in_suite(run.instance.id):
-            run.cluster.fail_calls_in_order()
+            run.cluster.spare_programs()
         # Outside the suite, ending a connect would change the steps of existing scenarios.
         run.cluster.control.watch_connects(ends_them=is_in_suite(run.instance.id))
 

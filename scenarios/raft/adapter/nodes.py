@@ -7,7 +7,7 @@ from contextlib import nullcontext
 from weakref import WeakKeyDictionary
 
 from checker.model.forward import FORWARD
-from checker.model.preemption import LATER_CALLS, LOOP_PAUSES, PREEMPTION
+from checker.model.preemption import LATER_CALLS, LOOP_PAUSES, MERGING, PREEMPTION
 from checker.model.step_runner import Outcomes, StepObservers, StepRunner
 from checker.model.system import ActorId, Event, State, SupportsStepCost
 from checker.objects.world.output import OUTPUT
@@ -25,11 +25,12 @@ class AdaptedNodes(SavedNodes):
 
     may_pause: steps have the outcomes in which an event loop pauses.
     fails_any_call: `fail_call` always has an outcome for each pending RPC.
+    merges: equal servers are the same state. Otherwise the steps of servers with threads are much faster.
     """
 
     def __init__(self, raft: RaftAdapter, states: Mapping[ActorId, State]) -> None:
         super().__init__(raft, states)
-        self.may_pause = self.fails_any_call = True
+        self.may_pause = self.fails_any_call = self.merges = True
         self._shared = _KNOWN_STEPS.setdefault(raft, {}) if isinstance(raft, SupportsStepCost) else None
         self._runner, self._is_program = StepRunner(raft, StepObservers()), isinstance(raft.system, PipeSystem)
 
@@ -41,6 +42,6 @@ class AdaptedNodes(SavedNodes):
         if outcomes is None:
             silence = nullcontext() if self._is_program else OUTPUT.discarded()  # a program prints to its own log
             pauses, calls = LOOP_PAUSES.only_if(self.may_pause), LATER_CALLS.only_if(self.fails_any_call)
-            with silence, PREEMPTION.only_if(False), pauses, calls, FORWARD:
+            with silence, PREEMPTION.only_if(False), pauses, calls, MERGING.only_if(self.merges), FORWARD:
                 outcomes = self._shared[key] = self._runner.run_in_place(actor, (state, event))
         return outcomes

@@ -27,6 +27,19 @@ _MEANINGS = {"slow_disks": " for asynchronous writes", "reports": " for telling 
 _COLUMNS: Final = {"pass": "passed", "fail": "failed", "unknown": "unknown", "known-bug": "known", "skip": "skipped"}
 
 
+class OtherSize(str):
+    """The reason to skip a file that needs another number of servers. The table of the suite counts these files."""
+
+    way_out: str
+
+    @classmethod
+    def of(cls, why: str, way_out: str) -> OtherSize:
+        """Return `WHY; WAY_OUT`."""
+        reason = cls(f"{why}; {way_out}")
+        reason.way_out = way_out
+        return reason
+
+
 def place_in_suite(name: str, system: str | None) -> Path | None:
     """Return the part of the suite that *name* means, such as `portable` or `portable/commit`, or None.
 
@@ -117,11 +130,15 @@ def table_of(results: Iterable[InstanceResult], width: int) -> list[str]:
     """Return the lines of a table of those *results* that belong to the suite, with the reasons for skips."""
     counts: dict[str, Counter[str]] = {topic: Counter() for topic in TOPICS}
     reasons: dict[str, Counter[str]] = {topic: Counter() for topic in TOPICS}
+    lost: list[OtherSize] = []
     for result in results:
         folder = Path(split_instance_id(result.id)[0]).resolve().parent
         if folder.parent == FOLDER and folder.name in counts:
             counts[folder.name][str(result.verdict)] += 1
-            if result.verdict == "skip":
+            if isinstance(result.reason, OtherSize):
+                lost.append(result.reason)
+                reasons[folder.name]["needs another number of servers"] += 1
+            elif result.verdict == "skip":
                 reasons[folder.name]["not exercised" if result.unmet_premise else result.reason] += 1
     total = sum(counts.values(), Counter[str]())
     if total.total() < 2:
@@ -135,4 +152,7 @@ def table_of(results: Iterable[InstanceResult], width: int) -> list[str]:
         why = _skip_text(_merged(reasons[topic]))
         first, *rest = textwrap.wrap(why, max(30, width - len(start))) or [""]
         lines += [(start + first).rstrip(), *(" " * len(start) + part for part in rest)]
+    if lost:
+        text = f"the size of the cluster loses {len(lost)} of these {total.total()} scenarios; {lost[0].way_out}"
+        lines += textwrap.wrap(text, width)
     return lines

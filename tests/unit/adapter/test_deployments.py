@@ -204,7 +204,8 @@ def test_a_raft_whose_servers_never_return_adds_outsiders_in_their_place(result_
     with_outsiders = adapt(MEMBERS)
     arguments = dict(zip(("server", "message", "reply"), with_outsiders._readers, strict=True))
     arguments |= {"features": ["membership"], "habits": ["no_return"]}
-    rafts = (RaftAdapter(with_outsiders._given, **arguments, settings=one) for one in ({"outsiders": [0, 1, 2]}, None))
+    system = with_outsiders._stated.system
+    rafts = (RaftAdapter(system, **arguments, settings=one) for one in ({"outsiders": [0, 1, 2]}, None))
 
     assert [result_of(raft, "membership/added_server_can_lead").verdict for raft in rafts] == ["pass", "skip"]
 

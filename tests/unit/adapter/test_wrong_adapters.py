@@ -92,6 +92,22 @@ def test_a_search_tests_the_adapter_first():
 
 
 @pytest.mark.parametrize(
+    "wrong",
+    [
+        servers_with(term=lambda s: [0, 1, 2][s.term]),
+        servers_with(role=lambda s: s.role if s.term < 3 else "unknown"),
+        messages_with("request_vote", term=lambda m: [0, 1, 2][m["term"]]),
+    ],
+)
+def test_a_late_error_of_the_adapter_ends_a_search_without_a_violation(wrong):
+    raft = RaftAdapter(cluster, **{"server": server, **wrong}, servers=2)
+    raft.validate()
+
+    with pytest.raises(AdapterError, match="the adapter's"):
+        check(raft, bounds=Bounds({"timeouts": 3}))
+
+
+@pytest.mark.parametrize(
     ("given", "expected"),
     [
         ("request_vote", "RequestVote"),

@@ -126,7 +126,7 @@ def test_messages_that_are_not_understood_are_shown(draft):
         ("Server", "adapter_options = dict(first_index='0')\n", "start", "write 0 or 1"),
         ("Server", "message_aliases = {1: 2}\n", "start", "must map names to names"),
         ("Server", "def message(m): return dict(m, index='1')\n", "start", "must be a number"),
-        ("Server", "def server(s): return s.missing\n", "start", "the hint server(s) raised AttributeError"),
+        ("Server", "def server(s): return s.missing\n", "start", "the function server(s) raised AttributeError"),
         ("Server", "def server(port): 1 / 0\ndef tick(s): pass\n", "start", "server is not used as a hint"),
         ("Server", "", "ordinary_rafts", "must be a function"),
         ("Server", "def listed(names): return [*names]\n", "listed", "return an ObjectSystem"),
@@ -268,10 +268,13 @@ class Raises(Server):
 """
 
 
+HINT = "def command(s, number): s.propose(number)\n"
+
+
 @pytest.mark.extended
 @pytest.mark.parametrize(("error", "is_unguarded"), [("KeyError(2)", True), ("ValueError('not leader')", False)])
 def test_a_command_that_crashes_a_follower_is_unguarded(draft, error, is_unguarded):
-    code, output, errors = draft("Raises", RAISES.format(error))
+    code, output, errors = draft("Raises", RAISES.format(error) + HINT)
 
     assert code == 0 and ("unguarded_commands" in output) == ("tests less" in errors) == is_unguarded, errors
 
@@ -322,9 +325,9 @@ def test_a_validation_that_a_crash_has_ended_is_no_pass(draft):
 def test_the_search_for_the_client_call_has_a_limit(draft, monkeypatch):
     monkeypatch.setattr("checker.raft.drafting.draft.CALLS_CPU_S", -1)
 
-    code, _, errors = draft("Server")
+    code, output, errors = draft("Server")
 
-    assert code == 1 and "no time for" in errors
+    assert code == 1 and "fill in command" in errors and 's.propose(f"set x {number}"),  # not tried' in output
 
 
 def test_an_alias_may_name_a_result_that_is_a_word():
@@ -340,26 +343,54 @@ class Internal(Server):
         self.log.append([self.term, command])
         self.save()
 """
-ANNOUNCE = """    def announce(self, text):
+ANNOUNCE = """    def broadcast(self, text):
         if self.role == "leader": self.append(text)
 """
 
 
 @pytest.mark.extended
-def test_a_call_that_a_follower_refuses_is_preferred_whatever_its_name(draft):
+def test_a_call_that_a_follower_refuses_is_preferred_to_a_likelier_name(draft):
     code, output, errors = draft("Internal", INTERNAL + ANNOUNCE)
 
-    assert code == 0 and "s.announce(" in output and "unguarded_commands" not in output, errors
+    assert code == 0 and '  "command": lambda s, number: s.broadcast(' in output and "    habits=" not in output, errors
 
 
 @pytest.mark.extended
-def test_a_call_that_may_be_internal_is_doubted_before_the_raft(draft):
-    more = "    def submit(self, command): raise KeyError('session')\n    def advance_commit(self): pass\n"
+def test_a_call_that_may_be_internal_stays_a_comment(draft):
+    more = "    def submit(self, command): raise KeyError('session')\n"
 
-    code, _, errors = draft("Internal", INTERNAL + more)
+    code, output, errors = draft("Internal", INTERNAL + more)
 
-    assert code == 1 and "KeyError: 'session'" in errors and "may be internal" in errors, errors
-    assert "the Raft has a bug" not in errors
+    assert code == 1 and "fill in command" in errors and '  "command":' not in output, errors
+    assert "KeyError: 'session'" in output and "may be internal" in output
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    ("method", "comment"),
+    [
+        ("submit(self, server: int, command: str): Server.propose(self, command)", "s.submit(<server>, <command>)"),
+        ("submit(self, term: int): Server.propose(self, term)", "s.submit(<term>)"),
+        ("submit(self, command): Server.propose(self, len(self.log))", "the number did not reach the logs"),
+    ],
+)
+def test_a_call_is_used_only_if_its_command_reaches_the_logs(draft, method, comment):
+    code, output, errors = draft("Other", f"class Other(Server):\n    propose = None\n    def {method}\n")
+
+    assert code == 1 and "fill in command" in errors and comment in output, errors + output
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("stage", ["Drafter._commit", "_problem_of"])
+def test_the_draft_is_kept_after_an_interrupt(draft, monkeypatch, stage):
+    def interrupt(*_):
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(f"checker.raft.drafting.draft.{stage}", interrupt)
+
+    code, output, _ = draft("Server")
+
+    assert code == 130 and output.count("raft = RaftAdapter(") == 1 and "s.propose(" in output and "s.term" in output
 
 
 def test_an_index_that_rises_in_the_election_is_no_term():

@@ -2,6 +2,7 @@
 
 import inspect
 import pickle
+import re
 import sys
 from multiprocessing import resource_tracker
 from pathlib import Path
@@ -13,9 +14,9 @@ from checker import ObjectSystem, message_fields, running_objects
 from checker.errors import UsageError
 from checker.model.preemption import LATER_CALLS
 from checker.model.system import Local, as_steps
+from checker.raft.adapter.programs import RaftProgram, fill
 from checker.raft.drafting import draft
-from checker.raft.drafting.command_lines import start_function
-from checker.raft.drafting.commands import HELPERS, command_calls
+from checker.raft.drafting.commands import command_calls
 from checker.raft.drafting.guesses import ServerGuess
 from checker.raft.drafting.messages import MessageDraft
 from checker.raft.drafting.values import values_of
@@ -49,7 +50,7 @@ def test_the_draft_of_a_command_line_runs_the_suite(call):
     code, output, errors = call("draft", "python node.py 800{number} {all:800{number} }")
     Path("of_program.py").write_text(output)
 
-    assert code == 0 and '"term": s.server.term' in output and "int(s.server.vote) - 8000" in output, errors + output
+    assert code == 0 and '"term": s.server.term' in output and '"vote": s.server.vote,' in output, errors + output
     assert "1 passed" in call("run", "portable/elections/bare_majority_of_five", "--system", "of_program.py:raft")[1]
 
 
@@ -62,7 +63,7 @@ def test_a_configuration_file_fixes_the_size_and_a_hint_replaces_one_field(call)
 
     code, output, errors = call("draft", "node.py 800{number}", "--hints", "hinted.py")
 
-    assert code == 0 and 'files=["ports.txt"]' in output and '("s1", "s2", "s3", "s4"))' in output, errors + output
+    assert code == 0 and "servers=4," in output, errors + output
     assert "**server(s)" in output and '"commit":' not in output
 
 
@@ -72,9 +73,11 @@ def test_a_program_may_sleep_at_its_start_and_poll(call):
     Path("node.py").write_text(late.replace("TICKS = 3", "TICKS = 12"))
 
     code, output, errors = call("draft", *(f"node.py {port} 81 85 82" for port in (81, 85, 82)))
+    exec(output, names := {})
 
-    assert code == 0 and "time.sleep(2.001)" in output and "has_timer_work=" in output, errors + output
-    assert '{"81": "s1", "85": "s2", "82": "s3"}[' in output
+    inferred = "\n".join(names["raft"]._conventions.reasons)
+    assert code == 0 and "start_wait_s=2.001" in inferred and "has_timer_work=" in inferred, errors + inferred
+    assert '{"81": "s1", "85": "s2", "82": "s3"}[' in inferred
 
 
 @pytest.mark.parametrize(("wait", "words"), [("100", "ValueError: ready"), ("'long'", "a number of seconds")])
@@ -114,13 +117,10 @@ def test_draft_gives_up_on_a_program_without_a_role_or_a_message(call, monkeypat
         (["ID={name} n.py {index} {number:02} {count}"], "ID=s2 n.py 1 02 3"),
         (["n.py {peers:{name}=h:80{number}} {all:-p {index} }"], "n.py s1=h:801,s3=h:803 -p 0 -p 1 -p 2"),
         (["""n.py '{"id": {number}}' {peers:{name};}"""], """n.py '{"id": 2}' s1;s3"""),
-        (["a.py", "b.py", "c.py"], "b.py"),
     ],
 )
 def test_placeholders_are_filled_for_each_server(commands, second):
-    exec("\n".join(start_function(commands)), names := {})
-
-    assert names["raft_start"]("s2", ("s1", "s2", "s3"), SimpleNamespace(run_program=str)) == second
+    assert fill(commands[0], ("s1", "s2", "s3"), 1) == second
 
 
 @pytest.mark.parametrize(
@@ -131,11 +131,12 @@ def test_placeholders_are_filled_for_each_server(commands, second):
         (["n.py 1", "n.py 2"], "3 servers or more"),
         (["n.py {nmber}"], "did you mean"),
         (["n.py {peers}"], "needs the text"),
+        (["n.py {name:localhost}"], "no valid format"),
     ],
 )
 def test_a_wrong_command_line_is_explained(commands, text):
     with pytest.raises(UsageError, match=text):
-        start_function(commands)
+        RaftProgram(commands, {})
 
 
 STORE = """
@@ -153,7 +154,7 @@ IN_LOOP = """async def main():
 asyncio.run(main())"""
 PROGRAMS = {
     "singleton": (f"{PUT}Store.only = Store()\ntime.sleep(9)", "s.Store.only.log"),
-    "globals": ("log = []\ndef submit(request): log.append(request['item'])\ntime.sleep(9)", "s.log"),
+    "globals": ("log = []\ndef submit(request: dict): log.append(request['value'])\ntime.sleep(9)", "s.log"),
     "list": (f"{PUT}nodes = [Store()]\ntime.sleep(9)", "s.nodes[0].log"),
     "broadcast": ("log = []\ndef broadcast(text): log.append(text)\ntime.sleep(9)", "s.log"),
     "thread": (f"{PUT}threading.Thread(target=Store().run).start()", 'running_objects(s)["Store"].log'),
@@ -171,48 +172,48 @@ PROGRAMS = {
         'running_objects(s)["Store"].log',
     ),
     "timer": (PUT + IN_LOOP.format("loop.call_later(9, Store().run)"), 'running_objects(s)["Store"].log'),
-    "typed": (
-        """    def propose(self, command: "Command"): self.log.append(command.value)
-class Command:
-    def __init__(self, key: str, value: int): self.value = value + 0
-store = Store()
-store.run()""",
-        "s.store.log",
-    ),
-    "typed list": (
-        """    def propose(self, writes: "list[Write] | None"): self.log += [w.value for w in writes if w.op == "PUT"]
-class Write:
-    def __init__(self, op: "Literal['GET', 'PUT']", value: int): self.op, self.value = op, value
-store = Store()
-store.run()""",
-        "s.store.log",
-    ),
+}
+CALLS = {  # that the manual has to show, since no draft completes them
     "http": (
         """from http.server import BaseHTTPRequestHandler, HTTPServer
 log = []
 class Handler(BaseHTTPRequestHandler):
     def do_POST(self):
-        if self.path == "/command":
-            log.append(json.loads(self.rfile.read(int(self.headers["Content-Length"])))["text"])
+        log.append(json.loads(self.rfile.read(int(self.headers["Content-Length"])))["value"])
         self.send_error(400)
 HTTPServer(("", 80), Handler).serve_forever()""",
         "s.log",
     ),
-    "flask": (
+    "Flask": (
         """from flask import Flask, request
 log, app = [], Flask(__name__)
-@app.put("/kv/<key>")
-def view(key):
+@app.post("/put")
+def view():
     log.append(request.json["value"])
     return ""
 time.sleep(9)""",
         "s.log",
     ),
-    "grpc": (
-        """import grpc, store_pb2_grpc
+    "FastAPI": (
+        """from pydantic import BaseModel
+log = []
+class Write(BaseModel):
+    value: int
+async def put(write: Write): log.append(write.value)
+asyncio.run(asyncio.sleep(9))""",
+        "s.log",
+    ),
+    "aiohttp": (
+        """log = []
+async def put(request): log.append((await request.json())["value"])
+asyncio.run(asyncio.sleep(9))""",
+        "s.log",
+    ),
+    "gRPC": (
+        """import grpc, store_pb2, store_pb2_grpc
 from concurrent.futures import ThreadPoolExecutor
 class Servicer(Store):
-    def SetVal(self, request, context): self.log.append(request.pair.value)
+    def Put(self, request, context): self.log.append(request.value)
 server = grpc.server(ThreadPoolExecutor())
 store_pb2_grpc.add_DraftStoreServicer_to_server(Servicer(), server)
 server.add_insecure_port("[::]:80")
@@ -222,19 +223,26 @@ server.wait_for_termination()""",
     ),
 }
 PROTO = """syntax = "proto3";
-message DraftPair { string key = 1; bytes value = 2; }
-message DraftWrite { DraftPair pair = 1; repeated int32 tags = 2; }
-service DraftStore { rpc SetVal(DraftWrite) returns (DraftPair); }"""
+package draft_store;
+message Write { int32 value = 1; }
+service DraftStore { rpc Put(Write) returns (Write); }"""
+
+
+def command_in_manual(name):
+    manual = (Path(__file__).parents[3] / "docs/adapter.md").read_text()
+    if name == "http":
+        return re.search(r"^def command\(s, number\):\n(    .*\n)+", manual, re.MULTILINE)[0]
+    return "command = lambda s, number: " + re.search(rf"^\| {name} \| `(.*?)`", manual, re.MULTILINE)[1]
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("name", PROGRAMS)
+@pytest.mark.parametrize("name", [*PROGRAMS, *CALLS])
 def test_the_log_is_found_and_the_first_call_appends_to_it(name, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("RAFTFRAME_SECOND_PROCESS", "off")
-    text, log = PROGRAMS[name]
+    text, log = (PROGRAMS | CALLS)[name]
     Path("store.py").write_text(STORE + text)
-    if name == "grpc":
+    if name == "gRPC":
         from grpc_tools import protoc
 
         Path("store.proto").write_text(PROTO)
@@ -243,9 +251,12 @@ def test_the_log_is_found_and_the_first_call_appends_to_it(name, tmp_path, monke
     def system_with(**events):
         return ObjectSystem(["s1"], lambda _, node: node.run_program("store.py"), events=events, interleave="none")
 
-    plain, names = system_with(), {"running_objects": running_objects}
-    first = command_calls(lambda question: plain.read(plain.initial("s1"), question))[0]
-    exec("\n".join([*HELPERS.values(), f"command = lambda s, number: {first}"]), names)
+    plain, names = system_with(), {"running_objects": running_objects, "SimpleNamespace": SimpleNamespace}
+    if name in CALLS:
+        exec(f"import asyncio, io, json\n{command_in_manual(name)}", names)
+    else:
+        first = plain.read(plain.initial("s1"), command_calls)[0]
+        exec(f"command = lambda s, number: {first.code}", names)
     system = system_with(command=names["command"])
     step = system.step("s1", system.initial("s1"), Local("command", 70))
 
@@ -313,16 +324,6 @@ def test_each_unused_hint_is_named(call):
     named = {line.split()[1] for line in errors.splitlines() if "is not used as a hint" in line}
     assert named == {"comand", "first_index", "files", "role", "banana", "message_aliases"}
     assert "did you mean 'command'" in errors
-
-
-@pytest.mark.extended
-def test_an_empty_list_of_peers_stays_an_argument_if_a_single_server_needs_that(call):
-    start = 'main(sys.argv[1], sys.argv[1], *filter(None, sys.argv[2].split(",")))'
-    Path("node.py").write_text(NODE.replace("main(*sys.argv[1:])", start))
-
-    code, output, errors = call("draft", "node.py 800{number} {peers:800{number}}")
-
-    assert code == 0 and "no_single_server" not in output, errors
 
 
 CONNECTS = """import socket, sys, time
