@@ -1,6 +1,6 @@
 """Searches the programs of the corpus, with each of their bugs and without. README.md explains the output.
 
-    python -m benchmarks.corpus [--seconds 10] [--seeds 3] [--held-out] [PROGRAM[/BUG] ...]
+    python -m benchmarks.corpus [--seconds 10] [--seeds 3] [--held-out] [--bugs-only] [PROGRAM[/BUG] ...]
     python -m benchmarks.corpus --verify
 
 The exit code is 1 after a false alarm, an error, or a scenario that `--verify` rejects. A miss is only counted.
@@ -14,13 +14,14 @@ import tempfile
 from collections import Counter
 from collections.abc import Sequence
 from pathlib import Path
+from statistics import median
 from typing import Final
 
 from attrs import evolve
 
 from benchmarks.corpus.catalog import NAMES, PROGRAMS, CorpusProgram
-from benchmarks.corpus.profiler import FAULTS, PARTS, PHASES, RECOVERY
-from benchmarks.corpus.trials import SAVED, SearchTrial, scenario_problem, search
+from benchmarks.corpus.profiler import FAULTS, PARTS, PHASES, QUOTING, RECOVERY
+from benchmarks.corpus.trials import QUOTES, SAVED, SearchTrial, scenario_problem, search
 from benchmarks.running import machine
 
 CORRECT: Final = "correct"
@@ -65,7 +66,7 @@ def measure(program: CorpusProgram, bug: str | None, scratch: Path, seed: int, l
     ):
         trial = evolve(trial, result="unconfirmed", remark=f"{trial.remark}; its scenario {problem}")
     figures = f"{trial.search_end_s:10.1f}{trial.total_s:9.1f}{trial.runs:7}"
-    print(f"{name:48}{seed:4} {trial.result:12}{figures}  {trial.remark}".rstrip(), flush=True)
+    print(f"{name:48}{seed:4} {trial.result:12}{figures}  {trial.quoted:15}{trial.remark}".rstrip(), flush=True)
     return trial
 
 
@@ -81,6 +82,11 @@ def summary(trials: Sequence[SearchTrial]) -> str:
         f"\nfound in {results['found']} of {with_bug} searches with a bug; unconfirmed: {results['unconfirmed']}",
         f"false alarms in {results['alarm']} of {len(trials) - with_bug} without; errors: {results['error']}",
     ]
+    if reports := [trial for trial in trials if trial.quoted]:
+        counts, seconds = Counter(one.quoted for one in reports), [one.seconds[QUOTING] for one in reports]
+        shares = (f"{kind}: {counts[kind]} ({counts[kind] / len(reports):.0%})" for kind in QUOTES)
+        rows.append(f"quoted in {len(reports)} reports: {', '.join(shares)}")
+        rows.append(f"CPU seconds for quoting: {median(seconds):.2f} in the median, {max(seconds):.2f} at most")
     return "\n".join(rows)
 
 
@@ -112,6 +118,7 @@ def main() -> None:
     parser.add_argument("--seconds", type=float, default=10, help="CPU time of each search, with start-up")
     parser.add_argument("--seeds", type=int, default=3, help="search with so many seeds, from 0")
     parser.add_argument("--held-out", action="store_true", help="search the programs that are held out too")
+    parser.add_argument("--bugs-only", action="store_true", help="leave out the correct programs")
     parser.add_argument("--verify", action="store_true", help="run each bug's own scenario, and search nothing")
     parser.add_argument("--keep", type=Path, metavar="FOLDER", help="keep all files in this new folder")
     given = parser.parse_args()
@@ -121,13 +128,14 @@ def main() -> None:
         versions = select(given.names, includes_held_out=given.held_out or given.verify)
     except ValueError as error:
         parser.error(str(error))
+    versions = [(program, bug) for program, bug in versions if bug or not given.bugs_only]
     with tempfile.TemporaryDirectory() as temporary:
         scratch = Path(given.keep or temporary).resolve()
         if given.verify:
             sys.exit(not verify(versions, scratch))
         # The first search after a change compiles raftframe's modules, which would count as start-up.
         search(versions[0][0], None, scratch / "warm-up", seed=0, runs=1)
-        print(f"{machine()}\n\n{'version':48}seed {'result':12}{'searched s':>10}{'total s':>9}{'runs':>7}")
+        print(f"{machine()}\n\n{'version':48}seed {'result':12}{'searched s':>10}{'total s':>9}{'runs':>7}  quoted")
         trials = [
             measure(*version, scratch, seed, given.seconds) for version in versions for seed in range(given.seeds)
         ]
