@@ -15,11 +15,12 @@ from attrs import evolve
 
 from checker.model.describing.message_text import kind_of
 from checker.model.describing.source_lines import PythonLine
-from checker.traces.blame import MOST_LINES, looping_steps, source_excerpts, waiting_lines
+from checker.traces.blame import looping_steps, source_excerpts, waiting_lines
 from checker.traces.lines import event_line, message_line, messages_of, one_line
 from checker.traces.trace import SCRIPT, SentMessage, StepKind, Trace, TraceStep
 
 MOST_FAULTS: Final = 4
+_MOST_NAMED: Final = 3  # lost messages, and waits at each end of a long list
 _LONGEST_WHOLE_LOOP: Final = 12  # steps
 _MOST_DISTINCT: Final = 8  # steps before the loop, or in a long one
 _FAULT_KINDS: Final = (StepKind.CRASH, StepKind.RESTART, StepKind.DROP, StepKind.DUPLICATE, StepKind.NETWORK)
@@ -39,8 +40,8 @@ def hang_lines(trace: Trace, event_text: EventText = event_line) -> list[str]:
     lines = [
         f"{', '.join(nodes)} {'wait' if nodes[1:] else 'waits'} at {line}{_callers_of(line)}" for line, nodes in waits
     ]
-    if len(lines) > 2 * MOST_LINES:
-        lines[MOST_LINES:-MOST_LINES] = [f"tasks or threads wait at {len(lines) - 2 * MOST_LINES} more lines"]
+    if len(lines) > 2 * _MOST_NAMED:
+        lines[_MOST_NAMED:-_MOST_NAMED] = [f"tasks or threads wait at {len(lines) - 2 * _MOST_NAMED} more lines"]
     if faults := _faults(trace, event_text):
         earlier = [f"{len(faults) - MOST_FAULTS} earlier"] if len(faults) > MOST_FAULTS else []
         lines.append(f"Faults: {'; '.join([*earlier, *faults[-MOST_FAULTS:]])}")
@@ -92,7 +93,7 @@ def _undelivered(trace: Trace) -> str:
     named = [(number, sent) for number, sent in lost if {sent.source, sent.target} & stuck] or lost
     texts = [
         f"{kind_of(sent.text) or sent.text} {sent.source} -> {sent.target} (sent in step {number})"
-        for number, sent in named[-MOST_LINES:]
+        for number, sent in named[-_MOST_NAMED:]
     ]
     return "; ".join([*texts, f"and {len(lost) - len(texts)} more"] if len(lost) > len(texts) else texts)
 

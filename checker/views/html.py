@@ -18,7 +18,7 @@ from typing import Final
 from attrs import evolve, frozen
 
 from checker.model.properties import ReturnedFalse
-from checker.traces.blame import blamed_step, is_hang, looping_steps, source_excerpts
+from checker.traces.blame import explained_excerpts, is_hang, looping_steps
 from checker.traces.hangs import hang_lines
 from checker.traces.lines import contrast, loop_text, one_line
 from checker.traces.signature import FIGURE_2
@@ -123,8 +123,9 @@ def _header(diagram: Diagram, title: str) -> Iterator[str]:
         yield f"<p>violates <b>{escaped(trace.violation.property)}</b>{how}</p>"
         if (trace.blamed and blamed.loop is not None) or is_hang(trace, trace.violation):
             yield from (f"<p><code>{escaped(line)}</code></p>" for line in hang_lines(blamed, plain_event))
-        lines = source_excerpts(blamed).get(blamed_step(blamed), ())
-        yield from (f"<p><code>{escaped(str(line))}</code></p>" for line in lines)
+        for excerpt in explained_excerpts(blamed):
+            yield f"<p>{_with_code(excerpt.heading)}:</p>"
+            yield from (f"<p><code>{escaped(str(line))}</code></p>" for line in excerpt.lines)
     waiting = "".join(f"<li>{escaped(line.replace(' -> ', ' → '))}</li>" for line in what_waits(diagram))
     if waiting:
         yield f'<div id="waiting"><b>forever</b><ul>{waiting}</ul></div>'

@@ -146,7 +146,8 @@ class LazyWaits(LazySource):
 
 def is_checked_code(frame: FrameType) -> bool:
     """Check whether *frame* belongs neither to raftframe, nor to Python, nor to a common library."""
-    return is_users(frame) and str(frame.f_globals.get("__name__")).partition(".")[0] not in _LIBRARIES
+    module = frame.f_globals.get("__name__")  # Our copies of the functions of `socket` have no module.
+    return module is not None and is_users(frame) and str(module).partition(".")[0] not in _LIBRARIES
 
 
 def checked_frames(frame: FrameType | None) -> Iterator[FrameType]:

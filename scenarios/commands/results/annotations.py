@@ -98,10 +98,10 @@ def _of_instance(instance: InstanceResult) -> Iterator[Annotation]:
 
 
 def _suspect_line(trace: Trace) -> Span | None:
-    """Return the line of the repository that raises, that the report quotes first for its cause, or that hangs."""
+    """Return the line of the repository that raises, that guards or makes the wrong write, or that hangs."""
     from checker.model.describing.tracebacks import raising_place
     from checker.model.step_runner import NO_HANDLER_ERROR
-    from checker.traces.blame import blamed_step, source_excerpts, waiting_lines
+    from checker.traces.blame import blamed_step, explained_excerpts, waiting_lines
 
     root, step, violation = repository_root(), blamed_step(trace), trace.violation
     # A step that raises is not repeated, so its file has only a name.
@@ -109,7 +109,8 @@ def _suspect_line(trace: Trace) -> Span | None:
         raising = raising_place(violation.reason)
         places = [(path, raising[1]) for path in root.rglob(raising[0])] if raising else []
     else:
-        quoted = source_excerpts(trace).get(step, ()) if step else waiting_lines(trace)
+        suspects = [one.suspect.condition() or one.suspect for one in explained_excerpts(trace) if one.step == step]
+        quoted = suspects if step else waiting_lines(trace)
         places = [(Path(line.path).resolve(), line.number) for line in quoted]
     own = [
         Span(str(path), line, 1, 0)

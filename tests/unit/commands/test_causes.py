@@ -154,12 +154,9 @@ def test_the_replay_of_a_rejection_loop_is_short_and_quotes_the_rejection(call, 
     assert output.count("\n") < 120 and max(map(len, output.splitlines())) <= 120
 
 
-def test_a_second_vote_is_shown_with_the_first_vote_of_that_server(call, source):
+def test_a_second_vote_is_shown_with_its_guard(call, source):
     Path("my_raft.py").write_text("\n".join(source).replace("self.term + 1, self.name", "self.term + 1, None"))
 
     output = call("run", "portable/elections/candidates_refuse_each_other")[1]
 
-    assert (
-        re.findall(r"(\w+) (?:cast its first vote|voted again):", output) == ["s3", "s3"]
-        and "self.term + 1, None" in output
-    )
+    assert "in on_request_vote: if self.vote in (None, sender)" in output and "self.saved" not in output

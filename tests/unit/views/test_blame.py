@@ -18,7 +18,7 @@ from checker.model.describing.source_lines import LineTracer
 from checker.model.environment import CLOCK_RESET_WARNING
 from checker.objects.world.write_faults import FIRST_START_GAP, SECOND_FAILURE_GAP
 from checker.pipes.program import failure_text
-from checker.traces.blame import blamed_lines, blamed_step, explained_excerpts, source_excerpts, waiting_lines
+from checker.traces.blame import MOST_LINES, blamed_step, explained_excerpts, source_excerpts, waiting_lines
 from checker.traces.fitting import cut_line, wrap_line
 from checker.views import render_text
 from checker.views.page_data import sourced_steps
@@ -55,6 +55,10 @@ class ThreadedShop:
 
     def sell(self):
         self.order.set()
+
+
+def blamed_lines(trace):
+    return [excerpt.suspect for excerpt in explained_excerpts(trace) if excerpt.step == blamed_step(trace)]
 
 
 def has_stock(nodes):
@@ -173,7 +177,7 @@ def test_a_wrong_result_is_blamed_on_the_line_that_sent_it():
 def test_a_wrong_result_shows_where_its_value_came_from_and_claims_no_cause():
     text = str(ids_report(Ids.stall))
 
-    assert "in current: return self.last" in text and "in stall: self.last = 1" in text
+    assert "in current: return self.last" in text and "in stall: request.ok(self.current())" in text
     assert "cause" not in text.lower()
 
 
@@ -228,10 +232,6 @@ def quoted(trace):
     return [line.text for lines in source_excerpts(trace).values() for line in lines]
 
 
-def test_a_hang_shows_the_step_that_has_kept_the_lock():
-    assert "request.ok(1)" in quoted(ids_report(Ids.leak).violations[0].trace)
-
-
 class MislabellingShop(Shop):
     def sell(self):
         self.stock["tea"].copy()
@@ -239,23 +239,12 @@ class MislabellingShop(Shop):
         self.stock = {label: [1]}
 
 
-def test_an_exception_shows_the_last_change_of_its_variable_with_the_local_input():
+def test_an_exception_has_no_suspect_beside_its_traceback():
     system = ObjectSystem(["a"], MislabellingShop, events={"sell": MislabellingShop.sell})
 
     trace = check(system, bounds=Bounds({"sell": 2})).violations[0].trace
 
-    assert quoted(trace) == ['label = "tee"', "self.stock = {label: [1]}"]
-
-
-class HesitantShop(Shop):
-    async def sell(self):
-        if self.stock:
-            await asyncio.sleep(1)
-        self.stock["tea"].clear()
-
-
-def test_a_resumed_handler_shows_its_wait_and_the_check_before_it():
-    assert quoted(sold_out(HesitantShop)) == ["if self.stock:", "await asyncio.sleep(1)", 'self.stock["tea"].clear()']
+    assert quoted(trace) == []
 
 
 class Diary:
@@ -312,12 +301,6 @@ class Tickets:
         self.disk["calls"] = 1
         request.ok(int(self.disk["last"]))
 
-    def skip(self, request):
-        is_late = self.disk["last"] > 0
-        if is_late:
-            return
-        request.ok(1)
-
 
 def tickets_report(start):
     service = Service(ObjectSystem(["a"], Tickets), UniqueIds(), start=start)
@@ -325,7 +308,7 @@ def tickets_report(start):
 
 
 def test_a_wrong_result_shows_the_line_whose_change_a_restart_has_lost():
-    assert 'self.disk["last"] += 1' in lines_under("changed a's `disk['last']`", tickets_report(Tickets.count))
+    assert 'self.disk["last"] += 1' in lines_under("set `disk`, which its restart", tickets_report(Tickets.count))
 
 
 def test_each_change_in_a_report_names_its_line():
@@ -346,13 +329,7 @@ def test_two_changed_items_of_one_variable_name_no_wrong_line():
     system = ObjectSystem(["a"], Tickets, events={"count": count})
     report = check(system, bounds=Bounds({"count": 1}), properties=[lambda nodes: not nodes["a"].disk["last"]])
 
-    assert f"['last']: 0 -> 1, disk['calls']: 0 -> 1 (test_blame.py:{count.__code__.co_firstlineno + 3})" in str(report)
-
-
-def test_a_wrong_result_shows_the_conditions_of_an_earlier_reply():
-    lines = lines_under("an earlier call", tickets_report(Tickets.skip))
-
-    assert lines == ['is_late = self.disk["last"] > 0', "if is_late:"]
+    assert "disk['last']: 0 -> 1, disk['calls']: 0 -> 1  <- violation" in str(report)
 
 
 class AnswersOnce(Deaf):
@@ -366,14 +343,6 @@ class AnswersOnce(Deaf):
             self.node.send(sender, "pong")
 
 
-def test_a_failed_invariant_shows_the_sender_of_the_last_message():
-    system = ObjectSystem(["a", "b"], AnswersOnce, on_message=AnswersOnce.receive, events={"tick": Deaf.tick})
-
-    report = check(system, bounds=Bounds({"tick": 1}), properties=[lambda nodes: not nodes["a"].is_done])
-
-    assert lines_under("sent the message", report)[-1] == 'self.node.send(sender, "pong")'
-
-
 def test_a_hang_shows_the_branch_that_ignores_a_retry():
     nodes = ObjectSystem(["a", "b"], AnswersOnce, on_message=AnswersOnce.receive, events={"tick": Deaf.tick})
     service = Service(
@@ -382,7 +351,7 @@ def test_a_hang_shows_the_branch_that_ignores_a_retry():
 
     report = check(service, strategy=Unbounded(runs=100, workers=1))
 
-    assert lines_under("`ping`", report) == ["elif not self.has_seen:"]
+    assert lines_under("a message again", report) == ['if message == "pong":', "elif not self.has_seen:"]
 
 
 def test_a_failure_warns_of_a_reset_clock_only_without_live_nodes():
@@ -403,7 +372,8 @@ def test_a_disk_fault_names_its_file_operation():
     system = ObjectSystem(["a"], start, events={"save": save}, disk_faults=True)
     report = check(system, bounds=Bounds({"save": 1, "tears": 1}), properties=[lambda nodes: not nodes["a"].is_torn])
 
-    assert lines_under("crashed right after", report) == ['Path("second").write_text("2")']
+    place = f"test_blame.py:{save.__code__.co_firstlineno + 2}"
+    assert lines_under(f"crashed right after a file operation at {place}", report)[-1].startswith('Path("second")')
     assert "of second, and restarted]" in str(report)
 
 
@@ -423,7 +393,7 @@ def test_a_pass_says_that_no_other_hash_seed_was_tried():
     assert "other hash seeds" not in str(evolve(report, not_compared=None))
 
 
-def test_a_hang_shows_the_line_that_cleared_the_awaited_event():
+def test_a_hang_without_a_fault_quotes_only_the_waiting_line():
     def make(*_):
         (gate := asyncio.Event()).set()
         return SimpleNamespace(gate=gate)
@@ -436,7 +406,7 @@ def test_a_hang_shows_the_line_that_cleared_the_awaited_event():
     service = Service(ObjectSystem(["a"], make), UniqueIds(), start=serve, faults_at=[])
     report = check(service, strategy=Unbounded(runs=10, workers=1))
 
-    assert lines_under("changed `gate`", report) == ["door.gate.clear()"]
+    assert lines_under("", report) == [] and "in serve: await door.gate.wait()" in str(report)
     assert "and stops waiting for its previous call" in str(report)
 
 
@@ -450,30 +420,6 @@ def test_the_tracer_sees_a_write_to_a_variable_of_an_outer_function():
     tracer.run(sell)
 
     assert [(line.text, line.sets) for line in tracer.source().effects] == [("free -= 1", ("free",))]
-
-
-@pytest.mark.parametrize("creates_file", [True, False])
-def test_only_a_line_that_changes_a_file_is_said_to_save_data(creates_file):
-    def save(shop):
-        shop.is_closed = True
-
-    def close(shop):
-        save(shop)
-        if creates_file:
-            Path("clean").open("w").close()
-        else:
-            hidden_write()
-
-    def start(*_):
-        return SimpleNamespace(is_closed=False, was_closed=Path("clean").exists())
-
-    hidden_write = Path("clean").touch
-    system = ObjectSystem(["a"], start, events={"close": close})
-    bounds = Bounds({"close": 1, "restarts": 1})
-    report = check(system, bounds=bounds, properties=[lambda nodes: not nodes["a"].was_closed])
-
-    assert ("saves data" in str(report)) == creates_file
-    assert ('.open("w")' in str(report)) == creates_file
 
 
 class ForgetfulSet:
@@ -494,3 +440,92 @@ def test_a_call_that_another_node_has_answered_is_not_called_unanswered():
     report = check(service, strategy=Unbounded(runs=20, workers=1))
 
     assert report.verdict == "fail" and "has not answered" not in " ".join(str(report).split())
+
+
+class Gate:
+    def __init__(self, name, node):
+        self.stock, self.rounds, self.asked = {"tea": [1]}, 0, 0
+
+    def is_due(self):
+        return self.asked > 1
+
+    def sell(self):
+        self.asked += 1
+        if not self.stock:
+            return
+        if self.is_due():
+            self.stock["tea"].pop()
+        self.rounds += 1
+
+
+def test_a_routine_write_is_passed_over_for_the_rare_one_with_its_guards():
+    trace = sold_out(Gate)
+
+    assert [line.text for line in blamed_lines(trace)] == ['self.stock["tea"].pop()']
+    assert quoted(trace) == [
+        "return self.asked > 1",
+        "self.asked += 1",
+        "if not self.stock:",
+        "if self.is_due():",
+        'self.stock["tea"].pop()',
+    ]
+
+
+def test_several_suspects_share_the_limit_and_repeat_no_line():
+    trace = tickets_report(Tickets.count).violations[0].trace
+    lines = quoted(trace)
+
+    assert len(explained_excerpts(trace)) == 3
+    assert len({*lines}) == len(lines) <= MOST_LINES
+
+
+class Relay:
+    def __init__(self, name, node):
+        self.send, self.requests = node.send, []
+
+    def start(self, request):
+        self.requests.append(request)
+        self.send("store", "next")
+
+    def receive(self, sender, message):
+        if message == "next":
+            self.send(sender, 7)
+        elif self.requests:
+            self.requests.pop(0).ok(message)
+
+
+def test_a_node_that_passes_on_a_wrong_result_is_no_suspect():
+    nodes = ObjectSystem(["front", "store"], Relay, Relay.receive)
+    service = Service(nodes, UniqueIds(), start=Relay.start, nodes=["front"], faults_at=[])
+
+    trace = check(service, bounds=Bounds({"duplicates": 0}), strategy=Unbounded(runs=10, workers=1)).violations[0].trace
+
+    assert trace.violation.property == "unique_ids"
+    assert quoted(trace) == []
+
+
+class RacingShop(Shop):
+    def sell(self):
+        threading.Thread(target=self.work).start()
+
+    def work(self):
+        if not self.visits:
+            self.visits += 1
+        if self.visits > 1:
+            self.stock["tea"].clear()
+
+
+def test_a_race_shows_the_preempted_line_with_its_guard():
+    (first, *_) = explained_excerpts(sold_out(RacingShop, interleave="lines"))
+
+    assert f"had a thread preempted at {first.suspect.place}" in first.heading
+    assert [line.text for line in first.lines] == ["if not self.visits:", "self.visits += 1"]
+
+
+def test_code_without_a_module_is_not_the_users():
+    space, tracer = {}, LineTracer()
+    exec(compile("def read():\n    return 1", "socket.py", "exec"), space)
+
+    tracer.run(space["read"])
+
+    assert tracer.source().executed == ()
