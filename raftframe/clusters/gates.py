@@ -370,14 +370,12 @@ class GatedServer(Server):
         self._drain()
         return tuple(item.message for item in self._waiting if isinstance(item, MessageReceived))
 
-    def drop_from_outbox(self, message: Message) -> bool:
-        """Lose the first *message* in the outbox. Return whether it was there."""
-        return _remove(self._outbox, SendMessage(message))
-
     def drop_from_inbox(self, message: Message) -> bool:
         """Lose the first *message* in the inbox. Return whether it was there."""
         self._drain()
-        return _remove(self._waiting, MessageReceived(message))
+        if is_there := MessageReceived(message) in self._waiting:
+            self._waiting.remove(MessageReceived(message))
+        return is_there
 
     def replace_state(self, state: ServerState) -> None:
         """Continue from *state*, without a step of the protocol.
@@ -525,10 +523,3 @@ class GatedServer(Server):
             super()._end(phase, reason)
         finally:
             self._gates.remove(self)
-
-
-def _remove(items: deque[Any], wanted: object) -> bool:  # Any: the outbox holds effects, the inbox events
-    if wanted not in items:
-        return False
-    items.remove(wanted)
-    return True

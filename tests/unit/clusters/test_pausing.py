@@ -315,23 +315,23 @@ def test_callbacks_see_a_cluster_in_which_nothing_moves() -> None:
 # --- looking in, and changing ----------------------------------------------------------------------------------------
 
 
-def test_the_outbox_and_the_inbox_of_a_paused_server_can_be_changed() -> None:
-    """Messages that are dropped from them never arrive."""
+def test_the_inbox_of_a_paused_server_can_be_changed() -> None:
+    """Messages that are dropped from it never arrive."""
     with still_cluster() as cluster:
         point = cluster.pause_on(AtMessage(MessageStage.BEFORE_SENDING, MessagePattern(RequestVote)), "s1")
         cluster.fire("s1", Timer.ELECTION)
         point.wait(PATIENCE_S)
-        first, second = cluster.outbox("s1")
-        assert cluster.call("s1", lambda server: server.drop_from_outbox(first))
-        assert not cluster.call("s1", lambda server: server.drop_from_outbox(first))
-        received = cluster.pause_on(AtMessage(MessageStage.BEFORE_HANDLING, MessagePattern(RequestVote)), "s3")
+        requests = dict(zip(("s2", "s3"), cluster.outbox("s1"), strict=True))
+        handling = AtMessage(MessageStage.BEFORE_HANDLING, MessagePattern(RequestVote))
+        points = {name: cluster.pause_on(handling, name) for name in requests}
         cluster.resume("s1")
-        received.wait(PATIENCE_S)
-        assert cluster.inbox("s3") == (second,)
-        assert cluster.call("s3", lambda server: server.drop_from_inbox(second))
-        assert not cluster.call("s3", lambda server: server.drop_from_inbox(second))
-        cluster.resume("s3")
-        cluster.call("s3", lambda server: None)
+        for name, request in requests.items():
+            points[name].wait(PATIENCE_S)
+            assert cluster.inbox(name) == (request,)
+            assert cluster.call(name, lambda server, request=request: server.drop_from_inbox(request))
+            assert not cluster.call(name, lambda server, request=request: server.drop_from_inbox(request))
+            cluster.resume(name)
+            cluster.call(name, lambda server: None)
 
         assert [cluster.state(name).term for name in cluster.names] == [1, 0, 0]
 
