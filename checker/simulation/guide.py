@@ -62,7 +62,7 @@ class Guide(Hints):
     shrinker: names a subclass of `Shrinker` in the same way, if single moves must not be left out.
     has_exhaustive_part: every order of events is legal, so exhaustive searches take turns with the runs.
     begins_with_short_runs: the first runs have few phases, and no slow recovery check.
-    moot_gaps: the beginnings of those warnings of the nodes that do not apply to these runs.
+    moot_gaps: those warnings of the nodes that do not apply to these runs.
     least_runs: the runs that a pass needs.
     least_availability: the fraction of `call_outcomes` that must be successes for a pass.
     shows_earlier_states: the state before a step can be read after it, also on live nodes.

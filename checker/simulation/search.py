@@ -352,7 +352,7 @@ class _UnboundedSearch:
     def _not_explored(self, tally: Tally) -> str | None:
         own = self._system.not_explored() if isinstance(self._system, SupportsGaps) else None
         lines = [*split_caveats(own), *tally.not_explored]
-        lines = [line for line in lines if not line.startswith(self._guide.moot_gaps)]
+        lines = [line for line in lines if line not in self._guide.moot_gaps]
         if not tally.findings:
             lines += self._guide.unreached(tally.reach)
         named = hook(self._system, "_named_environment", tuple)()

@@ -54,6 +54,7 @@ _SWITCH_GAPS: Final = {
         'ObjectSystem(..., interleave="awaits") does that'
     ),
 }
+GRANULARITY_GAPS: Final = (_LOCK_GAP, _ADAPTER_GAP, *_SWITCH_GAPS.values())  # They say where threads were switched.
 _OVERTAKING_GAP: Final = untried(
     f"at most {MAX_OVERTAKERS} timers or other events without a budget occurred while threads were preempted: a "
     "budget, such as timer_budget=, lifts that limit"
