@@ -1,5 +1,6 @@
 """The brief report of `raftframe check`, and the files that it saves by itself."""
 
+import json
 import re
 import subprocess
 import sys
@@ -126,3 +127,28 @@ def test_a_failure_warns_of_a_missing_file_of_any_name_but_not_of_the_working_fo
     code, output, _ = call("check", *words)
 
     assert (code, re.findall(r"looked for (\S+),", output)) == (1, ["'max-tries.conf'"])
+
+
+COUNTER = """
+from types import SimpleNamespace
+from checker import ObjectSystem
+
+def count(node):
+    node.count += 1
+
+def is_low(nodes):
+    return nodes["a"].count < LIMIT
+
+counter = ObjectSystem(["a"], lambda *_: SimpleNamespace(count=0), events={"count": count})
+"""
+
+
+@pytest.mark.parametrize(("limit", "is_unfinished"), [(24, True), (3, False)])
+def test_an_unfinished_shrink_says_so_in_the_text_and_in_the_report_of_the_json(call, limit, is_unfinished):
+    Path(file := f"counter_{limit}.py").write_text(COUNTER.replace("LIMIT", str(limit)))
+    words = "check", f"--system={file}:counter", f"--invariant={file}:is_low", "--runs=500", "--workers=1"
+
+    text, as_json = (call(*words, "--shrink-time=1", *flags)[1] for flags in ([], ["--json"]))
+
+    assert ("shrinking ran out of time" in text) == is_unfinished
+    assert ("shrinking ran out of time" in json.loads(as_json)["violations"][0]["report"]) == is_unfinished

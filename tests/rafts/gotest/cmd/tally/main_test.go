@@ -169,3 +169,14 @@ func TestConditions(t *testing.T) {
 	conditions := []raftframetest.Invariant{always, never, belowTwo}
 	raftframetest.Check(t, raftframetest.System{Main: main, Recovered: conditions, Timers: []string{"user"}}, search())
 }
+
+// The failure needs so many steps that a small budget leaves pairs of them untried.
+func TestLongRun(t *testing.T) {
+	isLow := raftframetest.NewInvariant("is_low", func(nodes map[string]struct{ Most int }) error {
+		if nodes["a"].Most >= 24 {
+			return errors.New("it has reached 24")
+		}
+		return nil
+	})
+	raftframetest.Check(t, with(isLow), raftframetest.Search{Runs: 500, Flags: []string{"--shrink-time=1"}})
+}
