@@ -223,17 +223,17 @@ def pytest_terminal_summary(terminalreporter: Any) -> None:  # Any: pytest 8.0 d
     properties = [pair for report in reports for pair in getattr(report, "user_properties", ())]
     systems, fault_models = ([value for name, value in properties if name == key] for key in SYSTEM_PROPERTIES)
     if systems and find_hiding_package([]) is None:
-        from checker.model.system_info import SystemInfo, summarize_systems, summarize_warnings, without_edition
+        from checker.model.system_info import SystemInfo, summarize_systems, summarize_warnings
 
-        lines = summarize_systems(sorted(map(SystemInfo, systems, fault_models)))
+        lines = summarize_systems(
+            sorted(map(SystemInfo, systems, fault_models)), is_brief=terminalreporter.verbosity < 1
+        )
         hidden = [at for at, line in enumerate(lines) if line.startswith("system: ")][MOST_SUMMARY_SYSTEMS:]
         if hidden and terminalreporter.verbosity < 1:
             lines[hidden[0] :] = [f"systems: {len(hidden)} more; -v lists them"]
         lines += summarize_warnings(sorted(tuple(value) for name, value in properties if name == WARNING_PROPERTY))
         for line in lines:
-            terminalreporter.write_line(
-                f"raftframe {line if terminalreporter.verbosity > 0 else without_edition(line)}"
-            )
+            terminalreporter.write_line(f"raftframe {line}")
 
 
 def _name_clashes(terminalreporter: Any) -> Iterator[str]:

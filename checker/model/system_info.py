@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import os
-import re
 import sys
 import traceback
 from collections.abc import Collection, Iterable, Mapping
 from typing import Final, NamedTuple, Protocol, runtime_checkable
 
 from checker.model.abilities import Ability, hook
-from checker.model.editions import NODES, OPT_INS, edition_of, missing_opt_ins
+from checker.model.editions import EDITIONS, NODES, OPT_INS, edition_of, missing_opt_ins
 from checker.model.network import DISCONNECTS, DROPS, DUPLICATES, rules_of
 from checker.model.system import System
 from checker.model.write_faults import armed_by
@@ -20,6 +19,7 @@ KEEPS_UNSYNCED: Final = "keeps unsynced writes"
 LOSES_UNSYNCED: Final = "loses unsynced writes"
 SYSTEM_DECIDES: Final = "loses only what the system's own code discards"
 _EDITION: Final = "edition: "  # begins the part of a fault model that gets its own line
+_WHOLE_EDITIONS: Final = {f"edition {name}" for name in EDITIONS}
 _CRASH_EVENTS: Final = ("crash", "restart", "power_failure")
 _NETWORK_EVENTS: Final = {DROPS: "drop", DUPLICATES: "duplicate", DISCONNECTS: "disconnect"}
 
@@ -62,21 +62,24 @@ class SystemInfo(NamedTuple):
     system: str = ""
     fault_model: str = ""
 
-    def labelled(self) -> dict[str, str]:
+    def labelled(self, *, is_brief: bool = False) -> dict[str, str]:
         """Return the texts by their label, as `Trace.about` has them. Opt-ins that are off get the label `edition`."""
-        parts = self.fault_model.split("; ")
+        parts = (without_edition(self.fault_model) if is_brief else self.fault_model).split("; ")
         faults = [part for part in parts if not part.startswith(_EDITION)]
         edition = dict(part.split(": ", 1) for part in parts if part not in faults)
         return {"system": self.system, "fault model": "; ".join(faults), **edition} if self.system else {}
 
-    def lines(self) -> list[str]:
+    def lines(self, *, is_brief: bool = False) -> list[str]:
         """Return the lines that go with a verdict."""
-        return [f"{label}: {text}" for label, text in self.labelled().items()]
+        return [f"{label}: {text}" for label, text in self.labelled(is_brief=is_brief).items()]
 
 
-def without_edition(text: str) -> str:
-    """Return *text* for a brief report, which names an edition only if some of its checks are off."""
-    return re.sub(r"; edition [\d.]+(?=;|$)", "", text)
+def without_edition(fault_model: str) -> str:
+    """Return *fault_model* for a brief report, which names an edition only if some of its checks are off.
+
+    JSON and JUnit files store a fault model as its parts, joined by semicolons. So this compares whole parts.
+    """
+    return "; ".join(part for part in fault_model.split("; ") if part not in _WHOLE_EDITIONS)
 
 
 _IN_CURRENT_TEST: Final[dict[SystemInfo, None]] = {}
@@ -111,7 +114,7 @@ def summarize_warnings(warnings: Iterable[tuple[str, str]]) -> list[str]:
     ]
 
 
-def summarize_systems(infos: Iterable[SystemInfo]) -> list[str]:
+def summarize_systems(infos: Iterable[SystemInfo], *, is_brief: bool = False) -> list[str]:
     """Return the lines for many verdicts. Variants of one system with one fault model are only counted."""
     variants: dict[SystemInfo, list[SystemInfo]] = {}
     for info in dict.fromkeys(infos):
@@ -121,7 +124,7 @@ def summarize_systems(infos: Iterable[SystemInfo]) -> list[str]:
         group[0] if len(group) == 1 else base._replace(system=f"{base.system} ({len(group)} variants)")
         for base, group in variants.items()
     )
-    return [line for info in merged for line in info.lines()]
+    return [line for info in merged for line in info.lines(is_brief=is_brief)]
 
 
 def system_name(system: object) -> str:

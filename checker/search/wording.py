@@ -13,7 +13,6 @@ from typing import Final
 from checker.model.caveats import CaveatKind, split_caveats
 from checker.model.determinism.second_process import SWITCHED_OFF
 from checker.model.environment import CLOCK_RESET_WARNING
-from checker.model.system_info import without_edition
 from checker.model.write_faults import armed_by
 from checker.runs import RECOVERS
 from checker.search.counterexample import Counterexample
@@ -197,7 +196,7 @@ def brief_notes(report: ReportFacts, details: str) -> Iterator[str]:
     A counterexample holds whatever else was not tried. Other warnings of the system may explain it, as a missing file
     does, so they stay.
     """
-    yield from map(without_edition, _first_notes(report, is_brief=True))
+    yield from _first_notes(report, is_brief=True)
     if report.violations:
         clues = [caveat for caveat in split_caveats(report.not_explored) if caveat.kind is not CaveatKind.UNTRIED]
         if _is_found_on_live_nodes(report):  # their clocks never go back
@@ -245,7 +244,7 @@ def _checked(report: ReportFacts) -> list[str]:
 def _first_notes(report: ReportFacts, *, is_brief: bool = False) -> Iterator[str]:
     if len(report.violations) > 1:
         yield from (f"{number}. {_finding(found)}" for number, found in enumerate(report.violations, 1))
-    for label, text in report.system_info.labelled().items():
+    for label, text in report.system_info.labelled(is_brief=is_brief).items():
         if not (is_brief and report.violations and label == "edition"):  # Checks that are off explain no failure.
             yield f"{label}: {text}"
     if report.verdict != "fail" and report.sampling and (rates := report.sampling.messages_per_operation):

@@ -128,8 +128,11 @@ def _print_result(result: InstanceResult) -> None:
 
 def _relabelled(trace: Trace) -> Trace:
     """Avoid the label `fault model`. The search that saved the run may have allowed fewer faults than the system."""
-    labels = {"fault model": "faults that the system supports (the run has only those in its steps)"}
-    return evolve(trace, about={labels.get(name, name): without_edition(text) for name, text in trace.about.items()})
+    label = "faults that the system supports (the run has only those in its steps)"
+    pairs = (
+        (label, without_edition(text)) if name == "fault model" else (name, text) for name, text in trace.about.items()
+    )
+    return evolve(trace, about=dict(pairs))
 
 
 def _replay_trace(

@@ -27,7 +27,7 @@ from scenarios.raft.store import contents
 from scenarios.raft.unstarted import why_not_started
 from scenarios.runner.cluster.values import Plain, compares, contains, starts
 from scenarios.runner.cluster_state import ClusterState
-from scenarios.runner.conditions import Conditions, describe_expected
+from scenarios.runner.conditions import Conditions, ServerLabel, describe_expected
 from scenarios.runner.errors import NeedsRun, NotReached, Unresolved
 from scenarios.runner.resolving import Resolver
 
@@ -223,18 +223,18 @@ class RaftConditions(Conditions):
                 )
                 if is_executed is not None:
                     if not is_executed:
-                        return f"{name} has not executed {operation}"
+                        return ServerLabel(f"{name} has not executed {operation}", name)
                     continue
                 index = self._cluster.index_in(self.state.read(name, "log"), operation, self.state.history)
                 if (index is None) != (atom.stage == "lacking"):
-                    return (
-                        f"{name} {'lacks' if index is None else 'has'} the entry that the scenario calls `{operation}`"
-                    )
+                    verb = "lacks" if index is None else "has"
+                    return ServerLabel(f"{name} {verb} the entry that the scenario calls `{operation}`", name)
                 field = {"committed": "commit", "applied": "applied"}.get(atom.stage)
                 if index is not None and field is not None and (last := self.state.read(name, field) or 0) < index:
-                    return (
+                    text = (
                         f"{name} has the entry `{operation}` at index {index}, but has {atom.stage} only up to {last}"
                     )
+                    return ServerLabel(text, name)
         return None
 
     def _on_TakesCommands(self, atom: raft.TakesCommands) -> str | None:

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from enum import Enum
+from typing import Self
 
 from attrs import evolve, frozen
 
@@ -21,6 +22,22 @@ from scenarios.runner.cluster_state import ClusterState
 from scenarios.runner.errors import ActionError, NeedsRun, Unresolved
 from scenarios.runner.resolving import Resolver, pattern_text
 from scenarios.runner.typos import Misfits, misfit
+
+
+class ServerLabel(str):
+    """The label of a condition that is false at `server`, perhaps in its `field`.
+
+    A condition on `all` does not say which server has failed it. Reports need to know, and must not read that from
+    the words, which contain the user's values.
+    """
+
+    server: str
+    field: terms.FieldRef | None
+
+    def __new__(cls, text: str, server: str = "", field: terms.FieldRef | None = None) -> Self:
+        made = super().__new__(cls, text)
+        made.server, made.field = server, field
+        return made
 
 
 @frozen
@@ -130,7 +147,8 @@ class Conditions:
     def _on_RoleIs(self, atom: terms.RoleIs) -> str | None:
         for name in self.resolver.servers(atom.servers):
             if self._is(name, atom.role) == atom.negated:
-                return f"{name} is {self._condition(name)}{'' if atom.negated else f', not {atom.role}'}"
+                ending = "" if atom.negated else f", not {atom.role}"
+                return ServerLabel(f"{name} is {self._condition(name)}{ending}", name)
         return None
 
     def _is(self, name: str, role: str) -> bool:
@@ -207,7 +225,8 @@ class Conditions:
                 unresolved[name] = error
                 continue
             if not fits(actual):
-                return f"{name}{ref.text} is {self.resolver.shown(actual)}, {ending.format(self.resolver.shown(value))}"
+                show = self.resolver.shown
+                return ServerLabel(f"{name}{ref.text} is {show(actual)}, {ending.format(show(value))}", name, ref)
         for name, reason in unresolved.items():
             if not is_group or name not in self.state.down or len(unresolved) == len(names):
                 raise reason
@@ -218,7 +237,7 @@ class Conditions:
         for name in self.resolver.servers(atom.left.servers):
             before, now = (each.read(name, atom.left) for each in (earlier, self.resolver))
             if not is_same(before, now):
-                return f"{name}{atom.left.text} was {show(before)} and is {show(now)}"
+                return ServerLabel(f"{name}{atom.left.text} was {show(before)} and is {show(now)}", name, atom.left)
         return None
 
     # Atoms over messages, operations and marks

@@ -160,10 +160,14 @@ def _stuck_since(failure: Failure, trace: Trace) -> int | None:
     if failure.check != "expect" or trace.departures:
         return None
     steps = trace.steps[: failure.step]
-    for node in filter(trace.actors.__contains__, re.findall(r"[\w-]+", failure.diagnostic.label)):
+    for node in filter(trace.actors.__contains__, failure.nodes):
         start = max((number for number, step in enumerate(steps, 1) if step.actor == node and step.changes), default=0)
-        texts = [sent.text for step in steps[start:] if step.actor == node for sent in step.sent]
-        if texts and "reject" in texts[-1].split() and texts.count(texts[-1]) >= LEAST_REJECTIONS:
+        sent = [one for step in steps[start:] if step.actor == node for one in step.sent]
+        if (
+            sent
+            and sent[-1].number in failure.rejections
+            and sum(one.text == sent[-1].text for one in sent) >= LEAST_REJECTIONS
+        ):
             return start
     return None
 
@@ -172,7 +176,7 @@ def repeated_rejections(failure: Failure, trace: Trace) -> list[SentMessage]:
     """Return the rejections among the `repeated_steps`. They mark a node that retries in vain."""
     messages, steps = messages_of(trace), (trace.steps[number - 1] for number in repeated_steps(failure, trace))
     handled = (messages[step.message] for step in steps if step.kind is StepKind.DELIVER and step.message in messages)
-    return [message for message in handled if "reject" in message.text.split()]
+    return [message for message in handled if message.number in failure.rejections]
 
 
 def loop_lines(failure: Failure, trace: Trace) -> list[str]:
@@ -244,10 +248,9 @@ def _to_blame(failure: Failure, trace: Trace) -> Trace:
 
 
 def _named_nodes(failure: Failure, trace: Trace) -> list[str]:
-    """Return the nodes that keep rejecting a message, or else those in the sentence of *failure*."""
-    words = [message.source for message in repeated_rejections(failure, trace)]
-    words = words or re.findall(r"[\w-]+", failure.diagnostic.label)
-    return [actor for actor in trace.actors if actor in words]
+    """Return the nodes that keep rejecting a message, or else those that the line of *failure* is about."""
+    names = [message.source for message in repeated_rejections(failure, trace)] or failure.nodes
+    return [actor for actor in trace.actors if actor in names]
 
 
 def _of_stuck_nodes(numbers: Sequence[int], failure: Failure, trace: Trace) -> Sequence[int]:

@@ -54,6 +54,8 @@ class Failure:
     `signature` is set if a search found the failure; `InstanceResult.signature_of` works for every failure.
     `points` names the write at which each earlier `sweep` has injected its fault.
     `began_at` counts the steps before the failed line, and `changed_at` is the step that set the field that it reads.
+    `nodes` has the server at which the condition is false, or else the selectors of the line, such as `s1` and `all`.
+    `rejections` has the numbers of the run's messages that reject a request.
     `details` has those notes of the diagnostic that list no steps, or is None if none does.
     `headline` names a violated property and its step. The diagnostic's message adds the line that was running.
     """
@@ -70,6 +72,8 @@ class Failure:
     points: tuple[str, ...] = ()
     began_at: int = field(default=0, kw_only=True)
     changed_at: int = field(default=0, kw_only=True)
+    nodes: tuple[str, ...] = field(default=(), kw_only=True)
+    rejections: frozenset[int] = field(default=frozenset(), kw_only=True, repr=False)
     has_waited: bool = field(default=False, kw_only=True)
     details: tuple[str, ...] | None = field(default=None, kw_only=True)
     headline: str = field(default="", kw_only=True)

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from attrs import define, field
+from attrs import define, evolve, field
 
 from checker.errors import UsageError
 from checker.traces.recorder import sent_message
@@ -20,9 +20,9 @@ from scenarios.language.loaded import Binding
 from scenarios.language.settings import project_system
 from scenarios.language.terms import Span
 from scenarios.runner.cluster.controlled import Cluster
+from scenarios.runner.conditions import ServerLabel
 
 LAST_STEPS = 5
-_FIELD = re.compile(r"([\w-]+)\.(\w+)[ .\[]")
 
 
 @define
@@ -149,14 +149,14 @@ class Reporter:
     def last_change(self, label: str) -> tuple[int, str]:
         """Return the step that gave the field in *label* its value, or 0, and the change as text."""
         last = 0, ""
-        if (match := _FIELD.match(label)) is None:
+        if not isinstance(label, ServerLabel) or (ref := label.field) is None:
             return last
-        server, name = match[1], self.cluster.setup.traced_fields.get(match[2], match[2])
+        server, name = label.server, self.cluster.setup.traced_fields.get(ref.name, ref.name)
         value = self.cluster.recorder.beginning.before.get(server, {}).get(name)
         for number, step in enumerate(self.cluster.recorder.steps, 1):
             now = step.after.get(server, {}).get(name, value)
             if now is not None and now != value:
-                if not _changes_only_other_parts(step, name, label[match.end(2) :].partition(" ")[0]):
+                if not _changes_only_other_parts(step, name, evolve(ref, name="").text):
                     last = number, f"{server}.{name} {value} -> {now}"
                 value = now
         return last

@@ -26,7 +26,7 @@ from scenarios.runner.cluster.messages import Envelope
 from scenarios.runner.cluster.values import Plain
 from scenarios.runner.cluster.write_faults import WriteFault, follow_step
 from scenarios.runner.cluster_state import ClusterState, capture_state
-from scenarios.runner.conditions import ConditionContext, Conditions, FailedCondition
+from scenarios.runner.conditions import ConditionContext, Conditions, FailedCondition, ServerLabel
 from scenarios.runner.dialect import Dialect, Handlers
 from scenarios.runner.errors import ActionError, NotReached, Undecided, Unresolved, explanation_of
 from scenarios.runner.reporting import Reporter
@@ -297,10 +297,14 @@ class ScenarioRun(Generic[ClusterT]):
         )
         outermost = self.chain[0].span.line if self.chain else statement.span.line
         is_new = self._has_held(statement) or (check in ("always", "never") and explored is not None)
+        named = (node.name for node in walk(part or statement) if isinstance(node, Selector))
+        messages = () if is_mistake else self.cluster.messages.everything  # The adapter may fail to read them.
         failure = evolve(
             Failure(check, outermost, broken, diagnostic, because, explored, is_mistake),
             began_at=self._began_at if explored is None else explored.begins_at,
             changed_at=broken if is_new else self.reporter.last_change(label)[0],
+            nodes=(label.server,) if isinstance(label, ServerLabel) else tuple(named),
+            rejections=frozenset(one.number for one in messages if self.setup.answer_of(one.message) == "reject"),
             has_waited=self._has_waited_for(check),
             details=(f"because: {because}", *details) if because else details,
             headline=brief,

@@ -16,7 +16,7 @@ from checker.deprecated.traces import is_generated_title
 from checker.errors import UsageError
 from checker.model.describing.message_text import kind_of
 from checker.model.step_runner import NO_HANDLER_ERROR
-from checker.model.system_info import summarize_systems, without_edition
+from checker.model.system_info import summarize_systems
 from checker.traces.files import write_file
 from checker.traces.fitting import report_width, wrap_line
 from checker.traces.signature import Signature
@@ -110,8 +110,9 @@ class SuitePrinter:
                 click.echo(f"{len(group)} scenarios fail for one cause; {hint}\n")
         if table := table_of(self._results, width):
             click.echo("\n".join([*table, ""]))
-        for line in (*self._skips(), *summarize_systems(result.system_info for result in self._results)):
-            click.echo("\n".join(wrap_line(line if self.is_verbose else without_edition(line), width)))
+        systems = summarize_systems((result.system_info for result in self._results), is_brief=not self.is_verbose)
+        for line in (*self._skips(), *systems):
+            click.echo("\n".join(wrap_line(line, width)))
 
     def _skips(self) -> Iterator[str]:
         """Give the reasons if all of the user's own files are skipped. The suite's table has them for several files."""

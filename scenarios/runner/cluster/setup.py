@@ -148,6 +148,10 @@ class Setup:
             value = value if value is MISSING else attribute_of(value, part)
         return value
 
+    def answer_of(self, message: Message) -> str | None:
+        """Return `grant` or `reject` if *message* is such a response. Only a Raft's messages are known to be."""
+        return None
+
     def has_word(self, message: Message, text: str, word: str) -> bool:
         """Check whether *word* is among the words of *text*, which describes *message*."""
         return any(unquoted(word) in (own[0], own[0].strip("'")) for own in words_in(text))

@@ -146,6 +146,12 @@ def test_a_summary_counts_variants_and_hides_no_system_or_fault_model():
     assert [line.partition(": ")[2] for line in lines] == ["a (2 variants)", "f", "a (x)", "g", "b", "f"]
 
 
+def test_a_brief_summary_leaves_out_the_edition_and_keeps_the_users_name():
+    lines = summarize_systems([SystemInfo("old; edition 0.6", "no crashes; edition 0.7")], is_brief=True)
+
+    assert lines == ["system: old; edition 0.6", "fault model: no crashes"]
+
+
 @pytest.mark.extended
 @pytest.mark.parametrize("test", ["tests/good.scenario", "test_fixture.py"])
 def test_pytest_names_the_system_in_its_summary_and_in_junit(project, test):

@@ -167,6 +167,13 @@ def test_elect_refused_fails_if_the_candidate_wins() -> None:
     fails(SHORT_LOG, "elect", "s3 leads, term 6", state_map="ignores_candidate_log")
 
 
+def test_a_failed_line_knows_its_server_whatever_its_label_says() -> None:
+    (at_one,) = fails("timeout s2\nexpect all.term == 0", "expect", "s2.term is 1").failures
+    (between_two,) = fails("expect RequestVote s1 -> s3 is sent", "expect", "never sent").failures
+
+    assert (at_one.nodes, at_one.changed_at, between_two.nodes) == (("s2",), 1, ("s1", "s3"))
+
+
 def test_the_first_clause_that_is_false_is_marked() -> None:
     """A failed expect shows the clause, both values, the step that changed it, and how to see it again."""
     steps = 'timeout s1\nexpect s2.term == 0 and s1.term == 2 because "it stood twice"\nexpect s1.term == 3'
