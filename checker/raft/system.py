@@ -672,5 +672,8 @@ def _round(message: msg.AppendEntries | msg.InstallSnapshot | msg.Acknowledgemen
 
 def _reads(server: ServerState) -> str:
     """Return the waiting clients, each with the index from which on its read may be answered."""
-    shown = (f"{read.command.client}@{'?' if read.index is None else read.index}" for read in server.reads)
+    shown = (
+        f"{read.command.client} ({'no index yet' if read.index is None else f'index {read.index}'})"
+        for read in server.reads
+    )
     return " ".join(shown) or "-"

@@ -174,6 +174,12 @@ def test_a_failed_line_knows_its_server_whatever_its_label_says() -> None:
     assert (at_one.nodes, at_one.changed_at, between_two.nodes) == (("s2",), 1, ("s1", "s3"))
 
 
+def test_a_waiting_read_is_shown_in_words() -> None:
+    trace = passes("elect s1\nclient c3 read to s1", header="servers: 3\noptions: linearizable_reads=on\n").trace
+
+    assert trace.steps[-1].after["s1"]["reads"] in ("c3 (no index yet)", "c3 (index 1)")
+
+
 def test_the_first_clause_that_is_false_is_marked() -> None:
     """A failed expect shows the clause, both values, the step that changed it, and how to see it again."""
     steps = 'timeout s1\nexpect s2.term == 0 and s1.term == 2 because "it stood twice"\nexpect s1.term == 3'
