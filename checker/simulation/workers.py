@@ -6,10 +6,8 @@ Workers share nothing but their task. Each samples with a seed of its own, and r
 from __future__ import annotations
 
 import math
-import os
 import pickle
 import socket
-import subprocess
 import sys
 import threading
 import time
@@ -17,11 +15,11 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any, Final, Protocol
 
+from checker.child_process import ChildProcess, parent_pipes
 from checker.engine.garbage import relaxed_gc
 from checker.engine.search_clock import REAL_CLOCK
 from checker.errors import CheckerError, UsageError
 from checker.exit_work import find_exit_work
-from checker.machine import end_with_parent
 from checker.model.step_runner import describe_error
 from checker.simulation.sampler import Sampler, Tally, Task
 
@@ -90,54 +88,24 @@ def _patience_s(left_s: float) -> float:
     return min(max(left_s, 0.0) + OVERTIME_S, LONGEST_ANSWER_S)
 
 
-class _WorkerProcess:
+class _WorkerProcess(ChildProcess):
+    close = ChildProcess.end
+
     def __init__(self, packed: bytes, seed: int) -> None:
-        program = f"import sys; sys.path[:] = {sys.path!r}; from {__name__} import serve; serve()"
-        self._process = subprocess.Popen(  # in a session of its own, because Ctrl-C is for this process
-            [sys.executable, "-c", program], stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True
-        )
+        super().__init__(__name__)
         self._arguments: object = packed, (), seed
 
     def work(self, left_s: float) -> Any:
-        assert self._process.stdin is not None, "it is a pipe"
-        assert self._process.stdout is not None, "it is a pipe"
-        is_overdue = False
-
-        def give_up() -> None:
-            nonlocal is_overdue
-            is_overdue = True
-            self._process.kill()
-
-        overdue = threading.Timer(limit_s := _patience_s(left_s), give_up)
-        overdue.daemon = True
-        overdue.start()
+        arguments, self._arguments, limit_s = self._arguments, None, _patience_s(left_s)
         try:
-            pickle.dump((self._arguments, left_s), self._process.stdin)
-            self._process.stdin.flush()
-            self._arguments = None
-            return pickle.load(self._process.stdout)
-        except (EOFError, OSError):
-            if not is_overdue:
-                raise
+            return self.ask((arguments, left_s), limit_s)
+        except TimeoutError:
             return f"it gave no answer for {limit_s:.0f} s; search with --workers 1 to see which step does not return"
-        finally:
-            overdue.cancel()
-
-    def close(self) -> None:
-        self._process.kill()
-        self._process.wait()
-        for pipe in filter(None, (self._process.stdin, self._process.stdout)):
-            with suppress(OSError):
-                pipe.close()
 
 
 def serve() -> None:
-    """Work as long as requests come. The user's code gets an empty standard input and output."""
-    end_with_parent(os.getppid())
-    requests, answers = os.fdopen(os.dup(0), "rb"), os.fdopen(os.dup(1), "wb")
-    nothing = os.open(os.devnull, os.O_RDWR)
-    os.dup2(nothing, 0)
-    os.dup2(nothing, 1)
+    """Work as long as requests come."""
+    requests, answers = parent_pipes()
     with suppress(EOFError, BrokenPipeError):
         arguments, left_s = pickle.load(requests)
         sampler = RemoteSampler(*arguments)

@@ -29,7 +29,7 @@ from typing import Any, Final
 
 from attrs import frozen
 
-from checker.machine import end_with_parent
+from checker.child_process import ChildProcess, parent_pipes
 from checker.model.describing.description import Description
 from checker.model.describing.step_differences import describe_result
 from checker.model.exclusive import are_logs_muted, without_logs
@@ -64,21 +64,13 @@ class CannotCompare(Exception):
     """The steps cannot be compared with another process. The message says why."""
 
 
-class SecondProcess:
+class SecondProcess(ChildProcess):
     """A process with its own hash seed that runs steps."""
 
     def __init__(self, seed: str) -> None:
-        self.owner = os.getpid()
         self.files = user_files()
-        program = f"import sys; sys.path[:] = {sys.path!r}; from {__name__} import serve; serve()"
-        self._process = subprocess.Popen(
-            [sys.executable, "-c", program],
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.DEVNULL,
-            env={**os.environ, "PYTHONHASHSEED": seed, SWITCH: "off"},
-            start_new_session=True,  # Ctrl-C is for this process
-        )
+        environment = {**os.environ, "PYTHONHASHSEED": seed, SWITCH: "off"}
+        super().__init__(__name__, stderr=subprocess.DEVNULL, env=environment)
 
     @property
     def is_current(self) -> bool:
@@ -93,7 +85,7 @@ class SecondProcess:
     def prepare(self, system: System) -> None:
         """Let the process import the module of *system*. This does not wait for it."""
         with suppress(OSError):
-            self._send((sys.path, type(system).__module__, _main_module()))
+            self.send((sys.path, type(system).__module__, _main_module()))
 
     def compare(self, system: System, steps: Sequence[RecordedStep], patience_s: float) -> list[Difference]:
         """Return the first of *steps* that have a different result there. Raise CannotCompare if there is no answer."""
@@ -103,43 +95,18 @@ class SecondProcess:
             raise CannotCompare(f"the system or its states cannot be pickled: {describe_error(error)}") from error
         if b"__main__" in packed and _main_module() is None:
             raise CannotCompare("it is defined in a script that cannot be imported: put it into a module")
-        overdue = threading.Timer(patience_s, self._kill)
-        overdue.start()
         try:
-            assert self._process.stdout is not None  # it is a pipe
-            self._send([packed, are_logs_muted()])
-            answer = pickle.load(self._process.stdout)
+            answer = self.ask([packed, are_logs_muted()], patience_s)
         except (Exception, SystemExit) as error:  # it has ended, or what it returned cannot be unpickled
             self.end()
             raise CannotCompare("the other process gave no answer in time, or ended") from error
         except BaseException:  # Ctrl-C: its answer must not be taken for that to the next request
             self.end()
             raise
-        finally:
-            overdue.cancel()
         if isinstance(answer, str):
             raise CannotCompare(answer)
         differences: list[Difference] = answer
         return differences
-
-    def _send(self, request: object) -> None:
-        assert self._process.stdin is not None  # it is a pipe
-        pickle.dump(request, self._process.stdin, pickle.HIGHEST_PROTOCOL)
-        self._process.stdin.flush()
-
-    def end(self) -> None:
-        """End the process, unless it was inherited from a parent by `fork`."""
-        if self.owner == os.getpid():
-            self._kill()
-            with suppress(OSError, ValueError, subprocess.TimeoutExpired):
-                self._process.communicate(timeout=TIMEOUT_S)
-
-    def _kill(self) -> None:
-        """Kill the process, and its forks, which would keep its pipes open."""
-        if self._process.returncode is None and hasattr(os, "killpg"):
-            with suppress(OSError):
-                os.killpg(self._process.pid, signal.SIGKILL)
-        self._process.kill()
 
 
 class _Shared:
@@ -248,11 +215,7 @@ def _main_module() -> dict[str, str] | None:
 def serve() -> None:
     """Answer requests until the input ends. The user's code gets an empty standard input and output of its own."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)
-    end_with_parent(os.getppid())
-    requests, answers = os.fdopen(os.dup(0), "rb"), os.fdopen(os.dup(1), "wb")
-    nothing = os.open(os.devnull, os.O_RDWR)
-    os.dup2(nothing, 0)
-    os.dup2(nothing, 1)
+    requests, answers = parent_pipes()
     main: dict[str, str] | None = None
     with suppress(EOFError):
         while True:
