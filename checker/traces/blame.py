@@ -132,9 +132,9 @@ def _wrong_write(trace: Trace, blamed: int) -> list[Excerpt]:
     if not blamed:
         return []
     if blamed in trace.departures:
-        return _excerpt(trace, blamed, "broke the rule here", _main_effect(trace, blamed))
+        return _excerpt(trace, blamed, "broke the rule. Suspect lines", _main_effect(trace, blamed))
     if trace.violation and trace.violation.step == blamed:
-        return _excerpt(trace, blamed, "made the check fail here", _main_effect(trace, blamed))
+        return _excerpt(trace, blamed, "made the check fail. Suspect lines", _main_effect(trace, blamed))
     step = trace.steps[blamed - 1]
     calls = {sent.number for other in trace.steps if "client_call" in other.marks for sent in other.sent}
     if step.message not in {*calls, None}:  # The node passes on the answer of another one, and has not made it.

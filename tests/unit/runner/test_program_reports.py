@@ -70,7 +70,7 @@ def test_only_a_step_that_changed_the_checked_field_is_blamed(run, lines, step):
     write_page(Path("a.html"), result.trace_with_sources)
 
     blamed = [line for line in result.report().splitlines() if "made the check fail" in line]
-    assert blamed == ([f"In step {step}, a made the check fail here:"] if step else [])
+    assert blamed == ([f"In step {step}, a made the check fail. Suspect lines:"] if step else [])
     assert "<code>main.py:8" not in Path("a.html").read_text()
 
 
