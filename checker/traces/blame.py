@@ -27,7 +27,7 @@ from itertools import chain, zip_longest
 from typing import Final, NamedTuple
 
 from checker.model.describing.source_lines import SURVIVED_ERROR, PythonLine
-from checker.model.preemption import preempts_thread
+from checker.model.preemption import HELD, preempts_thread
 from checker.model.write_faults import CRASHED_IN_WRITE, FAULT_MARKS, WRITE_FAILED
 from checker.traces.trace import SCRIPT, FieldChange, StepKind, Trace, TraceStep, Violation
 
@@ -203,8 +203,9 @@ def _disturbed_steps(trace: Trace, last: int, *, is_stuck: bool) -> list[Excerpt
             suspect = next((line for line in step.source().executed if errors[0].endswith(line.place)), None)
             action = f"went on after {errors[0]}"
         elif preempts_thread(step.name):
-            functions = {line.function for line in step.source().executed}
-            suspect = next((line for line in step.source().waits if line.function in functions), None)
+            # Other threads wait too. The choice in the step's name has the place of the held one.
+            places = re.findall(r"\S+:\d+", step.name.partition(HELD)[2])
+            suspect = next((line for line in step.source().waits if line.place in places), None)
             action = f"had a thread preempted at {suspect and suspect.place}"
         elif message in repeated and message in handled[: number - 1]:
             suspect, action = _main_effect(trace, number), "handled a message again"

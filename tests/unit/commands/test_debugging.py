@@ -317,7 +317,7 @@ from examples.small_raft import Server, cluster, server
 
 class Loud(Server):
     def is_up_to_date(self, index, log_term):
-        print("any log will do")
+        print("any log", "will do")  # A page may quote this line, which is no output.
         return True
 
 
