@@ -109,7 +109,7 @@ def _suspect_line(trace: Trace) -> Span | None:
         raising = raising_place(violation.reason)
         places = [(path, raising[1]) for path in root.rglob(raising[0])] if raising else []
     else:
-        suspects = [one.suspect.condition() or one.suspect for one in explained_excerpts(trace) if one.step == step]
+        suspects = [one.suspect.condition() or one.suspect for one in explained_excerpts(trace)]
         quoted = suspects if step else waiting_lines(trace)
         places = [(Path(line.path).resolve(), line.number) for line in quoted]
     own = [

@@ -149,7 +149,7 @@ class Setup:
         return value
 
     def answer_of(self, message: Message) -> str | None:
-        """Return `grant` or `reject` if *message* is such a response. Only a Raft's messages are known to be."""
+        """Return `grant` or `reject` if *message* is such a response. Only a dialect can know that."""
         return None
 
     def has_word(self, message: Message, text: str, word: str) -> bool:
