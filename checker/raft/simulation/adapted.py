@@ -8,12 +8,14 @@ from itertools import product
 from random import Random
 from typing import Any
 
+from checker.model.abilities import hook
 from checker.model.editions import edition_of
 from checker.model.properties import Monitor, Property
 from checker.model.state_space import StateSpace
 from checker.model.system import Event, EventKind, State, Step
 from checker.raft.adapter.fault_free import FaultFreeRun, first_leader
 from checker.raft.adapter.faults import MISDIRECTED, counts_writes, write_kinds
+from checker.raft.adapter.live import Moment
 from checker.raft.adapter.rules import rules_at_risk
 from checker.raft.adapter.settings import required_settings
 from checker.raft.adapter.system import RaftAdapter
@@ -179,6 +181,11 @@ class AdapterGuide(RaftGuide):
             event = self.reader.events.get(move.kind) if move.verb == LOCAL else None
             if event is not None and event.name in CHANGES:
                 yield event.name, event.servers
+
+    def has_exited(self, state: Any) -> bool:
+        """Ask the user's system."""
+        own, has_exited = state.state, hook(self._raft.system, "_has_exited")
+        return bool(has_exited and has_exited(own._state() if type(own) is Moment else own))
 
     def has_transfers(self, run: Run) -> bool:
         """Also count the requests to followers, which may forward them. Of a scenario, only the budget is known."""

@@ -161,6 +161,10 @@ class RaftHints(Guide, ABC):
         """Check whether a configuration that no view shows may lack a majority without the servers at *gone*."""
         return False
 
+    def has_exited(self, state: State) -> bool:
+        """Check whether the program of a server has ended by itself. Its view still says that it is up."""
+        return False
+
     def has_transfers(self, run: Run) -> bool:
         """Check whether *run* may have asked a leader for a transfer."""
         return bool(run.used.get("transfers"))

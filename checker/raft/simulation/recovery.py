@@ -162,7 +162,8 @@ class RaftRecoveryCheck(Recovery):
 
     def restart(self, node: int) -> None:
         """Raise Inconclusive if the server cannot start."""
-        if not self._view(node).is_up and not self._run.fire(node, "restart"):
+        is_down = not self._view(node).is_up or self._guide.has_exited(self._run.states[node])
+        if is_down and not self._run.fire(node, "restart"):
             raise Inconclusive
 
     def end_faults(self) -> None:

@@ -112,3 +112,18 @@ def test_a_raft_program_passes_a_conformance_scenario():
     code, output = run("portable/commit/majority_commits", "--system", "program_adapter.py:raft")
 
     assert (code, "1 passed" in output) == (0, True), output
+
+
+def test_the_recovery_check_of_a_raft_starts_a_program_that_has_exited():
+    exits_once = """    if sys.argv[1] == "s3" and not Path("ran").exists():
+        Path("ran").touch()
+        sys.exit()
+"""
+    Path("raft.py").write_text(RAFT + exits_once)
+    Path("exiting_adapter.py").write_text(ADAPTER.replace("features=", "trial=False, features="))
+    lines = "elect s1\nclient c1 put x 1 to s1\nsettle\nexpect s3.commit == 0\nrecovers\n"
+    Path("exit.scenario").write_text(f"scenario: an exit\nformat: 3\nsystem: exiting_adapter.py:raft\n\n{lines}")
+
+    code, output = run("exit.scenario")
+
+    assert (code, "1 passed" in output) == (0, True), output
