@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
+LOOP_TURN: Final = "loop_turn"  # the event that continues what such an outcome has left
 HELD: Final = " is held "  # in the `choice` of such an outcome, behind the name of the thread
 HELD_DATA: Final = f"the data{HELD}back"  # as a hold, it costs a scenario no replay for each message
 

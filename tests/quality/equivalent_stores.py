@@ -111,7 +111,7 @@ WORKERS = {
 
 TICKS = """
     def start_timeout(self):
-        self.timeout = 2
+        self.timeout = TICK_COUNT
 
     def tick(self):
         with self.lock:
@@ -170,7 +170,6 @@ class Port(asyncio.DatagramProtocol):
 async def listen(store):
     await asyncio.get_running_loop().create_datagram_endpoint(partial(Port, store), ("0.0.0.0", 7000))
 """
-# Both ends read whole messages. After `read(1)`, a scenario's seed would decide whether `settle` leaves data unread.
 STREAM_SERVER = """
 def answer(writer, data):
     writer.write(data)
@@ -372,7 +371,9 @@ class Variant(NamedTuple):
             lines.append("await listen(store)")
         kind = "async def" if style == "task" or (listener and style == "class") else "def"
         start = "\n    ".join([f"\n{kind} start(bug):", *lines, "return store\n"])
-        return store + WORKERS[style] + TIMEOUTS[style, self.clock] + listener + start
+        # A round has its events in any order, so two ticks can come between two requests, and only a third one starves.
+        timeout = TIMEOUTS[style, self.clock].replace("TICK_COUNT", "3" if self.bug == "restarted_timeout" else "2")
+        return store + WORKERS[style] + timeout + listener + start
 
     def scenario(self) -> str:
         """Return the lines that show the bug."""

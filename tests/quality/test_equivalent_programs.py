@@ -12,7 +12,7 @@ from .equivalent_stores import BUGS, VARIANTS
 RANDOM = ["--runs=12", *(f"--without={name}" for name in ("restarts", "power_failures", "tears", "disconnects"))]
 SAMPLE = {  # for CI: each bug, and each runtime on streams, whose data a crash treats in its own way
     "reply_before_write-stream-task-tick",
-    "reply_before_write-stream-thread_program-timer",
+    "reply_before_write-stream-thread-timer",
     "missing_sync-datagram-task-timer",
     "rewrite_in_place-send-class-polling",
     "ignored_error-stream-class-timer",
@@ -43,9 +43,7 @@ def variant(request, tmp_path, monkeypatch):
     return request.param
 
 
-def test_a_scenario_fails_with_the_bug_and_passes_without(variant, request):
-    if variant[:3] == ("reply_before_write", "stream", "thread"):
-        request.applymarker(pytest.mark.xfail(strict=True, reason="a wrong pass: the sweep misses the early reply"))
+def test_a_scenario_fails_with_the_bug_and_passes_without(variant):
     header = "scenario: a classic bug\nformat: 3\nsystem: glue.py:buggy\nnetwork: tcp\ninvariant: glue.py:holds\n\n"
 
     causes = [cause_of(header + variant.scenario(), system) for system in ("buggy", "fixed")]

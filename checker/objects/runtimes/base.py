@@ -10,10 +10,10 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Mapping
 from typing import Any, Final, Protocol
 
+from checker.model.preemption import LOOP_TURN as LOOP_TURN
 from checker.objects.world.node import Node
 
 TIMER: Final = "timer"
-LOOP_TURN: Final = "loop_turn"
 
 Action = Callable[[], Any]  # lets the object handle one event; it returns False if the event is impossible
 

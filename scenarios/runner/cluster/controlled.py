@@ -24,7 +24,8 @@ from typing import Any, ClassVar, Final, TypeAlias, cast
 from attrs import frozen
 
 from checker.model.describing.tracebacks import failure_kind
-from checker.model.preemption import holds_thread
+from checker.model.network import segment_kind
+from checker.model.preemption import LOOP_TURN, holds_thread
 from checker.model.properties import Property
 from checker.model.state_space import initial_state
 from checker.model.step_runner import Outcomes, StepOutcome, StepViolation, describe_event
@@ -65,6 +66,7 @@ from scenarios.runner.cluster.values import Plain
 from scenarios.runner.errors import ActionError, NothingToActOn
 
 MOST_TURNS: Final = 200_000  # of the scheduler, for one line
+MOST_LOOP_TURNS: Final = 32  # in a row; each unread segment takes one, and a loop over `sleep(0)` never ends
 
 Link: TypeAlias = tuple[str, str]
 Reaction: TypeAlias = tuple[str, State, Event, Step]
@@ -93,6 +95,7 @@ class Cluster:
     elapsed_ms = 0  # by the lines `elapse for`
 
     mode = "sim"
+    finishes_postponed: ClassVar[bool] = True
     recorder_class: ClassVar[type[TraceRecorder]] = TraceRecorder
     late_properties: ClassVar[tuple[str, ...]] = ()
     """Properties of the whole run, which `late_violation` checks at its end and when a line asks for them."""
@@ -126,6 +129,8 @@ class Cluster:
         self.follow_step: Callable[[Cluster, str, StepCause, Sequence[str]], None] | None = None  # it may take steps
         self.observers: list[Callable[[], None]] = []
         self._redeliveries: dict[Envelope, Wording | None] = {}  # the line of each copy that `deliver` has made
+        self._seeded: dict[str, str] = {}  # by server: its last outcome that was not plain, if the seed has chosen it
+        self.early_connects: set[Link] = set()  # lost, because their source had not heard of a reset
         self._turn = (0, 0)  # the time and the number of the next local event that the scheduler tries
 
     def _initial_states(self) -> dict[str, State]:
@@ -397,8 +402,23 @@ class Cluster:
 
     def handle(self, envelope: Envelope, *, send_at_once: bool = True, choice: str | None = None) -> None:
         """Let the target handle *envelope*, which is in its inbox."""
+        if isinstance(envelope.message, Disconnected):  # it would discard data that a line has delivered
+            self.finish_postponed(envelope.target)
         if not self._pause_at(envelope.target, ("before", "handling"), envelope):
             self._take_message(envelope, send_at_once, choice)
+
+    def finish_postponed(self, name: str) -> bool:
+        """Let *name* read the data and continue the loop that the seed has left waiting. Return whether it has moved.
+
+        A pause that a line has named stays. So does any pause before format 3, whose files keep their steps.
+        """
+        before = self.step_count
+        if self.finishes_postponed and self.setup.header.format >= 3 and self.is_running(name):
+            for _ in range(MOST_LOOP_TURNS if self._seeded.pop(name, "") and LOOP_TURN in self.setup.kinds else 0):
+                if not (self.is_running(name) and self.outcomes(name, Local(LOOP_TURN))):
+                    break
+                self.local(name, LOOP_TURN, "")
+        return self.step_count > before
 
     def _take_message(self, envelope: Envelope, send_at_once: bool, choice: str | None) -> None:
         step = self.choose(envelope.target, self.event_of(envelope), choice).step
@@ -527,7 +547,11 @@ class Cluster:
             choice = self.write_fault.choice_among(every, choice)
             outcomes = self.outcomes_for(name, event, choice)
         if choice is None:
-            return outcomes[self.clock.choose(len(outcomes))]
+            if number := self.clock.choose(len(outcomes)):
+                self._seeded[name] = outcomes[number].step.choice
+            return outcomes[number]
+        if choice and choice != self._seeded.get(name):
+            self._seeded.pop(name, None)
         for outcome in outcomes:
             if outcome.step.choice == choice or outcome.violations:
                 return outcome
@@ -616,6 +640,8 @@ class Cluster:
         lost = [*map(messages.envelope_of, effects.lost)]
         for envelope in lost:
             messages.end(envelope, "dropped")
+            if envelope in fresh and segment_kind(envelope.message) == "connect" and self.is_up(envelope.target):
+                self.early_connects.add((envelope.source, envelope.target))
         return fresh, lost
 
     def _record_errors(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from checker.model.preemption import LOOP_TURN
 from scenarios.language import tree
 from scenarios.language.terms import Pattern
 from scenarios.runner.cluster import scheduler
@@ -113,9 +114,11 @@ def release(run: AnyRun, statement: tree.Release) -> None:
 
 
 def settle(run: AnyRun, statement: tree.Settle) -> None:
-    """Deliver messages until none is left."""
+    """Deliver messages until none is left or unread. A file with a line `loop_turn` takes those turns itself."""
     names = run.resolver(statement).servers(statement.servers) if statement.servers else run.cluster.names
-    scheduler.settle(run.cluster, names)
+    lines = tree.walk_all(run.instance.statements)
+    turning = () if any(isinstance(one, tree.Event) and one.kind == LOOP_TURN for one in lines) else names
+    scheduler.settle(run.cluster, names, lambda: any(map(run.cluster.finish_postponed, turning)))
 
 
 def flush(run: AnyRun, statement: tree.Flush) -> None:

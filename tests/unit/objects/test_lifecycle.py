@@ -1,9 +1,10 @@
 """The rules of `checker/objects/world/lifecycle.py`, one case at a time. `tests/quality` has whole programs."""
 
+import asyncio
 import os
 import queue
 import sys
-from contextlib import nullcontext
+from contextlib import closing, nullcontext, suppress
 from pathlib import Path
 
 import pytest
@@ -11,8 +12,9 @@ import pytest
 from checker import Bounds, Deliver, Full, Local, ObjectSystem, Reduced, Unbounded, check
 from checker.model.state_space import EventFilter, StateSpace
 from checker.model.system import as_steps
-from checker.model.write_faults import CRASHED_IN_WRITE
+from checker.model.write_faults import CRASHED_IN_WRITE, MESSAGES_ARRIVE
 from checker.objects.world.guard import GUARD
+from checker.runs.run import Run
 from checker.workloads import Service
 from scenarios.runner import run_file
 
@@ -315,3 +317,79 @@ def test_a_handler_that_waits_for_a_queue_is_told_how_to_get_threads(kind, monke
     assert threaded.step("a", after(threaded, "take"), Deliver("a", 1))
     monkeypatch.setattr(GUARD, "limit_s", 0.3)
     assert 'interleave="locks"' in check(plain, bounds=Bounds({"take": 1})).violations[0].reason
+
+
+# --- scenarios on streams ---------------------------------------------------------------------------------------------
+
+
+class Asker:
+    """Node a asks, and node b answers. A seed may leave the answer unread, or pause the loop behind it."""
+
+    answer = ""
+
+    async def ask(self):
+        with suppress(OSError):
+            reader, writer = await asyncio.open_connection("b", 7000)
+            with closing(writer):
+                answer = await reader.read(9)
+                await asyncio.sleep(0)
+                self.answer = answer.decode()
+
+
+def answer_at_once(_reader, writer):
+    writer.write(b"yes")
+    writer.close()
+
+
+async def make_asker(name, _node):
+    if name == "b":
+        await asyncio.start_server(answer_at_once, "0.0.0.0", 7000)
+    return Asker()
+
+
+askers = ObjectSystem(["a", "b"], make_asker, events={"ask": Asker.ask})
+ANSWERED = 'expect a.answer == "yes"'
+
+
+@pytest.mark.parametrize("lines", ["ask a\nsettle", "ask a\nsettle\ntry loop_turn b\nrestart b\nsettle"])
+def test_no_seed_leaves_data_unread_after_settle_or_before_a_reset(lines):
+    results = [run(f"seed: {seed}\n{lines}\n{ANSWERED}", f"{__name__}:askers") for seed in range(6)]
+
+    assert [result.verdict for result in results] == ["pass"] * 6, [one.failure_texts() for one in results]
+
+
+def test_settle_leaves_data_unread_that_a_line_has_delayed():
+    delayed = "ask a\ndeliver a -> b\ndeliver accept\ndeliver b -> a (not read yet)"
+
+    result = run(f'{delayed}\nsettle\nexpect a.answer == ""', f"{__name__}:askers")
+
+    assert result.verdict == "pass", result.failure_texts()
+
+
+@pytest.mark.parametrize(("header", "line"), [("format: 2", ""), ("format: 3", "try loop_turn b")])
+def test_settle_keeps_its_steps_in_an_older_file_and_in_one_that_takes_the_turns_itself(header, line):
+    def verdict(seed):
+        head = f"scenario: a test\n{header}\nsystem: {__name__}:askers\nnetwork: tcp\nseed: {seed}"
+        Path("a.scenario").write_text(f"{head}\nask a\nsettle\n{line}\n{ANSWERED}\n")
+        return run_file("a.scenario").instances[0].verdict
+
+    assert "fail" in map(verdict, range(6))
+
+
+@pytest.mark.parametrize(("line", "verdict"), [("", "fail"), ("settle", "pass")])
+def test_a_scenario_warns_of_a_connection_that_an_old_reset_refuses(line, verdict):
+    result = run(f"restart b\n{line}\nask a\nsettle\n{ANSWERED}", f"{__name__}:askers")
+
+    assert result.verdict == verdict
+    assert any("had not heard of a reset" in one.message for one in result.warnings) == (verdict == "fail")
+
+
+def test_random_runs_let_the_last_messages_of_most_crashes_arrive():
+    run = Run.of(senders, network="tcp")
+    run.choice_rate = 1e-9
+
+    for kind in ("go", "crash after write 1", "go"):
+        run.fire(0, kind)
+
+    run.nodes.close()
+    assert run.moves[-1].choice == MESSAGES_ARRIVE
