@@ -17,8 +17,8 @@ from typing import Any, TypeAlias
 
 from benchmarks.fidelity import guards, one_test, selection
 
-STEP_S, WALL_S = 30, 60  # with raftframe's default of 5 s for a step, a busy machine changes the results
-MOST_STEPS = 5_000
+STEP_S, WALL_S = 30, 900  # with raftframe's default of 5 s for a step, a busy machine changes the results
+MOST_STEPS = 500_000  # each sleep is a step, and fifty threads of a test of `SimpleQueue` poll every 10 microseconds
 Finish: TypeAlias = Callable[[list[str]], object]
 
 

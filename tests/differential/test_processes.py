@@ -7,6 +7,10 @@ from pathlib import Path
 import pytest
 
 from checker import ObjectSystem, UsageError
+from checker.objects.memory.snapshots import Snapshotter
+from checker.objects.world.guard import GUARD
+from checker.objects.world.network import buffers
+from checker.objects.world.network.sockets import HIGH_WATER, StreamEnd
 
 from .network.runs import Run
 from .world.comparing import cases_in, only_linux
@@ -82,6 +86,7 @@ def test_callers_of_the_loopback_interface_have_distinct_addresses_and_get_their
     [
         ("open('log', 'wb').truncate(1 << 31)", "larger than 1 GiB"),
         ("sqlite3.connect('', factory=lambda *given, **named: None)", "a function as factory"),
+        ("mmap.mmap(-1, 9, prot=0)", "PROT_NONE"),
         ("socket.close(socket.socket().detach())", "closes a socket by its number"),
         ("s = socket.socket(type=2); s.setsockopt(socket.IPPROTO_IP, 8, 1); s.recvmsg(1)", "ancillary data"),
         (
@@ -100,6 +105,7 @@ def test_a_call_beyond_the_model_is_refused(text, words):
     ("text", "words"),
     [
         ("see(os.dup, 1)", "failed with EBADF"),
+        ("io.BufferedWriter(io.FileIO('log', 'w'))", "a second thread gets RuntimeError"),
         ("see(asyncio.run, asyncio.open_connection('metrics', 9))", "uses the address metrics:9"),
     ],
 )
@@ -111,3 +117,33 @@ def test_an_error_that_only_a_node_gets_is_reported_although_the_program_catches
         run.finish("node", lambda lines: "end" in lines)
 
     assert any(words in warning for warning in system.take_warnings())
+
+
+def test_a_loop_of_small_sends_is_not_taken_for_an_idle_one(monkeypatch):
+    def receive(connection, segment):
+        sizes.append(len(segment.data))
+        real(connection, segment)
+
+    sizes, real = [], StreamEnd.receive
+    monkeypatch.setattr(StreamEnd, "receive", receive)
+    monkeypatch.setattr(buffers, "_MOST_UNREAD", 1)
+    text = "server = socket.create_server(('', 0)); s = socket.create_connection(('node', server.getsockname()[1]))\n"
+
+    with pytest.raises(UsageError, match="are unread"):
+        lines_in_nodes(text + "while True: s.send(bytes(256))", "node")
+
+    assert max(sizes) >= HIGH_WATER
+
+
+def test_the_watch_of_a_thread_that_polls_does_not_count_as_the_time_of_its_step(monkeypatch):
+    def take(snapshotter, *given, **named):
+        if sys._getframe(1).f_code.co_name == "_fingerprint":
+            pauses.add(GUARD.is_paused)
+        return real(snapshotter, *given, **named)
+
+    pauses, real = set(), Snapshotter.take
+    monkeypatch.setattr(Snapshotter, "take", take)
+
+    lines_in_nodes("for _ in range(300): os.path.exists('log')", "node")
+
+    assert pauses == {True}

@@ -82,7 +82,7 @@ def set_in_local(local: Any, name: str, *value: Any) -> None:
     values = C_METHODS[_thread._local]["__getattribute__"](local, "__dict__")
     if hasattr(type(descriptor), "__set__"):
         getattr(descriptor, "__set__" if value else "__delete__")(local, *value)
-    elif value:
+    elif value and name != "__dict__":
         (values[name],) = value
     elif name in values:
         del values[name]

@@ -146,9 +146,9 @@ def _in_place(function: Any, switch: Function) -> Redirection:
 
 
 def redirect_method(kind: type, name: str, replacement: Function) -> Function:
-    """Redirect a method that the Python class *kind* may have inherited from a C class. Return the original."""
+    """Redirect a method that *kind* has or inherits from a C class. Return the original."""
     real: Function = getattr(kind, name)
-    setattr(kind, name, _switch(real, replacement))
+    _set(kind, name, _switch(real, replacement))
     return real
 
 

@@ -211,7 +211,7 @@ def chmod(path: Any, mode: int, *, dir_fd: int | None = None, **_named: Any) -> 
 def chown(path: Any, uid: int, gid: int, *, dir_fd: int | None = None, **_named: Any) -> None:
     """Leave the owner as it is."""
     status = stat(path, dir_fd=dir_fd)
-    if uid not in (-1, status.st_uid) or gid not in (-1, status.st_gid):
+    if operator.index(uid) not in (-1, status.st_uid) or operator.index(gid) not in (-1, status.st_gid):
         RUNNING.node._note_run_gap(_OWNER_GAP)
 
 

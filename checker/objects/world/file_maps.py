@@ -13,6 +13,7 @@ from typing import Any, Final
 from checker.objects.ground.redirects import RUNNING, StandIn, redirect_constructor
 from checker.objects.world import disk
 from checker.objects.world.file_calls import ACCESS
+from checker.objects.world.guard import refuse
 from checker.objects.world.write_faults import crash_point, sync_point
 
 _SHARED, _PRIVATE = getattr(mmap, "MAP_SHARED", 1), getattr(mmap, "MAP_PRIVATE", 2)
@@ -44,8 +45,10 @@ class MemoryMap(StandIn, bytearray):
         self._is_shared = False  # a failure leaves nothing for `__del__` to store
         if length < 0 or offset < 0:
             raise OverflowError("memory mapped length and offset must be positive")
-        if access != mmap.ACCESS_DEFAULT and (flags, prot) != (_SHARED, _READS | _WRITES):
-            raise ValueError("mmap can't specify both access and flags, prot.")
+        if access not in range(4) or (access and (flags, prot) != (_SHARED, _READS | _WRITES)):
+            raise ValueError("mmap invalid access parameter, or both access and flags, prot.")
+        if not prot:
+            refuse("maps memory with PROT_NONE, whose faults are not modelled: use PROT_READ during the test")
         is_shared = access != mmap.ACCESS_COPY and not flags & _PRIVATE
         self._is_read_only = access == mmap.ACCESS_READ or not prot & _WRITES
         self._file = _file_to_map(fileno, length, offset, writes=is_shared and not self._is_read_only)
@@ -103,7 +106,8 @@ class MemoryMap(StandIn, bytearray):
 
     def __setitem__(self, place: Any, data: Any) -> None:
         self._expect_open(writes=True)
-        if isinstance(place, slice) and len(range(*place.indices(len(self)))) != memoryview(data).nbytes:
+        old = self[place]
+        if isinstance(old, bytes) and len(old) != memoryview(data).nbytes:
             raise IndexError("mmap slice assignment is wrong size")
         super().__setitem__(place, data)
         disk.settle_maps()

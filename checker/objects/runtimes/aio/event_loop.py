@@ -107,6 +107,8 @@ class NumberedTask(asyncio.Task[Any]):
         return super().get_name() or self._title
 
     def __repr__(self) -> str:
+        if RUNNING.is_here and RUNNING.node.choices.is_open:  # the running code asks, and not a trace
+            return super().__repr__()
         return f"{self.get_name()} {'has ended' if self.done() else 'waits'}"
 
 

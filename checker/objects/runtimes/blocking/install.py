@@ -14,7 +14,13 @@ from typing import Any, Final
 from checker.objects.ground.redirects import RUNNING, original, outside, redirect_constructor, rehash_tables
 from checker.objects.runtimes.aio.stand_ins import STAND_INS
 from checker.objects.runtimes.blocking import selecting
-from checker.objects.runtimes.blocking.sockets import BlockingSocket, new_socket, numeric_host, socket_pair
+from checker.objects.runtimes.blocking.sockets import (
+    BlockingSocket,
+    checked_timeout,
+    new_socket,
+    numeric_host,
+    socket_pair,
+)
 from checker.objects.runtimes.threads.primitives import in_threads
 from checker.objects.runtimes.threads.scheduler import Scheduler, running_scheduler
 from checker.objects.world.boundary import LIBRARY_HOOKS
@@ -92,7 +98,7 @@ def _get_addresses(_scheduler: Scheduler, host: Any, port: Any, family: int = 0,
 
 
 def _set_default_timeout(scheduler: Scheduler, timeout: float | None) -> None:
-    scheduler.sockets.default_timeout_s = (None if timeout is None else float(timeout),)
+    scheduler.sockets.default_timeout_s = (checked_timeout(timeout),)
 
 
 def _get_default_timeout(scheduler: Scheduler) -> float | None:

@@ -20,6 +20,7 @@ from typing import Any, Final, NoReturn
 from checker.objects.ground.redirects import StandIn
 from checker.objects.memory.awaitables import read_only_attributes
 from checker.objects.runtimes.blocking.waiting import is_in_own_step, need_scheduler, wait
+from checker.objects.runtimes.threads.thread import always
 from checker.objects.world import file_calls
 from checker.objects.world.callers import is_called_by_service
 from checker.objects.world.guard import refuse
@@ -52,6 +53,13 @@ def numeric_host(host: str) -> str:
     return _NUMERIC.get(host, host)
 
 
+def checked_timeout(timeout: float | None) -> float | None:
+    """Return the *timeout* of a socket. Raise what Python raises for it."""
+    if timeout is not None and timeout < 0:
+        raise ValueError("Timeout value out of range")
+    return None if timeout is None else float(timeout)
+
+
 def _checked_address(address: Any) -> tuple[str, int]:
     if not isinstance(address, tuple) or len(address) < 2:
         raise TypeError(f"AF_INET address must be tuple, not {type(address).__name__}")
@@ -71,10 +79,6 @@ def _as_bytes(data: Any) -> bytes:
 
 def _has_bytes(stream: StreamBuffer, size: int) -> bool:
     return len(stream.data) >= size or stream.has_ended or stream.is_dead
-
-
-def _always() -> bool:
-    return True
 
 
 _RawFile: Any = vars(_pyio)["RawIOBase"]
@@ -342,12 +346,12 @@ class BlockingSocket(StandIn, VirtualSocket):
         """Read into *buffer*, and return the number of bytes."""
         return self.recvfrom_into(buffer, nbytes, flags)[0]
 
-    def recvmsg(self, size: int, _ancillary_size: int = 0, flags: int = 0, /) -> tuple[bytes, list[Any], int, Any]:
+    def recvmsg(self, size: int, ancillary_size: int = 0, flags: int = 0, /) -> tuple[bytes, list[Any], int, Any]:
         """Do what `recvfrom` does, and say whether a datagram was cut."""
         is_datagram = isinstance(self._buffer, Mailbox) and size >= 0
         if any(option[0] != socket.IPPROTO_TCP and option not in _PLAIN_OPTIONS for option in self.options):
             refuse("receives ancillary data, which is not modelled: use recv() or recvfrom() during the test")
-        data, sender = self.recvfrom(size + is_datagram, flags)
+        data, sender = self.recvfrom(-1 if ancillary_size < 0 else size + is_datagram, flags)
         return data[:size], [], socket.MSG_TRUNC * (len(data) > size), sender
 
     def recvmsg_into(self, buffers: Any, *given: int) -> tuple[Any, ...]:
@@ -385,7 +389,7 @@ class BlockingSocket(StandIn, VirtualSocket):
         io_point(BEFORE_IO, is_direct=True)
         buffer = self._buffer
         if flags & ~_FLAGS or (isinstance(buffer, TcpConnection) and buffer.is_pending):
-            self._wait(getattr(buffer, "has_answer", _always), "connect", flags)
+            self._wait(getattr(buffer, "has_answer", always), "connect", flags)
         if isinstance(buffer, Mailbox):
             if len(data) > MAX_DATAGRAM or not (target or self.remote):
                 raise os_error(errno.EMSGSIZE if len(data) > MAX_DATAGRAM else errno.EDESTADDRREQ)
@@ -398,7 +402,7 @@ class BlockingSocket(StandIn, VirtualSocket):
         else:
             raise os_error(errno.EPIPE)
         if is_called_by_service():  # the answer can come before the sender's next line
-            wait(_always)
+            wait(always)
         return len(data)
 
     def makefile(self, mode: str = "r", buffering: int | None = None, **text: Any) -> Any:
@@ -412,10 +416,8 @@ class BlockingSocket(StandIn, VirtualSocket):
 
     def settimeout(self, timeout: float | None) -> None:
         """Set the seconds that a call waits at most."""
-        if timeout is not None and timeout < 0:
-            raise ValueError("Timeout value out of range")
         self._expect_open()
-        self.timeout = None if timeout is None else float(timeout)
+        self.timeout = checked_timeout(timeout)
 
     def setsockopt(self, level: int, option: int, value: Any) -> None:
         """Remember an option. Only `SO_LINGER` has an effect."""

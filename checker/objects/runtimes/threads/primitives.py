@@ -139,8 +139,14 @@ def _replacements() -> Iterator[tuple[Any, str, Function]]:
 
 
 def _describe(scheduler: Scheduler, thing: Any) -> str:
-    """Return a short text for traces. Python's own would show the real lock or thread, which is never used."""
-    kind, private = type(thing).__name__, thing
+    """Return a short text for traces. The running code gets the words of Python, which it may search.
+
+    Python's own method would show the real lock or thread, which is never used.
+    """
+    kind, private, is_for_code = type(thing).__name__, thing, scheduler.step.is_open
+    if is_for_code and isinstance(thing, threading.Thread):
+        life = "initial" if not private._started._flag else "stopped" if _has_ended(scheduler, thing) else "started"
+        return f"<{kind}({thing.name}, {life}{' daemon' * thing.daemon} {thing.ident})>".replace(" None)", ")")
     if isinstance(thing, threading.Timer):
         is_on = not (_has_ended(scheduler, thing) or private.finished._flag)
         return f"{kind}({thing.interval:g} s)" if is_on else f"{kind}(off)"
@@ -150,6 +156,8 @@ def _describe(scheduler: Scheduler, thing: Any) -> str:
     if isinstance(thing, queue.Queue | queue.SimpleQueue):
         return f"{kind}({list(thing.queue if isinstance(thing, queue.Queue) else read_queue(thing))!r})"
     lock = private._lock if isinstance(thing, threading.Condition) else thing
+    if is_for_code:
+        return f"<{'un' * (lock not in scheduler.claims)}locked {kind} object at 0x0>"
     return f"{'Lock' if kind == 'lock' else kind}({'taken' if lock in scheduler.claims else 'free'})"
 
 
@@ -286,7 +294,7 @@ def _values_in(thread: NodeThread, local: Any) -> dict[str, Any]:
 
 
 def _is_stored_by_class(local: Any, name: str) -> bool:
-    return name == "__class__" or hasattr(type(getattr(type(local), name, None)), "__set__")
+    return name in ("__class__", "__dict__") or hasattr(type(getattr(type(local), name, None)), "__set__")
 
 
 def _get_local(scheduler: Scheduler, local: Any, name: str) -> Any:

@@ -12,7 +12,7 @@ import re
 import sqlite3
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext, suppress
-from functools import cache, partial
+from functools import cache, partial, update_wrapper
 from typing import Any, Final
 from urllib.parse import parse_qsl, quote, urlencode, urlsplit
 
@@ -202,7 +202,8 @@ class DatabaseConnection(sqlite3.Connection):
 
     def set_authorizer(self, authorizer_callback: Any) -> None:
         """Let a function decide about each access. The node's own rules come first."""
-        super().set_authorizer(partial(self._settings.authorize, authorizer_callback))
+        authorize = partial(self._settings.authorize, authorizer_callback)
+        super().set_authorizer(update_wrapper(authorize, authorizer_callback))  # a report of its exception names it
 
     def set_trace_callback(self, trace_callback: Any) -> None:
         """Tell a function of each statement."""
