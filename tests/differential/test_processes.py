@@ -105,6 +105,7 @@ def test_a_call_beyond_the_model_is_refused(text, words):
     ("text", "words"),
     [
         ("see(os.dup, 1)", "failed with EBADF"),
+        ("import logging; logging.shutdown()", "closed no handler"),
         ("io.BufferedWriter(io.FileIO('log', 'w'))", "a second thread gets RuntimeError"),
         ("see(asyncio.run, asyncio.open_connection('metrics', 9))", "uses the address metrics:9"),
     ],

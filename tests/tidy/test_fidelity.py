@@ -4,7 +4,7 @@ import pytest
 
 from benchmarks.fidelity import guards, known, selection
 
-MOST_SILENT = 60  # on the oldest Python; lower it with each fix
+MOST_SILENT = 25  # on the oldest Python; lower it with each fix
 DIFFERENCES = known.read_differences(known.FILE.read_text())
 NO_CAPABILITIES, ALL_CAPABILITIES = "CapPrm:\t0000000000000000\n", "CapPrm:\t000001ffffffffff\n"
 

@@ -47,6 +47,7 @@ _SUBMIT_GAP: Final = (
     "each function that was submitted to a thread pool ran immediately and atomically, so no other event was "
     'interleaved: ObjectSystem(..., interleave="locks") gives it a thread'
 )
+_SHUTDOWN_GAP: Final = "logging.shutdown flushed and closed no handler: call the methods of the handler itself"
 _LOG_FILE_GAP: Final = "the files of `logging` stayed empty: if a program reads one back, write it with open()"
 _SUBMIT_ADVICE: Final = '; the function of a pool ran at once: ObjectSystem(..., interleave="locks") gives it a thread'
 
@@ -167,7 +168,8 @@ def _install_logging() -> None:
         redirect(method, partial(_configure, method))
     redirect(logging.Filterer.addFilter, _add_filter)
     redirect(logging.disable, _disable_logging)
-    redirect(logging.shutdown, lambda *_given, **_named: None)  # it would close the handlers of the real process
+    # Python keeps the handlers of all nodes and of the real process in one list.
+    redirect(logging.shutdown, lambda *_given, **_named: RUNNING.node._note_run_gap(_SHUTDOWN_GAP))
     redirect(logging.Handler.__init__, _make_handler)
     redirect(logging.Handler.handle, _handle)
 
