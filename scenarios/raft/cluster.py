@@ -45,7 +45,7 @@ class RaftCluster(Cluster, ABC):
     clock: RaftClock
     control: RaftControl
     commit_monitor: ClassVar[Monitor]  # it remembers the committed entries, which a snapshot hides
-    finishes_postponed = False  # its own `settle` does all background work, and baselines depend on its steps
+    is_generic = False
     late_properties: ClassVar[tuple[str, ...]] = (LINEARIZABLE,)
 
     def __init__(

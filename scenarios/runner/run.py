@@ -441,8 +441,11 @@ class ScenarioRun(Generic[ClusterT]):
         for doubt in self.setup.doubts(self.cluster) if self.failures else ():
             self.warn(doubt, self.current)
         for source, target in sorted(self.cluster.early_connects):
-            advice = "Linux would accept it: write `settle` after the restart or disconnect"
-            self.warn(f"{target} refused a connection, since {source} had not heard of a reset; {advice}", self.current)
+            self.warn(
+                f"{target} refused a connection, since {source} had not heard of a reset; Linux would accept it: write "
+                "`settle` after the restart or disconnect",
+                self.current,
+            )
         if not is_whole:
             return
         unchecked = [one for one in self.setup.temporal_properties if one.name not in self.cluster.ignored]

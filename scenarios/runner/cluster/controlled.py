@@ -95,7 +95,8 @@ class Cluster:
     elapsed_ms = 0  # by the lines `elapse for`
 
     mode = "sim"
-    finishes_postponed: ClassVar[bool] = True
+    is_generic: ClassVar[bool] = True
+    """False if the dialect has its own rules for background work and connections. Baselines depend on those."""
     recorder_class: ClassVar[type[TraceRecorder]] = TraceRecorder
     late_properties: ClassVar[tuple[str, ...]] = ()
     """Properties of the whole run, which `late_violation` checks at its end and when a line asks for them."""
@@ -413,7 +414,7 @@ class Cluster:
         A pause that a line has named stays. So does any pause before format 3, whose files keep their steps.
         """
         before = self.step_count
-        if self.finishes_postponed and self.setup.header.format >= 3 and self.is_running(name):
+        if self.is_generic and self.setup.header.format >= 3 and self.is_running(name):
             for _ in range(MOST_LOOP_TURNS if self._seeded.pop(name, "") and LOOP_TURN in self.setup.kinds else 0):
                 if not (self.is_running(name) and self.outcomes(name, Local(LOOP_TURN))):
                     break
@@ -640,7 +641,8 @@ class Cluster:
         lost = [*map(messages.envelope_of, effects.lost)]
         for envelope in lost:
             messages.end(envelope, "dropped")
-            if envelope in fresh and segment_kind(envelope.message) == "connect" and self.is_up(envelope.target):
+            is_early = envelope in fresh and segment_kind(envelope.message) == "connect"
+            if is_early and self.is_generic and self.is_up(envelope.target):
                 self.early_connects.add((envelope.source, envelope.target))
         return fresh, lost
 
