@@ -9,7 +9,8 @@ from tests.unit.commands.conftest import call as call
 
 from .equivalent_stores import BUGS, VARIANTS
 
-RANDOM = ["--runs=12", *(f"--without={name}" for name in ("restarts", "power_failures", "tears", "disconnects"))]
+RANDOM = [f"--without={name}" for name in ("restarts", "power_failures", "tears", "disconnects")]
+RUNS = {"buggy": 200, "fixed": 12}  # a search ends at its first failure, and twelve runs can miss the failed write
 SAMPLE = {  # for CI: each bug, and each runtime on streams, whose data a crash treats in its own way
     "reply_before_write-stream-task-tick",
     "reply_before_write-stream-thread-timer",
@@ -52,11 +53,11 @@ def test_a_scenario_fails_with_the_bug_and_passes_without(variant):
 
 
 def test_a_search_and_its_saved_scenario_fail_with_the_bug_and_pass_without(variant, call):
-    size = [f"--bound={bound}" for bound in variant.bounds()] or RANDOM
-    words = "check", "--invariant=glue.py:holds", "--workers=1", *size
+    def search(system, *flags):
+        size = [f"--bound={bound}" for bound in variant.bounds()] or [f"--runs={RUNS[system]}", *RANDOM]
+        return call("check", "--invariant=glue.py:holds", "--workers=1", f"--system=glue.py:{system}", *size, *flags)
 
-    buggy = call(*words, "--system=glue.py:buggy", "--write=saved.scenario")
-    fixed = call(*words, "--system=glue.py:fixed")
+    buggy, fixed = search("buggy", "--write=saved.scenario"), search("fixed")
 
     assert (buggy[0], fixed[0]) == (1, 0), (buggy, fixed)
     saved = Path("saved.scenario").read_text()
