@@ -22,7 +22,7 @@ def memory_bank(
 
 
 class MemoryBankTellerServer(TellerWindow):
-    """A server of a bank in memory, with the teller's window: query, credit and debit.
+    """One server of an in-memory bank cluster, with the methods `query`, `credit` and `debit`.
 
         bank = memory_bank(3)
         tellers = [MemoryBankTellerServer(bank, name) for name in bank.names]

@@ -349,7 +349,7 @@ class DeepeningRound:
 def check_deepening(
     system: System, *, bounds: Bounds, limits: Limits, known: Collection[str] = (), **options: Any
 ) -> Iterator[DeepeningRound]:
-    """Explore *system* within *bounds*, then within ever larger bounds, until the time of *limits* is up.
+    """Search *system* repeatedly, starting with *bounds* and raising them, until `limits.time_s` has passed.
 
     A violation is found in the smallest space that has it. *options* are those of `check`. The last round is the one
     that failed, reached the goal, or was stopped by a limit. Violations with *known* signatures do not end it.

@@ -118,8 +118,8 @@ class Unknown:
 
 @frozen
 class Expired:
-    """The client's session is closed, or no longer has the command (dissertation §6.3). The command is not applied now,
-    and may have been applied before.
+    """The servers have evicted the client's session, or their record of this command (dissertation §6.3). The command
+    is not applied now, and may have been applied before.
     """
 
 

@@ -130,7 +130,7 @@ class LeaveJoint:
 
 @frozen
 class WriteFailed:
-    """The disk of a simulated server has refused *writes*, and has none of them. The messages that waited for them are
+    """The disk of a simulated server has failed, and has stored none of *writes*. The messages that waited for them are
     lost.
 
     With `async_storage`, *writes* are all that were pending, and the server's state still has their changes. Otherwise

@@ -116,8 +116,8 @@ class TimeoutNow:
 
 @frozen
 class ReadIndex:
-    """A follower asks its leader for the index from which on it may answer request *serial* of *client*, which only
-    reads (dissertation §6.4).
+    """A follower asks its leader up to which index it must apply the log before it answers a read (dissertation §6.4).
+    The read is request *serial* of *client*.
     """
 
     source: ServerId

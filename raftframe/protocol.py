@@ -55,8 +55,8 @@ def start(identity: ServerId, configuration: Configuration, states: StandardStat
 def recover(
     identity: ServerId, configuration: Configuration, stored: DurableState, states: StandardStateMap
 ) -> ServerState:
-    """Return a server that restarts from *stored*: a follower whose commit index and application start again (figure
-    2). The driver must start its `first_timers`.
+    """Return the state of a server that restarts with *stored* on its disk. It is a follower whose commit index and
+    application start again (figure 2). The driver must start its `first_timers`.
 
     *configuration* is the one with which the cluster started; later ones in the stored log take precedence. Raises
     ValueError if *identity* is not in *configuration*, unless the option `membership` is on.
@@ -85,8 +85,8 @@ def first_timers(state: ServerState) -> tuple[StartTimer, ...]:
 
 
 def step(state: ServerState, event: Event, states: StandardStateMap) -> StepResult:
-    """Handle *event*, like `step_in_place`, and leave *state* unchanged. The application gets a copy of its state,
-    unless that is immutable.
+    """Return a server's next state and effects after *event*, without changing *state*. Unlike in `step_in_place`, the
+    application gets a copy of its state, unless that is immutable.
     """
     app_state = copy_of(state.app_state)
     return step_in_place(state if app_state is state.app_state else evolve(state, app_state=app_state), event, states)

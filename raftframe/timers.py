@@ -199,8 +199,9 @@ class Alarms(Generic[K]):
 
 
 class ThreadTimers(Alarms[Timer]):
-    """A `raftframe.api.timers.TimerAPI` by a real clock, or another one. It uses one thread, started with the first
-    timer.
+    """The timers of a real server, which fire on a background thread. That thread starts with the first timer.
+
+    The class implements `raftframe.api.timers.TimerAPI` with a real clock, or with another one.
     """
 
 

@@ -76,7 +76,10 @@ class SearchResult:
 
 
 class ScenarioSession:
-    """One run, and the text that leads to its state. `copy()` is cheap, so that a run can continue in many ways."""
+    """A run that executes scenario lines one at a time, and keeps them as the text of a scenario.
+
+    `copy()` is cheap, so that a run can continue in many ways.
+    """
 
     def __init__(self, instance: Instance, text: str, *, state_map: str | None = None, seed: int | None = None) -> None:
         """Begin *instance* of the file with *text*, before its first statement. Raise SetupError if it cannot begin.

@@ -57,7 +57,10 @@ class MarkedRun(Protocol):
 
 @frozen(eq=False)
 class Graph:
-    """States as rows of numbers (see `kernel.py`), and edges from `source[i]` to `target[i]`, in order of sources."""
+    """The graph of the states and transitions that a search has found.
+
+    States are rows of numbers (see `kernel.py`). Edges lead from `source[i]` to `target[i]`, in order of sources.
+    """
 
     tables: Tables
     rows: NDArray[np.int32]  # [states, slots]

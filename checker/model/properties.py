@@ -137,7 +137,7 @@ class MonitorMove:
 
 @frozen
 class Monitor:
-    """An automaton that remembers history, and a property of it.
+    """A property of a run's history, which an automaton checks by observing each step.
 
     observe(actor, state before, event, step) returns an observation, or None for a step that does not concern the
     monitor. advance(monitor state, observation) returns a MonitorMove; equal arguments must give equal results.

@@ -76,7 +76,7 @@ def _never() -> bool:
 
 
 def minimise(events: Sequence[E], attempt: Attempt[E], stop: Callable[[], bool] = _never) -> Minimised[E]:
-    """Return the shortest failing schedule that removing events from *events* leads to.
+    """Shrink the failing run *events*, by removing events for as long as it still fails.
 
     attempt(candidate) replays a candidate. It returns the events that took effect up to the failure, or None if the
     candidate does not fail. It must be deterministic. When *stop* returns True, the search ends with the best schedule

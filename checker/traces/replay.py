@@ -43,7 +43,9 @@ class ReplayError(CheckerError):
 
 @frozen
 class Execution:
-    """One execution. `states[0]` is the initial state; `transitions[i]` leads from `states[i]` to `states[i + 1]`.
+    """The states and transitions of one run.
+
+    `states[0]` is the initial state; `transitions[i]` leads from `states[i]` to `states[i + 1]`.
 
     `violation` is the first violation. Its `step` counts from 1; 0 is the initial state. `others` has the first
     violation of each further property, if the caller collected them.

@@ -30,7 +30,7 @@ _UNDECIDED: Final = (
 
 
 class Workload:
-    """The operations of clients, and the verdict on their history. A subclass overrides `problem_with`.
+    """Defines the operations that clients call, and checks their results. A subclass overrides `problem_with`.
 
     *templates* are the operations that a search calls, as in `put x {new}`. `{new}` is a number that no other call has,
     and `{old}` is the client's last `value_seen` with the same `key_of`.

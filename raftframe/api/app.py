@@ -72,8 +72,8 @@ class SupportsChunkedState(Protocol):
 
 
 class RecordingApp:
-    """The smallest application: it accepts every operation, remembers them in order, and answers with their number. It
-    does not remember `read`.
+    """A minimal application that records its operations in order, and answers with the count so far. It accepts every
+    operation, and does not record `read`.
     """
 
     def initial_state(self) -> tuple[Hashable, ...]:

@@ -22,7 +22,7 @@ Scope: TypeAlias = Literal["server", "all"]
 
 @frozen
 class AtMessage:
-    """Triggers at *moment* of the first message that *matches*.
+    """Triggers when the first message that *matches* reaches the stage *moment*, such as just before it is handled.
 
     The sender pauses if *moment* is before or after sending, the target pauses at all other moments. *matches*, often a
     `MessagePattern`, is called on the thread that moves the message. It must return quickly.
@@ -47,7 +47,7 @@ class OnRole:
 
 @frozen
 class OnMark:
-    """Triggers after a step with *mark*, which scenarios call a substate."""
+    """Triggers after a step that hits the coverage point *mark*. Scenarios also call that a substate."""
 
     mark: Mark
 

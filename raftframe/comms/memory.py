@@ -48,7 +48,7 @@ Predicate: TypeAlias = Callable[[Message], bool]
 
 
 class MessageStage(StrEnum):
-    """Moments on the way of a message."""
+    """The stages that a message passes: before and after it is sent, received and handled."""
 
     BEFORE_SENDING = "before sending"
     AFTER_SENDING = "after sending"

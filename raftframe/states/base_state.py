@@ -59,7 +59,7 @@ from raftframe.states.rules.snapshots import SnapshotRules
 
 
 class BaseState(PreVoting, AsyncStorage, LinearizableReads, SnapshotRules, ConfigurationRules):
-    """Default behaviour, which the state class of a role may replace."""
+    """The rules that all roles share. The class of a role may override them."""
 
     # Events
 

@@ -97,7 +97,7 @@ _S = TypeVar("_S", bound=BaseState)
 
 
 class StandardStateMap:
-    """One instance of each state class, with the application and the options that they use.
+    """The rules of each role, together with the application and the options. It has one instance of each state class.
 
     The methods of *mixin* replace those of every role. If the mixin extends the state class of one role, they replace
     those of that role only.

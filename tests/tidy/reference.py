@@ -10,10 +10,11 @@ from .repository import PACKAGES, ROOT, modules, tree
 PAGE = ROOT / "docs" / "api.md"
 INTRODUCTION = """# Python reference
 
-Each package exports these names: write `from checker import check`. Each entry has the first sentence of its docstring,
-and links to the source with the rest; so does `help(check)`. The subpackages `checker.workloads`,
-`checker.workloads.maelstrom`, `raftframe.api` (interfaces to implement) and `raftframe.states` (rules to override)
-are public too.
+Import each name from the package under which it is listed, as in `from checker import check`. An entry shows the first
+sentence of the docstring. To read the rest, follow the link to the source, or call `help(check)`.
+
+The subpackages `checker.workloads`, `checker.workloads.maelstrom`, `raftframe.api` (interfaces to implement) and
+`raftframe.states` (rules to override) are public too.
 """
 PUBLIC = (*PACKAGES, "checker.workloads", "checker.workloads.maelstrom", "raftframe.api", "raftframe.states")
 

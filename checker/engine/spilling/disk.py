@@ -32,8 +32,8 @@ def half_of_memory() -> int:
 
 @frozen(kw_only=True)
 class Spill:
-    """The folder for everything that does not fit into *memory_bytes*. The search leaves at least *spare_bytes* of that
-    disk free.
+    """Lets a search move its states to files in *folder* once they exceed *memory_bytes*. The search leaves at least
+    *spare_bytes* of that disk free.
 
     *memory_bytes* covers the visited set and the levels. Tables and the candidates of a round come on top.
     """

@@ -26,8 +26,9 @@ _LEADER = frozenset({Role.LEADER})
 def open_cluster(
     states: StandardStateMap, *, servers: int | None = 3, operations: Mapping[str, Hashable], lost_disks: bool = False
 ) -> RaftSystem:
-    """Return a cluster of *servers* with the rules in *states*, in which everything can happen that its options allow.
+    """Return a cluster of the built-in Raft for a search, with every event and fault that its options allow.
 
+    *states* has the rules and the options, and *servers* is the size of the cluster.
     *operations* are those of its clients, by their text. With the option `membership`, two spare servers wait to be
     added. With *lost_disks*, a server can come back with an empty disk. If *servers* is None, the cluster has three,
     and each sampled run draws its own number.
@@ -130,7 +131,10 @@ def _changes(members: Sequence[str], spares: Sequence[str]) -> Iterator[Change]:
 
 
 def promised_properties(system: RaftSystem) -> tuple[Property, ...]:
-    """Return the default properties, and those that hold with the options of *system* and show a bug earlier."""
+    """Return the properties that the built-in Raft must satisfy with the options of *system*.
+
+    These are the default properties, and further ones that show a bug earlier.
+    """
     return system.promised if isinstance(system, ResizableCluster) else _promised_by(system)
 
 

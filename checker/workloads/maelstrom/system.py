@@ -55,7 +55,9 @@ _LANGUAGES: Final = {
 
 
 class MaelstromTest(Service):
-    """The Python *program* with its *args* under a *workload*. The other arguments are Maelstrom's flags.
+    """A system that tests the Maelstrom node *program*, written in Python, with the clients of *workload*.
+
+    *args* are the program's arguments. The other arguments are Maelstrom's flags.
 
     *nodes* names the nodes; without it, there are *node_count* of them, from n0. *availability* is the fraction of
     the requests of all runs that must succeed. *hash_seed* and *unbuffered* are the PYTHONHASHSEED and the

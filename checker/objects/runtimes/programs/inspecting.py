@@ -17,7 +17,9 @@ from checker.objects.runtimes.threads.stacks import frames_from
 
 
 def running_objects(program: Any) -> dict[str, Any]:
-    """Return the objects that the servers, threads, tasks and timers of a *program* work on, by class name.
+    """Return a dict from class names to the objects of a running *program*.
+
+    It has the objects that the program's servers, threads, tasks and timers work on.
 
     *program* is the result of `node.run_program`, as an adapter or a handler gets it. Use this for an object that no
     variable holds. Only the project's own classes count, and of each only the first object.
