@@ -16,7 +16,7 @@ _GROUPS: Final = {
             "elect [n] [by servers] [=> refused]",
             raft.Elect,
             "elect s1",
-            "let n campaign, and deliver only vote traffic, until n leads; with => n must lose",
+            "let n campaign, and deliver only vote traffic, until n leads; with `=> refused`, n must lose",
         ),
         Verb("timeout n", raft.Timeout, "timeout s1", "fire n's election timer", rule="servers"),
         Verb("heartbeat n", raft.Heartbeat, "heartbeat leader", "fire n's heartbeat timer", rule="servers"),
@@ -41,23 +41,42 @@ _GROUPS: Final = {
             feature="check_quorum",
         ),
         Verb(
-            "expire_leader n", raft.ExpireLeader, "expire_leader s2", "let n stop sticking to a leader", rule="servers"
+            "expire_leader n",
+            raft.ExpireLeader,
+            "expire_leader s2",
+            "make n stop trusting its leader, so that it may vote",
+            rule="servers",
         ),
         Verb(
-            "expire_transfer n", raft.ExpireTransfer, "expire_transfer s1", "let n give a transfer up", rule="servers"
+            "expire_transfer n",
+            raft.ExpireTransfer,
+            "expire_transfer s1",
+            "let n's leadership transfer time out",
+            rule="servers",
         ),
         Verb("expire_lease n", raft.ExpireLease, "expire_lease s1", "let n's read lease run out", rule="servers"),
         Verb(
             "pass_time n", raft.PassTime, "pass_time s2", "tick n to just before its election timeout", rule="servers"
         ),
-        Verb("elapse [servers] [for k timeouts]", raft.Elapse, "elapse s1", "tick once, or run on the servers' clocks"),
+        Verb(
+            "elapse [servers] [for k timeouts]",
+            raft.Elapse,
+            "elapse s1",
+            "let one tick pass at the servers, or run them for k election timeouts",
+        ),
         Verb(
             "measure election|contact|repair|step_down until C",
             raft.Measure,
             "measure election until one leader",
-            "time C on all clocks; warn if it is slow, fail after a deadline",
+            "let time pass until C holds; warn if that takes long, and fail if it misses your deadline",
         ),
-        Verb("expire_quorum n", raft.ExpireQuorum, "expire_quorum s1", "let n miss its quorum", rule="servers"),
+        Verb(
+            "expire_quorum n",
+            raft.ExpireQuorum,
+            "expire_quorum s1",
+            "let the leader n find that no majority has answered it in time",
+            rule="servers",
+        ),
     ),
     "messages": (
         Verb(
@@ -108,8 +127,8 @@ _GROUPS: Final = {
             "disk n fail|slow|full|ok|hold|release|tear [kind] [k]",
             raft.Disk,
             "disk s2 fail append",
-            "make n's disk fail, slow down or fill up; hold and release its append, sync or apply; "
-            "crash n after k writes of its next held append",
+            "give n's disk a fault, end the fault (`ok`), delay its work (`hold`, `release`), "
+            "or crash n in the middle of an append (`tear`)",
             modes=SIM,
         ),
     ),
@@ -181,7 +200,7 @@ _GROUPS: Final = {
             "given logs, given n.field = value",
             raft.GivenField,
             "given logs\n  s1: 1 1 4\n  s2: 1 1",
-            "set a field before the servers start, or the logs, one server on each line below",
+            "set the logs or a field before the first event; below `given logs`, write one line for each server",
             block="rows",
             table=raft.GivenLogs,
         ),
