@@ -67,7 +67,7 @@ GROUPS: Mapping[str, tuple[Verb, ...]] = {
             "advance 500ms",
             tree.Advance,
             "advance 500ms",
-            "run the scheduler for this time; timers in your own code need `elapse for`",
+            "run the scheduler for this time; in a system other than Raft, only `elapse for` fires timers when due",
         ),
         Verb(
             "elapse for 2s|k ticks",

@@ -13,7 +13,7 @@ BEHAVIOURS: Final[Mapping[str, str]] = {
     "ticks": "time can pass in steps shorter than an election timeout, by an event `tick` or a simulated clock",
     "sent_snapshots": "after a compaction, a leader sends its snapshot to a follower that lacks the entries",
     "forgetting": "an event lets a follower forget its leader, and keep its term",
-    "late_responses": "a response can arrive late, so RPCs get their longest timeout (the setting `patience`)",
+    "late_responses": "RPCs wait for a late response; this selects the largest value of the setting `patience`",
     "follower_after_restart": "a restarted leader is a follower",
     "majority_commits": "a commit needs a majority",
     "one_vote_per_term": "a server has one vote in each term",
