@@ -46,7 +46,7 @@ class ProgramInterrupt(ForcedStop):
 
 
 class EmptyPassWarning(UserWarning):
-    """A check under pytest has passed, and its report has a warning, such as that no command was ever sent."""
+    """Warns under pytest that a passing check may have tested too little, for example because it sent no command."""
 
 
 def is_refusal(error: BaseException | None) -> bool:

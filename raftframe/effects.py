@@ -118,8 +118,8 @@ class Unknown:
 
 @frozen
 class Expired:
-    """The servers have evicted the client's session, or their record of this command (dissertation §6.3). The command
-    is not applied now, and may have been applied before.
+    """The servers no longer know whether they have applied this command (dissertation §6.3). They have evicted the
+    client's session, or their record of the command. It is not applied now, and may have been applied before.
     """
 
 

@@ -116,8 +116,8 @@ class TimeoutNow:
 
 @frozen
 class ReadIndex:
-    """A follower asks its leader up to which index it must apply the log before it answers a read (dissertation §6.4).
-    The read is request *serial* of *client*.
+    """A follower asks its leader for the read index (dissertation §6.4). It must apply the log up to that index before
+    it answers the read. The read is request *serial* of *client*.
     """
 
     source: ServerId
@@ -144,8 +144,8 @@ class ReadIndexResponse:
 
 @frozen
 class InstallSnapshot:
-    """The leader sends one part of its snapshot, whose last entry is (index, last_term), to a follower that needs
-    removed entries (Raft §7).
+    """The leader sends one part of its snapshot to a follower that needs compacted entries (Raft §7). The snapshot ends
+    at the entry (index, last_term).
 
     offset, part: the number of the part, from 0, and the part itself.
     done, sessions: the last part carries the client sessions.
@@ -169,7 +169,7 @@ class InstallSnapshot:
 
 @frozen
 class InstallSnapshotResponse:
-    """The response to an InstallSnapshot of the snapshot that ends at *index*, in the follower's term.
+    """The response to an InstallSnapshot, in the follower's term. It concerns the snapshot that ends at *index*.
 
     installed: whether the follower now has everything that is committed up to there, from this snapshot or otherwise.
         If not, `offset` is the number of the part that it needs next. `index` is 0 if the term was stale.

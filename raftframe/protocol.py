@@ -36,8 +36,8 @@ _SYNC = Sync()
 
 @frozen(slots=False)  # faster to make
 class StepResult:
-    """The server's next state, the effects that the driver must carry out in order, and the marks that name what
-    happened.
+    """The result of a step: the server's next state, its effects, and the coverage points that it has hit. The driver
+    must carry out the effects in order.
     """
 
     state: ServerState

@@ -145,8 +145,9 @@ def simulated_cluster(request: pytest.FixtureRequest) -> Callable[..., ScenarioS
 
 @pytest.fixture
 def pausing_cluster(request: pytest.FixtureRequest) -> Iterator[Callable[..., WatchedCluster]]:
-    """A function that returns a `PausingCluster`, not started, and takes the arguments of that class. By default it has
-    three servers with a `RecordingApp`. `properties` replaces Raft's own. The cluster is stopped after the test.
+    """A pytest fixture: call it with the arguments of `PausingCluster` to get a cluster that is not yet started. By
+    default it has three servers with a `RecordingApp`. `properties` replaces Raft's own. The cluster is stopped after
+    the test.
     """
     from checker.raft.watched_cluster import WatchedCluster
     from raftframe import RecordingApp, StandardStateMap

@@ -80,7 +80,7 @@ class ClientCommand(Local):
 
 @frozen
 class Disconnected:
-    """The news that the connection to `peer` was lost, on the network `tcp` only.
+    """The event that tells an actor that its connection to `peer` was lost. Only the network `tcp` has it.
 
     It arrives before anything that the peer sends on a new connection. If `System.step` returns None for it, the actor
     ignores it.
@@ -347,7 +347,7 @@ class SupportsNetworkValidation(Protocol, metaclass=Ability):
 
 @frozen
 class Bounds:
-    """The bounds of the state space: how often each budget may be spent in one run.
+    """The bounds of a search: how many events of each kind, such as timeouts, one run may have.
 
     `budgets` maps the name of a budget (timeouts, commands, crashes, drops, duplicates ...) to a number. A budget that
     is not named is 0. Bounds define the space, so a search that has covered everything within them is *complete*.

@@ -314,7 +314,7 @@ class Bank(AtomicCounter):
 
 
 class Transfers(Workload):
-    """The bank of Jepsen: `transfer FROM TO AMOUNT` moves money between accounts, which begin with *balances*.
+    """Jepsen's bank test: `transfer FROM TO AMOUNT` moves money between accounts. They begin with *balances*.
 
     `read` returns all balances as a mapping. Their sum must never change, and none may be negative.
     """

@@ -118,7 +118,8 @@ class _ServerConnection:
 
 
 class Client:
-    """A client of the servers at *addresses*, which are their UDP addresses; see `raftframe.client`.
+    """A client of the servers at *addresses*. It connects over TCP to the port number that a server uses for UDP; see
+    `raftframe.client`.
 
     name: identifies the client's commands, together with serial numbers that the client counts. No two clients may use
     the same name, not even one after the other. By default it is random.

@@ -22,7 +22,7 @@ Scope: TypeAlias = Literal["server", "all"]
 
 @frozen
 class AtMessage:
-    """Triggers when the first message that *matches* reaches the stage *moment*, such as just before it is handled.
+    """Triggers when a matching message first reaches the stage *moment*, such as `BEFORE_HANDLING`.
 
     The sender pauses if *moment* is before or after sending, the target pauses at all other moments. *matches*, often a
     `MessagePattern`, is called on the thread that moves the message. It must return quickly.

@@ -87,7 +87,7 @@ def word_of(value: Any) -> str:
 def message_fields(
     message: Any, decode: Callable[[Any], Any] | None = None, *, aliases: Mapping[str, str] | None = None
 ) -> dict[str, Any] | None:
-    """Return the fields of a Raft message as `RaftAdapter(message=...)` does, or None if it is no such message.
+    """Return the fields of a Raft message in the form that `RaftAdapter` expects, or None for any other message.
 
     *message* is a dict, an object, a protobuf or gRPC message, a pair (type, fields), or bytes with JSON, msgpack,
     pickle or HTTP. Of several messages in the same bytes, return the last successful response, or else the last one.
