@@ -66,7 +66,7 @@ from checker.machine import writable_by_others
 Function = TypeVar("Function", bound=Callable[..., Any])
 Tuple = TypeVar("Tuple", bound=tuple[Any, ...])
 
-KERNELS = "RAFTFRAME_KERNELS"  # environment variable: "native" always waits for machine code, "python" never uses any
+KERNELS = "RAFTFRAME_KERNELS"  # environment variable: "native" always waits for machine code, "python" avoids it
 PATIENCE_S = 1.0  # of one function in Python, before it is compiled; a tenth of it once the compiler runs anyway
 LARGE = 1 << 20  # elements of an array, on which one call in Python would take longer than compiling
 _UNUSED = array("q", [0])  # numba's calling convention wants a place for a result, even if there is none
