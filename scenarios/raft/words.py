@@ -8,12 +8,12 @@ from typing import Final
 from scenarios.language.vocabulary import Topic
 
 BEHAVIOURS: Final[Mapping[str, str]] = {
-    "slow_disks": "servers write in the background, so `disk s1 hold` delays something",
+    "slow_disks": "servers write in the background, so `disk s1 hold` can delay their writes",
     "confirmed_reads": "a leader asks its followers before it answers a read, and relies on no lease",
     "ticks": "time can pass in steps shorter than an election timeout, by an event `tick` or a simulated clock",
     "sent_snapshots": "after a compaction, a leader sends its snapshot to a follower that lacks the entries",
     "forgetting": "an event lets a follower forget its leader, and keep its term",
-    "late_responses": "RPCs wait for a late response; this selects the largest value of the setting `patience`",
+    "late_responses": "RPCs wait for late responses, because the setting `patience` gets its largest value",
     "follower_after_restart": "a restarted leader is a follower",
     "majority_commits": "a commit needs a majority",
     "one_vote_per_term": "a server has one vote in each term",
