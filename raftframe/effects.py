@@ -104,8 +104,9 @@ class Refused:
 
 @frozen
 class Redirected:
-    """Another server is the leader, as far as known. None means that no leader is known; the client should try again
-    later.
+    """This server does not lead, and names the leader that it knows.
+
+    None means that no leader is known; the client should try again later.
     """
 
     leader: ServerId | None

@@ -117,7 +117,7 @@ def replay(
     tolerant: bool = False,
     stop_at_first: bool = True,
 ) -> Execution:
-    """Return the execution of the actions *events*.
+    """Take the actions in *events* in order, and return the resulting `Execution`.
 
     It ends at the first violation of *properties*, unless *stop_at_first* is False. Without *bounds*, every action may
     happen any number of times. If an action is impossible, skip it if *tolerant*, else raise ReplayError.

@@ -42,7 +42,7 @@ LONGEST_REASON: Final = 2_000  # characters
 
 
 class RequestError(Exception):
-    """Bytes that are not a valid request or response, or a value that cannot be encoded."""
+    """Raised if a request or response is malformed, or if a value cannot be encoded."""
 
 
 class InvalidCommand(RequestError):
