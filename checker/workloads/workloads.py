@@ -12,6 +12,7 @@ from checker.errors import UsageError, did_you_mean
 from checker.linearizability.calls import ClientCall
 from checker.linearizability.judge import judge
 from checker.linearizability.models import SequentialModel, as_plain, model_of_class
+from checker.linearizability.search import NO_LIMITS, SearchLimits
 from checker.model.describing.description import show
 from checker.model.describing.tracebacks import with_condition
 from checker.model.editions import Edition
@@ -143,6 +144,7 @@ class _Sequential(Workload):
     """A workload whose calls must be linearizable: they behave like those of one object with `initial` and `apply`."""
 
     initial: Hashable = None
+    _limits = NO_LIMITS
     _has_preconditions = False
     reads: tuple[str, ...] = ()  # the operations that never change the state
 
@@ -166,7 +168,7 @@ class _Sequential(Workload):
         return None if self._may_be_linearizable(part, model) else _UNEXPLAINED
 
     def _may_be_linearizable(self, calls: Sequence[ClientCall], model: SequentialModel) -> bool:
-        verdict = judge(calls, lambda given: (list(given), model)).verdict
+        verdict = judge(calls, lambda given: (list(given), model), self._limits).verdict
         if verdict == "unknown":  # Fifty calls that block can take effect in more orders than the search may try.
             self._warning = _UNDECIDED
         return verdict != "fail"
@@ -427,6 +429,9 @@ class Linearizable(_Sequential):
     """
 
     _has_preconditions = True
+    # Each new step of the user's model saves and compares an object, so these take several seconds. With the default
+    # limit, one run with twenty calls that have no result would stall the whole search.
+    _limits = SearchLimits(steps=20_000)
 
     def __init__(self, model: Any, operations: Iterable[str], probes: Iterable[str] | None = None) -> None:
         super().__init__(operations, probes)

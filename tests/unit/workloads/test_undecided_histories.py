@@ -1,13 +1,11 @@
 """A history that is too hard to judge is a warning, and no violation."""
 
-from functools import partial
-
 import pytest
 
 from checker import ObjectSystem, Unbounded, check
-from checker.linearizability.judge import judge
+from checker.linearizability.calls import ClientCall
 from checker.linearizability.search import SearchLimits
-from checker.workloads import AtomicCounter, Service
+from checker.workloads import AtomicCounter, Linearizable, Service
 
 
 class Tally:
@@ -23,10 +21,32 @@ class Tally:
 def test_a_correct_service_passes_with_a_warning_if_the_judge_reaches_its_limit(is_decided, monkeypatch):
     if not is_decided:
         monkeypatch.setattr("checker.linearizability.judge.last_return_reached", lambda *_: None)
-        monkeypatch.setattr("checker.workloads.workloads.judge", partial(judge, limits=SearchLimits(1, 1)))
+        monkeypatch.setattr(AtomicCounter, "_limits", SearchLimits(1, 1))
     service = Service(ObjectSystem(["a"], Tally), AtomicCounter(), start=Tally.start, faults_at=[])
 
     report = check(service, strategy=Unbounded(runs=3, workers=1))
 
     assert report.verdict == "pass"
     assert ("too many calls without a result" in str(report)) != is_decided
+
+
+class Orders:
+    def __init__(self):
+        self.placed = set()
+
+    def place(self, order):
+        self.placed.add(order)
+
+    def orders(self):
+        return sorted(self.placed)
+
+
+@pytest.mark.slow
+def test_many_calls_without_a_result_do_not_stall_the_judge_of_a_model():
+    workload = Linearizable(Orders, ["place {new}", "orders"])
+    calls = [ClientCall(f"c{number}", ("place", number), number) for number in range(40)]
+
+    problem = workload.problem_with([*calls, ClientCall("c", ("orders",), 50, 51, [*range(0, 40, 2)])], ("orders",))
+
+    assert problem is None
+    assert "too many calls without a result" in workload._warning
