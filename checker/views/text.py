@@ -156,7 +156,7 @@ def _steps(table: _Table, folds: Mapping[range, str]) -> list[_Line]:
         and not (trace.loop is not None or trace.logs or SCRIPT in trace.about)
     ):
         # Only a service's check goes on after its trace. A Raft's ends at a deadline, and a script with its reads.
-        lines.append(table.remark("…", "the run goes on without progress; its later steps are not shown"))
+        lines.append(table.remark("…", "the run goes on until the check fails; its later steps are not shown"))
     return lines
 
 
@@ -227,7 +227,9 @@ class _Table:
                 numbers = [number for number, _ in group]
                 if is_environment(event) and numbers[0] not in kept:
                     where = f"steps {numbers[0]} to {numbers[-1]}" if numbers[1:] else f"step {numbers[0]}"
-                    folds[range(numbers[0], numbers[-1] + 1)] = f"{where}: {plain_environment(event)} at all nodes"
+                    # One clock can catch up with the others, so the step does not always concern all nodes.
+                    nodes = "several nodes" if numbers[1:] else trace.steps[numbers[0] - 1].actor
+                    folds[range(numbers[0], numbers[-1] + 1)] = f"{where}: {plain_environment(event)} at {nodes}"
         return folds
 
     def routine_steps(self) -> Iterator[int]:
