@@ -108,7 +108,7 @@ def hook_names():
     return sorted({*probed, *members, *abilities.PUBLIC_METHODS} - {*abilities.PUBLIC_VALUES, *FIRST_HOOKS})
 
 
-FIRST_HOOKS = ("describe_state", "describe_message")
+FIRST_HOOKS = ("step", "describe_state", "describe_message")
 
 
 class Counters:
