@@ -37,7 +37,7 @@ KEYS: Mapping[str, str] = {
     "modes": "the modes it runs in: sim, threads, udp",
     "param": "a parameter with its values, or a table",
     "assume": "a condition that every combination of parameters must meet",
-    "pairwise": "on: use fewer combinations, but every pair of values",
+    "pairwise": "`on` runs only enough combinations of parameters to cover every pair of values",
     "requires": "features that it needs",
     "seed": "the seed of the scheduler",
     "state_map": "the variant of the protocol to run",

@@ -231,7 +231,7 @@ GROUPS: Mapping[str, tuple[Verb, ...]] = {
             'eventually [always] C [within N steps|ticks|2s] [because "..."]',
             tree.Eventually,
             "eventually ann.holding == true",
-            "run the fair scheduler, and check that C holds at some point, or from then on",
+            "run the fair scheduler, and check that C becomes true; with `always`, C must also stay true",
             place="both",
         ),
         Verb(
@@ -362,7 +362,7 @@ GROUPS: Mapping[str, tuple[Verb, ...]] = {
             'whenever C eventually C [because "..."]',
             tree.Whenever,
             "whenever ann.clock > 0 eventually ann.holding == true",
-            "check that the second C holds at the same time as the first C, or later",
+            "each time the first condition holds, check that the second one holds then or later",
             place="option",
         ),
         Verb(

@@ -13,19 +13,19 @@ BEHAVIOURS: Final[Mapping[str, str]] = {
     "ticks": "time can pass in steps shorter than an election timeout, by an event `tick` or a simulated clock",
     "sent_snapshots": "after a compaction, a leader sends its snapshot to a follower that lacks the entries",
     "forgetting": "an event lets a follower forget its leader, and keep its term",
-    "late_responses": "RPCs wait for late responses, because the setting `patience` gets its largest value",
+    "late_responses": "RPCs accept late responses; the scenario uses the largest value of the setting `patience`",
     "follower_after_restart": "a restarted leader is a follower",
     "majority_commits": "a commit needs a majority",
     "one_vote_per_term": "a server has one vote in each term",
     "single_server": "a single voter can lead and commit",
-    "newcomers": "a server can join the cluster, either after its removal or because it has started outside",
+    "newcomers": "the cluster can add a server: one that it has removed before, or one that was never a member",
     "repeated_responses": "the Raft can receive the same response twice",
     "guarded_commands": "a server that does not lead never appends a client's command",
 }
 """Further words for `requires:`. An adapter's trial shows the first five, and its habits deny the last seven."""
 
 FEATURES: Mapping[str, str] = {
-    "async_storage": "a server continues while its disk writes; completions are events",
+    "async_storage": "a server does not wait for its writes; each write finishes in a later event",
     "check_quorum": "a leader that cannot reach a quorum steps down; followers of a live leader refuse votes",
     "commit_index": "followers learn the leader's commit index",
     "disable_conf_change_validation": "configuration changes are accepted unchecked",
