@@ -28,7 +28,9 @@ T = TypeVar("T", bound=Hashable)
 
 @frozen
 class ServerField(Generic[T]):
-    """A field of each server, with an immutable value. It keeps that value through changes of role and term.
+    """A field that your own rules add to the state of each server.
+
+    Its value is immutable, and the server keeps it through changes of role and term.
 
     name: identifies the field in states, in traces and on the disk.
     default: the value of a new server. A volatile field has it again after each restart.

@@ -77,8 +77,10 @@ def recover(
 
 
 def first_timers(state: ServerState) -> tuple[StartTimer, ...]:
-    """Return the timers that a driver starts for *state*, which `start` or `recover` has made. A driver that starts
-    only the election timer is safe too: its servers wait longer before they vote.
+    """Return the timers that a driver starts for a new or restarted server.
+
+    *state* comes from `start` or `recover`. A driver that starts only the election timer is safe too: its servers wait
+    longer before they vote.
     """
     election = StartTimer(Timer.ELECTION)
     return (election, StartTimer(Timer.LEASE)) if may_back_lease(state) else (election,)

@@ -67,7 +67,7 @@ class Local:
 
 @frozen
 class ClientCommand(Local):
-    """The event that the scenario line `client c1 TEXT to n` causes at the actor n; `text` is the command.
+    """An event that carries a client's command, from a scenario line `client c1 TEXT to n`. `text` is the command.
 
     A system gets these if its attribute `takes_commands` is true. Searches make none.
     """

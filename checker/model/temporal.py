@@ -89,11 +89,10 @@ class LeadsTo:
 
 @frozen
 class WhenQuiet:
-    """*condition* holds in every state in which no message can arrive and no local event is bound to happen.
+    """*condition* holds in every quiet state: one in which no message can arrive, and no local event has to occur.
 
-    Such a state is quiet. An event is bound to happen if it has weak or strong fairness, unless *ignore* names it, as a
-    heartbeat. On the network `ever-sent`, a message without fairness may have been lost, so it does not keep a state
-    from being quiet.
+    An event has to occur if it has weak or strong fairness, unless *ignore* names it, as a heartbeat. On the network
+    `ever-sent`, a message without fairness may have been lost, so it does not keep a state from being quiet.
     """
 
     condition: Predicate = field(converter=as_predicate)

@@ -265,7 +265,7 @@ def _has_standard_rules(states: StandardStateMap) -> bool:
 
 
 class RaftSystem:
-    """A cluster of *servers* servers (s1, s2 ...), with the rules in *states*.
+    """A cluster of the built-in Raft, with the rules in *states*. *servers* is its size, and the names are s1, s2 ...
 
     Its client c1 sends *operations*, in turn. With *requests*, each of them may come at any time instead, as a kind of
     event of its own; one that only reads may come at any server if reads need no log entry. Each spends its

@@ -28,7 +28,7 @@ from checker.traces.variants import TraceVariant
 
 @frozen
 class Counterexample:
-    """A property that does not hold, and the shortest run that violates it."""
+    """A property that does not hold, and a run that violates it."""
 
     property: str
     reason: str
