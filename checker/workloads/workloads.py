@@ -167,11 +167,17 @@ class _Sequential(Workload):
         part = [call for call in calls if self.key_of(call.operation) == key]
         return None if self._may_be_linearizable(part, model) else _UNEXPLAINED
 
-    def _may_be_linearizable(self, calls: Sequence[ClientCall], model: SequentialModel) -> bool:
-        verdict = judge(calls, lambda given: (list(given), model), self._limits).verdict
-        if verdict == "unknown":  # Fifty calls that block can take effect in more orders than the search may try.
+    def _may_be_linearizable(
+        self, calls: Sequence[ClientCall], model: SequentialModel, *, is_question: bool = False
+    ) -> bool:
+        judged = judge(calls, lambda given: (list(given), model), self._limits)
+        if judged.verdict == "unknown":  # Fifty calls that block can take effect in more orders than we may try.
             self._warning = _UNDECIDED
-        return verdict != "fail"
+        # A typo in the model looks like a wrong result of the service, so the report must name the exception.
+        if judged.failed and not is_question:
+            for error in filter(None, map(judged.failed.table.error_of, calls)):
+                self._warning = f"the model raised {error!r}, which counts as a refusal of that call"
+        return not judged.failed
 
 
 class KeyValue(_Sequential):
@@ -469,7 +475,7 @@ class Linearizable(_Sequential):
             return state, after == state and (answer is None or answer is False)
 
         model = SequentialModel(self._specification.initial, apply)
-        return self._may_be_linearizable([*calls, question], model)
+        return self._may_be_linearizable([*calls, question], model, is_question=True)
 
     def apply(self, state: Any, operation: Operation) -> tuple[Any, Any]:
         """Call the method of the model."""

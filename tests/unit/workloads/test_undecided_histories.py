@@ -50,3 +50,17 @@ def test_many_calls_without_a_result_do_not_stall_the_judge_of_a_model():
 
     assert problem is None
     assert "too many calls without a result" in workload._warning
+
+
+class Misspelt:
+    def count(self):
+        return self.cuont
+
+
+def test_a_report_names_the_exception_of_a_model():
+    service = Service(ObjectSystem(["a"], Tally), Linearizable(Misspelt, ["count"]), start=Tally.start, faults_at=[])
+
+    report = check(service, strategy=Unbounded(runs=3, workers=1))
+
+    assert report.verdict == "fail"
+    assert "the model raised AttributeError" in str(report)
