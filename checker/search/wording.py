@@ -274,8 +274,8 @@ def unfinished_shrink(runs: Sequence[Counterexample]) -> list[str]:
     """Return a line if one of *runs* may have needless steps, or else none."""
     if any(run.is_cut_short for run in runs):
         return ["shrinking ran out of time or was interrupted; to shrink more, raise --shrink-time and any time limit"]
-    if any(run.is_over_budget for run in runs):
-        return ["shrinking ran out of time; for a shorter trace, raise --shrink-time and any time limit"]
+    if any(run.is_over_budget for run in runs):  # No clock is involved, and most of the time may be left.
+        return ["shrinking reached its limit of attempts, so some steps may be needless; --shrink-time raises it"]
     return []
 
 

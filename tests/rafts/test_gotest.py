@@ -98,7 +98,7 @@ def test_a_library_is_no_program():
         ("TestFaultsAt/other", 0, ["PASS: TestFaultsAt/other"]),
         ("TestFaultsAt/empty", 0, ["PASS: TestFaultsAt/empty", "fault model: no crashes"]),
         ("TestFaultsAt/typo", 1, ["names 'bb'; did you mean"]),
-        ("TestLongRun", 1, ["is_low violated", "shrinking ran out of time; for a shorter trace"]),
+        ("TestLongRun", 1, ["is_low violated", "shrinking reached its limit of attempts"]),
         ("TestTwice", 1, ["only once"]),
         ("TestStartPanics/service_search", 1, ["your code fails when node s1 starts: panic: no folder (main_test.go"]),
         ("TestStartPanics/raft_scenario", 1, ["your code fails when node s1 starts: panic: no folder (main_test.go"]),

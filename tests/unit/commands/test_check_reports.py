@@ -150,5 +150,6 @@ def test_an_unfinished_shrink_says_so_in_the_text_and_in_the_report_of_the_json(
 
     text, as_json = (call(*words, "--shrink-time=1", *flags)[1] for flags in ([], ["--json"]))
 
-    assert ("shrinking ran out of time" in text) == is_unfinished
-    assert ("shrinking ran out of time" in json.loads(as_json)["violations"][0]["report"]) == is_unfinished
+    assert ("shrinking reached its limit of attempts" in text) == is_unfinished
+    assert ("limit of attempts" in json.loads(as_json)["violations"][0]["report"]) == is_unfinished
+    assert "ran out of time" not in text
