@@ -27,7 +27,7 @@ REPAIR_DISK: Final = EventKind("repair disk", "repairs", is_expected=False)
 CRASHED_IN_WRITE: Final = "crashed_in_write"
 """The mark of a step in which the node crashed at a write, or stopped after a failed one, and then restarted."""
 WRITE_FAILED: Final = "write_failed"
-"""The mark of a step in which an armed failure fired."""
+"""The mark of a step in which an armed failure fired. In a trace, the failure of a pending write has it too."""
 FAULT_MARKS: Final = frozenset({CRASHED_IN_WRITE, WRITE_FAILED})
 MESSAGES_ARRIVE: Final = "its last messages arrive"
 """The choice of a crash within a step, in which all that the node has sent until then reaches its peers."""
@@ -60,6 +60,8 @@ def has_final_sends(step: Step) -> bool:
 
 WRITE_OF_ERROR: Final = "_raftframe_write"
 """The attribute of an exception in the restart after a fault. It names the write, since that step has no marks."""
+MARKS_OF_ERROR: Final = "_raftframe_marks"
+"""The attribute of a program's error that has the marks of the step so far. Only traces show them."""
 
 CRASH: Final = "crash"
 POWER_FAILURE: Final = "power_failure"

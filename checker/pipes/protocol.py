@@ -19,6 +19,7 @@ from attrs import frozen
 
 from checker.errors import did_you_mean
 from checker.model.system import ActorId, ClientCommand, Deliver, Disconnected, Event, EventKind, Local, Send, Step
+from checker.model.write_faults import MARKS_OF_ERROR
 from checker.pipes.program import REFUSAL, ProgramError, ProgramRefusalError, failure_text, shorten, with_own_line
 
 VERSIONS: Final = (1, 2)
@@ -355,7 +356,9 @@ def _is_possible(answer: dict[str, Any], version: int) -> bool:
         stack = _field(answer, "stack", str, "a string")
         if type(error) is str and error.startswith(REFUSAL):
             raise ProgramRefusalError(with_own_line(error, stack))
-        raise ProgramError(failure_text(error if type(error) is str else encode(error), stack))
+        failure = ProgramError(failure_text(error if type(error) is str else encode(error), stack))
+        vars(failure)[MARKS_OF_ERROR] = tuple(map(str, _field(answer, "marks", list, "an array of strings")))
+        raise failure
     if not _flag(answer, "impossible"):
         return True
     for name in ("changes", "sends", "outputs", "marks", "disconnects") if version > 1 else ():

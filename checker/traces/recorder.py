@@ -27,8 +27,9 @@ from checker.model.state_space import (
     Transition,
     event_of,
 )
-from checker.model.step_runner import NO_HANDLER_ERROR
+from checker.model.step_runner import NO_HANDLER_ERROR, marks_of_errors
 from checker.model.system import ActorId, Event, Message, State, Step, System
+from checker.model.write_faults import FAIL_WRITE, WRITE_FAILED
 from checker.traces.departures import departure_of, has_departures, result_of, without_harmless_departures
 from checker.traces.recording import (
     OWN_KINDS,
@@ -121,6 +122,8 @@ class Recorder:
             tuple(sent_message(one, self.system) for one in sent),
             tuple(one.number for one in lost),
         )
+        if name == FAIL_WRITE and not hook(innermost_system(self.system), "counts_writes"):
+            marks = WRITE_FAILED, *marks  # In a system that counts its writes, this event only arms a later failure.
         own = None
         if self._describe_own is not None and change is not None:
             own = OwnFields(partial(self._describe_own, change[0])), OwnFields(partial(self._describe_own, change[1]))
@@ -334,7 +337,7 @@ def _record_reaction(
         str(actor),
         message=message,
         sent=sent,
-        marks=step.marks,
+        marks=(*step.marks, *marks_of_errors(transition.violations)),
         outputs=tuple(map(str, step.outputs)),
         change=None if step.state == was else (was, step.state),
         lost=lost,

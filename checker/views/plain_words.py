@@ -60,7 +60,7 @@ def plain_event(step: TraceStep, messages: Mapping[int, SentMessage], *, is_raft
         text = _EVENTS[kind].format(actor)
     elif is_environment(kind):
         text = f"{plain_environment(kind)} at {actor}"
-    elif armed := armed_by(kind):
+    elif (armed := armed_by(kind)) and WRITE_FAILED not in step.marks:
         fault, count = armed
         operation = "its next file operation" if count == 1 else f"its file operation number {count} from now"
         text = f"{actor} will {_DISK_FAULTS[fault]} {operation} (such as write, fsync or rename)"

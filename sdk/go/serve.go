@@ -145,11 +145,15 @@ func (s *server) replay(line []byte, answers io.Writer) error {
 
 // answer appends the answer to a request.
 func (s *server) answer(before []byte, request *request) (printed []byte) {
+	step := &s.step
+	*step = Step{request.Quiet, request.Complete, false, step.sends[:0], step.marks[:0], step.outputs[:0]}
 	defer func() {
 		if problem := recover(); problem != nil {
 			caught := shared.Catch(problem)
 			s.drop(request.ID)
 			printed = appendJSON(before, caught.Problem())
+			printed[len(printed)-1] = ',' // the marks tell what has led to the panic, such as a restart
+			printed = closed(appendArray(printed, `"marks":[`, step.marks), '}')
 		}
 		printed = shared.Folder.Hide(printed, len(before))
 	}()
@@ -168,8 +172,6 @@ func (s *server) answer(before []byte, request *request) (printed []byte) {
 	if request.Waits {
 		return appendJSON(before, map[string][]string{"waits": shared.Waits(node.Node)})
 	}
-	step := &s.step
-	*step = Step{request.Quiet, request.Complete, false, step.sends[:0], step.marks[:0], step.outputs[:0]}
 	possible := node.Handle(request.Event.Event, step)
 	printed = append(before, '{')
 	if !possible {

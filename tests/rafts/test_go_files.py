@@ -77,6 +77,7 @@ def after_restart(system, *events, **settings):
         ("create b; write b new; sync b; rename b a", {"a": "old", "b": "new"}),
         ("create b; write b new; sync b; rename b a; sync .", {"a": "new"}),
         ("create b; write b new; rename b a; sync .", {"a": ""}),
+        ("mkdir d; create d/b", {"a": "old"}),
         ("mkdir d; create d/b; sync d", {"a": "old", "d/b": ""}),
         ("mkdir d; rename a d/a; sync d", {"d/a": "old"}),
         ("mkdir d; rename a d/a; sync .", {"d/a": "old"}),
@@ -174,7 +175,8 @@ def test_a_sync_does_not_store_a_write_that_overtakes_it(probe):
 def test_an_exit_after_a_failed_write_restarts_the_node(probe):
     step = steps(probe, do("create a; write_or_exit a x"), FINISH, FAIL, slow_disk=True)[-1]
 
-    assert (step.marks, step.state["results"]) == (("crashed_in_write",), [])
+    assert step.marks == ("write to a", "crashed_in_write", "undoes the creation of a")
+    assert step.state["results"] == []
 
 
 def test_a_crash_freezes_the_goroutines_that_wait_for_one_file(probe):
@@ -198,6 +200,74 @@ def test_a_sweep_passes_an_atomic_replacement(fault):
 def test_a_sweep_of_power_failures_finds_a_rename_before_the_sync():
     with pytest.raises(AssertionError, match=r"a loses power after write 3 \(loses writes to a\)"):
         sweep("power_failure", "create b; write b new; rename b a; sync a; sync .")
+
+
+# --- traces -----------------------------------------------------------------------------------------------------------
+
+
+def test_the_end_of_a_pending_write_names_the_operation_and_its_file(probe):
+    script = do(
+        "mkdir d; create a; write a x; truncate a 0; sync a; rename a d/b; link d/b c; remove c; sync d; sync ."
+    )
+
+    taken = steps(probe, script, *[FINISH] * 8, FAIL, slow_disk=True)
+
+    assert [mark for step in taken for mark in step.marks] == [
+        *("creation of a", "write to a", "truncation of a", "sync of a", "rename of a to d/b", "link of d/b to c"),
+        *("removal of c", "sync of d/", "sync of ./"),
+    ]
+
+
+def test_a_mark_has_no_random_part_of_a_name(probe):
+    taken = steps(probe, do("create tmp-2596996162; create 00000012"), FINISH, FINISH, slow_disk=True)
+
+    assert [step.marks for step in taken[1:]] == [("creation of tmp-*",), ("creation of 00000012",)]
+
+
+@pytest.mark.parametrize(
+    ("script", "marks"),
+    [
+        ("write a new; sync a", ()),
+        ("write a new", ("loses writes to a",)),
+        ("create b; write b new", ("undoes the creation of b",)),
+        ("create b; write b new; remove b", ()),
+        ("remove a", ("undoes the removal of a",)),
+        ("create b; sync b; rename b a", ("undoes the rename of b to a",)),
+        ("create b; rename b a", ("undoes the replacement of a",)),
+        ("write a new; mkdir d", ("loses writes to a", "undoes the creation of d")),
+    ],
+)
+def test_a_restart_names_what_it_has_lost(script, marks, probe):
+    events = do(STORED), do(script), "restart"
+
+    assert steps(probe, *events)[-1].marks == marks
+    assert steps(probe, *events, unsynced_writes="kept")[-1].marks == ()
+
+
+def test_a_restart_tells_a_partial_loss_from_a_whole_one(probe):
+    script = do(f"{STORED}; write a 1; write a 2")
+
+    taken = [steps(probe, script, "restart", unsynced_writes="drawn", seed=seed)[-1] for seed in range(60)]
+
+    assert {(step.state["files"]["a"], *step.marks) for step in taken} == {
+        ("old", "loses writes to a"),
+        ("old1", "loses the last writes to a"),
+        ("old12",),
+    }
+
+
+def test_a_trace_shows_a_failed_write_and_the_restart_even_if_that_panics():
+    header = f"scenario: a test\nformat: 3\nsystem: {__name__}:system\nsettings: slow_disk=true\n"
+    script = "create on_start; write on_start bad; sync on_start; create b; write_or_exit b x"
+
+    with pytest.raises(AssertionError, match="no such operation: bad") as failure:
+        check_scenario(
+            f"{header}client c1 {script} to a\n" + "finish_write a\n" * 4 + "fail write at a", beside=__file__
+        )
+
+    text = " ".join(str(failure.value).split())
+    assert "will get an I/O error" not in text
+    assert "write to b, crashed after a file operation, and restarted, undoes the creation of b" in text
 
 
 # --- locks, mappings and warnings -------------------------------------------------------------------------------------
@@ -231,7 +301,10 @@ def test_a_run_leaves_no_descriptor_and_no_mapping(probe):
         (do("write_mapped a new"), {"a": "new"}, "writes through a mapping are not seen"),
         (do("write_by_process a new"), {"a": "oldnew"}, "has changed without a system call of Go"),
         (do("write_by_process b new; create c"), {"a": "old", "b": "new"}, "has changed without a system call of Go"),
-        (do("create b; sync b"), {"a": "old", "b": ""}, "a new file was synced, but not its folder"),
+        (do("create b; sync b"), {"a": "old", "b": ""}, "the new file b was synced, but not its folder"),
+        (do("mkdir d; create d/b; sync d"), {"a": "old", "d/b": ""}, "the new folder d was used, but its parent"),
+        (do("mkdir d7; create d7/b; sync d7/b"), {"a": "old", "d7/b": ""}, "the new folder d* was used"),
+        (do("mkdir d; sync .; rename d e; create e/b; sync e"), {"a": "old", "e/b": ""}, "the new folder e was used"),
         (ClientCommand("handle", "write a new"), {"a": "old"}, "writes files in Handle"),
     ],
 )
@@ -241,6 +314,26 @@ def test_a_warning_names_what_is_not_tried(event, files, warning):
     assert (after_restart(system, do(STORED)), system.not_explored()) == ({"a": "old"}, None)
     assert after_restart(system, do(STORED), event) == files
     assert warning in system.not_explored()
+
+
+@pytest.mark.parametrize(
+    "script", ["mkdir d; create d/b; sync d/b; sync d; sync .", "mkdir d; create d/b", "create b; sync b; rename b a"]
+)
+def test_a_name_that_is_synced_or_lost_gets_no_warning(script):
+    system = new_probe()
+
+    after_restart(system, do(STORED), do(script))
+
+    assert system.not_explored() is None
+
+
+def test_the_warning_of_writes_in_the_start_names_a_file_and_a_way_out():
+    system = new_probe()
+
+    after_restart(system, do("create on_start; write on_start create,lock; sync on_start; sync ."))
+
+    assert "while it starts (creation of lock)" in system.not_explored()
+    assert "at the first request" in system.not_explored()
 
 
 def test_a_panic_without_a_failed_write_is_a_finding(probe):

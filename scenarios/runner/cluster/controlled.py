@@ -28,7 +28,7 @@ from checker.model.network import segment_kind
 from checker.model.preemption import LOOP_TURN, holds_thread
 from checker.model.properties import Property
 from checker.model.state_space import initial_state
-from checker.model.step_runner import Outcomes, StepOutcome, StepViolation, describe_event
+from checker.model.step_runner import Outcomes, StepOutcome, StepViolation, describe_event, marks_of_errors
 from checker.model.system import (
     MESSAGE_DISCARDED,
     ActorId,
@@ -647,11 +647,12 @@ class Cluster:
         return fresh, lost
 
     def _record_errors(
-        self, name: str, violations: Iterable[StepViolation], cause: StepCause, kind: EventKind | None = None
+        self, name: str, violations: Sequence[StepViolation], cause: StepCause, kind: EventKind | None = None
     ) -> None:
         """Record that the step of *name* has changed nothing, in most cases because it raised an exception."""
         self._add_to_run(name, cause, None, kind)
-        self.recorder.step(cause.kind, cause.label, name, message=cause.envelope, marks=("raised",))
+        marks = *marks_of_errors(violations), "raised"
+        self.recorder.step(cause.kind, cause.label, name, message=cause.envelope, marks=marks)
         self._record_violations(violations)
         self._observe()
 

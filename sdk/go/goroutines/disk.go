@@ -26,24 +26,25 @@ type file struct {
 
 // pendingWrite is a write whose goroutine waits for the disk.
 type pendingWrite struct {
-	commit  func()
-	canFail bool
-	result  chan error
+	commit    func()
+	canFail   bool
+	operation string // as in "sync of wal"; only those on real files have a name
+	result    chan error
 }
 
 // Write is a write to the disk that takes time. It blocks until the disk gets to it, and then calls commit, which
 // changes [Node.Disk]. If the node crashes before, the setting unsynced_writes decides whether commit is called.
 //
 // The disk takes no time with slow_disk=false, at the start of the service, and in Handle.
-func (n *Node) Write(commit func()) { _ = n.write(commit, false) }
+func (n *Node) Write(commit func()) { _ = n.write(commit, false, "") }
 
 // TryWrite is a [Node.Write] that the event "fail write" can end while it waits. It then returns [ErrWriteFailed], and
 // commit is never called. See [raftframe.EnableDiskFaults].
-func (n *Node) TryWrite(commit func()) error { return n.write(commit, true) }
+func (n *Node) TryWrite(commit func()) error { return n.write(commit, true, "") }
 
-func (n *Node) write(commit func(), canFail bool) error {
+func (n *Node) write(commit func(), canFail bool, operation string) error {
 	if n.settings.SlowDisk && !scheduler.IsMain() {
-		pending := &pendingWrite{commit, canFail, make(chan error, 1)}
+		pending := &pendingWrite{commit, canFail, operation, make(chan error, 1)}
 		n.writes = append(n.writes, pending)
 		n.Wake()
 		if err := <-pending.result; err != nil {
@@ -65,6 +66,7 @@ func (n *Node) failWrite() bool {
 	n.writes = slices.DeleteFunc(n.writes, func(w *pendingWrite) bool { return w == failed })
 	n.failedWriteAt = n.steps
 	n.failedWrites++
+	n.markFiles(failed.operation)
 	failed.result <- ErrWriteFailed
 	return true
 }
@@ -128,7 +130,7 @@ func (n *Node) sync(f *file, canFail bool) error {
 	if shared.FailedSyncLosesData && f.failed == changes {
 		finish = func() {} // Linux takes the pages of a failed sync for clean
 	}
-	err := n.write(finish, canFail)
+	err := n.write(finish, canFail, "")
 	if err != nil {
 		f.failed = max(f.failed, changes)
 	} else if f.failed > 0 && !shared.FailedSyncLosesData {
@@ -192,5 +194,7 @@ func (n *Node) inherit(crashed *Node) {
 			n.files[name].set(slices.Clip(content))
 		}
 	}
-	n.folder.crash(len(crashed.writes) == 0 && crashed.failedWrites == 0, crashed.keeper(mode, random))
+	for _, loss := range n.folder.crash(len(crashed.writes) == 0 && crashed.failedWrites == 0, crashed.keeper(mode, random)) {
+		n.markFiles(loss)
+	}
 }

@@ -7,7 +7,7 @@ const hasFileFaults = false
 
 type fileTree struct{}
 
-func (*fileTree) crash(bool, keeper)              {}
+func (*fileTree) crash(bool, keeper) []string     { return nil }
 func (*fileTree) unsyncedParts() []string         { return nil }
 func (*fileTree) close()                          {}
 func (*realFolder) track(string)                  {}

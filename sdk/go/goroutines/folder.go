@@ -42,7 +42,9 @@ type realFolder struct {
 //
 // A crash releases the locks of its files. From edition 0.7 on, a crash can also undo each change that was not synced.
 // With slow_disk=true, each creation, truncation, write, rename, removal and sync waits like a [Node.Write]. Writes,
-// renames and syncs can then fail with EIO. Without that edition, the folder has no faults, and reports warn of that.
+// renames and syncs can then fail with EIO. Marks name each such operation, and each loss of a crash.
+//
+// Without that edition, the folder has no faults, and reports warn of that.
 func (n *Node) Folder() string {
 	calls := make([]uintptr, 32)
 	n.folder.warn(calls[:runtime.Callers(2, calls)])
@@ -106,13 +108,13 @@ func (f *realFolder) closeFiles() {
 	f.open = nil
 }
 
-// crash ends a life. With wasIdle, the life was in the middle of no update.
-func (f *realFolder) crash(wasIdle bool, keep keeper) {
-	if f.tree == nil {
-		f.closeFiles()
-	} else { // closing a file would wake the goroutines of the crashed life that wait for their turn at it
-		f.tree.crash(wasIdle, keep)
+// crash ends a life, and describes what is lost. With wasIdle, the life was in the middle of no update.
+func (f *realFolder) crash(wasIdle bool, keep keeper) (losses []string) {
+	if f.tree != nil { // closing a file would wake the goroutines of the crashed life that wait for their turn at it
+		return f.tree.crash(wasIdle, keep)
 	}
+	f.closeFiles()
+	return nil
 }
 
 func (f *realFolder) remove() {
@@ -173,6 +175,30 @@ var warned = map[warning]bool{}
 
 // warn reports a text that concerns no line of the service.
 func warn(text string) { warnOnce([]uintptr{0}, text) }
+
+// warnOfFile reports a text once, with the first subject that it concerns. A store may make up names without end, and
+// each worker of a search meets another one first. So the subject is shown without its numbers.
+func warnOfFile(format, subject string) {
+	if key := (warning{format, 0}); !warned[key] {
+		warned[key] = true
+		warn(fmt.Sprintf(format, withoutNumbers(subject, 0)))
+	}
+}
+
+// withoutNumbers puts a star for each number that has at least so many digits after its leading zeros.
+func withoutNumbers(text string, digits int) (result string) {
+	for text != "" {
+		end := len(text) - len(strings.TrimLeft(text, "0123456789"))
+		if end > 0 && len(strings.TrimLeft(text[:end], "0")) >= digits {
+			result += "*"
+		} else {
+			end = max(end, 1)
+			result += text[:end]
+		}
+		text = text[end:]
+	}
+	return result
+}
 
 // warnOnce reports a text once for each line of the service.
 func warnOnce(calls []uintptr, text string) {

@@ -30,7 +30,7 @@ type inode struct {
 
 	isMapped       bool
 	isUnseen       bool // it changes without a system call of Go, so no crash undoes anything
-	hasOnlyOwnSync bool // no sync of its folder has stored its name
+	hasOnlyOwnSync bool // its name was stored by its own sync, or by a sync inside it, and not by one of its folder
 }
 
 // undo has the size of a file before a change, and the pages that the change has touched. A page ends where the file did.
@@ -118,18 +118,24 @@ func (i *inode) failSync() {
 	}
 }
 
-// crash undoes the changes that keep does not choose. The dropped pages count as the oldest change.
-func (i *inode) crash(part string, keep keeper) {
+// crash undoes the changes that keep does not choose. The dropped pages count as the oldest change. It returns
+// the words for the loss, if there is one.
+func (i *inode) crash(part string, keep keeper) (loss string) {
 	if i.checkSize(); len(i.dropped) > 0 {
 		i.undoLog = slices.Insert(i.undoLog, 0, undo{i.sizeWithoutDropped(), maps.Clone(i.dropped)})
 		clear(i.dropped)
 	}
 	if i.hasFailedSync = false; i.isUnseen || len(i.undoLog) == 0 {
-		return
+		return ""
 	}
 	kept := keep(part, len(i.undoLog))
-	if kept == allUnsynced {
-		return
+	switch {
+	case kept == allUnsynced:
+		return ""
+	case kept == 0:
+		loss = "loses " + part
+	case kept < len(i.undoLog):
+		loss = "loses the last " + part
 	}
 	for _, saved := range slices.Backward(i.undoLog[kept:]) {
 		for page, content := range saved.pages {
@@ -140,6 +146,7 @@ func (i *inode) crash(part string, keep keeper) {
 		i.size = saved.size
 	}
 	i.undoLog = nil
+	return loss
 }
 
 // sizeWithoutDropped returns the size on the disk. A dropped page at the end has not made the file longer.

@@ -102,6 +102,17 @@ func (n *Node) Output(value any) { n.outputs = append(n.outputs, shared.JSON(enc
 // Mark names what has happened, such as "became leader", for traces and coverage.
 func (n *Node) Mark(name string) { n.marks = append(n.marks, name) }
 
+// randomDigits is the length from which a number in a file's name counts as random, like that of [os.CreateTemp].
+const randomDigits = 7
+
+// markFiles is [Node.Mark] for a text with the names of files, or for none. A search counts each distinct mark, so a
+// random number must not be part of one.
+func (n *Node) markFiles(text string) {
+	if text != "" {
+		n.Mark(withoutNumbers(text, randomDigits))
+	}
+}
+
 // Over returns a channel that is closed when the run is over, for goroutines that would wait for ever.
 func (n *Node) Over() <-chan struct{} { return n.over }
 
@@ -145,7 +156,9 @@ func (n *Node) handle(event raftframe.Event) bool {
 		if len(n.writes) == 0 {
 			return false
 		}
-		close(takeOne(n, &n.writes).result)
+		finished := takeOne(n, &n.writes)
+		n.markFiles(finished.operation)
+		close(finished.result)
 	case "fail write":
 		if !shared.HasDiskFaults {
 			return n.service.Handle(event)
@@ -212,6 +225,12 @@ func (n *Node) step(event raftframe.Event, step *raftframe.Step, react func() bo
 	now := occasion{event.Name, event.From}
 	cgoCalls := runtime.NumCgoCall()
 	kind := uint64(crc32.ChecksumIEEE([]byte(now.name + " " + now.from)))
+	defer func() { // a step that panics keeps its marks
+		for _, mark := range n.marks {
+			step.Mark(mark)
+		}
+		n.marks = nil
+	}()
 	n.run(func() {
 		scheduler.BeginStep(uint64(n.Seed)<<32 ^ kind*0x9e3779b1 ^ uint64(n.life)<<20 ^ n.seen[now])
 		// A pause in every step would let nothing happen. Steps have few switch points or many, so the scale is drawn.
@@ -240,10 +259,7 @@ func (n *Node) step(event raftframe.Event, step *raftframe.Step, react func() bo
 	for _, output := range n.outputs {
 		step.Output(output)
 	}
-	for _, mark := range n.marks {
-		step.Mark(mark)
-	}
-	n.sends, n.outputs, n.marks = nil, nil, nil
+	n.sends, n.outputs = nil, nil
 	return possible
 }
 

@@ -3,6 +3,7 @@
 package goroutines
 
 import (
+	"cmp"
 	"encoding/binary"
 	"io"
 	"math"
@@ -20,8 +21,9 @@ var initialCgoCalls = runtime.NumCgoCall()
 
 const (
 	writableMapping = "a node maps a file for writing, and writes through a mapping are not seen: a crash loses no write to that file"
-	writeInStart    = "a node writes files while it starts, and no crash or failure comes between those writes"
-	writeInHandle   = "a node writes files in Handle, and no crash or failure comes between those writes; write in a goroutine"
+	writeInStart    = "a node writes files while it starts (%s), and no crash or failure comes between those writes; " +
+		"to try that, let the test open its store at the first request"
+	writeInHandle = "a node writes files in Handle, and no crash or failure comes between those writes; write in a goroutine"
 
 	workingFolder, keepSize         = -100, 1 // AT_FDCWD and FALLOC_FL_KEEP_SIZE
 	openFileLock, awaitOpenFileLock = 37, 38  // F_OFD_SETLK and F_OFD_SETLKW
@@ -165,17 +167,17 @@ func (c fileCall) fileAt(path string) *inode {
 }
 
 // await waits for the disk, and returns EIO if the write fails. Other goroutines may change the folder meanwhile.
-func (c fileCall) await(canFail bool) syscall.Errno {
+func (c fileCall) await(canFail bool, operation string) syscall.Errno {
 	n := c.node
 	switch {
 	case n.folder.isOver:
 	case n.service == nil: // the start may wait for a goroutine that writes
-		warn(writeInStart)
+		warnOfFile(writeInStart, operation)
 	case scheduler.IsMain():
 		warnOnce(scheduler.ServiceCalls(), writeInHandle)
 	default:
 		defer c.leave()()
-		if n.write(func() {}, canFail) != nil {
+		if n.write(func() {}, canFail, operation) != nil {
 			return syscall.EIO
 		}
 	}
@@ -234,7 +236,7 @@ func (c fileCall) change(file *inode, saved undo) (uintptr, syscall.Errno) {
 }
 
 func (c fileCall) write(file *inode) (uintptr, syscall.Errno) {
-	if err := c.await(true); err != 0 {
+	if err := c.await(true, "write to "+c.shown(file.path)); err != 0 {
 		return 0, err
 	}
 	flags, _, _ := syscall.Syscall(syscall.SYS_FCNTL, c.Argument(0), syscall.F_GETFL, 0)
@@ -272,7 +274,13 @@ func (c fileCall) syncAll(files ...*inode) syscall.Errno {
 	for at, file := range files {
 		changes[at] = file.changes()
 	}
-	err := c.await(c.Number() != syscall.SYS_SYNC)
+	operation := "sync of " + c.shown(files[0].path)
+	if len(files) > 1 {
+		operation = "sync of all files"
+	} else if files[0].isFolder() {
+		operation += "/"
+	}
+	err := c.await(c.Number() != syscall.SYS_SYNC, operation)
 	for at, file := range slices.Backward(files) { // a folder comes after its files, which are younger
 		if err != 0 {
 			file.failSync()
@@ -287,7 +295,7 @@ func (c fileCall) truncate(file *inode, size int64) (uintptr, syscall.Errno) {
 	if file == nil {
 		return c.Run()
 	}
-	c.await(false)
+	c.await(false, "truncation of "+c.shown(file.path))
 	return c.change(file, file.save(max(0, size), file.realSize(), true))
 }
 
@@ -299,7 +307,7 @@ func (c fileCall) allocate(file *inode) (uintptr, syscall.Errno) {
 	} else if mode == keepSize {
 		return 0, 0
 	}
-	c.await(false)
+	c.await(false, "allocation of "+c.shown(file.path))
 	saved := file.save(0, 0, false)
 	check(syscall.Ftruncate(file.descriptor, max(file.realSize(), start+length)))
 	file.log(saved)
@@ -311,8 +319,10 @@ func (c fileCall) open(path string, flags int) (descriptor uintptr, err syscall.
 		return c.Run()
 	}
 	creates, truncates := flags&syscall.O_CREAT != 0, flags&syscall.O_TRUNC != 0
-	if exists := c.fileAt(path) != nil; exists && truncates || !exists && creates {
-		c.await(false)
+	if exists := c.fileAt(path) != nil; exists && truncates {
+		c.await(false, "truncation of "+c.shown(path))
+	} else if !exists && creates {
+		c.await(false, "creation of "+c.shown(path))
 	}
 	if file := c.fileAt(path); file == nil && creates {
 		descriptor, err = c.runAndScan()
@@ -334,7 +344,13 @@ func (c fileCall) changeNames(source string, isRename bool, target string) (uint
 	}
 	var status syscall.Stat_t
 	if syscall.Lstat(source, &status) == nil && (isRename || status.Mode&syscall.S_IFMT != syscall.S_IFDIR) {
-		if err := c.await(isRename); err != 0 {
+		operation, destination := "removal of "+c.shown(source), cmp.Or(c.shown(target), "a path outside")
+		if isRename {
+			operation = "rename of " + c.shown(source) + " to " + destination
+		} else if c.Number() == syscall.SYS_LINKAT || oldCalls[c.Number()] == syscall.SYS_LINKAT {
+			operation = "link of " + c.shown(source) + " to " + destination
+		}
+		if err := c.await(isRename, operation); err != 0 {
 			return 0, err
 		}
 	}

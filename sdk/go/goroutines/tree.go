@@ -16,7 +16,10 @@ import (
 const (
 	unseenChange = "a file in a node's folder has changed without a system call of Go, as by cgo or another process: " +
 		"a crash loses none of its writes"
-	unsyncedName = "a new file was synced, but not its folder: fine on ext4, XFS and Btrfs; on other POSIX systems, sync both"
+	unsyncedFile = "the new file %s was synced, but not its folder: the file survives a crash here, as on ext4, XFS and Btrfs; " +
+		"for other POSIX systems, sync both"
+	unsyncedFolder = "the new folder %s was used, but its parent was not synced: a sync inside it lets it survive a crash here, " +
+		"as on ext4; for other POSIX systems, sync the parent too"
 )
 
 // fileTree knows which names in the folder of a node would survive a power failure. The rules are those of Python's disk:
@@ -25,6 +28,8 @@ const (
 //  2. The sync of a new file also stores its name, unless that would replace another file.
 //  3. A rename is atomic: a sync of either folder stores both halves.
 //  4. A stored name also stores those of the folders above it.
+//
+// POSIX promises neither 2 nor 4, so a crash warns of a name that it keeps only by one of them.
 type fileTree struct {
 	root            *inode
 	links           string // a folder with a hard link to each file, so that a crash can bring a removed one back
@@ -165,8 +170,15 @@ func (t *fileTree) store(file *inode) {
 		if t.synced[name] = file; displaced != file {
 			t.store(displaced)
 		}
+		if !t.hasSyncedNames(name.folder) {
+			name.folder.hasOnlyOwnSync = true
+		}
 		t.store(name.folder)
 	}
+}
+
+func (t *fileTree) hasSyncedNames(file *inode) bool {
+	return slices.Equal(namesOf(file, t.synced), namesOf(file, t.present))
 }
 
 // sync makes the names in a folder durable, or the first changes of a file.
@@ -191,8 +203,26 @@ func (t *fileTree) sync(synced *inode, changes int) {
 	}
 }
 
-func (t *fileTree) partOf(file *inode) string {
-	return writesTo(strings.TrimPrefix(strings.TrimPrefix(file.path, t.root.path+"/"), "data/"))
+// shown returns a path as the user knows it, which is relative to [Node.Folder].
+func (t *fileTree) shown(path string) string {
+	if path = strings.TrimPrefix(path, t.root.path+"/"); path == "data" {
+		return "."
+	}
+	return strings.TrimPrefix(path, "data/")
+}
+
+func (t *fileTree) partOf(file *inode) string { return writesTo(t.shown(file.path)) }
+
+// warnOfName warns if a file or folder owes its present name to rule 2 or 4. After an unsynced rename, it does not: the
+// crash can take that name on any file system.
+func (t *fileTree) warnOfName(file *inode) {
+	if !file.hasOnlyOwnSync || namesOf(file, t.present) == nil || !t.hasSyncedNames(file) {
+		return
+	} else if file.isFolder() {
+		warnOfFile(unsyncedFolder, t.shown(file.path))
+	} else {
+		warnOfFile(unsyncedFile, t.shown(file.path))
+	}
 }
 
 // unsyncedParts leaves out the files to which no name can lead after a crash.
@@ -209,23 +239,40 @@ func (t *fileTree) unsyncedParts() (parts []string) {
 	return parts
 }
 
-// crash leaves the real folder as the next life finds it. The changes of all folders count as one change.
-func (t *fileTree) crash(wasIdle bool, keep keeper) {
+// crash leaves the real folder as the next life finds it, and describes what is lost.
+func (t *fileTree) crash(wasIdle bool, keep keeper) (losses []string) {
 	t.release()
 	t.scanForUnseen()
-	for _, file := range t.inodes {
-		if file.hasOnlyOwnSync && wasIdle && namesOf(file, t.present) != nil {
-			warn(unsyncedName)
+	lostWrites := make([]string, len(t.inodes))
+	for at, file := range t.inodes {
+		if wasIdle {
+			t.warnOfName(file)
 		}
 		if file.hasOnlyOwnSync = false; file.isFile() {
-			file.crash(t.partOf(file), keep)
+			lostWrites[at] = file.crash(t.partOf(file), keep)
 		}
 	}
+	undone := t.crashFolders(keep)
+	for at, loss := range lostWrites {
+		if loss != "" && namesOf(t.inodes[at], t.present) != nil { // nobody misses the data of a file that is gone
+			losses = append(losses, loss)
+		}
+	}
+	return append(losses, undone...)
+}
+
+// crashFolders keeps or undoes the unsynced changes of all folders, which count as one change.
+func (t *fileTree) crashFolders(keep keeper) (undone []string) {
 	if maps.Equal(t.present, t.synced) {
-		return
+		return nil
 	}
 	kept := keep(allFolders, 1)
 	if kept == 0 {
+		for _, name := range differences(t.synced, t.present) {
+			if change := t.changeOf(name); change != "" {
+				undone = append(undone, "undoes the "+change)
+			}
+		}
 		for name := range t.present {
 			if name.folder == t.root {
 				check(os.RemoveAll(filepath.Join(t.root.path, name.name)))
@@ -238,6 +285,28 @@ func (t *fileTree) crash(wasIdle bool, keep keeper) {
 	if kept != allUnsynced {
 		t.synced = maps.Clone(t.present)
 	}
+	return undone
+}
+
+// changeOf describes the unsynced change of a name. It is empty for the source of a rename, which its target describes.
+func (t *fileTree) changeOf(name entry) string {
+	show := func(name entry) string { return t.shown(filepath.Join(name.folder.path, name.name)) }
+	before, now := t.synced[name], t.present[name]
+	if now == nil {
+		if slices.ContainsFunc(namesOf(before, t.present), func(other entry) bool { return t.synced[other] != before }) {
+			return ""
+		}
+		return "removal of " + show(name)
+	}
+	for _, source := range namesOf(now, t.synced) {
+		if t.present[source] != now {
+			return "rename of " + show(source) + " to " + show(name)
+		}
+	}
+	if before != nil {
+		return "replacement of " + show(name)
+	}
+	return "creation of " + show(name)
 }
 
 // rebuild fills an empty folder with its synced names.

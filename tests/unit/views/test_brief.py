@@ -166,6 +166,7 @@ def test_a_moment_names_its_clock_and_a_string_stays_as_it_is(monkeypatch):
         ("elapse 5ms", "5 ms pass at a"),
         ("loop_turn (thread 1 in run is held at a.py:3)", "a resumes (thread 1 in run is held at a.py:3)"),
         ("crash after write 1", "a will crash after its next file operation (such as write, fsync or rename)"),
+        ("fail write", "a will get an I/O error at its next file operation (such as write, fsync or rename)"),
         ("timer reset", "timer reset at a"),
         ("do not fail write", "do not fail write at a"),
         ("pick ('crash after write 1')", "pick at a ('crash after write 1')"),

@@ -1,5 +1,6 @@
 // Command files runs scripts of file operations in the folder of a node, such as "create a; write a x; sync a".
-// test_go_files.py gives them as the commands of a client.
+// test_go_files.py gives them as the commands of a client. A restart runs the script in the file on_start, which has
+// commas for blanks.
 package main
 
 import (
@@ -163,6 +164,10 @@ func (p *probe) Stop() {
 func main() {
 	program := raftframe.Program{Nodes: []string{"a"}, Events: []raftframe.EventKind{{Name: "restart"}}, Commands: true}
 	goroutines.Main(program, func(node *goroutines.Node) goroutines.Service {
-		return &probe{Node: node, files: map[string]*os.File{}, results: []string{}}
+		p := &probe{Node: node, files: map[string]*os.File{}, results: []string{}}
+		if script, err := os.ReadFile(p.path("on_start")); err == nil {
+			p.run(strings.ReplaceAll(string(script), ",", " "))
+		}
+		return p
 	})
 }
