@@ -86,6 +86,32 @@ client c1 get y to db => ok 3
     play(f"TestStore/{store}", body)
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("test", "violated"),
+    [
+        ("TestWALNoRepair", "linearizable"),
+        ("TestWALIgnoredSync", "linearizable"),
+        ("TestSnapNoDirSync", "linearizable"),
+        ("TestSnapRenameFirst", "no_handler_error"),
+        ("TestSegEarlyDelete", "no_handler_error"),
+        ("TestSegUnsynced", "linearizable"),
+    ],
+)
+def test_a_search_finds_the_bug_of_a_store_that_goes_on_after_errors(test, violated, monkeypatch):
+    monkeypatch.chdir("recovering")
+
+    assert f"{violated} violated" in str(search(test, 20_000))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("test", ["TestWAL", "TestSnap", "TestSeg"])
+def test_a_search_passes_a_correct_store_that_goes_on_after_errors(test, monkeypatch):
+    monkeypatch.chdir("recovering")
+
+    assert search(test, 200).verdict == "pass"
+
+
 def test_a_service_on_hashicorp_raft_passes_with_its_own_stores():
     assert search("TestRaft/bolt", 50).verdict == "pass"
 
