@@ -12,6 +12,7 @@ from checker.model.describing.debugging import DEBUGGING
 from checker.model.describing.source_lines import LineTracer, PythonLine, checked_frames, is_checked_code
 from checker.model.forward import FORWARD
 from checker.objects.ground.choices import NodeEvent
+from checker.objects.memory.awaitables import frames_of_task
 from checker.objects.memory.messages import unpack
 from checker.objects.steps.runner import History, ObjectRunner
 from checker.objects.world.node import Node
@@ -75,8 +76,4 @@ def _task_stacks(node: Node) -> Iterator[list[FrameType]]:
     runtime = node.memory.runtime
     for loop in getattr(runtime, "loops", [runtime]):
         for task in sorted(getattr(loop, "tasks", ()), key=hash):
-            frames, awaited = [], task.get_coro()
-            while (frame := getattr(awaited, "cr_frame", None)) is not None:
-                frames.append(frame)
-                awaited = awaited.cr_await
-            yield [*filter(is_checked_code, reversed(frames))]
+            yield [frame for _, frame, _ in frames_of_task(task) if is_checked_code(frame)][::-1]

@@ -9,18 +9,17 @@ from __future__ import annotations
 
 import asyncio
 import functools
-import gc
 import inspect
 import sys
 import types
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Any, Final
 
 from checker.objects.ground.libraries import LIBRARIES, is_service_module
 from checker.objects.ground.redirects import RUNNING
+from checker.objects.memory.awaitables import frames_of_task
 
 _READ: Final = asyncio.StreamReader.read
-_WRAPPERS: Final = ("coroutine_wrapper", "async_generator_asend", "async_generator_athrow", "anext_awaitable")
 
 
 def _always(_variables: Any) -> bool:
@@ -73,31 +72,13 @@ class StepNotes:
 STEP: Final = StepNotes()
 
 
-def _frames_of(task: Any) -> Iterator[tuple[Any, types.FrameType, Any]]:
-    """Yield each coroutine in which *task* waits, the outermost first, with its frame and what it waits for."""
-    thing = task.get_coro()
-    while thing is not None:
-        kind = type(thing)
-        if kind is types.CoroutineType:
-            frame, inner = thing.cr_frame, thing.cr_await
-        elif kind is types.GeneratorType:
-            frame, inner = thing.gi_frame, thing.gi_yieldfrom
-        elif kind is types.AsyncGeneratorType:
-            frame, inner = thing.ag_frame, thing.ag_await
-        else:
-            frame, inner = None, gc.get_referents(thing)[0] if kind.__name__ in _WRAPPERS else None
-        if frame is not None:
-            yield thing, frame, inner
-        thing = inner
-
-
 def position_of(task: Any) -> tuple[Any, Any] | None:
     """Return the innermost coroutine of the service in which *task* waits, and what that waits for.
 
     The result changes whenever this coroutine runs. It is None if the task waits in libraries only.
     """
     found = None
-    for coroutine, frame, inner in _frames_of(task):
+    for coroutine, frame, inner in frames_of_task(task):
         if is_service_module(frame.f_globals.get("__name__")):
             found = coroutine, inner
     return found
@@ -131,7 +112,7 @@ def surely_runs_service(handle: Any) -> bool:
     task = task_of(handle)
     if task is None:
         return is_service_callback(handle._callback)
-    frames = [frame for _, frame, _ in _frames_of(task)]
+    frames = [frame for _, frame, _ in frames_of_task(task)]
     while frames and not is_service_module(frames[-1].f_globals.get("__name__")):
         frame = frames.pop()
         returns = _RETURNS_WHEN_WOKEN.get(frame.f_code)
@@ -152,7 +133,7 @@ def waits_for_any_bytes(protocol: Any) -> bool:
     """Check whether a task waits in `read(n)` for the stream of *protocol*, and so takes whatever bytes arrive."""
     waiter = getattr(protocol._stream_reader, "_waiter", None)
     tasks = [getattr(wake, "__self__", None) for wake, _ in getattr(waiter, "_callbacks", None) or ()]
-    frames = [frame for task in tasks if isinstance(task, asyncio.tasks.Task) for _, frame, _ in _frames_of(task)]
+    frames = [frame for task in tasks for _, frame, _ in frames_of_task(task)]
     return any(frame.f_code is read_stream.__code__ and frame.f_locals["n"] > 1 for frame in frames)
 
 

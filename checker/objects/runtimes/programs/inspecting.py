@@ -10,8 +10,9 @@ from typing import Any
 
 from checker.errors import UsageError
 from checker.objects.ground.sources import is_copy
+from checker.objects.memory.awaitables import frames_of_task
 from checker.objects.memory.namespaces import Namespace, locals_of, parts_of_namespace, source_of
-from checker.objects.runtimes.programs.running import RunningProgram, _frames_of_task, _is_own_function
+from checker.objects.runtimes.programs.running import RunningProgram, _is_own_function
 from checker.objects.runtimes.threads.scheduler import Scheduler
 from checker.objects.runtimes.threads.stacks import frames_from
 
@@ -46,7 +47,7 @@ def _held_by(scheduler: Scheduler) -> Iterator[Any]:
         innermost = sys._getframe() if thread is scheduler.current else getattr(thread.stack, "gr_frame", None)
         frames += reversed([*frames_from(innermost)])
     for loop in scheduler.loops:
-        frames += (frame for task in sorted(loop.tasks, key=hash) for frame in _frames_of_task(task))
+        frames += (frame for task in sorted(loop.tasks, key=hash) for _, frame, _ in frames_of_task(task))
     for frame in filter(_is_own_function, frames):
         yield from locals_of(frame).values()
     yield from (getattr(endpoint, "protocol", None) for endpoint in scheduler.sockets.endpoints.values())

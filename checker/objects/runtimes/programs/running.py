@@ -11,13 +11,13 @@ import sys
 import tempfile
 import traceback
 import types
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from itertools import islice
 from typing import Any, Final
 
 from checker.errors import CannotCheckError
 from checker.objects.ground.sources import source_named
-from checker.objects.memory.awaitables import read_only_attributes
+from checker.objects.memory.awaitables import frames_of_task, read_only_attributes
 from checker.objects.memory.namespaces import Namespace, locals_of, source_of
 from checker.objects.runtimes.aio.stand_ins import STAND_INS
 from checker.objects.runtimes.programs.command import parse_command
@@ -138,7 +138,7 @@ class RunningProgram(NodeProcess):
         frames: list[types.FrameType] = []
         for frame in reversed(list(frames_from(innermost))):
             if frame.f_code.co_qualname == "ThreadLoop.run_until_complete":
-                frames += _frames_of_task(locals_of(frame).get("task"))
+                frames += [awaited for _, awaited, _ in frames_of_task(locals_of(frame).get("task"))]
             elif frame.f_code.co_qualname == "ThreadLoop.run_forever":
                 break
             frames.append(frame)
@@ -262,13 +262,6 @@ def _left_by(end: SystemExit | None) -> list[types.FrameType]:
     """Return the frames of the program's functions that *end* has left, the outermost first."""
     entries = traceback.walk_tb(None if end is None else end.__traceback__)
     return [frame for frame, _ in entries if _is_own_function(frame)]
-
-
-def _frames_of_task(task: Any) -> Iterator[types.FrameType]:
-    awaited = task.get_coro() if hasattr(task, "get_coro") else None
-    while (frame := getattr(awaited, "cr_frame", None)) is not None:
-        yield frame
-        awaited = getattr(awaited, "cr_await", None)
 
 
 def _delays_exit(thread: NodeThread) -> bool:
