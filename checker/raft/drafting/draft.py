@@ -63,6 +63,7 @@ from checker.raft.view import APPEND, REQUEST_VOTE
 START_CPU_S: Final = 6.0  # for starting servers in which no role and no term is recognised
 BLIND_CPU_S: Final = 3.0  # for an election in which no role and no message is recognised
 CALLS_CPU_S: Final = 6.0  # since the start; no further call is tried then, so that the draft appears within ten seconds
+COMMAND_CPU_S: Final = 1.5  # for each of the two commands of a tried call, so that the last trial ends in time too
 _MOST_CALLS: Final = 12  # that are tried
 _MOST_CANDIDATES: Final = 6  # that are printed
 _NUMBERS: Final = (7309, 7411)  # of guessed commands; no index, term or usual port has these digits
@@ -478,7 +479,12 @@ class Drafter:
         return ""
 
     def _commit(self, cluster: UnknownServers, kind: str, numbers: Sequence[int]) -> None:
-        """Give commands with *numbers* to the leader. Give up early on a guessed call that appends nothing."""
+        """Give commands with *numbers* to the leader. Give up early on a guessed call that appends nothing.
+
+        A wrong guess may append an entry that is never committed, so each of its commands has a time limit. That limit
+        rejects no call, because the commit index of a correct Raft may have a name that is not recognised.
+        """
+        gives_up = cluster.gives_up
 
         def has_appended() -> bool:
             return kind == "command" or bool(grown_lists(before, cluster.history[-1], 1))
@@ -487,13 +493,18 @@ class Drafter:
             now = cluster.history[-1]
             return any("commit" in path.lower() and now[path] != before.get(path) for path in now)
 
+        def is_late() -> bool:
+            return time.process_time() > end_s
+
         for number in numbers:
-            before = cluster.history[-1]
+            before, end_s = cluster.history[-1], time.process_time() + COMMAND_CPU_S
+            cluster.gives_up = gives_up if kind == "command" else is_late
             cluster.take(cluster.first, Local(kind, number))
             if not self._run_until(cluster, self.heartbeat, has_appended, 1):
-                return
+                break
             self._run_until(cluster, self.heartbeat, has_committed, _MOST_ROUNDS)
             self._run_until(cluster, self.heartbeat, bool, _FEW_ROUNDS)
+        cluster.gives_up = gives_up
 
     def _guess_fields(self, cluster: UnknownServers, start: list[Values], elected: list[Values]) -> ServerGuess:
         source = self.source

@@ -4,6 +4,7 @@ import asyncio
 import sys
 from collections import UserList
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -453,3 +454,28 @@ class Unheard(Server):
 @pytest.mark.extended
 def test_a_failed_election_shows_its_messages_with_guessed_names(draft):
     assert "message read as RequestVote" in draft("Unheard", UNHEARD)[2]
+
+
+STALLS = """
+class Stalls(Server):
+    propose, is_stalled = None, False
+    def submit(self, command):
+        self.is_stalled = True
+        self.log.append([self.term, command])
+    def client_write(self, command):
+        Server.propose(self, command)
+    def advance_commit(self):
+        if not self.is_stalled: super().advance_commit()
+"""
+
+
+@pytest.mark.extended
+def test_a_call_that_is_never_committed_leaves_time_for_the_next_one(draft, monkeypatch):
+    steps, observe = [], UnknownServers._observe
+    monkeypatch.setattr(UnknownServers, "_observe", lambda *given: steps.append(observe(*given)))
+    monkeypatch.setattr("checker.raft.drafting.draft.time", SimpleNamespace(process_time=lambda: 0.03 * len(steps)))
+
+    code, output, errors = draft("Stalls", STALLS.replace("command):", "command: str):"))
+
+    assert code == 0 and '  "command": lambda s, number: s.client_write(' in output, errors + output
+    assert 0.03 * len(steps) < 10
