@@ -231,7 +231,7 @@ class AdapterSource:
         rows += self.start_reasons
         for name, guess in (self.handlers | self.fields | self.options).items():
             if guess.reason and name not in self.hinted_options:
-                rows.append(f"{name}: {guess.code or 'MISSING: ' + guess.reason}")
+                rows.append(f"{name}: {guess.code or (self.program and guess.place) or 'MISSING: ' + guess.reason}")
         rows += [f"messages: {reason}" for reason in self.messages.reasons()]
         rows += self.messages.described_samples()
         return "\n  ".join(["the guesses so far (`raftframe draft --help` lists the hints that replace them):", *rows])

@@ -395,3 +395,13 @@ def test_an_option_of_uvicorn_that_starts_a_process_is_named(option, call):
     code, _, errors = call("draft", "node.py {count}")
 
     assert code == 2 and "reload=False" in errors, errors
+
+
+@pytest.mark.extended
+def test_without_a_client_call_the_summary_has_the_printed_log(call):
+    Path("node.py").write_text(NODE.replace("def propose(self, command: object", "def propose(self, command: Path"))
+
+    code, output, errors = call("draft", "node.py 800{number} {all:800{number} }")
+
+    assert code == 1 and '"log": s.server.log,' in output and "command: MISSING" in errors, errors + output
+    assert "log: s.server.log\n" in errors, errors
