@@ -31,7 +31,11 @@ _MOST_ITEMS: Final = 400  # that are compared in one value
 _DEEPEST: Final = 3  # attributes in a row, as in `self.raft.log.entries`
 _MOST_FRAMES: Final = 4
 _ATOMS: Final = (int, float, str, bytes, bool, type(None))
-_LIBRARIES: Final = CARRIERS | {"attr", "attrs", "loguru", "msgpack", "numpy", "pydantic", "structlog", "_pytest"}
+# The code under test may be an installed package too, so its folder cannot tell. These are the supported libraries.
+_LIBRARIES: Final = CARRIERS | {
+    *("aiosqlite", "apscheduler", "attr", "attrs", "fastapi", "loguru", "msgpack", "numpy", "pydantic", "sqlalchemy"),
+    *("starlette", "structlog", "tenacity", "_pytest"),
+}
 _MANGLING: Final = re.compile(r"^_[A-Z][A-Za-z0-9]*(?=__)")  # of a private attribute
 _UNSET: Final = object()
 SURVIVED_ERROR: Final = "a thread or task raised "  # begins a mark, which ends with the `place` of the line

@@ -529,3 +529,21 @@ def test_code_without_a_module_is_not_the_users():
     tracer.run(space["read"])
 
     assert tracer.source().executed == ()
+
+
+def supported_libraries():
+    page = (Path(__file__).parents[3] / "docs" / "world.md").read_text()
+    names = re.search(r"^\| works \| (aiohttp.*) \|$", page, re.M)[1].lower().replace("grpcio", "grpc")
+    return [*names.split(", "), "starlette"]  # FastAPI is built on it
+
+
+def test_no_line_of_a_supported_library_is_a_suspect():
+    middleware = "def serve(handle, response):\n    handle()\n    response.has_started = True"
+    tracer, shop = LineTracer(), Shop("a", None)
+
+    for name in supported_libraries():
+        exec(compile(middleware, f"{name}.py", "exec"), library := {"__name__": f"{name}.errors"})
+        tracer.run(partial(library["serve"], shop.sell, SimpleNamespace()))
+        shop.stock["tea"].append(1)
+
+    assert {line.path for line in tracer.source().executed} == {__file__}
