@@ -17,6 +17,7 @@ from checker.errors import is_refusal
 from checker.model.describing.tracebacks import details_of
 from checker.model.properties import PropertyMistake
 from checker.model.step_runner import NO_HANDLER_ERROR, describe_error
+from checker.traces.trace import StepKind
 from scenarios.language import tree
 from scenarios.language.diagnostics import Diagnostic, Via
 from scenarios.language.loaded import Instance
@@ -384,13 +385,21 @@ class ScenarioRun(Generic[ClusterT]):
             raise NotReached(f"`{step.name}` keeps raising at {step.actor}, so its work never ends")
 
     def _limit_steps_after_violation(self, statement: tree.Statement) -> None:
+        """End the run soon after its first violation, and at once if a server cannot restart.
+
+        A step that raises changes nothing. So that server would go on with the memory that its crash has erased.
+        """
         first = self.cluster.violations[0]
-        is_late = self.cluster.step_count >= first.step + STEPS_AFTER_VIOLATION
+        later = self.cluster.step_count - first.step
+        is_late = later >= STEPS_AFTER_VIOLATION or any(
+            step.kind in (StepKind.CRASH, StepKind.RESTART) and "raised" in step.marks
+            for step in self.cluster.recorder.steps[-1:]
+        )
         if self.ends_early and is_late and not isinstance(statement, tree.Explore | tree.Reach):
             self._report_violations()
             note = (
-                f"the run ends {self.cluster.step_count - first.step} steps later, in line "
-                f"{self.cluster.recorder.line}; `raftframe replay` runs the rest too"
+                f"the run ends {later} steps later, in line {self.cluster.recorder.line}; "
+                "`raftframe replay` runs the rest too"
             )
             self.failures = [
                 evolve(failure, diagnostic=evolve(failure.diagnostic, notes=(*failure.diagnostic.notes, note)))

@@ -1,6 +1,7 @@
 """A failed scenario ends soon, and has the verdict that the whole run would have."""
 
 import json
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -163,3 +164,26 @@ def test_a_known_failure_hides_no_later_one(call):
 @pytest.mark.parametrize("flags", [("--record-failures", "known.json"), ("--to", "6"), ("--update",)])
 def test_a_flag_that_needs_the_whole_run_gets_it(call, flags):
     assert [failure["check"] for failure in _run_growing(call, *flags)["failures"]] == ["early", "late"]
+
+
+class CannotRestart(small_raft.Server):
+    def __init__(self, *given):
+        super().__init__(*given)
+        if self.log:
+            raise ValueError("the log is unreadable")
+
+
+def cannot_restart():
+    return RaftAdapter(partial(small_raft.cluster, program=CannotRestart), server=small_raft.server, trial=False)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("lines", ["crash s1\nrestart s1", "restart s1"])
+def test_the_command_stops_at_a_restart_that_raises(call, lines):
+    header = f"scenario: own\nformat: 3\nsystem: {__name__}:cannot_restart\n"
+    Path("own.scenario").write_text(f"{header}\nelect s1\nclient c1 write to s1 as x => ok\n{lines}\nelect s1\n")
+
+    code, output, errors = call("run", "own.scenario")
+
+    assert code == 1 and "the log is unreadable" in output, output + errors
+    assert "leads already" not in output
