@@ -364,7 +364,7 @@ class Control:
             RUNNING.node = node
         if any(machine.memory.files.values()):
             del sys.modules[name]  # every step must come to the same end
-            refuse(f"imports {name}, which writes files while it is imported: let make= write them")
+            refuse(f"imports {name}, which writes files while it is imported: let make= or the program write them")
         return module
 
     def _adopt_import(self, load: Callable[[], Any]) -> Any:

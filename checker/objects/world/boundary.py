@@ -45,11 +45,11 @@ _HARMLESS_IN_OS: Final = (
 )
 _SUBMIT_GAP: Final = (
     "each function that was submitted to a thread pool ran immediately and atomically, so no other event was "
-    'interleaved: ObjectSystem(..., interleave="locks") gives it a thread'
+    'interleaved: the argument interleave="locks" gives it a thread'
 )
 _SHUTDOWN_GAP: Final = "logging.shutdown flushed and closed no handler: call the methods of the handler itself"
 _LOG_FILE_GAP: Final = "the files of `logging` stayed empty: if a program reads one back, write it with open()"
-_SUBMIT_ADVICE: Final = '; the function of a pool ran at once: ObjectSystem(..., interleave="locks") gives it a thread'
+_SUBMIT_ADVICE: Final = '; the function of a pool ran at once: the argument interleave="locks" gives it a thread'
 
 
 @cache

@@ -39,11 +39,11 @@ WALL_GAP: Final = untried(
     "durations with time.monotonic()"
 )
 _WAIT_ADVICE: Final = (
-    '; this node has no other thread: if a later event ends the wait, write ObjectSystem(..., interleave="locks")'
+    '; this node has no other thread: if a later event ends the wait, write the argument interleave="locks"'
 )
 SERIAL_GAP: Final = untried(
     "until a node started a thread, its handlers ran one at a time, even during a timed wait: "
-    'ObjectSystem(..., interleave="lines") also tries them concurrently'
+    'the argument interleave="lines" also tries them concurrently'
 )
 _PROCESSOR_GAP: Final = "the code reads the CPU time, which never advanced"
 _PROCESSOR_S: Final = 0.125

@@ -26,11 +26,11 @@ HUGE: Final = 10**9  # a range of this size is for names, not for timeouts
 LARGEST: Final = 1 - 2**-53  # that random() returns
 MAX_EXPLORED_BITS: Final = 8
 FIXED_GAP: Final = untried(
-    "random numbers were the same in every step, so not every outcome was tried: ObjectSystem(..., "
-    "explore_random=True) tries it"
+    "random numbers were the same in every step, so not every outcome was tried: the argument "
+    "explore_random=True tries them"
 )
 _MAKE_GAP: Final = untried(
-    "random numbers that make= generates at startup were not explored: generate them in an event, or check each value"
+    "random numbers that a node generates at startup were not explored: generate them in an event, or check each value"
 )
 _START_GAP: Final = "random numbers were the same at every first start: to vary them, draw them in an event"
 _EXTREMES_GAP: Final = (

@@ -11,7 +11,7 @@ from typing import Any, Final
 from checker.objects.ground.redirects import RUNNING, original, redirect
 
 TIMER_GAP: Final = (
-    'the function of a threading.Timer ran atomically, as soon as it was due: ObjectSystem(..., interleave="locks") '
+    'the function of a threading.Timer ran atomically, as soon as it was due: the argument interleave="locks" '
     "gives it a thread"
 )
 

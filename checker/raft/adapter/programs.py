@@ -54,6 +54,7 @@ class RaftProgram:
     control: Iterable[str] | None = None
     interleave: str = "awaits"
     folder: str = ""
+    explore_random: bool = False
 
     def __attrs_post_init__(self) -> None:
         _check_lines(self.lines)
@@ -75,6 +76,7 @@ class RaftProgram:
             ignore=self.ignore,
             control=self.control,
             interleave=self.interleave,
+            explore_random=self.explore_random,
         )
 
     @property

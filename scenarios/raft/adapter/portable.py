@@ -23,7 +23,12 @@ TOPICS: Final = (
     *("elections", "replication", "commit", "persistence", "partitions", "messages", "clients", "timing"),
     *("prevote", "snapshots", "reads", "transfer", "membership", "learners", "joint", "joining", "sessions", "calls"),
 )
-_MEANINGS = {"slow_disks": " for asynchronous writes", "reports": " for telling a leader that a send failed"}
+_MEANINGS = {
+    "slow_disks": " for asynchronous writes",
+    "reports": " for telling a leader that a send failed",
+    "persistence": " of servers that restart",
+    "reordering": ' of network="unordered"',
+}
 _COLUMNS: Final = {"pass": "passed", "fail": "failed", "unknown": "unknown", "known-bug": "known", "skip": "skipped"}
 
 

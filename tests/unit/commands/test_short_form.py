@@ -191,3 +191,29 @@ def test_an_address_in_a_schema_of_fastapi_is_no_nondeterminism(run, monkeypatch
     code, text = run(edits=[("main(*sys", SCHEMA)])
 
     assert code == 0, text
+
+
+@pytest.mark.extended
+def test_the_advice_about_random_numbers_can_be_followed(run):
+    edits = [("            server.tick()", "            __import__('random').random()\n            server.tick()")]
+
+    advised, followed = run(edits=edits), run(edits=edits, explore_random="True")
+
+    assert "explore_random=True" in advised[1] and "ObjectSystem" not in advised[1]
+    assert followed[0] == 0 and "the same in every step" not in followed[1], followed[1]
+
+
+@pytest.mark.extended
+def test_the_error_for_an_unknown_address_fits_a_command_line(run):
+    code, text = run(command="lambda s, n: s.udp.sendto(b'done', ('client', 9))")
+
+    assert code == 2 and "client:9" in text and "make=" not in text, text
+
+
+@pytest.mark.extended
+def test_a_skip_says_why_an_adapter_lacks_a_feature_that_nobody_declares(run):
+    scenarios = "portable/messages/conceding_keeps_the_vote", "portable/commit/figure_8"
+
+    _, text = run(*scenarios, network='"fifo"', events='{"restart": None}', opt_out=None)
+
+    assert '`reordering` of network="unordered"' in text and "`persistence` of servers that restart" in text, text

@@ -288,7 +288,7 @@ RETRIES = [("grpc.service_config", '{"methodConfig": [{"retryPolicy": {}}]}')]
         (lambda _: grpc.insecure_channel("unix:bank"), "write one address, as HOST:PORT"),
         (lambda _: grpc.insecure_channel("bank:7000", RETRIES), "the budget `duplicates` repeats requests"),
         (lambda _: pay(services.BankStub(grpc.insecure_channel("other:1"))), "use the name of a node as host"),
-        (lambda _: services.Bank.Pay(Order(), "bank:7000", insecure=True), "open a channel in make="),
+        (lambda _: services.Bank.Pay(Order(), "bank:7000", insecure=True), "open a channel first"),
     ],
 )
 def test_an_unmodelled_call_is_refused_with_the_way_out(act, reason):

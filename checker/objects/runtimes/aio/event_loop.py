@@ -52,7 +52,7 @@ _SAID_BY_GARBAGE: Final = ("was never retrieved", "was destroyed but it is pendi
 PAUSED: Final = "the loop pauses"
 TURN_GAP: Final = untried(
     "tasks and callbacks started or woke each other, and other events were not interleaved at every loop iteration: "
-    'ObjectSystem(..., interleave="all") tries that'
+    'the argument interleave="all" tries that'
 )
 MAX_TURNS: Final = 100  # of one step; a task that spins with `sleep(0)` is left for `loop_turn` then
 MAX_CLOSES: Final = 100  # a coroutine that goes on waiting after so many calls of `close` is left alone

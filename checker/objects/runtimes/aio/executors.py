@@ -20,7 +20,7 @@ from checker.objects.world.node import Node
 
 AWAIT_GAP: Final = untried(
     "no other event was interleaved while a task waited for a thread, for another task or in `sleep(0)`: "
-    'ObjectSystem(..., interleave="awaits") tries that'
+    'the argument interleave="awaits" tries that'
 )
 THREAD_GAP: Final = untried("each function in a thread ran atomically, so races inside it were not tried")
 

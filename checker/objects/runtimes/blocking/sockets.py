@@ -521,7 +521,7 @@ def new_socket(sockets: Sockets, family: int, type: int, proto: int, number: int
     if number is not None and number not in sockets.files:
         if not isinstance(number, int) or not 0 <= number < FILE_NUMBER:
             _socket.socket(fileno=number)  # it raises
-        refuse(f"creates a socket from the real file descriptor {number}: open the socket in make=")
+        refuse(f"creates a socket from the real file descriptor {number}: open the socket in make= or in the program")
     kind = socket.SOCK_STREAM if type == -1 else type & 0xF
     if family not in (-1, socket.AF_INET, socket.AF_INET6) or kind not in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
         refuse("opens a Unix socket or a raw one, which is not modelled: use TCP or UDP during the test")

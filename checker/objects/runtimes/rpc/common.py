@@ -17,7 +17,7 @@ from checker.objects.world.network.fields import fields_of, is_protobuf
 from checker.objects.world.network.packets import CallStatus, Metadata
 from checker.objects.world.network.sockets import Sockets
 
-NO_TLS: Final = "uses gRPC with TLS, which is not modelled: give the nodes insecure channels and ports in make="
+NO_TLS: Final = "uses gRPC with TLS, which is not modelled: give the nodes insecure channels and ports"
 NO_METHOD: Final = CallStatus("UNIMPLEMENTED", "Method not found!")
 STOPPED: Final = CallStatus("UNAVAILABLE", "Cancelling all calls")
 CLOSED: Final = CallStatus("CANCELLED", "Channel closed!")
@@ -101,7 +101,7 @@ def _limits_in(options: Iterable[tuple[str, Any]] | None) -> tuple[int, int]:
     given = dict(options or ())
     if re.search("retryPolicy|hedgingPolicy|timeout|waitForReady", str(given.get("grpc.service_config"))):
         refuse(
-            "gives gRPC a service_config with retries or deadlines, which is not modelled: leave it out in make=; the "
+            "gives gRPC a service_config with retries or deadlines, which is not modelled: leave it out; the "
             "budget `duplicates` repeats requests"
         )
     receive = int(given.get("grpc.max_receive_message_length", MAX_MESSAGE_BYTES))

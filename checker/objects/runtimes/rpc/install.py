@@ -35,5 +35,5 @@ def install() -> None:
         for name in methods:
             redirect_method(resolve_name(kind), name, refusal(_REAL))
     with contextlib.suppress(AttributeError):
-        text = "calls gRPC without a channel (grpc.experimental), which is not modelled: open a channel in make="
+        text = "calls gRPC without a channel (grpc.experimental), which is not modelled: open a channel first"
         redirect(grpc._simple_stubs.ChannelCache.get, refusal(text))

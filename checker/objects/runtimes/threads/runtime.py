@@ -41,17 +41,17 @@ MAX_OVERTAKERS: Final = 2  # events without a budget while threads are held: a q
 _LOCK_GAP: Final = untried(
     "threads were switched only where a blocking call returns, before your code takes a lock and after it releases "
     "one, and around its calls of files, SQLite, sockets, queues, events and the like: "
-    'ObjectSystem(..., interleave="lines") also tries each line'
+    'the argument interleave="lines" also tries each line'
 )
 _ADAPTER_GAP: Final = untried(
     "threads were switched only where a blocking call returns, before your code takes a lock, around I/O outside of "
-    'locks, and at its calls of queues, events and the like: ObjectSystem(..., interleave="lines") also tries each line'
+    'locks, and at its calls of queues, events and the like: the argument interleave="lines" also tries each line'
 )
 _SWITCH_GAPS: Final = {
     "lines": "threads were switched at locks, blocking calls and before each line of your code, but not within a line",
     "none": (
         "threads were switched only where they wait, and in one order, so no race between two waits was looked for: "
-        'ObjectSystem(..., interleave="awaits") does that'
+        'the argument interleave="awaits" does that'
     ),
 }
 GRANULARITY_GAPS: Final = (_LOCK_GAP, _ADAPTER_GAP, *_SWITCH_GAPS.values())  # They say where threads were switched.
@@ -71,7 +71,7 @@ _EXCEPTHOOK: Final = Holder(
     lambda module: (module.excepthook,), lambda module, items: setattr(module, "excepthook", *items)
 )
 _LOOP_ORDER_GAP: Final = "the timers of a program's event loop fired only in the order of their deadlines"
-_MAKE_GAP: Final = untried("while make= ran, only one thread was preempted, and only until all others waited")
+_MAKE_GAP: Final = untried("while a node started, only one thread was preempted, and only until all others waited")
 
 
 class ThreadRuntime:

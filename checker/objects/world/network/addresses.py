@@ -101,5 +101,5 @@ class AddressBook:
             )
         raise UsageError(
             f"{own} uses the address {host}:{port}, which no node had bound at its start: use the name of "
-            f"a node as host ({names}), or make the object in make= bind it"
+            f"a node as host ({names}), or let a node bind it when it starts"
         )
