@@ -67,13 +67,13 @@ GROUPS: Mapping[str, tuple[Verb, ...]] = {
             "advance 500ms",
             tree.Advance,
             "advance 500ms",
-            "run the scheduler for this time; to test the timing of a system other than Raft, use `elapse for`",
+            "run the scheduler for this time; to test the timeouts of a plain system or a service, use `elapse for`",
         ),
         Verb(
             "elapse for 2s|k ticks",
             tree.ElapseFor,
             "elapse for 2s",
-            "let time pass in a system other than Raft: timers fire when due, "
+            "let time pass in a plain system or a service: timers fire when due, "
             "and a tick comes every `tick_period_s` (default 10 ms)",
             rule="elapse_for",
             modes=SIM,
