@@ -542,8 +542,8 @@ class Drafter:
             or (self.source.hint("server") and not self.infers)
         ):
             return
-        role = f"repr({fields['role'].code}).lower()"
-        code = f'"follower" not in {role}' if cluster.by_timer[victory] else f'"leader" in {role}'
+        # A candidate counts too, although this one may have won at once: with a silent voter, it may await a timeout.
+        code = f'"follower" not in repr({fields["role"].code}).lower()'
         if "applied" in fields:
             code += f" or ({fields['applied'].code}) < ({fields['commit'].code})"
         self.source.options["has_timer_work"] = Guess(f"lambda s: {code}", "the servers poll, but answer at once")
