@@ -42,6 +42,8 @@ def elect(raft: RaftControl, server: int, voters: Collection[int], *, is_refused
             for voter in voters:  # a candidate may read no request while it waits for its own votes
                 if raft.view(voter).role == CANDIDATE and raft.view(voter).term < raft.view(server).term:
                     raft.try_fire(voter, "timeout")
+        if number > REFUSALS:  # a voter that is still in an older term may hold its lock during RPCs of its own
+            raft.fail_calls([voter for voter in voters if raft.view(voter).term < raft.view(server).term])
         _run_election(raft, server, voters, VOTE_TYPES, partial(raft.leads, server))
         if raft.leads(server):
             return True

@@ -52,8 +52,13 @@ class AdaptedControl(ScenarioControl):
         )
 
     def would_greet(self, server: int) -> bool:
-        outcomes = self._cluster.outcomes(self.names[server], Local("timeout"))
-        return any(self._raft.stepper.greets(outcome.step) for outcome in outcomes)
+        """A campaign whose RPCs begin with a `connect` sends no message of Raft either, so role and term must stay."""
+        before = self.view(server)
+        for step, _, _ in self._cluster.outcomes(self.names[server], Local("timeout")):
+            after = server_of(step.state).view
+            if (after.role, after.term) == (before.role, before.term) and self._raft.stepper.greets(step):
+                return True
+        return False
 
     def fire(self, server: int, kind: str) -> bool:
         cluster, name = self._cluster, self.names[server]
