@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from checker.model.network import segment_kind
 from checker.model.preemption import LOOP_TURN
 from scenarios.language import tree
 from scenarios.language.terms import Pattern
@@ -32,6 +33,8 @@ def matches(run: AnyRun, statement: tree.Statement, pattern: Pattern, *, to_deli
     counts = {stage: messages.count(matcher, stage) for stage in (*LIVE, "handled", "dropped")}
     stages = ", ".join(f"{count} {stage}" for stage, count in counts.items() if count)
     others = "; ".join(map(describe_envelope, messages.live[:3])) if run.instance.header.system and not stages else ""
+    if others and any(segment_kind(envelope.message) == "connect" for envelope in messages.live):
+        others += ". If the message waits for its connection, deliver the `connect` and its `accept` first"
     found = f"matches: {stages or 'none was ever sent'}{f'; in flight: {others}' if others else ''}"
     raise NothingToActOn(f"no message matches `{matcher.text}`; {found}")
 
