@@ -243,6 +243,7 @@ def _in_child(packed: bytes, answer: Callable[[Any], Any]) -> tuple[int, bytes]:
     return os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]), data
 
 
+@outside()  # A step can pause its guard from within the node, where these calls would be refused.
 def _set_limits(is_lifted: bool) -> None:
     """Let the operating system end this process if C code hangs, or writes a real file. Imports may do both."""
     import resource

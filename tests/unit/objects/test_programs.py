@@ -319,6 +319,20 @@ def test_a_fresh_process_agrees_with_the_search(monkeypatch):
     assert check(programs(names="a")).verdict == "pass"
 
 
+@pytest.mark.extended
+def test_a_fresh_process_can_watch_a_polling_thread(monkeypatch):
+    monkeypatch.delenv("RAFTFRAME_SECOND_PROCESS")
+
+    write("""
+        import queue, resource
+        jobs = queue.Queue()
+        while jobs.empty():
+            pass
+    """)
+
+    assert check(programs(names="a")).verdict == "pass"
+
+
 @pytest.mark.parametrize("is_live", [False, True])
 def test_properties_see_one_class_for_all_nodes_and_their_own_import(is_live, monkeypatch):
     system = stores()
