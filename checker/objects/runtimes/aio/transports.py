@@ -368,6 +368,9 @@ class StreamServer(asyncio.AbstractServer):
             await self.wait_until(self._is_closed)
         finally:
             self.close()
+            # Python added this in patch releases, so the version number would not tell.
+            if "close_clients" in asyncio.Server.serve_forever.__code__.co_names:
+                self.close_clients()
         raise asyncio.CancelledError
 
     def close(self) -> None:
