@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import pickle
+import re
 from collections.abc import Callable, Iterator
 from enum import Enum
 from functools import lru_cache, partial
@@ -146,7 +147,9 @@ def _pack_object(thing: Any, *, is_lazy: bool = False) -> Any:
         return packed
     except (pickle.PicklingError, CannotSnapshot, TypeError, AttributeError) as error:
         name = f"{type(thing).__module__}.{type(thing).__qualname__}"
-        raise TypeError(f"a message contains a {name}, which cannot be sent: {error}; send its data instead") from error
+        # Python 3.14 names the object with its address. That differs in a repeated step, which would seem random.
+        cause = re.sub(r" at 0x[0-9a-fA-F]+", "", str(error))
+        raise TypeError(f"a message contains a {name}, which cannot be sent: {cause}; send its data instead") from error
 
 
 _pack_object_lazily: Final = partial(_pack_object, is_lazy=True)

@@ -68,7 +68,9 @@ def test_a_message_that_cannot_be_sent_is_named() -> None:
 
     (failure,) = check(system_of(Leaky, "a", "b"), bounds=Bounds({"go": 1})).violations
 
+    assert failure.property == "no_handler_error"
     assert "a message contains a builtins.function, which cannot be sent" in failure.reason
+    assert " at 0x" not in failure.reason
 
 
 @pytest.mark.parametrize(
