@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 import pickle
-import re
 from collections.abc import Callable, Iterator
 from enum import Enum
 from functools import lru_cache, partial
@@ -12,6 +11,7 @@ from typing import Any, Final
 
 import attrs
 
+from checker.model.describing.description import describe
 from checker.objects.ground.sources import dump, is_copy, public_constant
 from checker.objects.ground.values import freeze, thaw
 from checker.objects.memory.paths import identity
@@ -147,8 +147,8 @@ def _pack_object(thing: Any, *, is_lazy: bool = False) -> Any:
         return packed
     except (pickle.PicklingError, CannotSnapshot, TypeError, AttributeError) as error:
         name = f"{type(thing).__module__}.{type(thing).__qualname__}"
-        # Python 3.14 names the object with its address. That differs in a repeated step, which would seem random.
-        cause = re.sub(r" at 0x[0-9a-fA-F]+", "", str(error))
+        # Python 3.14 names the object with its address. `str` would show that, and so differ in a repeated step.
+        cause = describe(error).text
         raise TypeError(f"a message contains a {name}, which cannot be sent: {cause}; send its data instead") from error
 
 
