@@ -436,7 +436,7 @@ class Linearizable(_Sequential):
 
     _has_preconditions = True
     # Each new step of the user's model saves and compares an object, so these take several seconds. With the default
-    # limit, one run with twenty calls that have no result would stall the whole search.
+    # limit, one run with many calls that have no result would stall the whole search.
     _limits = SearchLimits(steps=20_000)
 
     def __init__(self, model: Any, operations: Iterable[str], probes: Iterable[str] | None = None) -> None:
