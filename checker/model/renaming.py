@@ -1,4 +1,8 @@
-"""Renames actors inside values, for systems in which no other text equals the name of an actor."""
+"""Renames actors inside values, for systems in which no other text equals the name of an actor.
+
+Commands need no renaming. They are numbered in the order in which they occur, so no two runs differ only in the names
+of their commands.
+"""
 
 from __future__ import annotations
 

@@ -185,7 +185,10 @@ def reference_of(name: str) -> str | None:
 
 
 def _despite_lost_disks(properties: Sequence[Property]) -> Iterator[Property]:
-    """Yield what still holds if a server forgets its term, its vote, and what it has acknowledged."""
+    """Yield what still holds if a server forgets its term, its vote, and what it has acknowledged.
+
+    Raft assumes durable storage. So a search wipes a disk only while all servers have the same committed log.
+    """
     for one in properties:
         if one is standard.monotonic_term:
             yield StepRule(one.name, partial(_unless_wiped, standard.monotonic_term))

@@ -100,6 +100,8 @@ def other_bugs(run: AnyRun) -> list[Failure]:
 
     An exception is never among them: its step has not happened, so the run says nothing about the saved bug. Neither is
     a failure of the saved property in the last step, because an edit of the property may have changed the signature.
+    Once the replay has diverged from the saved lines, the saved bug may show earlier. So a failure of the saved
+    property then counts in any step.
     """
     header, named = run.instance.header, {NO_HANDLER_ERROR, *map(expected_property, run.instance.statements)}
     for found in run.cluster.violations:
