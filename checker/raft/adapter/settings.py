@@ -60,7 +60,7 @@ def required_settings(
 ) -> dict[str, int]:
     """Return the settings that meet the `requires:` header *needs* of a scenario. A Raft may lack some of them."""
     wanted: dict[str, int] = {SLOW_DISK: True} if {"slow_disks", "crash_points", "disk_faults"} & {*needs} else {}
-    if "slow_apply" in needs:
+    if "slow_apply" in needs:  # A Raft without this setting may apply in the background whenever it writes there.
         wanted["slow_apply" if "slow_apply" in known else SLOW_DISK] = True
     if "check_quorum" in needs or "forgetting" in needs:
         wanted["check_quorum"] = True

@@ -87,7 +87,11 @@ def _unframed(data: bytes) -> list[Any]:
 
 
 class _Pickled:
-    """Holds the attributes of an object whose class exists only within a program."""
+    """Holds the attributes of an object whose class exists only within a program.
+
+    The pickle of a named tuple lacks the names of its fields. So such a message cannot be read if the script under test
+    defines its class.
+    """
 
     def __new__(cls, *arguments: Any) -> Any:
         if arguments:  # the value of a member of an enumeration, or the items of a named tuple

@@ -1,4 +1,8 @@
-"""Drafts the `message=` of an adapter, if `message_fields` alone does not read the messages correctly."""
+"""Drafts the `message=` of an adapter, if `message_fields` alone does not read the messages correctly.
+
+An XML-RPC response does not name its method. So if the responses to RequestVote and to AppendEntries have the same
+fields, a draft cannot tell them apart.
+"""
 
 from __future__ import annotations
 
