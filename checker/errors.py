@@ -11,7 +11,7 @@ class CheckerError(Exception):
 
 
 class UsageError(CheckerError, ValueError):
-    """The caller's mistake. The message names the argument, what was given, and what to write instead."""
+    """Raised if raftframe is used wrongly. The message names the argument, its value, and what to write instead."""
 
 
 class CannotCheckError(UsageError):

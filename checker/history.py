@@ -91,7 +91,7 @@ HistoryReader: TypeAlias = Callable[[ActorId, Any, tuple[Any, ...]], Iterable[Hi
 
 
 def linearizable(history: HistoryReader, *, specification: object) -> Monitor:
-    """Return the property that the system looks to its clients like a single object, its *specification*.
+    """Return a property that checks the calls of clients for linearizability against *specification*.
 
     history(actor, event, outputs) yields what the clients see of one step: each `Call`, `Return` and `NoEffect`.
     *specification* is a class whose methods are the operations: `Call("ann", ("put", "x", 1))` is `put("x", 1)` on an

@@ -41,8 +41,8 @@ def _servers() -> tuple[ServerId, ...]:
 @fills_missing_fields
 @frozen
 class Change:
-    """A change of the cluster's servers. Servers that are not named stay as they are. Raises ValueError if a server is
-    named twice, if no server is named, and for the address of a server that is not added.
+    """A membership change. Servers that are not named stay as they are. Raises ValueError if a server is named
+    twice, if no server is named, and for the address of a server that is not added.
 
     voters: servers to add as voters, or learners to promote.
     learners: servers to add without a vote, or voters to demote.

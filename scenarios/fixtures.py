@@ -113,8 +113,10 @@ def _runs_of(request: pytest.FixtureRequest) -> list[_WatchedRun]:
 
 @pytest.fixture
 def simulated_cluster(request: pytest.FixtureRequest) -> Callable[..., ScenarioSession]:
-    """A function that returns a `ScenarioSession` with new servers. Its keywords are the headers of a scenario, as in
-    `simulated_cluster(servers=5, app="bank", requires="prevote")`. Files that they name are found beside the test.
+    """A pytest fixture: call it to get a `ScenarioSession` with new servers.
+
+    Its keywords are the headers of a scenario, as in `simulated_cluster(servers=5, app="bank", requires="prevote")`.
+    Files that they name are found beside the test.
     """
     from scenarios.language.diagnostics import render_all
     from scenarios.runner.files import load_to_run

@@ -53,7 +53,7 @@ UNTITLED: Final = "untitled.scenario"
 
 
 class LineError(UsageError):
-    """A line that cannot be read or carried out. `diagnostic` has its place, if the language found the mistake."""
+    """Raised if a scenario line cannot be parsed or run. `diagnostic` has its place, if the language found it."""
 
     def __init__(self, message: str, diagnostic: Diagnostic | None = None) -> None:
         super().__init__(message)

@@ -176,7 +176,7 @@ class StepRule:
 
 @frozen
 class Predicate:
-    """A condition on a state, which a search tries to reach as its goal or as a `sometimes` condition.
+    """A named condition that a search tries to make true. It is the goal, or a `sometimes` condition.
 
     holds({actor: view}, history) returns a bool. *history* is the state of `monitor`, or None without one.
     """

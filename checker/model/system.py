@@ -55,7 +55,7 @@ class Deliver:
 
 @frozen
 class Local:
-    """An event at one actor without a message. `kind` is the name of one of the system's `EventKind`s.
+    """An event that is not the arrival of a message, such as a timeout. `kind` names an `EventKind` of the system.
 
     `number` is 0 unless the kind is numbered. Then it counts, over all actors and from 0, the events that spent the
     same budget before this one. Client commands are numbered, so that each command of a run has a value of its own.
@@ -110,7 +110,7 @@ class EventKind:
 
 @frozen
 class Send:
-    """A message for the network. `target` is an actor; an actor may send to itself."""
+    """A message that a step sends to *target*. That is an actor; an actor may send to itself."""
 
     target: ActorId
     message: Message

@@ -89,8 +89,9 @@ class LeadsTo:
 
 @frozen
 class WhenQuiet:
-    """*condition* holds in every quiet state: one in which no message can arrive, and no local event has to occur.
+    """*condition* holds whenever the system has no work left, such as a message to deliver.
 
+    Such a state is *quiet*: no message can arrive, and no local event has to occur.
     An event has to occur if it has weak or strong fairness, unless *ignore* names it, as a heartbeat. On the network
     `ever-sent`, a message without fairness may have been lost, so it does not keep a state from being quiet.
     """

@@ -120,7 +120,7 @@ class PipeState:
 
 
 class PipeSystem:
-    """A system of nodes that run in a program. *command* is the program with its arguments.
+    """A system whose nodes run in an external program. *command* is the program with its arguments.
 
     The program announces the nodes and their events. A program of version 2 can be given other *nodes*.
     It may take a minute to start, and *timeout_s* for an answer. It is started once, and again if it ends. So make a

@@ -128,7 +128,7 @@ def distinct(counterexamples: Iterable[Counterexample]) -> tuple[Counterexample,
 
 @frozen
 class Witness:
-    """A shortest run that reaches the goal."""
+    """A shortest run that reaches the goal of a search."""
 
     name: str
     schedule: tuple[Action, ...]

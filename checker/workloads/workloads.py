@@ -408,7 +408,7 @@ class GrowingSet(Workload):
 
 
 class UniqueIds(Workload):
-    """`generate` returns any value that no other call returns."""
+    """A generator of ids: each call of `generate` must return a different value."""
 
     name = "unique_ids"
     _has_preconditions = False

@@ -12,8 +12,9 @@ from raftframe.states.pending_step import PendingStep
 
 
 class CandidateState(BaseState):
-    """Waits for votes. Becomes leader with a majority, follows another leader of its term, and tries again after a
-    timeout.
+    """The rules of a candidate, which waits for votes.
+
+    It becomes leader with a majority, follows another leader of its term, and tries again after a timeout.
     """
 
     role = Role.CANDIDATE

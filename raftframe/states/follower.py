@@ -17,7 +17,7 @@ from raftframe.states.rules.snapshots import SnapshotInstallation
 
 
 class FollowerState(FollowerReads, SnapshotInstallation, BaseState):
-    """Responds to the leader and to candidates. Starts an election when it hears from neither."""
+    """The rules of a follower, which responds to the leader and to candidates. If they are silent, it campaigns."""
 
     role = Role.FOLLOWER
 

@@ -33,7 +33,7 @@ SNAPSHOT_DELAY_FACTOR: Final = 10  # times as many entries until the next snapsh
 
 
 class LeaderState(FlowControl, LeaseReads, CheckQuorum, Reconfiguration, BaseState):
-    """Accepts commands, makes the followers' logs equal to its own, and decides which entries are committed."""
+    """The rules of a leader, which accepts commands, replicates its log, and decides which entries are committed."""
 
     role = Role.LEADER
 

@@ -11,8 +11,9 @@ from raftframe.states.pending_step import PendingStep
 
 
 class PreCandidateState(BaseState):
-    """Waits for pre-votes. Becomes a candidate with a majority, follows a leader of its term, and asks again after a
-    timeout.
+    """The rules of a pre-candidate, which waits for pre-votes.
+
+    It becomes a candidate with a majority, follows a leader of its term, and asks again after a timeout.
     """
 
     role = Role.PRE_CANDIDATE

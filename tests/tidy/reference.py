@@ -11,7 +11,8 @@ PAGE = ROOT / "docs" / "api.md"
 INTRODUCTION = """# Python reference
 
 Import each name from the package under which it is listed, as in `from checker import check`. An entry shows the first
-sentence of the docstring. To read the rest, follow the link to the source, or call `help(check)`.
+sentence of the docstring. To read the rest, follow the link to the source, or call `help(check)`. The
+[glossary](glossary.md) defines terms such as *actor* and *budget*.
 
 The subpackages `checker.workloads`, `checker.workloads.maelstrom`, `raftframe.api` (interfaces to implement) and
 `raftframe.states` (rules to override) are public too.

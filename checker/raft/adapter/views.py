@@ -65,7 +65,7 @@ Waiting = tuple[tuple[int, int, int], ...]
 
 
 class AdapterError(CannotCheckError):
-    """The adapter is wrong, not the Raft behind it. The message names the argument of `RaftAdapter` to mend.
+    """Raised for a mistake in an adapter, as opposed to a bug of the Raft. The message names the argument to fix.
 
     Within a step, it ends the search or the scenario. Any other exception there would be a violation by the Raft.
     """
