@@ -12,6 +12,9 @@ of state into effects. Their order makes a crash between any two of them harmles
     replies  answers to clients
     timers   last, because they only matter for the next event
 
+To the other servers, such a crash only looks like lost messages. Without `async_storage`, a search therefore crashes a
+server only between steps.
+
 With the option `async_storage`, one effect holds the writes and the messages that must wait for them, and is carried
 out later. So is applying (see `rules.async_storage`).
 """

@@ -37,6 +37,7 @@ class FollowerState(FollowerReads, SnapshotInstallation, BaseState):
             return self.reject(step.mark(Mark.REJECTED_PREVIOUS_ENTRY), message)
         merged = self.merge_entries(log, message)
         if not merged.starts_with(log.up_to(step.state.commit_index)):
+            # No correct leader sends a message that would truncate committed entries, so the follower ignores it.
             return step.mark(Mark.REFUSED_TO_CUT_COMMITTED)
         step = self._store(step, log, merged, kept=message.previous_index)
         commit_index = self.learned_commit_index(step.state, message)

@@ -1,4 +1,14 @@
-"""Imports the objects that a command line or a header names: systems, applications, state maps and properties."""
+"""Imports the objects that a command line or a header names: systems, applications, state maps and properties.
+
+An import runs the module, so a scenario is as trusted as any test. A file without `system:` can name only modules that
+are installed or belong to the project. Of the objects in a module, a header may call only these:
+
+* `app:` takes a class with the methods of an application, and calls the function `parse_operation` of its module.
+* `state_map:` takes a subclass of `StandardStateMap`.
+* `invariant:` takes a property class of the checker, or a function whose only parameter is `states` or `servers`. In a
+  file with `system:`, it takes any function.
+* `system:` takes a system. It also takes a function that returns one, unless that function is in an installed package.
+"""
 
 from __future__ import annotations
 

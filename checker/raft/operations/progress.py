@@ -82,7 +82,10 @@ def _has_news(raft: RaftControl, leader: int, group: Collection[int]) -> bool:
 
 
 def next_timer(raft: RaftControl) -> Callable[[], object] | None:
-    """Return the action that fires the next timer of a quiescent cluster, or None if it has none."""
+    """Return the action that fires the next timer of a quiescent cluster, or None if it has none.
+
+    A leader's heartbeats come before election timeouts, so that a healthy leader is not deposed.
+    """
     servers, leaders = raft.servers, raft.leaders(raft.servers)
     lonely = [] if leaders and raft.idle_rounds < PATIENCE else _without_leader(raft, leaders)
     if waiting := [server for server in servers if waits_for_call(raft, server, servers)]:

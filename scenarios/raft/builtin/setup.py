@@ -156,6 +156,7 @@ def is_portable(header: Header) -> bool:
 
 
 def _application_of(instance: Instance) -> str:
+    """Return the file's application. Without `app:`, a file that sends `credit`, `debit` or `query` gets the bank."""
     header = instance.header
     if header.app or uses_the_bank(walk_all(instance.statements)):
         return header.app or BANK
