@@ -3,6 +3,9 @@
 Messages take no time. A *round* has one tick, and lasts for the period of ticks. If that is unknown, it lasts until the
 latest pending deadline of any node, or until one node has had `MOST_TIMERS`.
 
+An unknown period can hide a hang. Suppose that each tick wrongly restarts a retry timer of 2 seconds. With a real
+period of 1 second, the timer never fires. In a round of 10 seconds it does fire, and the service recovers.
+
 A wait takes rounds until the service's `recovery_time_s` has passed, and skips no timer and no tick.
 
 Without a stated time, a wait allows a day. Releases have promised that, so the default cannot become shorter. A day has

@@ -2,6 +2,8 @@
 
 A merged state keeps the ignored values that it was first reached with. So `if self.hits == 5` may never hold. Updates
 such as `self.hits += 1` and `self.seen.append(x)` are harmless, and so is logging.
+
+A read through `getattr` names the attribute only in a string, so it is not found.
 """
 
 from __future__ import annotations
