@@ -120,7 +120,7 @@ GROUPS: Mapping[str, tuple[Verb, ...]] = {
             "hold ask to bob as late",
             "stop every matching message, now and later, until it is released",
         ),
-        Verb("release name|all", tree.Release, "hold any as late\nrelease late", "end one hold, or all"),
+        Verb("release name|all", tree.Release, "hold any as late\nrelease late", "end the named hold, or all"),
         Verb(
             "settle [servers]",
             tree.Settle,
@@ -141,13 +141,13 @@ GROUPS: Mapping[str, tuple[Verb, ...]] = {
             "pause [n] [on P | before|after sending|receiving|handling P | when C]",
             tree.Pause,
             "pause bob before handling ask",
-            "freeze n, or all servers, until `resume`: now, or at the moment that the line describes",
+            "freeze n (default: all servers) now, or at the moment that the line describes; `resume` ends the pause",
         ),
         Verb(
             "resume [n]",
             tree.Resume,
             "resume bob",
-            "let a paused server continue, or all of them",
+            "let the paused server n continue (default: all paused servers)",
             rule="maybe_servers",
         ),
     ),
@@ -193,7 +193,7 @@ GROUPS: Mapping[str, tuple[Verb, ...]] = {
             "disconnect n m",
             tree.Disconnect,
             "disconnect ann bob",
-            "lose a connection of the network tcp, with its messages",
+            "on the network tcp, reset the connection between n and m, and lose its messages",
             modes=SIM,
         ),
         Verb(
@@ -209,7 +209,7 @@ GROUPS: Mapping[str, tuple[Verb, ...]] = {
             "show [n] [state messages ...]",
             tree.Show,
             "show ann state",
-            "print the state, and compare it with any lines below that begin with |",
+            "print the state; if the next lines begin with |, check that the output equals them",
             block="golden",
         ),
     ),
@@ -238,7 +238,7 @@ GROUPS: Mapping[str, tuple[Verb, ...]] = {
             "always C [until C]",
             tree.Always,
             "always all.clock < 9 until quiet",
-            "check that C holds after every later step",
+            "check that C holds after every later step; the check ends when the condition after `until` holds",
             rule="watch",
             place="both",
         ),
@@ -246,7 +246,7 @@ GROUPS: Mapping[str, tuple[Verb, ...]] = {
             "never C [until C]",
             tree.Never,
             "never ann.holding == true and bob.holding == true",
-            "check that C is false after every later step",
+            "check that C is false after every later step; the check ends when the condition after `until` holds",
             rule="watch",
             place="both",
         ),
@@ -254,7 +254,7 @@ GROUPS: Mapping[str, tuple[Verb, ...]] = {
             "ignore invariant X",
             tree.IgnoreInvariant,
             "ignore invariant no_handler_error",
-            "do not check invariant X; the report says so",
+            "stop checking the invariant X; the report lists it as ignored",
         ),
     ),
     "structure": (
@@ -272,7 +272,7 @@ GROUPS: Mapping[str, tuple[Verb, ...]] = {
             "add a remark to the report and the trace",
             rule="quoted",
         ),
-        Verb("let name = value", tree.Let, "let before = ann.clock", "bind $name to the value now"),
+        Verb("let name = value", tree.Let, "let before = ann.clock", "store the current value in $name"),
         Verb(
             "repeat k|forever",
             tree.Repeat,
@@ -284,7 +284,7 @@ GROUPS: Mapping[str, tuple[Verb, ...]] = {
             "for x in a, b",
             tree.For,
             "for x in ann, bob\n  want $x",
-            "run the block for each item as $x",
+            "run the block once for each item, with that item in $x",
             block="statements",
         ),
         Verb(
@@ -315,7 +315,9 @@ GROUPS: Mapping[str, tuple[Verb, ...]] = {
             "define served $who\n  want $who\n\ncall served ann",
             "run the `define` block of this name, with these arguments",
         ),
-        Verb('use "file"', Statement, 'use "lib/common.scenario"', "load the defines of another file", rule="quoted"),
+        Verb(
+            'use "file"', Statement, 'use "lib/common.scenario"', "load another file's `define` blocks", rule="quoted"
+        ),
     ),
     "search": (
         Verb(
@@ -340,14 +342,14 @@ GROUPS: Mapping[str, tuple[Verb, ...]] = {
             "vary deliver, KIND [n], drop",
             tree.Vary,
             "vary deliver, want ann bob",
-            "choose the events that the search may take",
+            "choose the events that the search tries",
             place="option",
         ),
         Verb(
             "limit depth 24, crashes 1",
             tree.Limit,
             "limit want 2, depth 24, time 10s",
-            "limit the search, or the number of events of one kind",
+            "limit the size of the search, or how often one kind of event occurs in a run",
             place="option",
         ),
         Verb(

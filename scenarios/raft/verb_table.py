@@ -44,7 +44,7 @@ _GROUPS: Final = {
             "expire_leader n",
             raft.ExpireLeader,
             "expire_leader s2",
-            "make n stop trusting its leader, so that it may vote",
+            "make n stop trusting its leader, so that n can vote for a candidate",
             rule="servers",
         ),
         Verb(
@@ -56,7 +56,11 @@ _GROUPS: Final = {
         ),
         Verb("expire_lease n", raft.ExpireLease, "expire_lease s1", "let n's read lease run out", rule="servers"),
         Verb(
-            "pass_time n", raft.PassTime, "pass_time s2", "tick n to just before its election timeout", rule="servers"
+            "pass_time n",
+            raft.PassTime,
+            "pass_time s2",
+            "let time pass at the follower n, and stop just before its election timer fires",
+            rule="servers",
         ),
         Verb(
             "elapse [servers] [for k timeouts]",
@@ -68,7 +72,7 @@ _GROUPS: Final = {
             "measure election|contact|repair|step_down until C",
             raft.Measure,
             "measure election until one leader",
-            "let time pass until C holds; warn if that takes long, and fail if it misses your deadline",
+            "measure the time until C holds; warn if it is long, and fail if it exceeds a deadline that you have set",
         ),
         Verb(
             "expire_quorum n",
@@ -89,7 +93,7 @@ _GROUPS: Final = {
             "resend P [reversed] [(choice)]",
             raft.Resend,
             "resend AppendEntries s1 -> s2",
-            "deliver every matching message that was ever sent, the oldest or the newest first",
+            "deliver every matching message that was ever sent, oldest first; with `reversed`, newest first",
         ),
     ),
     "clients": (
@@ -97,7 +101,7 @@ _GROUPS: Final = {
             "client c1 COMMAND [to n|via n] [as op1] [=> ok 10]",
             raft.Client,
             "client c1 put x 1 to s1 as op1 => ok",
-            "submit a command; with => wait for its outcome and check it",
+            "submit a command; with `=>`, also wait for its outcome and check it",
         ),
         Verb(
             "await op1 [=> ok 10]",
@@ -152,14 +156,14 @@ _GROUPS: Final = {
             "transfer n [-> m]",
             raft.Transfer,
             "transfer s1 -> s4",
-            "transfer leadership from n to m, or to the voter with the longest log",
+            "transfer leadership from n to m (default: the voter with the longest log)",
             feature="transfer",
         ),
         Verb(
             "snapshot n [-> m]",
             raft.Snapshot,
             "snapshot s1 -> s3",
-            "take a snapshot of n, and send it to m",
+            "take a snapshot of n; on the built-in Raft, `-> m` also sends it to m",
             feature="snapshots",
         ),
         Verb(

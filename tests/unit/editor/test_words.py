@@ -83,7 +83,7 @@ def test_each_verb_is_completed_explained_and_highlighted() -> None:
     ("text", "said"),
     [
         ("se‸ed: 1", "the seed of the scheduler"),
-        ("\nexpect qu‸iet", "no message can move"),
+        ("\nexpect qu‸iet", "no message can be delivered"),
         ("\nexpect s1.l‸og == []", "the terms of the log entries"),
         ("\nstep $‸N", "param: N = 1, 2"),
         ("\nsettle # cr‸ash", None),
