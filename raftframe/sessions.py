@@ -13,7 +13,10 @@ The table is bounded, by rules that every server follows at the same index of th
 * If the table is full, the session closes whose latest command is the oldest in the log. From then on only serial 1
   opens a session. A later serial of an unknown client may repeat a command of a closed session, so it has expired.
 
-A client is therefore safe if its first command, serial 1, changes nothing.
+So a client's first command, serial 1, should change nothing, because it can be applied again after the session has
+closed. One case remains. A delayed copy of serial 1 reopens the closed session, and a retry of a later serial is then
+applied again. The table cannot tell that from a new client, since clients choose their own names. To exclude it, the
+servers would have to assign the names, and each stored command would have to carry one.
 """
 
 from __future__ import annotations
