@@ -87,7 +87,10 @@ class OnApply:
 
 @frozen
 class OnCondition:
-    """Triggers after the first step into a state that satisfies *condition*, which is called on the server's thread."""
+    """Triggers after the first step that makes *condition* true for the server's state.
+
+    *condition* is called on the server's thread.
+    """
 
     condition: Callable[[ServerState], bool]
 
