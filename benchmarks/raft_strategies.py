@@ -10,6 +10,19 @@ The conformance scenarios are left out, because many were written for these bugs
 A row compares the failures per event of the runs that have a strategy or a heuristic with those of the runs that lack
 it. A bug is `sooner` or `later` if the rates differ by more than chance explains (binomial test, p < 0.05).
 `failures` counts the failing runs that have it, and `expected` is that number if it made no difference.
+
+The sample is small, so it shows only large effects, and a heuristic can matter for a bug that these short searches do
+not reach. For example, two lease bugs need disturbed elections, and about 2,000 runs each. Before you remove a
+heuristic, run `tests/quality/test_found_without_bounds.py` without it. The strategy `aimed faults` first repeats the
+beginning of an earlier run, so expect it to find easy bugs later.
+
+* An inserted read is sent while a server is in a rare state.
+* A burst is 10 or 100 commands in a row.
+* In a disturbed election, servers restart or receive old messages while they vote.
+* A rival candidate campaigns in the same term as another server.
+* An election by old members uses the configuration of a server that has missed a membership change.
+* An early recovery check starts as soon as a leader seems unable to commit.
+* The heuristics whose names begin with `plans` add steps to the scenarios of the strategy `sampled plans`.
 """
 
 from __future__ import annotations

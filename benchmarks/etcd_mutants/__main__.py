@@ -10,6 +10,9 @@ The suite and the search run examples/etcd_raft, with the library's own stale re
 
 `labels.txt` can declare a mutant harmless. One without a label counts as harmful. The search takes only the harmful
 ones that the suite has left.
+
+Some conformance scenarios were written to kill the first mutants, so their score is biased. For a fair score, take
+later mutants with `--skip`, and label the harmless ones among them.
 """
 
 from __future__ import annotations
