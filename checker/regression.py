@@ -73,6 +73,7 @@ def check_schedule(
         parsed = Schedule.parse(system, schedule)
     except UsageError as error:
         raise AssertionError(error) from None
+    # A file stores no `blocked` or `prune`, so these exhaustive searches can try runs that the original one left out.
     if test_every_step:
         report = search_every_step(parsed, checked, network, budgets)
         if report.violations or {*report.limits_hit} - {"max_depth"}:
