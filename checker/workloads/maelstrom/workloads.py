@@ -226,6 +226,9 @@ class MaelstromClient(WorkloadClient):
     def receive(self, state: ClientState, reply: ClientReply) -> Step:
         """End the latest call, if *reply* belongs to it. Raise MaelstromProtocolError if that is malformed."""
         request, message = state.request, reply.value
+        # A late reply is ignored, as Maelstrom does in `lin-kv` and `unique-ids`. In `echo`, `g-set` and the counters,
+        # and for the operation `broadcast`, Maelstrom replaces a client that has timed out. A reply to the old client
+        # then makes it stop reading that node's output, which is not simulated.
         if request is None or request.id != reply.id or state.outcome != WAITING:
             return Step(state)
         try:
