@@ -16,14 +16,14 @@ from collections.abc import Callable, Hashable, Sequence
 from functools import partial
 from typing import Any, Final
 
-from checker.model.system import Event, State, Step
+from checker.model.system import Deliver, Event, State, Step
 from checker.raft.features import PARTIAL_EVENTS
 from checker.raft.simulation.hints import RaftHints
 from checker.raft.simulation.leader_terms import freshness
 from checker.raft.simulation.plans.plan import PlanStep, RunPlan
 from checker.raft.simulation.plans.runner import PlanRunner
 from checker.raft.simulation.pursuit import replay
-from checker.raft.view import LEADER, ServerView
+from checker.raft.view import LEADER, SNAPSHOT, ServerView
 from checker.runs.moves import LOCAL, Move
 from checker.runs.run import MOST_MESSAGES, Run
 from checker.simulation.portfolio import Recipe
@@ -135,6 +135,8 @@ class SituationWatch:
         """Count the situation that *server* has entered.
 
         No view shows a queue or a disk. So a change counts as unwritten until the server next does background work.
+        No view shows a snapshot that is arriving in chunks either. A server is taken to be in the middle of one if it
+        has got a newer snapshot and has not changed.
         """
         guide, run, move = self._guide, self._run, self._run.moves[-1]
         view, kind = guide.view(run.states[server]), move.kind if move.verb == LOCAL else ""
@@ -145,6 +147,10 @@ class SituationWatch:
         joined = kind if kind in PARTIAL_EVENTS and not change else ""
         if not (view.is_up and self.is_counting):
             return
+        if isinstance(move.event, Deliver) and not change:
+            message = guide.reader.message(move.message)
+            if message.type == SNAPSHOT and (message.index or math.inf) > view.commit:
+                joined = SNAPSHOT
         if (change or joined) and not is_write:
             first = max((change, *unwritten))
             work = first, first in unwritten[:-1], server in self._unwritten, joined

@@ -5,11 +5,13 @@ from contextlib import closing
 import pytest
 
 from checker.raft.adapter import builtin
+from checker.raft.simulation.cluster import open_cluster
 from checker.raft.simulation.situations import FAULTS, MOST_READS, Situations, SituationWatch
 from checker.raft.view import view_of
 from checker.simulation.variants import Variation
 from examples import small_raft
-from raftframe import Options
+from raftframe import Options, StandardStateMap
+from raftframe.api.app import RecordingInParts
 from tests.differential.sampling import new_run, open_variant
 
 pytestmark = pytest.mark.extended
@@ -107,3 +109,22 @@ def test_reads_follow_the_first_write_and_become_rare_in_known_situations():
             reads.append(run.used.get("reads", 0))
 
     assert reads[0] >= MOST_READS and 0 < sum(reads[-10:]) < 20
+
+
+def test_a_follower_that_has_only_a_part_of_a_snapshot_is_in_a_situation_of_its_own():
+    system = open_cluster(StandardStateMap(RecordingInParts(), Options(snapshots=True)), operations={"x": "x"})
+    with closing(open_variant(system)) as variant:
+        known = Situations(variant.guide)
+        run = watched_run(variant, known)
+        run.set_cut([(0, 2)])
+        take(run, "timeout", *variant.guide.kinds_of("command") * 2, "compact")
+        run.heal()
+        run.fire(0, "heartbeat")
+        run.deliver(run.pop_sent(len(run.sent) - 1))  # the first chunk also tells s3 the term, which is a change
+        run.fire(0, "heartbeat")
+        before = known.visits.copy()
+
+        run.deliver(run.pop_sent(len(run.sent) - 1))
+
+        assert view_of(run.states[2]).commit == 0
+    assert [work[-1] for _, work, _ in known.visits - before] == ["InstallSnapshot"]
