@@ -34,7 +34,7 @@ from checker.model.properties import AnyPredicate, AnyProperty, Predicate, as_pr
 from checker.model.system import Disconnected, Message, System
 
 Strength: TypeAlias = Literal["none", "weak", "strong"]
-"""The fairness of a kind of event."""
+"""The strength of the fairness that a liveness check assumes for a kind of event: `none`, `weak` or `strong`."""
 STRENGTHS: tuple[str, ...] = get_args(Strength)
 DELIVER = "deliver"
 DISCONNECTED = "disconnected"
