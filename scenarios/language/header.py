@@ -30,7 +30,7 @@ KEYS: Mapping[str, str] = {
     "covers": "the ids of other projects' tests that this scenario covers",
     "system": "your own system, as FILE.py:NAME, or `builtin`",
     "network": "the network of your system: unordered, fifo, ever-sent or tcp",
-    "settings": "values for the settings that your system declares, as NAME=VALUE; `each` tries every value",
+    "settings": "values for the settings that your system declares, as NAME=VALUE; `each` tries several values",
     "servers": "the number of servers",
     "app": "the application, by name or dotted path",
     "options": "options of the protocol, as NAME=VALUE",
