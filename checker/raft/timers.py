@@ -19,7 +19,7 @@ from raftframe.messages import PreVote, RequestVote
 
 
 def votes_restart_the_timer(system: RaftSystem) -> StepRule:
-    """Return the rule that a granted vote restarts the election timer (figure 2), and that a pre-vote does not."""
+    """Return a step rule: granting a vote must restart the election timer (figure 2), but a pre-vote must not."""
     return StepRule("votes_restart_the_timer", partial(_check_restart, system))
 
 
