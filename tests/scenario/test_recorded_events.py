@@ -36,7 +36,8 @@ def _differences(instance: Instance) -> Iterator[str]:
 def _cluster_after(instance: Instance) -> SimCluster:
     """The cluster after all lines of *instance* but `explore`, which leaves it as it is."""
     setup = dialect_of(instance)
-    cluster = setup.new_cluster(properties=[state_machine_safety])  # `has` reads the history of this property
+    # `has` reads the history of this property. An adapted Raft has its own, which stores the history in another form.
+    cluster = setup.new_cluster(properties=[one for one in setup.properties if one.name == state_machine_safety.name])
     reporter = Reporter(Sources({}), cluster, instance.binding, instance.id, ())
     run = ScenarioRun(instance, setup, cluster, reporter, {**HANDLERS, **setup.handlers})
     with suppress(StopRun):
