@@ -6,6 +6,8 @@ import asyncio
 import gc
 import itertools
 import random
+import sys
+from contextlib import closing
 from typing import Any
 
 import pytest
@@ -257,3 +259,22 @@ def test_the_garbage_collector_changes_nothing() -> None:
         gc.unfreeze()
 
     assert usual == eager == ["connect to port 1", "accept"]
+
+
+def test_finished_tasks_leave_the_registry_of_asyncio():
+    """Tasks of different runs have equal hashes, so each one that stays would slow down the creation of all others."""
+
+    class Hoarder:
+        async def work(self):
+            self.task = asyncio.create_task(asyncio.sleep(0, 7))
+            self.answer = await self.task
+
+    system = ObjectSystem(["a"], lambda _name, _node: Hoarder(), events={"work": Hoarder.work})
+    registry = vars(asyncio.tasks)["_all_tasks" if sys.version_info < (3, 12) else "_scheduled_tasks"]
+    before = list(registry)
+    with closing(system.live()) as live:
+        live.begin(0)
+        (step,) = live.take([(0, "a", Local("work"), "")])
+
+        assert step.state.answer == 7
+        assert not [task for task in registry if task not in before]

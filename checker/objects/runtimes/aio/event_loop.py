@@ -223,7 +223,7 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
                 is_offered = is_watched = False
             is_long = count >= MAX_TURNS and (self._is_made or not asyncio.isfuture(made) or made.done())
             if is_long or (is_offered and choices.decide(PAUSED, self._is_pause_sure, is_pause=True)):
-                self.tasks -= {task for task in self.tasks if task.done() and not task._log_traceback}
+                self._forget([task for task in self.tasks if task.done() and not task._log_traceback])
                 return
             STEP.has_run_service = False
             self._run_turn()
@@ -442,13 +442,23 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
         """Return a future of this loop."""
         return NumberedFuture(self)
 
+    def _forget(self, tasks: list[NumberedTask]) -> None:
+        """Remove finished *tasks*, also from asyncio's own set of all tasks.
+
+        That set holds a task until it is collected, and the tasks of all runs have the same few hashes. So each task
+        that stays would slow down the creation of every later one.
+        """
+        for task in tasks:
+            self.tasks.discard(task)
+            asyncio.tasks._unregister_task(task)
+
     def _forget_finished_tasks(self) -> None:
         """Forget the tasks that are done, and hand on the exceptions that nobody can await any more."""
         done = [task for task in self.tasks if task.done()]
         if not done:
             return
         failed: list[Any] = [task for task in done if not task.cancelled() and task._log_traceback]
-        self.tasks.difference_update(done)
+        self._forget(done)
         for task in sorted(failed, key=lambda one: (one.get_name(), repr(one._exception))):
             if can_be_awaited(task, [one for one in self.tasks if not one.done()], self.node.gaps):
                 self.tasks.add(task)
