@@ -26,7 +26,7 @@ _CAS_NONE: Final = "cas-none"
 _UNEXPLAINED: Final = "no order of the calls explains that"
 _UNDECIDED: Final = (
     "a history had too many calls without a result to decide whether it is linearizable, so a wrong result in it may "
-    "have passed: limit them with --bound calls=N"
+    "have passed: section 6 of `raftframe help limits` shows how to search with fewer calls"
 )
 
 

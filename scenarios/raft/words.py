@@ -13,7 +13,7 @@ BEHAVIOURS: Final[Mapping[str, str]] = {
     "ticks": "time can pass in steps shorter than an election timeout, by an event `tick` or a simulated clock",
     "sent_snapshots": "after a compaction, a leader sends its snapshot to a follower that lacks the entries",
     "forgetting": "an event makes a follower forget its leader without changing its term",
-    "late_responses": "an RPC can wait long enough to get a late response",
+    "late_responses": "an RPC stays pending while a scenario delays its response",
     "follower_after_restart": "a restarted leader is a follower",
     "majority_commits": "a commit needs a majority",
     "one_vote_per_term": "a server has one vote in each term",
