@@ -32,8 +32,8 @@ class ElectionTimeout:
 
 @frozen
 class LeaseTimeout:
-    """The lease timer fired: the leader has been silent for the shortest election timeout (dissertation §4.2.3). Only
-    with the option `check_quorum`.
+    """A follower has not heard from its leader for the shortest election timeout (dissertation §4.2.3). Only with the
+    option `check_quorum`.
     """
 
 
