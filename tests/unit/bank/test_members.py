@@ -52,6 +52,9 @@ class Bank:
 
     def elect(self, name):
         server = self.servers[name].server
+        running = [one.server for one in self.servers.values() if one.server.phase.is_up]
+        # A majority can commit an entry before this server has it. It would then lose its only election.
+        assert eventually(lambda: all(server.status().last_index >= one.status().last_index for one in running))
         peers = [other for other in server.configuration.others(name) if self.servers[other].server.phase.is_up]
         assert eventually(lambda: sum(server._comms.incarnation_of(peer) > 0 for peer in peers) == len(peers))
         server.fire(Timer.ELECTION)
