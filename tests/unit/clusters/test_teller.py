@@ -14,7 +14,7 @@ from raftframe.effects import Done, Redirected, Refused, Unknown
 from raftframe.server import ServerError, Timing
 from raftframe.server_status import Phase
 
-from .support import PATIENCE_S, elect
+from .support import PATIENCE_S, agree, elect
 
 
 @pytest.fixture
@@ -65,6 +65,8 @@ def test_the_window_outlives_the_server_behind_it(tellers: list[MemoryBankTeller
     with pytest.raises(ServerError):
         first.stop()
     first.start()
+    # The successor of s1 appends a no-op. Without that entry, s1 would lose its election.
+    bank.wait_until(lambda: bank.leader() is not None and agree(bank), timeout_s=PATIENCE_S)
 
     elect(bank, "s1")
     assert first.query() == Done(Balance(10))
