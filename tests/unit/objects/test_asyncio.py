@@ -261,6 +261,7 @@ def test_the_garbage_collector_changes_nothing() -> None:
     assert usual == eager == ["connect to port 1", "accept"]
 
 
+@pytest.mark.skipif(sys.version_info >= (3, 14), reason="asyncio no longer keeps these tasks in a set")
 def test_finished_tasks_leave_the_registry_of_asyncio():
     """Tasks of different runs have equal hashes, so each one that stays would slow down the creation of all others."""
 
