@@ -35,7 +35,7 @@ from checker.objects.world.guard import GUARD
 from checker.objects.world.refusals import REPLACE, refusal
 
 WALL_GAP: Final = untried(
-    "the code reads the wall clock, which only went forward and was right, but a real one can be set back: measure "
+    "the code reads the wall clock, which no fault changed, but a real one can be set back: measure "
     "durations with time.monotonic()"
 )
 _WAIT_ADVICE: Final = (
