@@ -23,13 +23,13 @@ def still_cluster(
     servers: int = 3, *, interceptor: InterceptorAPI | None = None, noop: bool = False
 ) -> Iterator[PausingCluster]:
     """Started servers, in a time that stands still: nothing happens unless a test makes it happen."""
-    before = threading.active_count()
+    before = set(threading.enumerate())
     states = StandardStateMap(RecordingApp(), Options(noop=noop))
     timing = Timing((1.0, 2.0), 0.1)
     with PausingCluster(servers, states, timing=timing, clock=ManualClock(), interceptor=interceptor) as cluster:
         cluster.start_all()
         yield cluster
-    assert threading.active_count() == before, threading.enumerate()
+    assert set(threading.enumerate()) <= before  # a thread of an earlier test may have ended meanwhile
 
 
 def elect(cluster: PausingCluster, name: ServerId) -> None:

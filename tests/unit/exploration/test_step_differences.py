@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Mapping
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -13,6 +12,7 @@ from attrs import evolve, field, frozen
 from checker.explore import check
 from checker.model.describing.step_differences import describe_result, explain_differences
 from checker.model.system import ActorId, Bounds, Event, EventKind, Local, Send, State, Step, Steps, System
+from tests.open_files import open_files
 
 GO = Local("go")
 
@@ -102,9 +102,9 @@ def test_a_property_that_returns_false_shows_short_states() -> None:
 
 def test_an_error_of_the_users_code_leaves_no_file_open() -> None:
     """The exception keeps its frames alive, and with them whatever they have not closed."""
-    before = len(list(Path("/dev/fd").iterdir()))
+    before = open_files()
     with pytest.raises(Exception, match="number") as caught:
         check(Unnumbered(), bounds=Bounds({"goes": 1}))
 
-    assert len(list(Path("/dev/fd").iterdir())) == before
+    assert open_files() <= before
     assert caught.value is not None

@@ -3,7 +3,6 @@
 import asyncio
 import http.client
 import math
-import os
 import select
 import socket
 import socketserver
@@ -18,6 +17,7 @@ from checker import Bounds, Local, ObjectSystem, Unbounded, check
 from checker.errors import UsageError
 from checker.model.determinism.second_process import SWITCH
 from checker.workloads import Service
+from tests.open_files import open_files
 
 SERVER = "server", 7000
 
@@ -229,16 +229,15 @@ def test_an_unmodelled_call_is_refused_with_the_way_out(act, reason):
     assert reason in str(refusal.value)
 
 
-@pytest.mark.skipif(not os.path.isdir("/proc/self/fd"), reason="it counts the open files of the process")  # noqa: PTH112
 def test_a_node_opens_no_real_socket():
     def hold():
         return socket.socketpair(), socket.socket(), select.epoll(), socket.create_server(("", 0))
 
     nodes = ObjectSystem(["it"], lambda *_: hold()).live()
-    before = len(os.listdir("/proc/self/fd"))  # noqa: PTH208
+    before = open_files()
     nodes.begin(0)
 
-    assert len(os.listdir("/proc/self/fd")) == before  # noqa: PTH208
+    assert open_files() <= before
     nodes.close()
 
 

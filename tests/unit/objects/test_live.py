@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import gc
+import multiprocessing
 import random
 import socket
 import time
 import tracemalloc
 import weakref
 from collections import defaultdict
+from concurrent.futures import ProcessPoolExecutor
 from contextlib import closing
 from dataclasses import dataclass
 from functools import lru_cache
@@ -225,9 +227,7 @@ def test_no_finalizer_reaches_the_real_disk(tmp_path, monkeypatch, is_closed):
     assert not list(tmp_path.iterdir())
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("kind", ["litter", "wait"])
-def test_memory_stays_flat_over_many_runs(kind):
+def memory_after_every_500_runs(kind):
     events = {kind: getattr(Cleaner, kind)}
     sizes = []
     with closing(ObjectSystem(["a"], lambda _name, _node: Cleaner(), events=events).live()) as live:
@@ -239,6 +239,16 @@ def test_memory_stays_flat_over_many_runs(kind):
             gc.collect()
             sizes.append(tracemalloc.get_traced_memory()[0])
         tracemalloc.stop()
+    return sizes
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["litter", "wait"])
+def test_memory_stays_flat_over_many_runs(kind):
+    # A new process, because `tracemalloc` counts an older table as growth when Python reallocates it. Earlier tests
+    # would decide when that happens to the registry of `weakref.finalize`, for example.
+    with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as process:
+        sizes = process.submit(memory_after_every_500_runs, kind).result()
 
     assert sizes[2] - sizes[1] < 500 * 16
 
