@@ -112,7 +112,8 @@ class PlaceFinder:
         self.code = UserCode()
         self._open: set[int] = set()  # the namespaces of modules in which code can reach a variable without its name
         self._visited: dict[int, Any] = {}
-        self._waiting: dict[str, list[tuple[Any, Way]]] = {}  # global variables that no code has named
+        # The global variables that no code has named, by name and place: a place is visited again after each change.
+        self._waiting: dict[str, dict[int, tuple[Any, Way]]] = {}
         self._queues: tuple[collections.deque[tuple[Any, Way]], ...] = collections.deque(), collections.deque()
 
     def add(self, things: Iterable[tuple[Any, Way]]) -> None:
@@ -247,7 +248,7 @@ class PlaceFinder:
             if everything or name in self.names:
                 self._push(value, self._named(place.way, name))
             else:
-                self._waiting.setdefault(name, []).append((value, self._named(place.way, name)))
+                self._waiting.setdefault(name, {})[place.number] = value, self._named(place.way, name)
 
     def _class(self, kind: type, way: Way) -> None:
         module = str(kind.__module__)
@@ -305,7 +306,7 @@ class PlaceFinder:
                 imported = sys.modules.get(start + name.lstrip("."))
                 if imported is not None and (name not in space or start):
                     self._push(imported, Way(name))
-            for value, way in self._waiting.pop(name, ()):
+            for value, way in self._waiting.pop(name, {}).values():
                 self._push(value, way)
         self._open_modules_of(code, space, names)
         self.names |= names

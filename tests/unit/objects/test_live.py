@@ -227,7 +227,8 @@ def test_no_finalizer_reaches_the_real_disk(tmp_path, monkeypatch, is_closed):
     assert not list(tmp_path.iterdir())
 
 
-def memory_after_every_500_runs(kind):
+def memory_after_every_500_runs(kind, changes_a_global):
+    global total
     events = {kind: getattr(Cleaner, kind)}
     sizes = []
     with closing(ObjectSystem(["a"], lambda _name, _node: Cleaner(), events=events).live()) as live:
@@ -236,6 +237,8 @@ def memory_after_every_500_runs(kind):
             for _ in range(500):
                 live.begin(0)
                 take(live, kind)
+                if changes_a_global:  # as a property does that counts its calls
+                    total += 1
             gc.collect()
             sizes.append(tracemalloc.get_traced_memory()[0])
         tracemalloc.stop()
@@ -243,12 +246,12 @@ def memory_after_every_500_runs(kind):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("kind", ["litter", "wait"])
-def test_memory_stays_flat_over_many_runs(kind):
+@pytest.mark.parametrize(("kind", "changes_a_global"), [("litter", True), ("litter", False), ("wait", False)])
+def test_memory_stays_flat_over_many_runs(kind, changes_a_global):
     # A new process, because `tracemalloc` counts an older table as growth when Python reallocates it. Earlier tests
     # would decide when that happens to the registry of `weakref.finalize`, for example.
     with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as process:
-        sizes = process.submit(memory_after_every_500_runs, kind).result()
+        sizes = process.submit(memory_after_every_500_runs, kind, changes_a_global).result()
 
     assert sizes[2] - sizes[1] < 500 * 16
 
