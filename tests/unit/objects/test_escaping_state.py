@@ -10,11 +10,13 @@ import signal
 import socket
 import sys
 import threading
+import types
 
 import pytest
 
 from checker import Bounds, ObjectSystem, UsageError, check
 from checker.model.determinism.second_process import SWITCH
+from checker.objects.memory.places import PlaceFinder, Way
 from checker.objects.world import guard
 from checker.objects.world.guard import GUARD
 
@@ -130,6 +132,21 @@ def test_a_constant_that_was_patched_between_two_checks_counts(monkeypatch):
     monkeypatch.setattr(sys.modules[__name__], "LIMIT", 2)
 
     assert (before, check(system, bounds=TWICE).states) == (2, 3)
+
+
+def test_globals_of_the_same_name_are_all_tracked_once_code_uses_that_name():
+    orders, refunds = types.ModuleType("orders"), types.ModuleType("refunds")
+    orders.PENDING, refunds.PENDING = [], []
+    finder = PlaceFinder(["orders", "refunds"], ignore=())
+
+    def tracked_lists():
+        return [place.way.text for place in finder.places if place.way.text.endswith("PENDING")]
+
+    finder.add([(orders, Way("")), (refunds, Way(""))])
+    before = tracked_lists()
+    finder.add([(lambda module: module.PENDING, Way(""))])
+
+    assert (before, tracked_lists()) == ([], ["orders.PENDING", "refunds.PENDING"])
 
 
 @pytest.fixture
