@@ -253,10 +253,10 @@ def _answer(packed: bytes, main: dict[str, str] | None) -> list[Difference] | st
 
 
 def _import_main(main: dict[str, str] | None) -> None:
-    if main is not None and "__mp_main__" not in sys.modules:
+    if main is not None:
         from multiprocessing.spawn import prepare
 
-        prepare(dict(main))
+        prepare(dict(main))  # does nothing if the script is imported already
 
 
 def _run_step(system: System, actor: ActorId, state: State, event: Event) -> Any:

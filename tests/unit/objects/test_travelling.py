@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import importlib
+import os
 import pickle
 import subprocess
 import sys
@@ -41,6 +42,32 @@ def test_a_state_that_depends_on_the_process_is_found() -> None:
     assert failure.property == "deterministic_step"
     assert failure.reason.startswith("a handles go differently in a process with another hash seed: state.names = [")
     assert "] here and [" in failure.reason
+
+
+SCRIPT = """
+from checker import Bounds, ObjectSystem, check
+
+class Listing:
+    def go(self):
+        self.names = {order}(set("abcdefghij"))
+
+system = ObjectSystem(["a"], lambda _name, _node: Listing(), events=dict(go=Listing.go))
+
+if __name__ == "__main__":
+    report = check(system, bounds=Bounds(dict(go=1)))
+    print(report.verdict, report.not_compared)
+"""
+
+
+@pytest.mark.parametrize(("order", "verdict"), [("list", "fail"), ("sorted", "pass")])
+@pytest.mark.parametrize("command", [["script.py"], ["-m", "script"]], ids=["file", "module"])
+def test_a_system_that_a_script_defines_is_compared(command, order, verdict, tmp_path):
+    (tmp_path / "script.py").write_text(SCRIPT.format(order=order))
+    environment = {**os.environ, "PYTHONHASHSEED": "0"}
+
+    output = subprocess.check_output([sys.executable, *command], cwd=tmp_path, env=environment, text=True)
+
+    assert output == f"{verdict} None\n"
 
 
 class Counter:
