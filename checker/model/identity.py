@@ -40,6 +40,8 @@ class Interner:
     The low bits of a number are `MUTABLE` and `UNHASHABLE`.
     """
 
+    across_processes = False  # see `is_same`
+
     def __init__(self) -> None:
         self._numbers: dict[Key, int] = {}
         self._layouts: dict[tuple[type, ...], tuple[int, tuple[int, ...]]] = {}
@@ -132,9 +134,14 @@ class Interner:
         return {**vars(self), "_by_address": {}, "_kept": [], "_recent": {}}
 
 
-def is_same(one: object, other: object) -> bool:
-    """Check whether two values are the same in every part. Raise what their methods raise."""
+def is_same(one: object, other: object, *, across_processes: bool = False) -> bool:
+    """Check whether two values are the same in every part. Raise what their methods raise.
+
+    With *across_processes*, only `==` compares the objects of a class that sets HAS_EXACT_EQUALITY. Their pickles may
+    differ between processes.
+    """
     interner = Interner()
+    interner.across_processes = across_processes
     return interner.number_of_part(one) == interner.number_of_part(other)
 
 
@@ -258,6 +265,8 @@ def _key_of_object(interner: Interner, thing: object) -> tuple[Key, int]:
 
     So a class can exclude values from its state by `__getstate__`.
     """
+    if interner.across_processes and hasattr(type(thing), "HAS_EXACT_EQUALITY"):
+        return (thing,), 0
     made: Any = thing.__reduce_ex__(4)
     if not isinstance(made, str):
         _, arguments, state, items, pairs = (*made, None, None, None)[:5]

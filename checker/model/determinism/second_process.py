@@ -271,6 +271,6 @@ def _run_step(system: System, actor: ActorId, state: State, event: Event) -> Any
 
 def _is_same(one: object, other: object) -> bool:
     try:
-        return is_same(one, other)
+        return is_same(one, other, across_processes=True)
     except (Exception, SystemExit):
         return False

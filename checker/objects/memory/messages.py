@@ -24,6 +24,7 @@ class PackedObject:
     """An object of a user's class inside a message. It equals others with the same contents; attributes can be read."""
 
     IS_IMMUTABLE = IS_STAND_IN = True
+    HAS_EXACT_EQUALITY = True  # `_data` also depends on the order of sets, and on the module name of a script
     __slots__ = ("_data", "_hash", "_key", "_thing")
     _thing: Any
 

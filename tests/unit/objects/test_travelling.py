@@ -45,29 +45,65 @@ def test_a_state_that_depends_on_the_process_is_found() -> None:
 
 
 SCRIPT = """
+from dataclasses import dataclass
 from checker import Bounds, ObjectSystem, check
 
-class Listing:
+@dataclass(frozen=True)
+class Record:
+    names: object
+
+class Plain:
+    def __init__(self, names):
+        self.names = names
+
+class Peer:
+    def __init__(self, _name, node):
+        self.send = node.send
+
     def go(self):
-        self.names = {order}(set("abcdefghij"))
+        names = set("abcdefghij")
+        {statement}
 
-system = ObjectSystem(["a"], lambda _name, _node: Listing(), events=dict(go=Listing.go))
+    def receive(self, _sender, _message):
+        self.has_received = True
 
-if __name__ == "__main__":
+system = ObjectSystem(["a", "b"], Peer, Peer.receive, events=dict(go=Peer.go))
+
+def main():
     report = check(system, bounds=Bounds(dict(go=1)))
     print(report.verdict, report.not_compared)
+
+if __name__ == "__main__":
+    main()
 """
+
+
+def output_of_script(statement, command, folder):
+    (folder / "script.py").write_text(SCRIPT.format(statement=statement))
+    environment = {**os.environ, "PYTHONHASHSEED": "0"}
+    return subprocess.check_output([sys.executable, *command], cwd=folder, env=environment, text=True)
 
 
 @pytest.mark.parametrize(("order", "verdict"), [("list", "fail"), ("sorted", "pass")])
 @pytest.mark.parametrize("command", [["script.py"], ["-m", "script"]], ids=["file", "module"])
 def test_a_system_that_a_script_defines_is_compared(command, order, verdict, tmp_path):
-    (tmp_path / "script.py").write_text(SCRIPT.format(order=order))
-    environment = {**os.environ, "PYTHONHASHSEED": "0"}
+    assert output_of_script(f"self.names = {order}(names)", command, tmp_path) == f"{verdict} None\n"
 
-    output = subprocess.check_output([sys.executable, *command], cwd=tmp_path, env=environment, text=True)
 
-    assert output == f"{verdict} None\n"
+@pytest.mark.parametrize(
+    ("message", "verdict"),
+    [
+        ("Record(1)", "pass"),
+        ("Record(frozenset(names))", "pass"),
+        ("[Plain(names)]", "pass"),
+        ("Record(tuple(names))", "fail"),
+        ("[Plain(list(names))]", "fail"),
+        ("Record(dict.fromkeys(names))", "fail"),
+    ],
+)
+@pytest.mark.parametrize("command", [["script.py"], ["-c", "import script; script.main()"]], ids=["run", "imported"])
+def test_objects_in_messages_are_compared_by_their_contents(command, message, verdict, tmp_path):
+    assert output_of_script(f"self.send('b', {message})", command, tmp_path) == f"{verdict} None\n"
 
 
 class Counter:
