@@ -280,7 +280,8 @@ class PlaceFinder:
         inside = evolve(way, text="", is_shared=way.is_shared and "<locals>" in function.__qualname__)
         title = "" if inside.is_shared else function.__qualname__
         for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
-            self._push(cell, self._named(evolve(inside, text=title), name))
+            if name != "__classdict__":  # lazy annotations read their class through it; `_class` tracks that class
+                self._push(cell, self._named(evolve(inside, text=title), name))
         names = reversed(code.co_varnames[: code.co_argcount])
         defaults = [*zip(names, reversed(function.__defaults__ or ()), strict=False)]
         for name, value in (*defaults, *(function.__kwdefaults__ or {}).items()):
