@@ -25,7 +25,7 @@ SYSTEMS = {  # each runs the conformance suite
     "etcd": "examples/etcd_raft/adapter.py:raft",
 }
 # The programs of these releases have scenarios about any system.
-WITH_OWN_SYSTEMS = ("0e60c6d", "9cf3333", "3ac34021", "01fab0af")
+WITH_OWN_SYSTEMS = ("0e60c6d", "9cf3333", "3ac34021", "01fab0af", "47c54a96")
 SUITES = ("library", *WITH_OWN_SYSTEMS, *SYSTEMS)
 SEARCH = re.compile(r"^\s*(explore|reach|recovers)\b", re.MULTILINE)
 

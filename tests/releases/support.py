@@ -19,6 +19,7 @@ RELEASES = {
     "0.4.0": "9cf3333",
     "0.5.0": "3ac34021",
     "0.6.0": "01fab0af",
+    "0.7.0": "47c54a96",
 }
 BIN = Path(sys.executable).parent
 

@@ -47,7 +47,9 @@ def test_the_sdk_of_every_release_is_recognised():
     assert RELEASED_FILES.read_text(encoding="utf-8") == digests_of_releases()
 
 
-@pytest.mark.parametrize(("release", "language"), [("0.4.0", "go"), ("0.4.0", "java"), ("0.5.0", "rust")])
+@pytest.mark.parametrize(
+    ("release", "language"), [("0.4.0", "go"), ("0.4.0", "java"), ("0.5.0", "rust"), ("0.7.0", "java")]
+)
 def test_the_sdk_and_the_wheel_are_replaced_and_nothing_else_changes(release, language, enter_project):
     enter_project(release, language)
     before, workflow = own_files(), WORKFLOW.read_text()

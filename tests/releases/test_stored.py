@@ -25,6 +25,7 @@ from raftframe.comms.udp import loopback_addresses
 from raftframe.effects import Done
 from raftframe.storage.sqlite import SqliteLogStore
 from scenarios.cli import raftframe as command_line
+from scenarios.commands.projects.scaffold import LIBRARY, library_files
 from tests.tidy.commands import run_raftframe
 
 from .support import FILES, each_release, sample, since, source_of
@@ -300,6 +301,50 @@ def test_a_saved_report_runs_only_if_it_is_named(release, tmp_path):
     }
 
 
+@pytest.mark.extended
+@since("0.7.0")
+@pytest.mark.parametrize(("name", "fixed"), [("signed_counterexamples", "refund"), ("saved_bounds", "restricted")])
+def test_a_counterexample_passes_once_its_own_bug_is_fixed(release, name, fixed, tmp_path):
+    causes, till = sample(release, f"{name}.tar.xz", tmp_path), Path("till.py")
+
+    def results():
+        _, report = report_of("run", *(f"{stem}.scenario" for stem in causes))
+        test = subprocess.run([sys.executable, "-B", "-m", "pytest", "-q", f"test_{fixed}.py"], capture_output=True)
+        return {Path(file["path"]).stem: file["instances"][0]["cause"] for file in report["results"]}, test.returncode
+
+    before = results()
+    till.write_text(till.read_text().replace("self.coins -= 1", "self.coins = max(0, self.coins - 1)"))
+
+    assert before == (causes, 1)
+    assert results() == (causes | {fixed: None}, 0)
+
+
+@pytest.mark.extended
+@since("0.7.0")
+def test_a_baseline_keeps_its_suite_additions_when_it_is_recorded_again(release, tmp_path):
+    expected = sample(release, "baseline_with_additions.tar.xz", tmp_path)
+    words = expected["words"]
+
+    code, report = report_of("run", *words, "--known-failures", "known.json")
+    report_of("run", words[0], *words[-2:], "--record-failures", "known.json")
+
+    assert (code, report["known_bug"]) == (0, expected["failures"])
+    assert json.loads(Path("known.json").read_text())["suite_additions"] == expected["suite_additions"]
+
+
+@pytest.mark.extended
+@since("0.7.0")
+def test_init_updates_the_sdk_of_a_crate_and_keeps_its_own_files(release, tmp_path):
+    crate = Path(sample(release, "rust_crate.tar.xz", tmp_path)["crate"])
+    own = {path: path.read_text() for path in crate.rglob("*") if path.is_file() and LIBRARY not in path.parts}
+    expected = own | {crate / name: text for name, text in library_files("rust").items()}
+
+    code, _ = report_of("init", "--language", "rust")
+
+    assert code == 0
+    assert {path: path.read_text() for path in expected} == expected
+
+
 def test_a_trace_of_a_stuck_cluster_that_names_no_demand_still_fails(tmp_path):
     sample("0.3.0", "unfinished.tar.xz", tmp_path)
 
@@ -328,6 +373,8 @@ def test_recorded_failures_are_still_known(release, tmp_path):
         ("0.5.0", "services", "test_store.py", "linearizable"),
         ("0.6.0", "live_systems", "test_hall.py", "no_overbooking"),
         ("0.6.0", "services", "test_store.py", "linearizable"),
+        ("0.7.0", "live_systems", "test_hall.py", "no_overbooking"),
+        ("0.7.0", "services", "test_store.py", "linearizable"),
     ],
 )
 def test_a_written_test_still_fails(release, name, file, violated, tmp_path):
