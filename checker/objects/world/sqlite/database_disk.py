@@ -118,7 +118,6 @@ class Handle:
 
     def sync(self) -> int:
         """Make the file survive a power failure."""
-        store_copies()
         disk.sync_file(self.file)
         return OK
 

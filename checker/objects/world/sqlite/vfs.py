@@ -65,6 +65,11 @@ def _read(handle: Handle, target: int, size: int, offset: int) -> int:
     return OK if len(data) == size else _SHORT_READ
 
 
+def _sync(handle: Handle, _flags: int) -> int:
+    store_copies()  # a later process reads the writes even if the sync fails
+    return _IO_ERROR if write_fails("sync", handle.path) else handle.sync()
+
+
 def _close(handle: Handle) -> int:
     return handle.close()
 
@@ -88,7 +93,7 @@ _FILE_CALLS: Final[tuple[tuple[Any, ...], ...]] = (  # each function with its ar
     (_read, c_void_p, c_int, c_int64),
     (lambda handle, data, size, offset: handle.write(read_bytes(data, size), offset), c_void_p, c_int, c_int64),
     (lambda handle, size: handle.truncate(size), c_int64),
-    (lambda handle, _flags: _IO_ERROR if write_fails("sync", handle.path) else handle.sync(), c_int),
+    (_sync, c_int),
     (lambda handle, size: _answer(size, handle.size()), _INT64),
     (lambda handle, level: handle.lock(level), c_int),
     (lambda handle, level: handle.unlock(level), c_int),
