@@ -46,6 +46,7 @@ TABLE = Deprecations(
         "checker.system": "checker.model.system",
         "checker.world": "checker.model.state_space",
     },
+    silent=("checker.maelstrom",),
     names={
         **objects.NAMES,
         "checker": {"LocalKind": "checker:EventKind"},

@@ -27,6 +27,7 @@ class Deprecations:
     """The old names of one package.
 
     modules: the module that replaces each old one.
+    silent: the old modules that give no warning, because raftframe itself has written their import into users' files.
     names: for each module, old or current, the place that replaces each old name.
     attributes: for the place of a class, the attribute that replaces each old one.
     keywords: for the place of a function or method, the keyword that replaces each old one.
@@ -35,6 +36,7 @@ class Deprecations:
     """
 
     modules: Mapping[str, str] = Factory(dict)
+    silent: tuple[str, ...] = ()
     names: Mapping[str, Mapping[str, str]] = Factory(dict)
     attributes: Mapping[str, Mapping[str, str]] = Factory(dict)
     keywords: Mapping[str, Mapping[str, str]] = Factory(dict)
@@ -105,7 +107,7 @@ class _Finder:
         renamed = self.table.names.get(name, {})
         public = getattr(current, "__all__", [one for one in vars(current) if not one.startswith("_")])
         vars(module).update(__all__=[*public, *renamed], __getattr__=self._getattr_of(name, current))
-        if not _is_imported_as_parent(name):
+        if name not in self.table.silent and not _is_imported_as_parent(name):
             home = current.__name__
             changes = ", ".join(f"{old} is {_shown(new).removeprefix(f'{home}.')}" for old, new in renamed.items())
             warn(f"the module {name}", _shown(home) + (f" ({changes})" if changes else ""))
@@ -143,7 +145,11 @@ class _Finder:
             if place is None:
                 raise AttributeError(f"module {module!r} has no attribute {name!r}")
             is_probe = sys._getframe(1).f_code.co_name == "_handle_fromlist"  # `from package import` asks twice
-            if not is_probe and (current is None or _users_line() != self.warned_at):
+            if (
+                not is_probe
+                and module not in self.table.silent
+                and (current is None or _users_line() != self.warned_at)
+            ):
                 warn(f"{module}.{name}", _shown(place))
             return resolve_name(place)
 

@@ -58,10 +58,27 @@ _FILES = iter(range(10**6))
 
 
 def test_each_old_module_warns_once():
-    for old, new in (row for table in TABLES for row in table.modules.items()):
+    for old, new in (row for table in TABLES for row in table.modules.items() if row[0] not in table.silent):
         _, (warning,) = warnings_of(f"import {old}")
 
         assert old in warning and (new in warning or "deprecated" in new)
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "from checker.maelstrom import MaelstromTest",
+        "from checker.workloads.maelstrom import MaelstromTest",
+        "from checker import Bounds, Eventually, ObjectSystem, PipeSystem, RaftAdapter",
+        "from checker import build_program, check, check_schedule",
+        "from raftframe import Applied",
+        "from scenarios import ClusterMachine, check_scenario",
+    ],
+)
+def test_an_import_that_a_release_wrote_into_a_project_does_not_warn(line):
+    _, caught = warnings_of(line)
+
+    assert caught == []
 
 
 def test_each_old_name_is_its_successor_and_warns_once():
