@@ -2,6 +2,7 @@
 
 import json
 import shutil
+import zipfile
 from pathlib import Path
 
 import pytest
@@ -140,6 +141,33 @@ def test_a_stale_vendored_copy_fails_until_an_update():
     assert "run go mod vendor" in answer(code=1)
     init()
     assert "the answer is 43" in answer()
+
+
+def publish(proxy, name, version, code, requires=""):
+    folder, go_mod = proxy / "example.com" / name / "@v", f"module example.com/{name}\n\ngo 1.16\n{requires}"
+    write({folder / f"{version}.info": json.dumps({"Version": version}), folder / f"{version}.mod": go_mod})
+    with zipfile.ZipFile(folder / f"{version}.zip", "w") as archive:
+        archive.writestr(f"example.com/{name}@{version}/go.mod", go_mod)
+        archive.writestr(f"example.com/{name}@{version}/code.go", f"package {name}\n\n{code}\n")
+
+
+def test_the_tests_follow_a_downgrade_of_a_dependency_and_of_its_own_dependency(monkeypatch, tmp_path_factory):
+    proxy, tested = tmp_path_factory.mktemp("proxy"), []
+    for version in "v1.0.0", "v1.1.0":
+        publish(proxy, "base", version, "")
+        publish(proxy, "lib", version, 'import _ "example.com/base"', f"require example.com/base {version}\n")
+    variables = {"GOPROXY": proxy.as_uri(), "GONOSUMDB": "example.com", "GOMODCACHE": str(proxy / "cache")}
+    for name, value in (variables | {"GOFLAGS": "-modcacherw"}).items():
+        monkeypatch.setenv(name, value)
+    write({"app.go": 'package app\n\nimport _ "example.com/lib"\n'})
+
+    for version in "v1.0.0", "v1.1.0", "v1.0.0":
+        write({"go.mod": f"module example.com/app\n\ngo 1.16\n\nrequire example.com/lib {version}\n"})
+        init()
+        write({"simtest/own_test.go": 'package main\n\nimport _ "example.com/lib"\n'})
+        tested += run("simtest", "go", "list", "-m", "-f={{.Version}}", "example.com/lib", "example.com/base").split()
+
+    assert tested == ["v1.0.0", "v1.0.0", "v1.1.0", "v1.1.0", "v1.0.0", "v1.0.0"]
 
 
 def test_replace_lines_follow_the_module_unless_the_user_has_edited_them():

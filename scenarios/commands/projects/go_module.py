@@ -126,9 +126,10 @@ class _Setup:
                 (self._folder / _LOCK).write_text(f"{json.dumps(lock, indent=1, sort_keys=True)}\n", encoding="utf-8")
         self._warn_of_links(own.get("Go") or "1.16")
         self._tidy()
-        theirs, tested = _version_of(_RAFT, own), _version_of(_RAFT, _read_go_file(self._folder / "go.mod"))
-        if theirs not in (None, tested):
-            self.changes.warnings.append(f"the tests use hashicorp/raft {tested}, and your module keeps {theirs}")
+        for tested in _read_go_file(self._folder / "go.mod").get("Require") or ():
+            path, version = tested["Path"], tested["Version"]
+            if (theirs := _version_of(path, own)) not in (None, version):
+                self.changes.warnings.append(f"the tests need {path} {version}, and your module keeps {theirs}")
 
     # --- files ----------------------------------------------------------------------------------------------------
 
@@ -237,6 +238,13 @@ class _Setup:
         for old in sorted(wanted.keys() | self._replaced.keys()):
             if present.get(old) == self._replaced.get(old):  # otherwise the line is the user's
                 flags.append(f"-replace={old}={wanted[old]}" if old in wanted else f"-dropreplace={old}")
+        # Go builds with the highest version that any go.mod requires, so a line from the last run would hide a
+        # downgrade. `go mod tidy` restores the indirect lines, and raises the versions that the tests need.
+        for line in tests.get("Require") or ():
+            if theirs := _version_of(line["Path"], own):
+                flags.append(f"-require={line['Path']}@{theirs}")
+            elif line.get("Indirect") and line["Path"] != self._path:
+                flags.append(f"-droprequire={line['Path']}")
         if _version_of(self._path, tests) is None:
             major = re.search(r"(?:/|^gopkg\.in/.*\.)v(\d+)$", self._path)
             flags.append(f"-require={self._path}@v{major[1] if major else 0}.0.0")
