@@ -468,7 +468,7 @@ def _discovery(run: AnyRun, plan: Plan, violated: Violated) -> ExploredRun:
     so_far = recorder.trace(about | {name: text for name, text in violated.trace.about.items() if name == "waiting"})
     loop = None if violated.trace.loop is None else len(recorder.steps) + violated.trace.loop
     trace = evolve(so_far, steps=(*so_far.steps, *steps), others=others, loop=loop)
-    return ExploredRun(recorder.replayable_events, violated.schedule, trace)
+    return ExploredRun(recorder.replayable_events, violated.schedule, trace, violated.search_bounds)
 
 
 def _written(run: AnyRun, plan: Plan, folder: str, violated: Violated, statement: tree.Statement) -> str:

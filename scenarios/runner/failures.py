@@ -11,6 +11,7 @@ from attrs import evolve, field, frozen
 from checker.model.describing.tracebacks import details_of, with_details
 from checker.model.properties import without_states
 from checker.model.state_space import Action
+from checker.traces.matching import SavedBounds
 from checker.traces.signature import Signature
 from checker.traces.trace import Trace, Violation
 from scenarios.language.diagnostics import Diagnostic, render
@@ -30,12 +31,13 @@ EXPECTATIONS: Final = frozenset(
 class ExploredRun:
     """A violation found by a search: *before* are the events of the scenario, *events* those of the search.
 
-    `trace` has the steps of both, with one step for each of *events*.
+    `trace` has the steps of both, with one step for each of *events*. A saved file keeps to *bounds*.
     """
 
     before: tuple[ReplayableEvent, ...]
     events: tuple[Action, ...]
     trace: Trace
+    bounds: SavedBounds = field(default="saved", eq=False)
 
     @property
     def begins_at(self) -> int:

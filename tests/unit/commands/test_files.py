@@ -190,6 +190,38 @@ def test_the_violation_of_an_explore_is_written(call: Call, tmp_path: Path) -> N
     assert code == 1 and "one_vote_per_term violated after step" in out
 
 
+LIFT = """from checker import ObjectSystem
+
+class Lift:
+    def __init__(self):
+        self.floor = 0
+
+    def up(self):
+        self.floor += STRIDE
+
+lifts = ObjectSystem(["a"], lambda name, node: Lift(), events={"up": Lift.up})
+
+def below_roof(nodes):
+    assert nodes["a"].floor <= 4
+"""
+
+
+@pytest.mark.extended
+def test_the_written_violation_of_an_explore_keeps_its_bounds(call, tmp_path):
+    """A stride of 2 is half a fix: the two saved steps pass, but the search around them may take four."""
+    header = "scenario: ride\nformat: 3\nsystem: lift.py:lifts\ninvariant: lift.py:below_roof\n"
+    (tmp_path / "ride.scenario").write_text(f"{header}\nexplore\n  vary up, deliver\n  limit up 4\n")
+    (tmp_path / "lift.py").write_text(LIFT.replace("STRIDE", "3"))
+    call("run", "ride.scenario", "--write", ".")
+    codes = []
+
+    for stride in "1 + 1 + 1", "1 + 1", "1":
+        (tmp_path / "lift.py").write_text(LIFT.replace("STRIDE", stride))
+        codes.append(subprocess.run([RAFTFRAME, "run", "ride_below_roof.scenario"], cwd=tmp_path).returncode)
+
+    assert codes == [1, 1, 0]
+
+
 def test_a_planted_bug_is_not_blamed_for_another_one(call: Call, tmp_path: Path) -> None:
     """A file in a folder keeps a state map of its own; one that is named is run with the bug that was asked for."""
     header = (
