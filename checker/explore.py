@@ -27,7 +27,8 @@ from checker.engine.search_clock import SearchClock
 from checker.engine.watchdog import Limits, ProgressCallback, Watchdog, never_stop
 from checker.errors import UsageError, expect, expect_at_most
 from checker.model.abilities import hook
-from checker.model.editions import edition_of
+from checker.model.caveats import join_caveats, untried
+from checker.model.editions import ADD_EDITION, edition_of
 from checker.model.exclusive import exclusive
 from checker.model.properties import (
     AnyPredicate,
@@ -154,8 +155,21 @@ def check(
         report = _solve(problem, strategy, reuse_steps=reuse_steps, test_every_step=test_every_step)
         report = _with_search_bounds(with_scope(report, problem), space, predicates)
     report = without_known(report, known, has_goal=goal is not None, is_interrupted=bool(known) and stop())
+    if not isinstance(properties, ExactProperties):
+        report = _with_replaced_properties(report, system, plain)
     _flag_empty_pass(system, bounds, report)
     return report
+
+
+def _with_replaced_properties(report: Report, system: System, checked: Iterable[AnyProperty]) -> Report:
+    """Return *report* with a warning if the *checked* properties lack some that *system* brings along."""
+    names = {as_property(one).name for one in checked}
+    missing = [own.name for own in hook(system, "_default_properties", ()) if own.name not in names]
+    if not missing:
+        return report
+    text = f"properties= replaces the system's own properties, so these were not checked: {', '.join(missing)}"
+    caveat = untried(f"{text}; to check them too, give the system {ADD_EDITION}")
+    return evolve(report, not_explored=join_caveats([caveat, report.not_explored]))
 
 
 def _with_search_bounds(report: Report, space: StateSpace, predicates: Predicates) -> Report:

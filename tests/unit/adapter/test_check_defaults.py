@@ -57,6 +57,23 @@ def test_an_initial_state_keeps_the_properties_of_an_adapter(raft, properties):
     assert "monotonic_term" in [found.property for found in report.violations]
 
 
+@pytest.mark.parametrize(
+    ("raft", "properties", "is_warned"),
+    [
+        (old, [has_servers], True),
+        (old, [], True),
+        (old, None, False),
+        (old, [*old.properties, has_servers], False),
+        (new, [has_servers], False),
+    ],
+)
+def test_a_pass_names_the_properties_that_a_list_has_replaced(raft, properties, is_warned):
+    report = check(raft, properties=properties, bounds=Bounds({"timeouts": 1}))
+
+    assert report.verdict == "pass"
+    assert any("not checked" in text and "monotonic_term" in text for text in report.warnings) == is_warned
+
+
 def test_an_adapter_without_bounds_is_refused():
     with pytest.raises(UsageError, match="nothing may happen"):
         check(new)
