@@ -6,7 +6,9 @@ import copy
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from functools import cached_property
 from itertools import permutations
-from typing import Any, Final
+from typing import Any, Final, cast
+
+from attrs import evolve
 
 from checker.errors import UsageError, did_you_mean
 from checker.linearizability.calls import ClientCall
@@ -36,8 +38,8 @@ class Workload:
     *templates* are the operations that a search calls, as in `put x {new}`. `{new}` is a number that no other call has,
     and `{old}` is the client's last `value_seen` with the same `key_of`.
     *probes* are those of them that must succeed after the faults, one after the other. By default that is the first
-    one, and with an edition each other operation must get an answer. While one waits or is refused, clients call the
-    others, since `dequeue` may need an `enqueue`.
+    one without `{old}`, and with an edition each other operation must get an answer. While one waits or is refused,
+    clients call the others, since `dequeue` may need an `enqueue`.
     """
 
     name = "linearizable"
@@ -57,7 +59,8 @@ class Workload:
         if not texts or not all(isinstance(text, str) and text.strip() for text in texts):
             raise UsageError(f'operations is {show(texts)}; write strings, as in ["enqueue {NEW}", "dequeue"]')
         self.templates = tuple(dict.fromkeys(map(parse_operation, texts)))
-        self.probes = self.templates[:1] if probes is None else tuple(map(parse_operation, as_tuple("probes", probes)))
+        first = tuple(template for template in self.templates if OLD not in template)[:1] or self.templates[:1]
+        self.probes = first if probes is None else tuple(map(parse_operation, as_tuple("probes", probes)))
         for word in (word for text in texts for word in text.split() if word[0] == "{" and word not in (NEW, OLD)):
             raise UsageError(f"the operations have the placeholder {word}; write {NEW} or {OLD}")
         self._probes_all |= probes is None
@@ -79,8 +82,8 @@ class Workload:
                 others.setdefault(str(template[0]), []).append(template)
         return others
 
-    def _may_be_impossible(self, calls: Sequence[ClientCall], operation: Operation) -> bool:
-        """Check whether a correct service may be unable to run *operation* after *calls*, as when it is sold out."""
+    def _may_be_impossible(self, calls: Sequence[ClientCall], operations: Sequence[Operation]) -> bool:
+        """Check whether a correct service may be able to run none of *operations* after *calls*, as when sold out."""
         return False
 
     def check_operation(self, operation: Operation) -> None:
@@ -167,6 +170,27 @@ class _Sequential(Workload):
         part = [call for call in calls if self.key_of(call.operation) == key]
         return None if self._may_be_linearizable(part, model) else _UNEXPLAINED
 
+    def _may_be_impossible(self, calls: Sequence[ClientCall], operations: Sequence[Operation]) -> bool:
+        """Check whether some order of *calls* leaves a model that refuses all *operations*, which have one key."""
+        calls = [call for call in calls if self.key_of(cast(Operation, call.operation)) == self.key_of(operations[0])]
+        now = max((call.returned or call.called for call in calls), default=0) + 1
+        question = ClientCall("", ("is impossible",), now, now + 1, True)
+
+        def apply(state: Any, called: Any) -> tuple[Any, Any]:
+            if called != question.operation:
+                return self.apply(state, called)
+            return state, all(self._refuses(state, operation) for operation in operations)
+
+        model = evolve(self._model(), apply=apply)
+        return self._may_be_linearizable([*calls, question], model, is_question=True)
+
+    def _refuses(self, state: Any, operation: Operation) -> bool:
+        try:
+            after, answer = self.apply(state, operation)
+        except Exception:
+            return True
+        return after == state and (answer is None or answer is False)
+
     def _may_be_linearizable(
         self, calls: Sequence[ClientCall], model: SequentialModel, *, is_question: bool = False
     ) -> bool:
@@ -216,6 +240,10 @@ class KeyValue(_Sequential):
     def key_of(self, operation: Operation) -> Hashable:
         """Return the key."""
         return value_text(operation[1])
+
+    def _other_operations(self) -> Mapping[str, Sequence[Operation]]:
+        """Return `cas` first, while the key has the value that the last probe has read."""
+        return dict(sorted(super()._other_operations().items(), key=lambda item: item[0] != "cas"))
 
     def _with_edition(self, edition: Edition) -> KeyValue:
         """Return this workload with the calls that *edition* adds to `cas`."""
@@ -459,23 +487,6 @@ class Linearizable(_Sequential):
 
     def _model(self) -> SequentialModel:
         return SequentialModel(self._specification.initial, self.apply)
-
-    def _may_be_impossible(self, calls: Sequence[ClientCall], operation: Operation) -> bool:
-        """Check whether some order of *calls* leaves the model so that *operation* raises or declines to change it."""
-        now = max((call.returned or call.called for call in calls), default=0) + 1
-        question = ClientCall("", ("is impossible",), now, now + 1, True)
-
-        def apply(state: Any, called: Any) -> tuple[Any, Any]:
-            if called != question.operation:
-                return self.apply(state, called)
-            try:
-                after, answer = self.apply(state, operation)
-            except Exception:
-                return state, True
-            return state, after == state and (answer is None or answer is False)
-
-        model = SequentialModel(self._specification.initial, apply)
-        return self._may_be_linearizable([*calls, question], model, is_question=True)
 
     def apply(self, state: Any, operation: Operation) -> tuple[Any, Any]:
         """Call the method of the model."""

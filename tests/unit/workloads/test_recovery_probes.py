@@ -1,11 +1,18 @@
 """No correct service fails a probe, whatever its operations wait for or refuse."""
 
+import asyncio
+from contextlib import closing
 from itertools import permutations
 
 import pytest
 
 from checker import ObjectSystem, Unbounded, check
-from checker.workloads import Bank, GrowingSet, Linearizable, Service, Workload
+from checker.model.lanes import shared_nodes
+from checker.runs.rules import RunRules
+from checker.runs.run import Run
+from checker.simulation.recovery import FaultEnding
+from checker.workloads import Bank, GrowingSet, KeyValue, Linearizable, Service, Workload
+from checker.workloads.recovery import ServiceRecovery
 
 pytestmark = pytest.mark.extended
 
@@ -175,3 +182,93 @@ class SetServer:
 )
 def test_a_follower_may_answer_a_final_read_with_unknown_but_not_hang(refusal, expected):
     assert verdict(lambda name: SetServer(name, refusal), GrowingSet(), names=["a", "b"]) == expected
+
+
+def unmet_demand(make, workload, edition=None):
+    system = ObjectSystem(["a"], lambda *_: make())
+    service = Service(system, workload, start=serve, faults_at=[], recovery_rounds=30, edition=edition)
+    run = Run.on(shared_nodes(service), RunRules(service, "unordered"), service.properties)
+    with closing(run.nodes):
+        stuck = ServiceRecovery(service, run, FaultEnding(False, None, 0)).problem()
+    return stuck and stuck.demand
+
+
+class StrictStore:
+    """Refuses a `cas` or `delete` that would change nothing, and always the operation *broken*.
+
+    The first call of the operation *unsure* takes effect, but has no result.
+    """
+
+    def __init__(self, broken=None, unsure=None):
+        self.values, self.broken, self.unsure = {}, broken, unsure
+
+    def start(self, request):
+        name, key, before = request.name, request.args[0], self.values.get(request.args[0])
+        after = {"get": before, "delete": None, "append": f"{before or ''}{request.args[-1]}"}
+        is_futile = before != str(request.args[1]) if name == "cas" else name == "delete" and before is None
+        if name == self.broken or is_futile:
+            return request.fail("no")
+        self.values[key] = after.get(name, str(request.args[-1]))
+        if name == self.unsure:
+            self.unsure = None
+            return request.unknown()
+        return request.ok(name == "cas" or before)
+
+
+@pytest.mark.parametrize("edition", [None, "0.7"])
+def test_a_store_that_refuses_futile_writes_recovers_with_any_list_of_operations(edition):
+    orders = [order for size in (2, 3, 4) for order in permutations(["put", "append", "cas", "delete"], size)]
+
+    for order in (order for order in orders if {"put", "append"} & {*order}):
+        assert unmet_demand(StrictStore, KeyValue(["get", *order]), edition) is None, order
+
+
+@pytest.mark.parametrize("name", ["cas", "delete"])
+def test_a_write_must_succeed_only_while_its_key_has_the_right_value(name):
+    workload = KeyValue(["get", "put", "delete", "cas"])
+
+    assert unmet_demand(lambda: StrictStore(unsure=name), workload) is None
+    assert unmet_demand(lambda: StrictStore(broken=name), workload) == name
+
+
+class StockModel:
+    def __init__(self):
+        self.items, self.visits = [1], 0
+
+    def take(self):
+        return self.items.pop()
+
+    def peek(self):
+        return self.items[0]
+
+    def swap(self, old, new):
+        self.items[self.items.index(old)] = new
+
+    def visit(self):
+        self.visits += 1
+        return self.visits
+
+
+class Stock(StockModel):
+    def start(self, request):
+        try:
+            request.ok(getattr(self, request.name)(*request.args))
+        except (IndexError, ValueError):
+            request.fail("sold out")
+
+
+class SlowStock(Stock):
+    def start(self, request):
+        if request.name == "visit":
+            asyncio.get_running_loop().call_later(1, request.ok, self.visit())
+        else:
+            super().start(request)
+
+
+@pytest.mark.parametrize("operations", [*permutations(["take", "peek", "swap {old} {new}"])])
+def test_a_service_may_refuse_all_operations_if_the_model_does(operations):
+    assert verdict(lambda _: Stock(), Linearizable(StockModel, operations), runs=4, edition="0.7") != "fail"
+
+
+def test_a_result_that_came_too_late_for_its_client_does_not_spoil_the_excuse_of_a_probe():
+    assert unmet_demand(SlowStock, Linearizable(StockModel, ["take", "visit"], probes=["take", "take"])) is None

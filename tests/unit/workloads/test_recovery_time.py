@@ -12,6 +12,7 @@ from checker.simulation import portfolio
 from checker.simulation.recovery import FaultEnding
 from checker.workloads import Service, UniqueIds
 from checker.workloads.recovery import ServiceRecovery
+from checker.workloads.service import recovering
 from scenarios.runner.files import run_file
 
 pytestmark = pytest.mark.extended
@@ -259,10 +260,36 @@ class RestartedTimer:
     ("delay_s", "period_s", "fires"), [(30, None, False), (0.5, None, True), (0.5, 0.1, False), (30, 60, True)]
 )
 def test_a_timer_that_each_tick_restarts_fires_only_if_it_is_shorter_than_the_period(delay_s, period_s, fires):
-    service = service_of(RestartedTimer, delay_s, tick_period_s=period_s)
+    service = service_of(RestartedTimer, delay_s, tick_period_s=period_s, edition="0.7")
 
     assert recovers(service) == fires
     assert ("tick_period_s" in (service.not_explored() or "")) == (period_s is None)
+
+
+@pytest.mark.parametrize("edition", [None, "0.6"])
+@pytest.mark.parametrize(("delay_s", "period_s"), [(30, None), (3600, None), (30, 1)])
+def test_before_edition_0_7_a_tick_without_a_period_may_be_slower_than_any_timer(delay_s, period_s, edition):
+    assert recovers(service_of(RestartedTimer, delay_s, tick_period_s=period_s, edition=edition)) == (period_s is None)
+
+
+class TickedReadyByTimer(ReadyByTimer):
+    def tick(self):
+        pass
+
+
+@pytest.mark.parametrize("timers", [[], ["tick"], {"tick": 3}])
+@pytest.mark.parametrize("delay_s", [4, 6])
+def test_real_timers_fire_whichever_ticks_are_listed(timers, delay_s):
+    service = service_of(TickedReadyByTimer, delay_s, timers=timers, recovery_time_s=5, tick_period_s=1)
+
+    assert recovers(service) == (delay_s < 5)
+
+
+@pytest.mark.parametrize("event", ["tick", "timer"])
+def test_the_fairness_none_stops_real_timers_too(event):
+    system = service_of(TickedReadyByTimer, 1).system
+
+    assert recovers(recovering(system, lambda nodes: nodes["a"].is_well, {event: "none"})) == (event == "tick")
 
 
 def counted():

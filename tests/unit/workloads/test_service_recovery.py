@@ -300,10 +300,10 @@ def test_a_round_up_to_a_rare_timer_does_not_hide_a_timeout_that_each_tick_resta
 
 def test_a_service_with_ticks_and_timers_warns_of_the_unknown_period():
     system = batches(sweeps=True).system
-    both, ticks = (Service(system, UniqueIds(), start=Batches.start, timers=timers) for timers in (None, ["tick"]))
+    both, real = (Service(system, UniqueIds(), start=Batches.start, timers=timers) for timers in (["tick"], []))
 
     assert "each tick restarts" in both.not_explored()
-    assert "each tick restarts" not in (ticks.not_explored() or "")
+    assert "each tick restarts" not in (real.not_explored() or "")
 
 
 def swept_batches():
