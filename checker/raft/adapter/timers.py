@@ -6,6 +6,7 @@ that starts the election or sends the heartbeat, they are one event, so idle tim
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterator
 from itertools import count
 from typing import Final
@@ -24,6 +25,7 @@ MOST_TICKS: Final = 1_000  # until an election
 MOST_IDLE_TIMEOUTS: Final = 200  # in a row that change nothing visible, of an event that is named as a whole timeout
 LEAST_TICKS: Final = 50  # until anything else; a leader may have a timer for each follower
 TIMEOUTS_OF_SILENCE: Final = 4  # a leader that has not sent for so long is taken to have nothing to send
+_ROUNDING_MS: Final = 1
 
 Test = Callable[[State, Step], bool]  # gets the state before a single step, and the step
 Limit = int | Callable[[], int]  # a function is called only if one event is not enough, since it may run a server
@@ -41,6 +43,38 @@ def joined(first: Step, second: Step) -> Step:
         ", ".join(choice for choice in (first.choice, second.choice) if choice),
         first.disconnects or second.disconnects,
     )
+
+
+def timers_ms(system: System, state: State) -> list[int]:
+    """Return the time that each timer of *state* has left, the next one first. Only objects tell that."""
+    pending = hook(system, "_pending_timers", lambda _: ())
+    return [timer.left_ms for timer in pending(state) if timer.kind == TIMER]
+
+
+class RpcTimeouts:
+    """Follows the timers of a server from *state*, to find those that a step has set while it sent a message.
+
+    Such a timer may be the timeout of an RPC. No response arrives within a joined step, so the RPC would always fail.
+    """
+
+    def __init__(self, system: System, state: State) -> None:
+        self._system = system
+        self._known = {state: (timers_ms(system, state), math.inf)}  # all timers, and the first of that kind
+
+    def follow(self, before: State, step: Step) -> None:
+        """Record *step*, which has just fired the next timer of *before*."""
+        (old, first_ms), new = self._known[before], timers_ms(self._system, step.state)
+        passed_ms = max([0, *old[:1]])
+        added = [*new] if step.sends else []
+        for left_ms in old[1:]:
+            for same in [one for one in added if abs(one + passed_ms - left_ms) <= _ROUNDING_MS][:1]:
+                added.remove(same)
+        self._known[step.state] = new, min([first_ms - passed_ms, *added])
+
+    def is_next(self, state: State) -> bool:
+        """Check whether the next timer of *state* may be such a timeout."""
+        timers, first_ms = self._known[state]
+        return bool(timers) and timers[0] >= first_ms - _ROUNDING_MS
 
 
 def _visible(state: State) -> object:

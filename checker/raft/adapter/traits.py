@@ -44,6 +44,10 @@ class AdapterTraits(RaftTraits):
         """Check whether a first candidate does."""
         return self._raft.stepper.asks_in_turn
 
+    def has_rpc_timeouts(self) -> bool:
+        """Check whether a first leader has such a timer."""
+        return self._raft.stepper.has_rpc_timeouts
+
     def greetings(self) -> Collection[str]:
         """Return the types with which servers start, if a probe elects nobody without them."""
         raft = self._raft

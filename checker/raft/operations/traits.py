@@ -46,6 +46,10 @@ class RaftTraits:
         """Check whether a candidate asks one voter after the other."""
         return False
 
+    def has_rpc_timeouts(self) -> bool:
+        """Check whether a timer ends the RPCs of a leader. Its heartbeat may then reach only some followers."""
+        return False
+
     def greetings(self) -> Collection[str]:
         """Return the types of the messages that must arrive before anybody can be elected."""
         return ()

@@ -119,7 +119,7 @@ class FairScheduler(RunScheduler):
         for _ in range(2 * len(self.run.states)):  # the rest of its last round of RPCs, and a whole one
             if not is_quiet or latest is None or {latest, *self._heard} >= {*self.members(latest)}:
                 break
-            if not self.fail_call(latest):
+            if not (self.fail_call(latest) or self.hints.traits.has_rpc_timeouts()):
                 break
             self.run.fire(latest, "heartbeat")
             is_quiet = self.settle()

@@ -31,6 +31,7 @@ from typing import Final, NamedTuple
 from attrs import evolve
 
 from checker.model.lanes import set_urgent
+from checker.model.network import segment_kind
 from checker.model.system import Deliver
 from checker.raft.features import ELAPSE
 from checker.raft.simulation.fair import FairScheduler
@@ -506,6 +507,9 @@ class RaftRecoveryCheck(Recovery):
         if self._view(server).role == LEADER:
             return True
         if run.fire(server, "timeout"):
+            connects = any(segment_kind(packet.message) == "connect" for packet in run.sent[known:])
+            if connects and not self._guide.traits.greetings():
+                return True  # a pre-vote leaves only when its connection is open
             self._fair.work()
         sent = (self._guide.reader.message(packet.message) for packet in run.sent[known:] if packet.source == server)
         return self._view(server).role != FOLLOWER or any(message.type == PRE_VOTE for message in sent)

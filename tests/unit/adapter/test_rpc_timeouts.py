@@ -1,0 +1,190 @@
+"""A heartbeat or an election timeout never fires the timeout of an RPC that it has begun."""
+
+import asyncio
+import json
+import threading
+import time
+from contextlib import suppress
+
+import pytest
+
+from checker import ObjectSystem, RaftAdapter
+from checker.raft.adapter.fault_free import FaultFreeRun, first_leader
+from checker.raft.operations.scheduler import RunScheduler
+from checker.raft.simulation.adapted import AdapterGuide
+from checker.raft.simulation.fair import FairScheduler
+from checker.runs.run import Run
+from examples import small_raft
+
+pytestmark = pytest.mark.extended
+
+
+class TaskPerFollower(small_raft.Server):
+    """A leader calls each follower in a loop of its own, and drops a response that comes after the RPC's timeout."""
+
+    timeout_s = 0.03
+
+    async def start(self):
+        self.calls, self.tasks = {}, []
+        asyncio.get_running_loop().call_later(1, self.campaign)
+        return self
+
+    def campaign(self):
+        self.ticks = small_raft.ELECTION_TICKS
+        self.tick()
+
+    def replicate(self):
+        self.tasks = self.tasks or [*map(self.spawn, self.peers)]
+
+    def spawn(self, peer):
+        return asyncio.create_task(self.feed(peer))
+
+    def call(self, peer, answered):
+        self.calls[peer] = answered
+        self.tell(peer, "append", entries=[*self.log], index=0, log_term=0, commit=self.commit)
+        return answered
+
+    async def feed(self, peer):
+        while True:
+            try:
+                await asyncio.wait_for(self.call(peer, asyncio.Event()).wait(), self.timeout_s)
+            except TimeoutError:
+                del self.calls[peer]
+                await asyncio.sleep(0.05)
+            await asyncio.sleep(0.2)
+
+    def on_append_reply(self, sender, index, grant):
+        if sender in self.calls:
+            self.calls.pop(sender).set()
+            super().on_append_reply(sender, index, grant)
+
+
+class ThreadPerFollower(TaskPerFollower):
+    def start(self):
+        self.calls, self.tasks = {}, []
+        threading.Timer(1, self.campaign).start()
+        return self
+
+    def spawn(self, peer):
+        threading.Thread(target=self.feed, args=[peer]).start()
+
+    def feed(self, peer):
+        while True:
+            if not self.call(peer, threading.Event()).wait(self.timeout_s):
+                del self.calls[peer]
+            time.sleep(0.2)
+
+
+class PollsForEachFollower(TaskPerFollower):
+    """Its RPCs have no timeout, and the followers are due at different polls."""
+
+    async def feed(self, peer):
+        while peer == "s2":
+            for follower in self.peers:
+                await asyncio.sleep(0.1)
+                self.call(follower, asyncio.Event())
+
+
+def adapt(program, features=()):
+    def cluster(names):
+        def make(name, node):
+            return program(name, names, node.send).start()
+
+        interleave = "locks" if program is ThreadPerFollower else "none"
+        return ObjectSystem(names, make, program.receive, events={"command": program.propose}, interleave=interleave)
+
+    return RaftAdapter(cluster, server=small_raft.server, features=features)
+
+
+def elected(raft, *, gone=(), live=False):
+    scheduler = RunScheduler(Run.of(raft, live=live), (), gone)
+    scheduler.run.fire(0, "timeout")
+    scheduler.settle()
+    return scheduler.run, scheduler
+
+
+@pytest.mark.parametrize("features", [[], ["forward_only"]], ids=["looking_ahead", "forward_only"])
+@pytest.mark.parametrize(
+    ("program", "live"), [(TaskPerFollower, False), (TaskPerFollower, True), (ThreadPerFollower, False)]
+)
+def test_each_rpc_of_a_heartbeat_is_still_open_after_it(program, live, features):
+    run, scheduler = elected(adapt(program, features), gone=[2], live=live)
+    run.fire(0, "command")
+
+    for _ in range(6):
+        run.fire(0, "heartbeat")
+        assert set() < {f"s{packet.target + 1}" for packet in run.sent} <= {*run.states[0].calls}
+        scheduler.settle()
+    assert run.states[1].commit == 1
+    run.nodes.close()
+
+
+@pytest.mark.parametrize("features", [[], ["forward_only"]], ids=["looking_ahead", "forward_only"])
+@pytest.mark.parametrize("program", [TaskPerFollower, PollsForEachFollower])
+def test_a_heartbeat_reaches_all_followers_if_no_rpc_times_out_before(program, features):
+    run, _ = elected(adapt(program, features))
+
+    run.fire(0, "heartbeat")
+
+    assert sorted(packet.target for packet in run.sent) == [1, 2]
+
+
+def test_recovery_lets_no_follower_time_out_whose_heartbeat_is_only_later():
+    raft = adapt(TaskPerFollower, ["forward_only"])
+    run, scheduler = elected(raft, gone=[2])
+    run.fire(0, "heartbeat")
+    scheduler.settle()
+    fair = FairScheduler(AdapterGuide(raft), run)
+
+    fair.beat()
+    fair.fire_timers(0)
+
+    assert [server.role for server in run.states] == ["leader", "follower", "follower"]
+
+
+class ConnectsForEachRpc(small_raft.Server):
+    """It asks for pre-votes, and has the role `waiting` meanwhile."""
+
+    async def start(self, waiting):
+        self.waiting, self.send = waiting, lambda *given: asyncio.create_task(self.call(*given))
+        self.listener = await asyncio.start_server(self.serve, self.name, 7000)
+        asyncio.get_running_loop().call_later(1, self.ask)
+        return self
+
+    def ask(self):
+        asyncio.get_running_loop().call_later(1, self.ask)
+        self.role = self.waiting
+        for peer in self.peers:
+            self.tell(peer, "pre_vote")
+
+    async def call(self, peer, message):
+        with suppress(OSError):
+            _, writer = await asyncio.wait_for(asyncio.open_connection(peer, 7000), 0.1)
+            writer.write(json.dumps([self.name, message]).encode())
+            writer.close()
+
+    async def serve(self, reader, writer):
+        if data := await reader.read():
+            self.receive(*json.loads(data))
+        writer.close()
+
+    def on_pre_vote(self, sender):
+        self.tell(sender, "pre_vote_reply", grant=True)
+
+    def on_pre_vote_reply(self, sender, grant):
+        TaskPerFollower.campaign(self)
+
+
+@pytest.mark.parametrize("role", ["precandidate", "follower"])
+def test_a_timeout_ends_when_the_server_connects_for_its_pre_votes(role):
+    def cluster(names):
+        def make(name, _node):
+            return ConnectsForEachRpc(name, names, None).start(role)
+
+        return ObjectSystem(names, make, events={"command": ConnectsForEachRpc.propose}, interleave="none")
+
+    raft = RaftAdapter(cluster, server=small_raft.server, message=lambda data: json.loads(data)[1], network="tcp")
+
+    assert first_leader(raft.stepper, ["timeout"]).view("s1").role == "leader"
+    unanswered = FaultFreeRun(raft.stepper)
+    assert [unanswered.take("s1", "timeout") for _ in range(2)] == [True, True]
