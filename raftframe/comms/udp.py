@@ -14,12 +14,16 @@ import contextlib
 import errno
 import ipaddress
 import logging
+import os
 import random
 import selectors
 import socket
 import threading
-from collections.abc import Callable, Iterable, Mapping
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack
+from functools import cache
+from itertools import islice
 from typing import Final
 
 from attrs import frozen
@@ -46,6 +50,9 @@ RECEIVE_BATCH: Final = 64  # datagrams to read between two checks for `stop`
 
 _log = logging.getLogger(__name__)
 _PORTS: Final = range(10_000, 32_000)  # below the ephemeral ports, which any outgoing connection may take
+_BLOCK_PORTS: Final = 20
+_MOST_BLOCKS: Final = 16  # of one process, so that it uses up neither its file descriptors nor the machine's ports
+_RESERVING: Final = threading.Lock()
 _NO_ROOM = {errno.EAGAIN, errno.EWOULDBLOCK, errno.ENOBUFS}
 
 
@@ -301,21 +308,45 @@ class UDPComms:
 def loopback_addresses(servers: Iterable[ServerId]) -> dict[ServerId, Address]:
     """Return an address of this machine for each of *servers*. Its port is free for both UDP and TCP.
 
-    Another program may still take the port before a server binds it, but the system assigns it to nobody by chance.
+    The port stays reserved, also while its server is down: this function returns it to no other caller on the machine,
+    and the system assigns it to no outgoing connection. The reservation ends with this process, or after it has asked
+    for some 300 more addresses. Raise OSError if no port is free.
     """
-    with ExitStack() as taken:  # keeps the ports bound, so that no two servers get the same one
+    with _RESERVING, ExitStack() as taken:  # keeps the ports bound, so that no two servers get the same one
         return {server: ("127.0.0.1", _take_free_port(taken)) for server in servers}
 
 
 def _take_free_port(taken: ExitStack) -> int:
     """Bind a port for UDP and TCP until *taken* is closed. Raise OSError if none is free."""
-    for port in random.SystemRandom().sample(_PORTS, k=1000):
+    for port in filter(None, islice(_reserved_ports(os.getpid()), len(_PORTS))):
         with ExitStack() as sockets, contextlib.suppress(OSError):
             for kind in (socket.SOCK_DGRAM, socket.SOCK_STREAM):
                 sockets.enter_context(socket.socket(socket.AF_INET, kind)).bind(("127.0.0.1", port))
             taken.enter_context(sockets.pop_all())
             return port
     raise OSError(f"no port from {_PORTS.start} to {_PORTS.stop - 1} is free")
+
+
+@cache
+def _reserved_ports(_process: int) -> Iterator[int | None]:
+    """Yield ports that only this process hands out, and None for each failed attempt. A fork gets its own ports.
+
+    A server's own port cannot stay bound, because the server must bind it. So a process owns a block of ports while it
+    keeps the first of them bound. The system releases that port even if the process is killed.
+    """
+    guards: deque[int] = deque()
+    while True:
+        first = random.SystemRandom().choice(_PORTS[::_BLOCK_PORTS])
+        try:
+            with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as guard:
+                guard.bind(("127.0.0.1", first))
+                guards.append(guard.detach())
+        except OSError:
+            yield None
+            continue
+        if len(guards) > _MOST_BLOCKS:
+            socket.close(guards.popleft())
+        yield from range(first + 1, first + _BLOCK_PORTS)
 
 
 def _bound(identity: ServerId, address: Address) -> socket.socket:

@@ -5,6 +5,8 @@ from __future__ import annotations
 import errno
 import logging
 import socket
+import subprocess
+import sys
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -17,6 +19,7 @@ from raftframe.comms.keys import ClusterKey
 from raftframe.comms.udp import LOOPBACK_DATAGRAM_BYTES, Address, UDPComms, loopback_addresses
 from raftframe.messages import AppendEntries, Message, RequestVoteResponse
 from tests.contract.comms_contract import Inbox, eventually
+from tests.open_files import open_files
 
 KEY = ClusterKey(b"a key for tests of sockets")
 VOTE = RequestVoteResponse("s1", "s2", 3, granted=True)
@@ -85,6 +88,41 @@ def test_an_address_that_is_taken_is_named() -> None:
         other.bind(addresses["s1"])
         with pytest.raises(CommsError, match=rf"s1 cannot listen at 127.0.0.1:{addresses['s1'][1]}: Address already"):
             comms("s1", addresses)
+
+
+TAKES_PORTS = """
+import os
+from raftframe.comms.udp import loopback_addresses
+
+def take(count):
+    print(*(loopback_addresses(["s1"])["s1"][1] for _ in range(count)), flush=True)
+
+take(100)
+if os.fork():
+    os.wait()
+else:
+    take(1000)
+"""
+
+
+@pytest.mark.extended
+def test_an_unbound_loopback_port_goes_to_no_other_call_process_or_fork() -> None:
+    own = {loopback_addresses(["s1"])["s1"][1] for _ in range(100)}
+
+    printed = subprocess.check_output([sys.executable, "-c", TAKES_PORTS], text=True)
+
+    other, fork = ({*map(int, line.split())} for line in printed.splitlines())
+    assert len(own | other) == 200
+    assert fork and not fork & (own | other)
+
+
+def test_reserved_ports_keep_few_files_open() -> None:
+    before = open_files()
+
+    for _ in range(600):
+        loopback_addresses(["s1"])
+
+    assert len(open_files() - before) <= 16
 
 
 def test_a_bound_socket_can_be_given(pair: tuple[UDPComms, UDPComms]) -> None:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import signal
-import socket
 import sys
 from collections.abc import Iterator
 from contextlib import suppress
@@ -27,6 +26,7 @@ from checker.raft.system import RaftSystem
 from examples import small_raft
 from examples.raft_core import raft_core
 from raftframe import StandardStateMap
+from raftframe.comms.udp import loopback_addresses
 from scenarios.cli import main
 
 from .shares import check_in_shares, everything
@@ -152,8 +152,7 @@ def test_a_local_cluster_has_no_api_server_that_would_query_cloud_metadata(clust
 def test_where_nobody_listens_there_is_a_sentence(monkeypatch: pytest.MonkeyPatch) -> None:
     """At once, and Ray is not asked: it would go on knocking for minutes."""
     monkeypatch.setitem(sys.modules, "ray", SimpleNamespace(is_initialized=lambda: False))
-    with socket.create_server(("127.0.0.1", 0)) as taken:
-        address = f"127.0.0.1:{taken.getsockname()[1]}"
+    address = "{}:{}".format(*loopback_addresses(["nobody"])["nobody"])
 
     with pytest.raises(UsageError, match=f"there is no Ray cluster at '{address}' to join: .* refused"):
         check(raft_core(3), strategy=Distributed(1, address), bounds=Bounds({"timeouts": 1}))
