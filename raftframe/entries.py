@@ -6,10 +6,10 @@ from collections.abc import Hashable
 from enum import Enum
 from typing import Final, TypeGuard
 
-from attrs import frozen
+from attrs import field, frozen, validators
 
 from raftframe.configuration import Configuration
-from raftframe.ids import ClientId, Term
+from raftframe.ids import ClientId, Index, Term
 
 
 class Noop(Enum):
@@ -29,6 +29,16 @@ class Command:
     client: ClientId
     serial: int
     operation: Hashable
+
+
+@frozen
+class FirstCommand(Command):
+    """A command with the serial 1 that may arrive more than once. The log stores it as a plain `Command`.
+
+    *since* is a commit index that the client saw before it sent any command. All copies must have the same value.
+    """
+
+    since: Index = field(validator=validators.instance_of(int))
 
 
 @frozen

@@ -22,7 +22,7 @@ from raftframe.batches import CompletedStep
 from raftframe.chunked import ChunkedEntries
 from raftframe.configuration import Configuration
 from raftframe.effects import Refused, Reply
-from raftframe.entries import NOOP, Command, Entry, is_whole_number
+from raftframe.entries import NOOP, Command, Entry, FirstCommand, is_whole_number
 from raftframe.events import ClientRequest, ClientRequests, Event
 from raftframe.ids import ServerId
 from raftframe.log import Log
@@ -48,7 +48,7 @@ from raftframe.server_state import (
 from raftframe.sessions import Session, Sessions
 from raftframe.sizes import OmittedValue, value_bytes
 
-REVISION: Final = 2
+REVISION: Final = 3
 """The revision of the rules. It rises when a rule changes, because a log is repeated with the rules that wrote it."""
 
 _CLASSES: Final[Mapping[str, type]] = {
@@ -164,6 +164,8 @@ def to_plain(value: object) -> object:
         case Entry(term, command):
             rest = to_plain(command)
             return [term] if command is NOOP else [term, *(rest if isinstance(rest, list) else [rest])]
+        case FirstCommand(client, serial, operation, since):
+            return [client, serial, value_bytes(operation), since]
         case Command(client, serial, operation):
             return [client, serial, value_bytes(operation)]
         case Enum():
@@ -201,10 +203,15 @@ def _read_field(name: str, plain: object) -> object:
 
 
 def _command(plain: Any) -> Command:
-    if not isinstance(plain, list) or len(plain) != 3 or not is_whole_number(plain[2]) or plain[2] < 0:
+    if (
+        not isinstance(plain, list)
+        or len(plain) not in (3, 4)
+        or not all(map(is_whole_number, plain[2:]))
+        or plain[2] < 0
+    ):
         raise ValueError(f"a command is [client, serial, bytes], not {plain!r:.40}")
-    client, serial, size = plain
-    return Command(client, serial, OmittedValue(size))
+    client, serial, size, *since = plain
+    return (FirstCommand if since else Command)(client, serial, OmittedValue(size), *since)
 
 
 def _entry(plain: Any) -> Entry:

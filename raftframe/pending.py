@@ -43,8 +43,8 @@ class PendingRequest:
 
     def check(self, other: Submission) -> None:
         """Raise ValueError if *other*, which has the same client and serial, is another request."""
-        if other != self.submission:
-            first, second = (one.operation if isinstance(one, Command) else one for one in (self.submission, other))
+        first, second = (one.operation if isinstance(one, Command) else one for one in (self.submission, other))
+        if first != second:
             raise ValueError(
                 f"request {other.serial} of {other.client} is {first!r:.200} and waits for its answer:"
                 f" give {second!r:.200} a serial of its own"

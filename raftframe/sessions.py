@@ -13,10 +13,9 @@ The table is bounded, by rules that every server follows at the same index of th
 * If the table is full, the session closes whose latest command is the oldest in the log. From then on only serial 1
   opens a session. A later serial of an unknown client may repeat a command of a closed session, so it has expired.
 
-So a client's first command, serial 1, should change nothing, because it can be applied again after the session has
-closed. One case remains. A delayed copy of serial 1 reopens the closed session, and a retry of a later serial is then
-applied again. The table cannot tell that from a new client, since clients choose their own names. To exclude it, the
-servers would have to assign the names, and each stored command would have to carry one.
+The table cannot tell a late copy of serial 1 from a new client. Such a copy would reopen its session, and each command
+of that session could be applied again. So the leader keeps it out of the log (`ClientSessions.objection_to_opening`).
+Do not move that check into the table: stored logs, and servers of earlier releases, would then reach other states.
 """
 
 from __future__ import annotations

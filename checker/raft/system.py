@@ -41,6 +41,7 @@ from checker.raft.application_steps import commands_between, shown, unchecked
 from checker.raft.builtin_reader import BuiltinReader, read_server
 from checker.raft.failed_writes import FAIL_WRITE, handles_failed_writes
 from checker.raft.features import (
+    ENOUGH_SESSIONS,
     EVENTS,
     command_features,
     features_of_one_server,
@@ -58,6 +59,7 @@ from raftframe import messages as msg
 from raftframe.api.storage import StorageError
 from raftframe.checked_app import CheckedApp, checked
 from raftframe.completions import StorageCompleted
+from raftframe.entries import FirstCommand
 from raftframe.ids import Index, Term
 from raftframe.protocol import StepResult as ProtocolStep
 from raftframe.server_state import FollowerData, LeaderData
@@ -131,6 +133,7 @@ class RaftServer:
 class Request:
     """A request that a client may make. `text` is the operation as a scenario writes it. A request with a `serial` is
     the same command each time, as from a client that retries. It spends `budget`, whose events are numbered together.
+    With the serial 1, it is a `FirstCommand` with `since`.
     """
 
     client: str
@@ -138,6 +141,7 @@ class Request:
     text: str
     serial: int | None = None
     budget: str = "commands"
+    since: int = field(default=0, repr=False)
 
     @property
     def kind(self) -> str:
@@ -386,6 +390,8 @@ class RaftSystem:
             return self.states.event_for(self.command(number))
         if kind in self.requests:
             request = self.requests[kind]
+            if request.serial == 1 and self.states.options.most_sessions < ENOUGH_SESSIONS:
+                return self.states.event_for(FirstCommand(request.client, 1, request.operation, request.since))
             serial = number + 1 if request.serial is None else request.serial
             return self.states.event_for(Command(request.client, serial, request.operation))
         return None

@@ -15,6 +15,9 @@ applied and answer a retry with the first answer. For such servers, give the cli
 changes nothing. The client sends it as its first command, which opens the session. After that a server knows for
 certain whether it has applied a command, so every operation can be retried until there is an answer or the time is up.
 If the servers have closed the session to make room for others, the client opens a new one under a new name.
+
+The opening is never retried under the same name. The unanswered copy could arrive after the session has closed, and
+reopen it. So the client abandons that name, and sends a new opening under the next one.
 """
 
 from __future__ import annotations
@@ -331,6 +334,7 @@ class _Submission:
     end_s: float
     problems: dict[ServerId, str] = field(factory=dict)  # why the last attempt at each server failed
     may_have_taken_effect: bool = False  # because an earlier attempt got no response
+    patience: float = 1.0  # an attempt waits this many times `REPEAT_AFTER_S`
 
     def outcome(self, timeout_s: float) -> Outcome:
         """Try one server after the other until there is an answer or the time is up."""
@@ -346,6 +350,7 @@ class _Submission:
                     self.client.leader = None
                     return Unknown()
                 self.may_have_taken_effect = True
+                self._replace_opening()
                 server = self._next(server)
             else:
                 if isinstance(answer, Done):
@@ -358,13 +363,21 @@ class _Submission:
                 server = self._next_after(server, answer)
         return Unknown() if self.may_have_taken_effect else self._no_leader(timeout_s)
 
+    def _replace_opening(self) -> None:
+        """Continue under a new name if the command is the client's opening."""
+        if self.command.serial == 1 and self.client._opening is not None:
+            self.client._change_name()
+            fresh = self.client._new_submission(self.client._opening, self.end_s)
+            self.command, self.payload = fresh.command, fresh.payload
+            self.patience *= 2  # otherwise a slow cluster would answer no opening in time
+
     def _is_repeatable(self) -> bool:
         return isinstance(self.command, Command) and self.client._repeatable(self.command.operation)
 
     def _attempt(self, server: ServerId) -> Outcome | Unavailable:
         end_s = self.end_s
         if self._is_repeatable():
-            end_s = min(end_s, time.monotonic() + REPEAT_AFTER_S)
+            end_s = min(end_s, time.monotonic() + self.patience * REPEAT_AFTER_S)
         response = self.client._exchange(server, self.command, self.payload, self.end_s, end_s)
         assert isinstance(response, Answer)
         if type(response.outcome) is Unknown:

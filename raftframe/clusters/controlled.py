@@ -204,7 +204,9 @@ def order(agent: Agent, now: float, order: Order) -> ControlledResult:
 def submit(agent: Agent, now: float, command: Command) -> Future[Outcome]:
     """Submit *command* to the server. Call `wait_for_steps` afterwards. The outcome arrives when the server replies."""
     _set_clock(agent, now)
-    return agent.server.submit(command.operation, client=command.client, serial=command.serial)
+    promise: Future[Outcome] = Future()
+    agent.server.submit_with_callback(command, promise.set_result)
+    return promise
 
 
 def wait_for_steps(agent: Agent) -> ControlledResult:

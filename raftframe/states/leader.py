@@ -7,7 +7,7 @@ from typing import Final
 
 from raftframe.completions import StorageCompleted
 from raftframe.effects import Done, Refused, Timer
-from raftframe.entries import NOOP, Command, problem_with_command
+from raftframe.entries import NOOP, Command, FirstCommand, problem_with_command
 from raftframe.events import SendSnapshot, TakeSnapshot
 from raftframe.fast_evolve import fast_evolve
 from raftframe.marks import Mark
@@ -90,6 +90,12 @@ class LeaderState(FlowControl, LeaseReads, CheckQuorum, Reconfiguration, BaseSta
         known = self.answer_known(step.state.sessions, command)
         if known is not None:
             return self.reply(step, command, Done(known[0])).mark(Mark.REPEATED_ANSWER)
+        if command.serial == 1 and self.states.options.sessions:
+            objection = self.objection_to_opening(step.state, command, accepted)
+            if objection is not None:
+                return self.reply(step, command, objection).mark(Mark.REFUSED_COMMAND)
+        if isinstance(command, FirstCommand):
+            command = Command(command.client, command.serial, command.operation)
         accepted.append(command)
         return step
 

@@ -93,6 +93,7 @@ class Clients:
     moment: int = 0
     contradictions: list[Contradiction] = field(factory=list)
     answers: list[tuple[int, int]] = field(factory=list)  # of each reply: the moment after it, and the step it left in
+    since: dict[str, int] = field(factory=dict)  # of each client: the commit index before its first request
     _serials: dict[str, int] = field(factory=dict)
 
     def begin(

@@ -1,4 +1,4 @@
-"""A server of a register, for any release: `python register_server.py NAME ADDRESSES FOLDER`.
+"""A server of a register, for any release: `python register_server.py NAME ADDRESSES FOLDER OPTIONS`.
 
 It reads commands as lines of JSON, and answers each with its status. The state is bytes that are valid msgpack, so a
 server that confuses a state with its encoding goes on with a wrong state.
@@ -30,14 +30,14 @@ class Register:
         return Applied(b"\xa3" + operation.encode() if operation else state, None)
 
 
-def main(name, addresses, folder):
+def main(name, addresses, folder, options):
     logging.basicConfig(filename=Path(folder, f"{name}.log"))
     addresses = {server: tuple(address) for server, address in json.loads(addresses).items()}
     path = Path(folder, f"{name}.sqlite")
     server = Server(
         name,
         Configuration(addresses),
-        StandardStateMap(Register(), Options(snapshot_every=5, prevote=True)),
+        StandardStateMap(Register(), Options(prevote=True, **json.loads(options))),
         store=SqliteLogStore(path, cluster="mixed", identity=name, create=not path.exists()),
         comms=UDPComms(name, addresses, cluster="mixed", key=ClusterKey.read(Path(folder, "key"))),
         timers=ThreadTimers(),
@@ -46,8 +46,8 @@ def main(name, addresses, folder):
     server.start()
     for line in sys.stdin:
         with suppress(TimeoutError):  # a leader without a majority never answers
-            for serial, operation in json.loads(line):
-                server.submit(operation, client="ann", serial=serial).result(1)
+            for client, serial, operation in json.loads(line):
+                server.submit(operation, client=client, serial=serial).result(1)
         status = server.status()
         print(json.dumps([str(status.role), status.applied_index, server.state.app_state.hex()]), flush=True)
     server.stop()

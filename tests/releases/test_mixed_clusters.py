@@ -22,23 +22,28 @@ class MixedCluster:
     def __init__(self, folder):
         self.folder, self.addresses, self.running = folder, loopback_addresses(NAMES), {}
         self.serials = itertools.count(1)
+        self.options = {"snapshot_every": 5}
         ClusterKey.random().write(folder / "key")
 
     def start(self, name, release=None):
         # A shared folder would be unpacked again while another server imports from it.
         environment = release and source_of(release, self.folder / f"{name}-{release}", "raftframe")
         script = Path(__file__).with_name("register_server.py")
-        command = [sys.executable, script, name, json.dumps(self.addresses), self.folder]
+        command = [sys.executable, script, name, json.dumps(self.addresses), self.folder, json.dumps(self.options)]
         pipe = subprocess.PIPE
         self.running[name] = subprocess.Popen(command, env=environment, stdin=pipe, stdout=pipe, text=True)
 
     def stop(self, name):
         self.running.pop(name).communicate(timeout=30)
 
-    def status(self, name, operations=()):
-        """Submit *operations* to *name*, and return its role, applied index and state."""
+    def status(self, name, operations=(), opening=None):
+        """Submit *operations* to *name*, and return its role, applied index and state.
+
+        With *opening*, they are the first command of that client.
+        """
         process = self.running[name]
-        print(json.dumps([(next(self.serials), one) for one in operations]), file=process.stdin, flush=True)
+        commands = [(opening, 1, one) if opening else ("ann", next(self.serials), one) for one in operations]
+        print(json.dumps(commands), file=process.stdin, flush=True)
         role, applied, state = json.loads(process.stdout.readline())
         return role, applied, bytes.fromhex(state)
 
@@ -91,6 +96,34 @@ def test_a_rolling_upgrade_keeps_the_state(cluster, release):
 
     cluster.write("bob")
     cluster.wait_for_value("bob")
+
+
+@pytest.mark.extended
+def test_servers_agree_on_late_first_commands_during_an_upgrade_from_0_7(cluster):
+    def send(client):
+        return [cluster.status(name, [client], opening=client)[2][1:].decode() for name in NAMES]
+
+    def open_session(client):
+        wait_for(lambda: client in send(client))
+        cluster.wait_for_value(client)
+
+    cluster.options = {"sessions": True, "most_sessions": 1}
+    for name in NAMES:
+        cluster.start(name, "0.7.0")
+    for client in ("ann", "bob", "ann"):  # 0.7.0 applies the copy
+        open_session(client)
+
+    for name in NAMES:
+        cluster.stop(name)
+        cluster.start(name)
+        if name == "s1":
+            cluster.wait_for_value("ann")  # it has replayed the copy too
+        open_session(f"a{name}")
+        open_session(f"b{name}")
+        send(f"a{name}")
+        wait_for(lambda: len({cluster.status(one)[1:] for one in NAMES}) == 1)
+
+    cluster.wait_for_value("bs3")
 
 
 @pytest.mark.parametrize(

@@ -50,7 +50,7 @@ class LeaderAloneRemembers(FollowerState):
     bounds={"commands": 3},
     options=Options(noop=False, announce_commit=False, sessions=True, most_sessions=1),
     requests=(Request("c1", "x", "again 2", 2), Request("c2", "y", "y")),
-    prelude_requests=(Request("c1", "w", "again 1", 1),),  # a first command opens a session whenever it comes
+    prelude_requests=(Request("c1", "w", "again 1", 1),),  # another rule guards the first command
     prelude=(S1_LEADS, "client c1 again 1 s1"),
 )
 class AppliesWhatHasExpired(BaseState):

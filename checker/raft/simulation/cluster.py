@@ -94,7 +94,7 @@ def open_requests(
 
 
 def retried_serial(options: Options) -> int:
-    """Return the serial that a client repeats. Serial 1 would open a session again after it was closed."""
+    """Return the serial that a client repeats. If sessions can close, only a later one tests `has_expired`."""
     return 1 if options.most_sessions >= ENOUGH_SESSIONS else 2
 
 

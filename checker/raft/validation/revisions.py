@@ -19,7 +19,14 @@ from raftframe.server_state import DurableState, LeaderData, Progress, ServerSta
 from raftframe.states import BaseState, LeaderState, StandardStateMap
 
 
-class _FirstRevision(BaseState):
+class _SecondRevision(BaseState):
+    """A leader appends a first command even if that reopens a closed session."""
+
+    def objection_to_opening(self, state: ServerState, command: object, accepted: object) -> None:
+        return None
+
+
+class _FirstRevision(_SecondRevision):
     """Learners campaign without the option `membership`, and followers may forget a lease that they back."""
 
     def may_campaign(self, state: ServerState) -> bool:
@@ -50,6 +57,8 @@ def states_of_revision(revision: int, app: AppAPI, options: Options) -> Standard
     """Return the rules of a real server of *revision*. Raise ValueError for a revision that this release lacks."""
     if revision == REVISION:
         return StandardStateMap(app, options).for_server()
+    if revision == 2:
+        return StandardStateMap(app, options, mixin=_SecondRevision).for_server()
     if revision == 1:
         return _FirstStateMap(app, evolve(options, transfer=bool(options.transfer)), mixin=_FirstRevision).for_server()
     raise ValueError(f"this raftframe knows the revisions 1 to {REVISION} of the rules, not {revision}: upgrade it")

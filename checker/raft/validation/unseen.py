@@ -24,7 +24,7 @@ MOST_EVENTS: Final = 3  # in a row
 MOST_STEPS: Final = 3_000
 MOST_STATES: Final = 16  # with which a server continues
 MOST_MESSAGES: Final = 32  # the latest ones
-_UNKNOWN_COMMAND: Final = Command("unknown", 1, b"")
+_UNKNOWN_COMMAND: Final = Command("unknown", 2, b"")  # a leader may keep serial 1 out of its log
 
 
 @frozen

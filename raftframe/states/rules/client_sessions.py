@@ -2,16 +2,23 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from typing import Final
+
 from attrs import frozen
 
 from raftframe.api.app import Applied, SupportsReadOnlyOperations
-from raftframe.effects import Done, Expired, Outcome
-from raftframe.entries import Command
-from raftframe.ids import Index
+from raftframe.effects import Done, Expired, Outcome, Unknown
+from raftframe.entries import Command, FirstCommand
+from raftframe.ids import ClientId, Index
 from raftframe.marks import Mark
+from raftframe.server_state import ServerState
 from raftframe.sessions import Sessions
 from raftframe.states.rules.base import Rules
 from raftframe.values import copy_of
+
+MOST_SEARCHED: Final = 10_000
+"""The number of entries that a leader searches for a closed session. A longer search would delay its heartbeats."""
 
 
 @frozen
@@ -77,8 +84,43 @@ class ClientSessions(Rules):
         """
         return sessions.has_expired(command)
 
+    def objection_to_opening(self, state: ServerState, command: Command, accepted: Sequence[Command]) -> Outcome | None:
+        """Return the outcome of a first command that might reopen a closed session, or None (dissertation §6.3).
+
+        The command would follow the leader's log and the *accepted* commands. Wherever it is applied, the same entries
+        precede it, so the decision holds under later leaders too.
+        """
+        sessions, client = state.sessions, command.client
+        waiting = _clients_between(state, state.applied_index + 1, state.log.last_index)
+        waiting += [one.client for one in accepted]
+        if (session := sessions.of(client)) is not None:
+            newer = waiting + [other.client for other in sessions.table if other.used > session.used]
+        elif sessions.some_closed and _may_have_had_session(state, command):
+            return Unknown() if client in waiting else Expired()
+        else:
+            newer = waiting[waiting.index(client) :] if client in waiting else []
+        # The waiting commands may close the session before this one is applied. One of them may be its earlier copy.
+        return Unknown() if len({*newer} - {client}) >= self.states.options.most_sessions else None
+
     def sessions_after(self, sessions: Sessions, command: Command, answer: object, index: Index) -> Sessions:
         """Return the table of sessions after *command*. If the table is full, the log alone decides which session
         closes, so that all servers close the same one.
         """
         return sessions.with_answer(command, answer, index, most=self.states.options.most_sessions)
+
+
+def _may_have_had_session(state: ServerState, command: Command) -> bool:
+    """Return whether the client of *command*, which has no session, may have had one."""
+    # The oldest session closes first, so no closed session has applied a command after `last`.
+    last = min((session.used - 1 for session in state.sessions.table), default=state.applied_index)
+    forgotten = min(last, max(state.log.base_index, last - MOST_SEARCHED))
+    return (
+        (isinstance(command, FirstCommand) and command.since < forgotten)
+        or (state.snapshot is not None and state.snapshot.sessions.of(command.client) is not None)
+        or command.client in _clients_between(state, forgotten + 1, last)
+    )
+
+
+def _clients_between(state: ServerState, first: Index, last: Index) -> list[ClientId]:
+    entries = state.log.between(max(first, state.log.base_index + 1), last)
+    return [entry.command.client for entry in entries if isinstance(entry.command, Command)]

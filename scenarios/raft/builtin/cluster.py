@@ -29,6 +29,7 @@ from raftframe import Command, Log, Role
 from raftframe import effects as fx
 from raftframe import events as ev
 from raftframe.effects import Timer
+from raftframe.entries import FirstCommand
 from raftframe.marks import Mark
 from raftframe.protocol import StepResult as ProtocolStep
 from raftframe.states.leader import LeaderState
@@ -189,7 +190,11 @@ class BuiltInCluster(RaftCluster):
     def _submit(self, name: str, operation: Operation, cause: StepCause) -> bool:
         if self.setup.is_portable and (self.is_read(operation.operation) or self.is_misdirected(name)):
             operation.counts_as_started = True
-        return Mark.REDIRECTED_CLIENT not in self._take(name, self.parts.states.event_for(operation.command), cause)
+        command, states = operation.command, [one.state for one in self.servers.values() if one.state is not None]
+        since = self.clients.since.setdefault(command.client, max((one.commit_index for one in states), default=0))
+        if command.serial == 1 and any(one.sessions.some_closed for one in states):
+            command = FirstCommand(command.client, 1, command.operation, since)
+        return Mark.REDIRECTED_CLIENT not in self._take(name, self.parts.states.event_for(command), cause)
 
     def _take_message(self, envelope: Envelope, send_at_once: bool, choice: str | None) -> None:
         cause = StepCause(self.event_of(envelope), "deliver", envelope, send_at_once)

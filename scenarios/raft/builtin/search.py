@@ -102,9 +102,8 @@ class BuiltInPlan(RaftPlan):
         if not item.repeats:
             return Request(item.client, parse(run, text), written_command(text))
         sent = clients.sent(item.client, text)
-        return Request(
-            item.client, sent.operation, clients.words_to_repeat(item.client, sent.serial) or text, sent.serial
-        )
+        words = clients.words_to_repeat(item.client, sent.serial) or text
+        return Request(item.client, sent.operation, words, sent.serial, since=clients.since.get(item.client, 0))
 
     def default_budget(self, kind: str, budget: str) -> int:
         if kind == "client":

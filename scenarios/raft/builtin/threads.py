@@ -37,6 +37,7 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Mapping
+from concurrent.futures import Future
 from typing import Literal
 
 from attrs import frozen
@@ -54,6 +55,7 @@ from raftframe.clusters.gates import GatedServer
 from raftframe.clusters.pause_points import OnCondition, Pause
 from raftframe.clusters.pausing import PausingCluster
 from raftframe.comms.memory import PASS, Decision, FixedDecision, MessageStage
+from raftframe.effects import Outcome
 from raftframe.protocol import StepResult as ProtocolStep
 from raftframe.server import Order
 from raftframe.server_state import ServerState
@@ -212,8 +214,8 @@ class ThreadCluster(RealCluster):
         self._requested[name] = _RequestedStep(event, cause.checker_event, cause.label)
         if isinstance(event, ev.ClientRequest | ev.ClientRead):
             command = event.command
-            promise = self.raft.submit(name, command.operation, client=command.client, serial=command.serial)
-            self._promises[name, command.client, command.serial] = promise
+            self._promises[name, command.client, command.serial] = promise = Future[Outcome]()
+            self.raft.server(name).submit_with_callback(command, promise.set_result)
         elif isinstance(event, Order):
             self.raft.order(name, event)
         else:

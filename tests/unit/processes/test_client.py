@@ -398,6 +398,18 @@ def test_with_a_session_a_credit_is_sent_again_under_its_own_name(stage: Stage) 
     assert other.asked == first.asked[1:] and other.asked[0].serial == 2
 
 
+def test_an_unanswered_opening_is_not_in_the_session_that_the_client_uses(stage: Stage) -> None:
+    first = stage.serve("s1", always(Unknown()))
+    other = stage.serve("s2", always(Done(Balance(5))))
+    client = stage.client(opening=Query())
+
+    assert client.ask(Credit(5), timeout_s=60) == Done(Balance(5))
+
+    openings = [command.client for command in first.asked + other.asked if command.serial == 1]
+    assert len(openings) == len(set(openings)) > 1
+    assert other.asked[-1] == Command(client.name, 2, Credit(5)) and client.name != first.asked[0].client
+
+
 def test_a_closed_session_is_opened_again_under_another_name(stage: Stage) -> None:
     """The servers have closed the session for want of room; the command was sent once only, so it is surely new."""
     names: list[str] = []

@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
+import random
+
 import pytest
 
-from raftframe import Command, Options, ServerState, StandardStateMap, start, step
+from raftframe import BaseState, Command, Options, Role, ServerState, StandardStateMap, start, step
 from raftframe.api.app import RecordingApp
-from raftframe.effects import Done, Expired, Reply
-from raftframe.events import ClientRead, ClientRequest, ElectionTimeout
+from raftframe.effects import Done, Expired, Reply, Unknown
+from raftframe.entries import FirstCommand
+from raftframe.events import ClientRead, ClientRequest, ClientRequests, ElectionTimeout, TakeSnapshot
 from raftframe.marks import Mark
 from raftframe.sessions import MOST_ANSWERS, NO_SESSIONS, Session, Sessions
 from raftframe.states.pending_step import PendingStep
+from raftframe.states.rules import client_sessions
 
+from .cluster import Cluster
 from .support import servers
 
 ON = StandardStateMap(RecordingApp(), Options(noop=False, sessions=True, most_sessions=2))
@@ -127,3 +132,105 @@ def test_a_table_has_room_for_one_session_at_least(most: int) -> None:
     """A table of no sessions would be no table."""
     with pytest.raises(ValueError, match="most_sessions"):
         Options(most_sessions=most)
+
+
+def after_openings(*clients, states=ON):
+    """Return a lone leader after the first command of each of *clients*. None stands for a snapshot."""
+    state = leader_alone(states)
+    for client in clients:
+        state = (asked(state, client, 1, states) if client else step(state, TakeSnapshot(), states)).state
+    return state
+
+
+SNAPSHOTS = StandardStateMap(RecordingApp(), Options(noop=False, sessions=True, most_sessions=2, snapshots=True))
+
+
+@pytest.mark.parametrize(
+    ("history", "command", "outcome"),
+    [
+        (("a", "b", "c"), Command("a", 1, "x"), Expired()),
+        (("a", None, "b", "c"), Command("a", 1, "x"), Expired()),
+        (("a", "b", "c", None), FirstCommand("a", 1, "x", since=0), Expired()),
+        (("a", "b", "c", None), FirstCommand("new", 1, "x", since=1), Done(4)),
+        (("a", "b", "c"), FirstCommand("new", 1, "x", since=0), Done(4)),
+        (("a", "b", "c", None), Command("new", 1, "x"), Done(4)),
+    ],
+)
+def test_a_leader_tells_a_late_first_command_from_a_new_client(history, command, outcome) -> None:
+    state = after_openings(*history, states=SNAPSHOTS)
+
+    after = step(state, ClientRequest(command), SNAPSHOTS)
+
+    assert told(after.effects) == [outcome]
+    appended = [entry.command for entry in after.state.log.between(4, 4)]
+    assert appended == ([] if outcome == Expired() else [Command("new", 1, "x")])
+
+
+def test_a_first_command_that_is_older_than_the_searched_entries_has_expired(monkeypatch) -> None:
+    monkeypatch.setattr(client_sessions, "MOST_SEARCHED", 1)
+
+    after = step(after_openings(*"abcd"), ClientRequest(FirstCommand("a", 1, "a.1", since=0)), ON)
+
+    assert told(after.effects) == [Expired()]
+
+
+def test_a_copy_is_not_appended_behind_the_commands_that_close_its_session() -> None:
+    batch = ClientRequests(tuple(Command(client, 1, client) for client in "abca"))
+
+    after = step(leader_alone(), batch, ON)
+
+    assert after.state.app_state == ("a", "b", "c") and Unknown() in told(after.effects)
+
+
+def test_a_copy_that_an_earlier_release_appended_is_applied_as_in_that_release() -> None:
+    stored = ON.leader.append(PendingStep(after_openings(*"abc")), Command("a", 1, "a.1"))
+
+    assert ON.leader.advance_commit(stored).state.app_state == ("a.1", "b.1", "c.1", "a.1")
+
+
+class ReopensSessions(BaseState):
+    def objection_to_opening(self, state, command, accepted):
+        return None
+
+
+def applied_in_a_random_run(seed, mixin=None):
+    """Return the operations that three servers apply if requests arrive late, repeatedly, and in any order."""
+    rng = random.Random(seed)
+    options = Options(sessions=True, most_sessions=1 + seed % 3, snapshot_every=(None, 2, 7, 3)[seed % 4])
+    cluster, sent = Cluster(options=options, mixin=mixin), []
+    cluster.elect("s1", by=["s2"])
+    for number in range(30):
+        states = [cluster.running(name) for name in cluster.servers]
+        if rng.random() < 0.5 or not sent:
+            first = (f"c{number}", 1, f"c{number}.1")
+            sent.append(FirstCommand(*first, rng.choice(states).commit_index) if seed % 4 else Command(*first))
+            sent += [Command(f"c{number}", serial, f"c{number}.{serial}") for serial in (2, 3)]
+        leader = rng.choice([one for one in states if one.role is Role.LEADER] or states).identity
+        cluster.do(leader, ClientRequests(tuple(rng.choice(sent[-rng.choice((3, 3, 9, 99)) :]) for _ in range(4))))
+        for _ in range(rng.choice((0, 3, 12))):
+            if cluster.in_flight:
+                cluster.receive(rng.randrange(len(cluster.in_flight)), keep=rng.random() < 0.1)
+        if rng.random() < 0.1 or cluster.running(leader).role is not Role.LEADER:
+            cluster.crash(leader)
+            cluster.restart(leader)
+            cluster.stand(rng.choice(states).identity)
+            cluster.settle()
+    leader = cluster.heal()
+    assert not cluster.problems
+    return cluster.running(leader).app_state
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("seed", range(12))
+def test_each_command_is_applied_at_most_once(seed) -> None:
+    applied = applied_in_a_random_run(seed)
+
+    assert len(applied) == len(set(applied)) > 5
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("seed", range(4))
+def test_random_runs_expose_a_leader_that_reopens_sessions(seed) -> None:
+    applied = applied_in_a_random_run(seed, ReopensSessions)
+
+    assert len(applied) > len(set(applied))

@@ -15,13 +15,15 @@ from hypothesis import strategies as st
 from checker.errors import CheckerError
 from checker.raft.validation.files import validate_files
 from checker.raft.validation.results import LogFormatError
+from checker.raft.validation.revisions import states_of_revision
 from raftframe import Configuration, Options, StandardStateMap, protocol
 from raftframe.api.app import RecordingApp
 from raftframe.batches import CompletedStep
 from raftframe.clusters.pausing import PausingCluster
 from raftframe.effects import Timer
+from raftframe.entries import FirstCommand
 from raftframe.event_log import EventLog, from_plain, to_plain
-from raftframe.events import MessageReceived, Reconfigure
+from raftframe.events import ClientRequest, ElectionTimeout, MessageReceived, Reconfigure, TakeSnapshot
 from raftframe.membership import Change, ChangeStyle
 from raftframe.messages import RequestVote
 from raftframe.server import Timing
@@ -334,3 +336,15 @@ def test_a_damaged_log_is_judged_or_refused_with_a_line(
         assert validate_files([file]).events == 2
     except CheckerError as error:
         assert str(error).startswith("line ")
+
+
+@pytest.mark.parametrize(("revision", "last_index"), [(1, 4), (2, 4), (3, 3)])
+def test_a_logged_late_first_command_is_appended_only_before_revision_3(revision: int, last_index: int) -> None:
+    states = states_of_revision(revision, RecordingApp(), Options(sessions=True, most_sessions=1, snapshots=True))
+    state = protocol.start("s1", Configuration(["s1"]), states)
+    first, other = (from_plain(to_plain(ClientRequest(FirstCommand(client, 1, "x", since=1)))) for client in "ab")
+
+    for taken in (ElectionTimeout(), first, other, TakeSnapshot(), first):
+        state = protocol.step(state, taken, states).state
+
+    assert state.log.last_index == last_index
