@@ -114,6 +114,7 @@ fmt: $(INSTALLED) ## sort imports, fix what ruff can fix, format
 	$(BIN)/ruff format .
 
 bench: $(INSTALLED) ## this engine alone, beside TLC and Stateright; a cluster of processes beside PySyncObj
+	$(BIN)/python -m benchmarks.packages
 	$(BIN)/python -m benchmarks.corpus --seeds 1
 	$(BIN)/python -m benchmarks.planted_bugs --seeds 1 --seconds 10
 	$(BIN)/python -m benchmarks.counterexamples

@@ -18,6 +18,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 SAMPLES = ROOT / "tests" / "releases" / "files"
 CORPUS = ROOT / "benchmarks" / "corpus" / "programs"
+GLUE = ROOT / "benchmarks" / "packages" / "glue"
 PACKAGES = ("raftframe", "checker", "scenarios", "bank_app")
 
 
@@ -46,7 +47,7 @@ def unignored_files(root: Path) -> Iterator[Path]:
 
 def python_files() -> tuple[Path, ...]:
     """Every Python file, tests and examples too, but not those that stand for users' programs."""
-    return tuple(path for path in files() if path.suffix == ".py" and {SAMPLES, CORPUS}.isdisjoint(path.parents))
+    return tuple(path for path in files() if path.suffix == ".py" and {SAMPLES, CORPUS, GLUE}.isdisjoint(path.parents))
 
 
 def text_files() -> Iterator[tuple[Path, str]]:
