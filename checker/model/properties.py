@@ -34,6 +34,7 @@ from checker.model.describing.tracebacks import (
     explain,
     with_details,
 )
+from checker.model.describing.unreadable import message_of
 from checker.model.real_types import with_real_types, without_real_types
 from checker.model.system import ActorId, Event, State, Step
 
@@ -66,7 +67,7 @@ def failed_assertion(error: BaseException) -> Reason:
     if type(error) is not AssertionError or not frames or frames[-1].filename.startswith(OUR_FOLDERS):
         return None
     frame = frames[-1]
-    message = " ".join(map(str, error.args))
+    message = message_of(error)
     *_, (last, _) = traceback.walk_tb(error.__traceback__)
     is_rewritten = "@pytest_ar" in last.f_globals and "assert " in message  # pytest has put the values into its text
     if is_rewritten and re.search(r"<generator object | at 0x", message):  # these show no values

@@ -20,6 +20,7 @@ from typing import Any, Final
 
 from attrs import define, field, frozen
 
+from checker.model.describing.unreadable import UnreadableError, read_value
 from checker.model.live import StaleState
 from checker.own_code import package_of
 from raftframe.values import fields_shown, has_generated_text
@@ -57,7 +58,9 @@ CARRIERS: Final = LIBRARIES | {"blinker", "flask", "google", "grpc", "jinja2", "
 def show(thing: object) -> str:
     """Return `repr(thing)`. It is user code and may raise; then the text says so."""
     try:
-        return repr(thing)
+        return read_value(repr, thing)
+    except UnreadableError:
+        return f"<{type(thing).__name__}, which cannot be shown>"
     except (Exception, SystemExit) as error:
         return f"<{type(thing).__name__}, whose repr raises {type(error).__name__}>"
 
@@ -104,14 +107,24 @@ def strings_in(root: object, *, opens_objects: bool = True) -> Iterator[str]:
     """Yield the strings and the names of enumerations in *root*, the outermost first, within `describe`'s limits."""
     found, seen = [(root, 0)], {id(root)}
     for thing, depth in found:
-        with suppress(Exception, StaleState):  # a user's collection may raise
+        with suppress(Exception, SystemExit, StaleState):  # a user's collection may raise
             if isinstance(thing, str | bytes):
                 yield thing.decode() if isinstance(thing, bytes) else str.__str__(thing)
             if depth <= _DEEPEST:
-                for part in islice(_parts_of(thing, opens_objects), _MOST_PARTS - len(found)):
+                for part in read_value(_first_parts, thing, opens_objects, _MOST_PARTS - len(found)):
                     if id(part) not in seen and type(part) not in (int, float):
                         seen.add(id(part))
                         found.append((part, depth + 1))
+
+
+def _first_parts(thing: Any, opens_objects: bool, most: int) -> list[object]:
+    return list(islice(_parts_of(thing, opens_objects), most))
+
+
+def _items_of(thing: Any) -> list[Any]:
+    """Return the members of a collection, or the pairs of a mapping. A user's iterator may be endless."""
+    most = None if type(thing).__module__ in ("builtins", "collections") else max(len(thing), _MOST_PARTS)
+    return list(islice(thing.items() if isinstance(thing, Mapping) else thing, most))
 
 
 def _parts_of(thing: Any, opens_objects: bool) -> Iterable[object]:
@@ -275,7 +288,7 @@ def _wait_of(thing: Any) -> float | None:
     return None if distance is None else round(distance, 3)
 
 
-@define
+@define(eq=False)
 class _Describer:
     """Goes through one value. Cycles, great depth and too many parts end in `…`."""
 
@@ -284,8 +297,8 @@ class _Describer:
 
     def describe(self, thing: Any, around: tuple[object, ...], opened: bool) -> Description:
         try:
-            return self._describe(thing, around, opened)
-        except Exception:  # A user's collection may raise. The caller would blame the property or step that it reports.
+            return read_value(self._describe, thing, around, opened)
+        except (Exception, SystemExit):  # The caller would blame the property or the step that it reports.
             return Description(_ADDRESS.sub("", show(thing)))
 
     def _describe(self, thing: Any, around: tuple[object, ...], opened: bool) -> Description:
@@ -296,9 +309,11 @@ class _Describer:
             return Description(f"<{type(thing).__name__}>")
         inner = (*around, thing)
         if isinstance(thing, Mapping):
-            items = {_text_of_atom(key): self.describe(value, inner, False) for key, value in thing.items()}
-            parts = {f"[{show(key)}]": value for key, value in zip(thing, items.values(), strict=False)}
-            return _composed("{", [(f"{key}: ", value) for key, value in items.items()], "}", parts)
+            with suppress(UnreadableError):  # It may ask a thread for its items. Then its fields are shown.
+                pairs = read_value(_items_of, thing)
+                items = {_text_of_atom(key): self.describe(value, inner, False) for key, value in pairs}
+                parts = {f"[{show(key)}]": value for (key, _), value in zip(pairs, items.values(), strict=False)}
+                return _composed("{", [(f"{key}: ", value) for key, value in items.items()], "}", parts)
         fields = _fields_of(thing, opened=opened, ignore=self.ignore)
         if fields is not None:
             named = {name: self.describe(value, inner, False) for name, value in fields.items()}
@@ -308,7 +323,7 @@ class _Describer:
                 return _composed(f"{thing!r}(", labelled, ")", dict(_opened(parts)))
             return _composed(f"{type(thing).__name__}(", labelled, ")", parts)
         if isinstance(thing, tuple | list | set | frozenset | deque):
-            return self._collection(thing, [self.describe(one, inner, False) for one in thing])
+            return self._collection(thing, [self.describe(one, inner, False) for one in read_value(_items_of, thing)])
         if (wait_s := _wait_of(thing)) is not None:
             words = f"{abs(wait_s):g} s {'from now' if wait_s > 0 else 'ago'}" if wait_s else ""
             return Description(_text_of_atom(thing), wait_s=wait_s, clock=thing.clock_name, words=words)
@@ -365,7 +380,7 @@ def _fields_of(thing: Any, *, opened: bool, ignore: Collection[str] = ()) -> dic
     if not opened and not has_generated_text(kind) and not hasattr(kind, "IS_NAMESPACE"):
         return None
     try:
-        data = {name: value for name, value in fields_shown(thing) if not is_surrounding(value)}
+        data = {name: value for name, value in read_value(fields_shown, thing) if not is_surrounding(value)}
     except (Exception, SystemExit):  # the class has a `__getstate__`, or its objects lack a field
         return None
     ignored = {name.rpartition(".")[2] for name in ignore if name.partition(".")[0] in _owners(name, kind)}

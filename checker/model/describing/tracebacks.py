@@ -17,6 +17,7 @@ from typing import Any, Final
 from checker.model.describing.description import describe, excerpts, strings_in
 from checker.model.describing.logged_errors import LOGGED_HINT, is_logged
 from checker.model.describing.statements import assertion_at, function_source, words_at
+from checker.model.describing.unreadable import message_of, read_in_time
 from checker.model.sentences import condition_for
 from checker.own_code import package_of
 
@@ -131,7 +132,7 @@ def _calls_to(helper: CodeType, error: BaseException) -> list[str]:
 def foreign_message(error: BaseException) -> str:
     """Return the words of a property's failed `assert`, if some come from elsewhere, such as a table."""
     frames = frames_of(error)
-    message = re.split(r"(?:^|\n)assert ", " ".join(map(str, error.args)))[0]  # pytest adds the values
+    message = re.split(r"(?:^|\n)assert ", message_of(error))[0]  # pytest adds the values
     if not frames or not message:
         return ""
     (first, _), (last, line) = frames[0], frames[-1]
@@ -203,7 +204,7 @@ def _story_of(error: BaseException, heading: str, depth: int = 0) -> Iterator[st
         yield "which led to:" if place else heading
         yield from _lines_of(frames_of(one))
         with suppress(Exception):  # the text of a foreign exception
-            yield from (f"  {text}" for text in traceback.format_exception_only(one)[0].splitlines()[:1])
+            yield from (f"  {text}" for text in read_in_time(traceback.format_exception_only, one)[0].splitlines()[:1])
         yield from _remarks_on(one)
         if isinstance(one, BaseExceptionGroup) and depth < MOST_CAUSES:  # a member may have its group as a cause
             for member in one.exceptions[:MOST_CAUSES]:
@@ -271,13 +272,13 @@ def _values_in_assert(frames: list[tuple[FrameType, int]]) -> Iterator[str]:
     whole, parts = _parts_of_assert("".join(linecache.getlines(frame.f_code.co_filename)), line)
     for source, code, variable in parts:
         with suppress(Exception):  # the `assert` has not evaluated this part either
-            value = eval(code, space)
+            value = read_in_time(eval, code, space)
             if not isinstance(value, ModuleType) and not callable(value):
                 owners = [str(name) for name, state in states.items() if state is space.get(variable, space)]
                 owner = f" ({' or '.join(owners)})" if owners else ""
-                yield f"where {source} = {excerpts([describe(value).text], _VALUE_WIDTH)[0]}{owner}"
+                yield f"where {source} = {excerpts([read_in_time(describe, value).text], _VALUE_WIDTH)[0]}{owner}"
     with suppress(Exception):
-        if whole is not None and eval(whole, space):  # a `finally` or another task has run since
+        if whole is not None and read_in_time(eval, whole, space):  # a `finally` or another task has run since
             yield "(later code has changed these values: the assert would hold now)"
 
 

@@ -25,10 +25,12 @@ from pathlib import Path
 from typing import Any, Final, NoReturn
 
 from checker.errors import CannotCheckError, CheckerError
+from checker.model.describing.unreadable import Interruption, TimeLimit
+from checker.model.exclusive import owns_process
 from checker.model.step_runner import NOT_USER_CODE
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.raw_memory import raise_in_thread, set_handled_exception
-from checker.objects.ground.redirects import original, outside, real_thread
+from checker.objects.ground.redirects import RUNNING, original, outside, real_thread
 from checker.objects.memory.paths import attributes
 from checker.own_code import package_of
 
@@ -50,7 +52,7 @@ class RefusedCallError(BlockingCallError, CannotCheckError):
     """An object called something that is not modelled. That is no bug of the object, so it is no violation."""
 
 
-class StepInterrupted(BaseException):
+class StepInterrupted(Interruption):
     """Ends a step. The guard remembers the first one, and raises it again wherever the user's code goes on."""
 
     ERROR: type[BlockingCallError] = RefusedCallError  # that the caller of the step gets
@@ -59,11 +61,19 @@ class StepInterrupted(BaseException):
         super().__init__(text)
         GUARD.note(self)
 
+    def dismiss(self) -> bool:
+        """Let the caller continue, unless it handles an event."""
+        if GUARD.caller is not None and RUNNING.is_here and RUNNING.node.choices.is_open:
+            return False
+        GUARD.resume()
+        return True
+
 
 class StepAborted(StepInterrupted):
     """Ends a step that hangs, or that ends its process. Unlike a refusal, that is a violation."""
 
     ERROR = BlockingCallError
+    IS_HANG = True
 
 
 class _Overdue(StepAborted):
@@ -127,8 +137,27 @@ class StepGuard:
         """Stop watching."""
         self._thread = self.caller = None
         if self.interruption is not None:
+            self.resume()
+
+    def resume(self) -> None:
+        """Forget the interruption, and count the time afresh."""
+        self.renew_limit()
+        if self.interruption is not None:
             self.interruption = None
             sys.settrace(self._tracer)
+
+    @contextmanager
+    def between_steps(self) -> Iterator[None]:
+        """Watch code that reads a node's objects after its step. It must dismiss its interruptions."""
+        if self.caller is not None or not owns_process():
+            yield
+            return
+        self.begin()
+        self.caller = sys._getframe(2)
+        try:
+            yield
+        finally:
+            self.end()
 
     @contextmanager
     def paused(self) -> Iterator[None]:
@@ -326,6 +355,7 @@ def _place_of(frame: types.FrameType | None) -> str:
 
 
 GUARD: Final = StepGuard()
+TimeLimit.context = GUARD.between_steps
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=GUARD.stop_timer)  # a child has neither the timer nor the thread
 
