@@ -30,6 +30,7 @@ from checker.model.abilities import hook
 from checker.model.caveats import join_caveats, untried
 from checker.model.editions import ADD_EDITION, edition_of
 from checker.model.exclusive import exclusive
+from checker.model.late_threads import restarts_for_threads
 from checker.model.properties import (
     AnyPredicate,
     AnyProperty,
@@ -87,6 +88,7 @@ ALL_REDUCTIONS = Reduced()
 TESTED_HISTORIES = 1_000  # steps that are repeated from another history before a sample is enough
 
 
+@restarts_for_threads
 def check(
     system: System,
     *,

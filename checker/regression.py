@@ -13,6 +13,7 @@ from attrs import evolve
 from checker.engine.liveness.endless_run import EndlessRun
 from checker.errors import NondeterminismError, UsageError, did_you_mean
 from checker.model.describing.debugging import DEBUGGING
+from checker.model.late_threads import restarts_for_threads
 from checker.model.properties import AnyProperty, ExactProperties, as_property, properties_for
 from checker.model.state_space import GlobalState, StateSpace
 from checker.model.step_runner import NO_HANDLER_ERROR
@@ -33,6 +34,7 @@ if TYPE_CHECKING:
 SEARCH_TIME_S: Final = 60  # of each exhaustive search
 
 
+@restarts_for_threads
 def check_schedule(
     system: System,
     schedule: str,
@@ -137,9 +139,9 @@ def _judge_nearby(
         text = render_text(trace, width=PRINTED_WIDTH, brief=True)
         raise AssertionError(f"{trace.title}\n\nThe schedule no longer fits the code: {note}:\n\n{text}")
     if note and (violates is not None or done < len(schedule.lines)):
-        warnings.warn(f"the schedule no longer fits the code: {note}", stacklevel=3)
+        warnings.warn(f"the schedule no longer fits the code: {note}", stacklevel=4)
     if warning := late_writes_of(schedule):
-        warnings.warn(warning, stacklevel=3)
+        warnings.warn(warning, stacklevel=4)
 
 
 def late_writes_of(schedule: Schedule) -> str:

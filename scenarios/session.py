@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Final
 from attrs import evolve, frozen
 
 from checker.errors import UsageError
+from checker.model.late_threads import grants, restarts_for_threads
 from checker.model.state_space import FAULTS
 from checker.traces.trace import Trace
 from scenarios.language import tree
@@ -196,6 +197,7 @@ class ScenarioSession:
         """Return the steps so far."""
         return self.cluster.recorder.trace({"scenario": self._instance.id})
 
+    @restarts_for_threads
     def events(self) -> tuple[NextEvent, ...]:
         """Return the events that can happen now, with the effect that each would have."""
         with self.importing():
@@ -225,6 +227,7 @@ class ScenarioSession:
 
     # Going on
 
+    @restarts_for_threads
     def step(self, count: int = 1) -> tuple[tuple[Failure, ...], ...]:
         """Execute the next *count* statements of the file. Return what has failed in each.
 
@@ -242,6 +245,7 @@ class ScenarioSession:
         self._position += count
         return tuple(failures)
 
+    @restarts_for_threads
     def execute(self, text: str) -> None:
         """Execute a line, or a line with a block below it, instead of the rest of the file.
 
@@ -274,6 +278,17 @@ class ScenarioSession:
         fresh = (statement for statement in short.statements if statement.span.line > last)
         needs = tuple(sorted({*self._instance.needs, *short.needs}))
         return evolve(short, statements=(*known, *fresh), needs=needs), self._parts | parts
+
+    @property
+    def _run(self) -> AnyRun:
+        """The run so far. It is repeated if nodes have got threads since."""
+        if self._grants != grants():
+            self._run = self._again(self._instance)
+        return self._latest_run
+
+    @_run.setter
+    def _run(self, run: AnyRun) -> None:
+        self._latest_run, self._grants = run, grants()
 
     def _again(self, instance: Instance) -> AnyRun:
         """Return the run so far with the setup of *instance*, whose last line brings in a server or a feature."""
@@ -319,6 +334,7 @@ class ScenarioSession:
 
     # Searching
 
+    @restarts_for_threads
     def search(
         self,
         bounds: Mapping[str, int],

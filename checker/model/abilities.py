@@ -46,6 +46,13 @@ def hook(system: object, name: str, default: Any = None) -> Any:  # Any: each ho
     return default
 
 
+def innermost_system(system: Any) -> Any:  # Any: a `System` with its optional members
+    """Return the system inside all adapters and services around it."""
+    while (wrapped := hook(system, "system")) is not None:
+        system = wrapped
+    return system
+
+
 def _defines(system: object, name: str) -> bool:
     return hasattr(type(system), name) or name in getattr(system, "__dict__", ())
 

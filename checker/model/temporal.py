@@ -30,6 +30,7 @@ from attrs import Attribute, Factory, field, frozen
 from checker.errors import UsageError, did_you_mean
 from checker.model.describing.description import type_of_message
 from checker.model.describing.message_text import describe_message, kind_of
+from checker.model.late_threads import request_if_named
 from checker.model.properties import AnyPredicate, AnyProperty, Predicate, as_predicate, as_tuple
 from checker.model.system import Disconnected, Message, System
 
@@ -149,6 +150,7 @@ class Fairness:
         known = [kind.name for kind in self.system.local_kinds] + [DISCONNECTED] * (self.network == "tcp")
         for name, strength in self.chosen.items():
             if name not in known and name.split(" ")[0] != DELIVER:
+                request_if_named(self.system, [name])
                 raise UsageError(f"fairness names the event {name!r}; {did_you_mean(name, [*known, DELIVER])}")
             if strength not in STRENGTHS:
                 raise UsageError(f"the fairness of {name} is {strength!r}; write one of {', '.join(STRENGTHS)}")

@@ -20,6 +20,7 @@ from checker.engine.garbage import relaxed_gc
 from checker.engine.search_clock import REAL_CLOCK
 from checker.errors import CheckerError, UsageError
 from checker.exit_work import find_exit_work
+from checker.model.late_threads import GRANTS_VARIABLE, REQUESTS, grants
 from checker.model.step_runner import describe_error
 from checker.simulation.sampler import Sampler, Tally, Task
 
@@ -36,11 +37,11 @@ class RemoteSampler:
         self._packed, self._seed = packed, seed
         self._sampler: Sampler | None = None
 
-    def work(self, left_s: float) -> tuple[Tally, bool, str] | str:
+    def work(self, left_s: float) -> tuple[Tally, bool, str] | str | set[str]:
         """Sample for a slice. Return the tally, whether more is to do, and the machine; or a sentence if it fails.
 
         The search ends in *left_s*. A new failure ends the slice, and is shrunk in a later one. So the search can
-        announce it, and knows that it has to wait for it.
+        announce it, and knows that it has to wait for it. If a node needs threads, return the `REQUESTS`.
         """
         try:
             if self._sampler is None:
@@ -51,7 +52,7 @@ class RemoteSampler:
             with relaxed_gc():
                 tally = self._work(self._sampler)
         except (Exception, SystemExit) as error:
-            return f"it raised {describe_error(error)}"
+            return REQUESTS or f"it raised {describe_error(error)}"
         return tally, bool(tally.pending_failures) or not (self._sampler.is_done or self._sampler.is_spent), _machine()
 
     def _work(self, sampler: Sampler) -> Tally:
@@ -76,7 +77,7 @@ def _machine() -> str:
 class SamplerLink(Protocol):
     """The way to one `RemoteSampler`."""
 
-    def work(self, left_s: float) -> tuple[Tally, bool, str] | str:
+    def work(self, left_s: float) -> tuple[Tally, bool, str] | str | set[str]:
         """Call its method `work`."""
 
     def close(self) -> None:
@@ -118,7 +119,8 @@ def serve() -> None:
 class _RayActor:
     def __init__(self, ray: Any, packed: bytes, seed: int) -> None:
         self._ray = ray
-        actor = ray.remote(RemoteSampler).options(num_cpus=1, scheduling_strategy="SPREAD")
+        inherited = {"env_vars": {GRANTS_VARIABLE: " ".join(grants())}} if grants() else None
+        actor = ray.remote(RemoteSampler).options(num_cpus=1, scheduling_strategy="SPREAD", runtime_env=inherited)
         self._actor = actor.remote(packed, sys.path, seed)
 
     def work(self, left_s: float) -> Any:
@@ -192,6 +194,10 @@ class SamplerPool:
                 answer = connection.work(self._end_s - REAL_CLOCK.wall())
             except Exception as error:
                 answer = f"it has ended ({describe_error(error):.200})"
+            if isinstance(answer, set):
+                REQUESTS.update(answer.difference(grants()))
+                self._failure = 'a node of a worker needs threads: write interleave="locks"'
+                return
             if isinstance(answer, str) and self._is_optional and not self.tallies[seed].moves:
                 self.excuse = None if self._is_over else f"a worker could not begin: {answer}"
                 self.tallies = {other: tally for other, tally in self.tallies.items() if other != seed}

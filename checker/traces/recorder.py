@@ -9,7 +9,7 @@ from typing import Any, Final, Protocol
 
 from attrs import evolve
 
-from checker.model.abilities import hook
+from checker.model.abilities import hook, innermost_system
 from checker.model.channels import ExactMessage
 from checker.model.describing.debugging import DEBUGGING, HandlerCall, silenced
 from checker.model.describing.message_text import describe_message
@@ -182,13 +182,6 @@ class Recorder:
             commands = self._application.commands_between(self._actors[str(step.actor)], was, now)
             if new := tuple(one for one in commands if one.index > self._last_applied):
                 self.steps[number], self._last_applied = evolve(step, applied=new), new[-1].index
-
-
-def innermost_system(system: Any) -> Any:  # Any: a `System` with its optional members
-    """Return the system inside all adapters and services around it."""
-    while (wrapped := hook(system, "system")) is not None:
-        system = wrapped
-    return system
 
 
 def _is_program(system: System) -> bool:

@@ -13,6 +13,7 @@ from attrs import evolve, frozen
 from checker.errors import CheckerError
 from checker.model.describing.tracebacks import condition_of, failure_kind, with_condition
 from checker.model.forward import FORWARD
+from checker.model.late_threads import restarts_for_threads
 from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.properties import AnyProperty, Invariant, Monitor, Property, StepRule, as_property, as_tuple
 from checker.model.state_space import (
@@ -103,6 +104,7 @@ class Properties:
         return evolve(self, invariants=invariants, silent=self.silent | others - {*names})
 
 
+@restarts_for_threads
 def replay(
     system: System,
     events: Iterable[Action],

@@ -27,6 +27,7 @@ from checker.errors import UsageError, did_you_mean
 from checker.model.channels import place_of
 from checker.model.describing.description import describe_as_message
 from checker.model.describing.message_text import describe_message, kind_of
+from checker.model.late_threads import request_if_named
 from checker.model.state_space import (
     DISCONNECTS,
     DROPS,
@@ -255,6 +256,7 @@ class Schedule:
         schedule = cls(system, tuple(line for line in lines if line != REPEAT), loop)
         for number, line in enumerate(schedule.lines, start=1):
             if schedule._budget(line) is None and not line.startswith("deliver "):
+                request_if_named(system, re.findall(r"\w+", line)[:2])
                 events = list(schedule._events())
                 raise UsageError(
                     f"the schedule no longer fits the code: step {number} is {line!r}, and the system has no such "

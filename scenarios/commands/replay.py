@@ -12,6 +12,7 @@ import click
 from attrs import evolve
 
 from checker.errors import UsageError
+from checker.model.late_threads import restarts_for_threads
 from checker.model.system_info import SystemInfo, describe_fault_model, without_edition
 from scenarios.commands.common import (
     EXIT_CODES,
@@ -135,6 +136,7 @@ def _relabelled(trace: Trace) -> Trace:
     return evolve(trace, about=dict(pairs))
 
 
+@restarts_for_threads
 def _replay_trace(
     source: str,
     state_map: str | None,

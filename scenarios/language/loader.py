@@ -22,6 +22,7 @@ from typing import TypeAlias, cast
 from attrs import evolve, frozen
 
 from checker.errors import UsageError
+from checker.model.late_threads import restarts_for_threads
 from scenarios.dialects import CONSTRUCTORS, NAMED_SYSTEMS, STANDARD_SYSTEM, imported, standard_vocabulary
 from scenarios.language.assembler import Assembler, Scope
 from scenarios.language.bounds import BoundReached, Diagnostics
@@ -93,6 +94,7 @@ def _constructor_of(reference: str, folder: Path) -> str:
     return ""
 
 
+@restarts_for_threads
 def load(
     path: str | Path | None = None,
     *,
@@ -222,6 +224,9 @@ class _Loader:
         found = self._found.sorted()
         header = instances[0].header if instances else self._quiet_header(layout)
         wrong = any(diagnostic.is_error for diagnostic in found)
+        if header.texts.get("system") not in (None, *NAMED_SYSTEMS):  # other files may just not fit this system
+            words = (word for one in found if one.is_error for word in re.findall(r"\w+", one.source.partition("#")[0]))
+            self._last_vocabulary.on_refused_words(words)
         runs = [] if wrong or not (collected.steps or self._may_be_empty) else instances
         return LoadedFile(self._path, self._text, header, tuple(runs), found, tuple(collected.defines))
 

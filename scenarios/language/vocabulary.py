@@ -73,6 +73,7 @@ class Vocabulary:
     checks: tuple[Callable[..., None], ...] = ()  # each gets the arguments of `checks.check`
     lints: tuple[Callable[..., None], ...] = ()  # like `checks`, but they only warn, and run without an import too
     needs_of: Callable[[Node], Iterable[str | None]] = lambda _node: ()  # the features that a node of the dialect needs
+    on_refused_words: Callable[[Iterable[str]], None] = lambda _words: None  # gets those of the lines with errors
     is_open: bool = False  # the system was not imported, so its actors and events are unknown
 
     actors: tuple[str, ...] = ()

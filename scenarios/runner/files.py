@@ -13,6 +13,7 @@ from attrs import evolve
 
 from checker.model.describing.debugging import DEBUGGING, without_breakpoints
 from checker.model.describing.logged_errors import LOGGED_ERRORS
+from checker.model.late_threads import restarts_for_threads
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.write_faults import LATE_WRITE
 from checker.programs import programs_of
@@ -157,6 +158,7 @@ def run_instance(
     return execute_guarded(instance, sources, HANDLERS, overrides, to_line=to_line)[0]
 
 
+@restarts_for_threads
 def execute_guarded(
     instance: Instance,
     sources: Sources,

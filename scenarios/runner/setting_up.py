@@ -10,6 +10,7 @@ import inspect
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from typing import Any, Final, cast
 
@@ -17,6 +18,7 @@ from attrs import evolve
 
 from checker.errors import UsageError, did_you_mean
 from checker.model.abilities import hook
+from checker.model.late_threads import request_if_named
 from checker.model.live import DEADLINE_SUFFIX, SupportsSettings
 from checker.model.properties import as_property
 from checker.model.step_runner import NOT_USER_CODE
@@ -112,7 +114,8 @@ def vocabulary_by_import(path: str, header: Header) -> Vocabulary:
         with suppress(UsageError):  # `own_dialect` reports it, at its line
             system = with_named_settings(system, header.settings)  # they may change its events
         names = tuple(system.settings) if isinstance(system, SupportsSettings) else ()
-        return evolve(dialect_class(system).vocabulary_for(system, path), settings=names)
+        words = dialect_class(system).vocabulary_for(system, path)
+        return evolve(words, settings=names, on_refused_words=partial(request_if_named, system))
 
 
 def dialect_class(system: System) -> type[Dialect]:

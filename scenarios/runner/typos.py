@@ -23,9 +23,8 @@ from typing import Final, TypeAlias
 
 from attrs import frozen
 
-from checker.model.abilities import hook
+from checker.model.abilities import hook, innermost_system
 from checker.model.step_runner import NOT_USER_CODE
-from checker.traces.recorder import innermost_system
 from scenarios.language import terms, tree
 from scenarios.language.loaded import Instance
 from scenarios.language.vocabulary import CONSTANTS, Vocabulary

@@ -11,6 +11,7 @@ from typing import Any, Final
 from checker.errors import UsageError
 from checker.model.environment import is_environment
 from checker.model.forward import FORWARD
+from checker.model.late_threads import REQUESTS
 from checker.model.system import ActorId, Local
 from checker.objects.audit import fresh
 from checker.objects.audit.differences import differences, outer_cause, readable, text_of_event
@@ -130,6 +131,7 @@ def _answer(runner: ObjectRunner, request: Any) -> Any:
     try:
         return runner.replay(actor, events, partial(_observe, runner))
     except BlockingCallError as error:
-        return error
+        # The search must take the step itself, because a request for threads ends with this process.
+        return _observe_failure(error) if runner.driver.program.key in REQUESTS else error
     except (Exception, SystemExit) as error:
         return _observe_failure(error)

@@ -1,14 +1,18 @@
 """Tells from the names in the user's code whether it may start threads, or wait for other nodes.
 
-A search has to know its kinds of events before the first step, so the runtime is chosen before the code runs.
+A search has to know its kinds of events before the first step, so the runtime is chosen before the code runs. If
+this guess misses a thread, the search begins again (`checker/model/late_threads.py`).
 """
 
 from __future__ import annotations
 
 import dis
+import gc
+import inspect
 import itertools
 import threading
 import types
+import zlib
 from collections.abc import Collection, Iterable, Iterator
 from typing import Final
 
@@ -28,6 +32,7 @@ _BLOCKING: Final = {
     "xmlrpc": {"ServerProxy"},
 }
 _SHARED: Final = ("grpc", "socket")
+_OF_RUNNING_LOOP: Final = frozenset({"create_task", "ensure_future", "get_running_loop", "get_event_loop"})
 _OF_INTEREST: Final = frozenset({"Thread"}).union(*_BLOCKING.values())
 
 
@@ -75,6 +80,11 @@ class UserCode:
         has_thread_class = not self.thread_classes.isdisjoint({*named, *self.entries})
         return has_thread_class or not read.isdisjoint({"Thread", *(name for _, name in calls)})
 
+    def may_expect_loop(self) -> bool:
+        """Check whether a function that is no coroutine uses an event loop which it does not run itself."""
+        plain = (code.co_names for code, _ in self.called() if not code.co_flags & inspect.CO_COROUTINE)
+        return any(_OF_RUNNING_LOOP.intersection(names) and "run_until_complete" not in names for names in plain)
+
     def called(self) -> list[tuple[types.CodeType, set[str]]]:
         """Return the functions whose names the entries lead to. `getattr(self, f"on_{kind}")` leads to each `on_`."""
         found, rest = [], self._functions
@@ -87,6 +97,23 @@ class UserCode:
                 if _computes_a_name(code):
                     starts |= {text for text in _texts_in(code) if text.endswith("_")} or {""}
         return found
+
+
+def captured_by(function: object) -> list[object]:
+    """Return the functions and classes in the closure of *function*."""
+    return list(filter(callable, gc.get_referents(*getattr(function, "__closure__", None) or ())))
+
+
+def code_key(functions: Iterable[object]) -> str:
+    """Return a name for *functions* and the code that they have captured. It is the same in every process."""
+    places = [
+        (one.__code__.co_filename, one.__code__.co_firstlineno)
+        if type(one) is types.FunctionType
+        else (one if isinstance(one, type) else type(one)).__qualname__
+        for function in functions
+        for one in (function, *captured_by(function))
+    ]
+    return str(zlib.crc32(ascii(places).encode()))
 
 
 def has_other_user_thread() -> bool:

@@ -180,7 +180,7 @@ def _wait(real: Function, condition: threading.Condition, timeout: float | None 
     if timeout is not None:
         _time_out(timeout)
     elif RUNNING.node.is_in_thread:
-        RUNNING.node.need_threads()
+        RUNNING.node.request_threads("waits in a pool")
     else:
         GUARD.overdue_advice = _WAIT_ADVICE
     return real(condition, None if timeout is None else 0)

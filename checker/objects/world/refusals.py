@@ -26,16 +26,8 @@ from checker.objects.world.guard import refuse
 from checker.objects.world.lifecycle import exit_at_once
 
 REPLACE: Final = "replace the call during the test"
-_SEND: Final = (
-    'blocking sockets need a node with threads, so open one in make=, or write interleave="locks"; or let the object '
-    "send through node.send(target, message)"
-)
-NEEDS_THREADS: Final = f"makes a blocking call, and nobody would answer: {_SEND}"
+_SEND: Final = "let the node create the socket, or send through node.send(target, message)"
 _NO_ANSWER: Final = "and nobody would answer during a search"
-THREAD: Final = (
-    "starts a thread where none can run: use threading.Thread, and start the first one in make=, or write "
-    'interleave="locks"; in an asyncio service, await asyncio.to_thread'
-)
 _NO_PROCESS: Final = f"{REPLACE}; a part of your service can be a node of its own, or a thread"
 _PROCESSES: Final = ("exec", "fork", "posix_spawn", "spawn", "startfile", "system")
 _EVENTS: Final = {
@@ -85,9 +77,9 @@ def install() -> None:
             _check(event, arguments)
 
     sys.addaudithook(on_audit_event)
-    starts = [one for name, one in vars(sys.modules["_thread"]).items() if name.startswith("start_")]
-    for start in starts:
-        redirect(start, refusal(THREAD))
+    for name, start in vars(sys.modules["_thread"]).items():
+        if name.startswith("start_"):
+            redirect(start, _start_new_thread if "new" in name else refusal(_not_modelled(f"_thread.{name}")))
     redirect(threading.Thread.start, _start_thread)
     redirect(socket.socketpair, _socket_pair)
     for name in _SOCKET_METHODS:
@@ -101,9 +93,14 @@ def allow(event: str, is_modelled: Callable[..., bool]) -> None:
 
 
 def _start_thread(_thread: threading.Thread) -> NoReturn:
-    """Refuse a thread in a runtime that has none, unless the node can still begin again in one that has."""
-    RUNNING.node.need_threads()
-    refuse(THREAD)
+    RUNNING.node.request_threads("starts a thread")
+    refuse("starts a thread outside of an event, as in a property or an import: start it in make= or in a handler")
+
+
+def _start_new_thread(function: Function, given: Any, named: Any = None) -> int | None:
+    thread = threading.Thread(target=function, args=given, kwargs=named, daemon=True)
+    thread.start()
+    return thread.ident
 
 
 def _socket_pair(*given: Any, **named: Any) -> Any:
@@ -147,9 +144,9 @@ def _check(event: str, arguments: tuple[Any, ...]) -> None:
     if event in _EXCEPTIONS and _EXCEPTIONS[event](*arguments):
         return
     if event in _EVENTS:
-        if event.startswith("socket."):
-            RUNNING.node.need_threads()
         what, advice = _EVENTS[event]
+        if event.startswith("socket."):
+            RUNNING.node.request_threads(what)
         refuse(f"{what} ({event}), {_NO_ANSWER}: {advice}")
     if event.startswith("ctypes.") and sys._getframe(2).f_globals.get("__name__") == raw_memory.__name__:
         return  # the checker itself reads memory

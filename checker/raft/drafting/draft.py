@@ -26,6 +26,7 @@ from checker.model.describing.tracebacks import explanation_of
 from checker.model.determinism.second_process import SWITCH
 from checker.model.editions import LATEST
 from checker.model.forward import FORWARD
+from checker.model.late_threads import restarts_for_threads
 from checker.model.preemption import MERGING, PREEMPTION
 from checker.model.step_runner import describe_error
 from checker.model.system import Bounds, Local
@@ -85,6 +86,7 @@ _EARLY_COMMIT: Final = "`commit` rose before any follower had the entry: the fie
 _TIMERS: Final = ("tick", "timeout", "heartbeat")
 
 
+@restarts_for_threads
 def draft_adapter(
     namespace: dict[str, Any],
     start: str | Sequence[str],

@@ -18,6 +18,7 @@ from attrs import evolve
 
 from checker.activity import ACTIVITY
 from checker.errors import ForcedStop, UsageError
+from checker.model.late_threads import REQUESTS, restarts_for_threads
 from scenarios.commands.check.flags import FLAGS, CheckOptions, with_flags
 from scenarios.commands.common import EXIT_CODES, GroupedCommand, print_json, search_progress
 from scenarios.commands.processes.signals import ended_by_ctrl_c, interrupted_at, is_interrupted_here
@@ -65,6 +66,7 @@ def command(form: OutputFormat, **values: Any) -> None:
     raise click.exceptions.Exit(EXIT_CODES[_check(options, form, stop)])
 
 
+@restarts_for_threads
 def _check(options: CheckOptions, form: OutputFormat, stop: Callable[[], bool]) -> str:
     """Search, write the files and print the report. Return the verdict."""
     begin_s = time.perf_counter()
@@ -101,6 +103,8 @@ def _check(options: CheckOptions, form: OutputFormat, stop: Callable[[], bool]) 
                 is_forced = is_interrupted_here()
     except ForcedStop:
         return last_words()
+    if REQUESTS:  # the search begins again
+        return "unknown"
     if (sampled := instead_of_liveness(options, subject, report)) is not None:
         return _check(sampled, form, stop)
     report, ACTIVITY.status = evolve(report, system=subject.name), "writing the report"

@@ -22,6 +22,7 @@ from checker.explore import (
     check_deepening,
     conclusive_round,
 )
+from checker.model.late_threads import request_if_named
 from checker.model.properties import ExactProperties, Predicate, as_predicate
 from checker.model.state_space import FAULTS
 from checker.model.system import Bounds, expect_events
@@ -148,6 +149,7 @@ def _kind_of(options: CheckOptions, subject: Subject) -> SearchKind:
 
 def bounds_and_limits(options: CheckOptions, subject: Subject) -> tuple[Bounds, dict[str, int], Limits]:
     """Return the budgets and the sizes, which define the space, and the limits, which stop the search early."""
+    request_if_named(subject.system, (bound.partition("=")[0] for bound in options.bounds))
     own = [kind.budget for kind in subject.system.local_kinds if kind.budget is not None]
     free = {kind.name for kind in subject.system.local_kinds if kind.budget is None} - {*own}
     for name in free & pairs(options.bounds, "--bound", "timeouts=2").keys():

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import _thread
 import asyncio
 import inspect
 import queue
@@ -35,12 +34,6 @@ def failure_of(kind: type[Toy]) -> str:
     (failure,) = check(system_of(kind, control=control), bounds=GO).violations
     assert failure.property == "no_handler_error"
     return failure.reason
-
-
-class StartsThread(Toy):
-    def go(self) -> None:
-        with suppress(Exception):  # careful code must not hide the reason
-            _thread.start_new_thread(print, ())
 
 
 class Connects(Toy):
@@ -78,8 +71,7 @@ class HidesInTask(Toy):
     ("kind", "what", "advice"),
     [
         (Hides, "starts a process (subprocess.Popen)", "replace the call"),
-        (HidesInTask, "opens a connection (socket.connect)", "node.send(target, message)"),
-        (StartsThread, "starts a thread", "use threading.Thread"),
+        (HidesInTask, "calls an address outside of the system", "use the name of a node as host"),
         (Connects, "calls an address outside of the system", "use the name of a node as host"),
         (RunsCommand, "starts a process (subprocess.Popen)", "replace the call"),
         (Asks, "waits for input (builtins.input)", "replace the call"),

@@ -9,15 +9,14 @@ from checker.objects.ground.redirects import RUNNING
 from checker.objects.runtimes.threads.scheduler import Scheduler, running_scheduler
 from checker.objects.world.guard import refuse
 from checker.objects.world.network.sockets import Sockets
-from checker.objects.world.refusals import NEEDS_THREADS
 
 
 def need_scheduler() -> Scheduler:
     """Return the scheduler of the running node. Without one, the nodes are made again, or the step is refused."""
     scheduler = running_scheduler()
     if scheduler is None:
-        RUNNING.node.need_threads()
-        refuse(NEEDS_THREADS)
+        RUNNING.node.request_threads("makes a blocking call")
+        refuse("makes a blocking call outside of an event, as in a property: let it read attributes")
     return scheduler
 
 

@@ -1,0 +1,93 @@
+"""Begins a search, a scenario or a replay again when a node turns out to need threads.
+
+Threads add kinds of events, which a search must know before its first step. Giving them to every system would change
+its runs and slow it down. So a node without threads refuses its first one, and *requests* them for its system. The
+outermost caller with `restarts_for_threads` then grants the request, and does all its work again.
+
+A request is no exception, because scenarios and probes turn exceptions into results. It names the system by a key of
+its code. So the grant also holds for other sizes and settings, and child processes inherit it.
+"""
+
+from __future__ import annotations
+
+import os
+from _thread import get_ident
+from collections.abc import Callable, Iterable, Iterator
+from functools import cached_property, wraps
+from typing import Any, Final, ParamSpec, TypeVar
+from weakref import WeakKeyDictionary
+
+from checker.model.abilities import hook, innermost_system
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+GRANTS_VARIABLE: Final = "_RAFTFRAME_THREADS"
+REQUESTS: Final = set[str]()
+_DEPENDENTS: Final[WeakKeyDictionary[Any, str]] = WeakKeyDictionary()
+_CALLERS: Final = set[int]()  # the real threads that are inside `restarts_for_threads`
+
+
+def grants() -> list[str]:
+    """Return the keys of the systems that have got threads on request."""
+    return os.environ.get(GRANTS_VARIABLE, "").split()
+
+
+def forget_on_grant(dependent: Any, system: object) -> None:
+    """Call `dependent._forget_runtime()` if *system* gets threads."""
+    if key := hook(innermost_system(system), "_code_key"):
+        _DEPENDENTS[dependent] = key
+
+
+def request_if_named(system: object, names: Iterable[str]) -> None:
+    """Request threads if *system* lacks an event or a budget of *names* only because it has none."""
+    if request := hook(innermost_system(system), "_request_threads_for"):
+        request(names)
+
+
+def clear_cached_properties(owner: object, *kept: str) -> None:
+    """Delete the values of the cached properties of *owner*, except for those in *kept*."""
+    for name in vars(owner).keys() - kept:
+        if isinstance(getattr(type(owner), name, None), cached_property):
+            delattr(owner, name)
+
+
+def restarts_for_threads(function: Callable[P, T]) -> Callable[P, T]:
+    """Call *function* again after a request, unless it has `initial` states: those belong to nodes without threads."""
+
+    @wraps(function)
+    def call(*given: Any, **named: Any) -> T:
+        __tracebackhide__ = True
+        if get_ident() in _CALLERS:
+            return function(*given, **named)
+        given, named = tuple(map(_repeatable, given)), {name: _repeatable(one) for name, one in named.items()}
+        may_restart = named.get("initial") is None
+        try:
+            _CALLERS.add(get_ident())
+            while True:
+                if may_restart and REQUESTS:
+                    _grant()
+                try:
+                    result = function(*given, **named)
+                    if not (may_restart and REQUESTS):
+                        return result
+                except Exception:
+                    if not (may_restart and REQUESTS):
+                        raise
+        finally:
+            _CALLERS.discard(get_ident())
+
+    return call
+
+
+def _repeatable(argument: object) -> object:
+    """Return a list for an iterator. Otherwise the second search would get no properties, and pass."""
+    return list(argument) if isinstance(argument, Iterator) else argument
+
+
+def _grant() -> None:
+    os.environ[GRANTS_VARIABLE] = " ".join(sorted(REQUESTS.union(grants())))
+    for dependent, key in list(_DEPENDENTS.items()):
+        if key in REQUESTS:
+            dependent._forget_runtime()
+    REQUESTS.clear()
