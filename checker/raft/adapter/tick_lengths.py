@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from contextlib import closing
 from typing import TYPE_CHECKING, Final
 from weakref import WeakKeyDictionary
 
 from checker.model.preemption import PREEMPTION
+from checker.objects.system import ObjectSystem
 from checker.objects.world.output import OUTPUT
 from checker.raft.adapter.clock import NO_CLOCK
 from checker.raft.adapter.settings import OUTSIDERS
@@ -46,7 +48,13 @@ def election_ticks(raft: RaftAdapter) -> int:
 
 def _measure_election_ticks(raft: RaftAdapter) -> int:
     network = "tcp" if raft.network == "fifo" else raft.network  # streams refuse the drops that `fifo` allows
-    run = Run.of(raft, live=False, network=network)
+    # A saved state of a Python node costs a snapshot for each timer. Programs keep their live nodes for sampled runs.
+    run = Run.of(raft, live=isinstance(raft.system, ObjectSystem), network=network)
+    with closing(run.nodes):
+        return _longest_wait(raft, run)
+
+
+def _longest_wait(raft: RaftAdapter, run: Run) -> int:
     scheduler = RunScheduler(run, raft.background_kinds)
     for event in "timeout", "heartbeat":
         scheduler.settle()
