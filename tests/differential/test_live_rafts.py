@@ -1,11 +1,16 @@
 """The fast paths of sampled runs on an adapted Raft agree with their slow twins."""
 
 import json
+import random
+import time
+from pathlib import Path
 
 import pytest
 
 from checker import RaftAdapter, Unbounded, check, find_mutant
+from checker.model.environment import seed_kind
 from checker.model.live import SteppedNodes, SupportsLiveNodes
+from checker.objects.steps.live import LiveNode, LiveObjects
 from checker.raft.adapter.builtin import adapt
 from checker.raft.adapter.changes import ChangeReader
 from checker.raft.adapter.views import AdapterError, Reader
@@ -47,6 +52,58 @@ def test_live_servers_take_the_steps_of_the_adapter(raft):
     assert variant.is_live
     assert {"timeout", "command"} <= kinds
     assert "expire" in kinds or raft is not STICKY
+
+
+class Diarist(small_raft.Server):
+    """Each tick changes its fields, its disk, its clock and its random numbers."""
+
+    notes = ()
+
+    def tick(self):
+        with Path("diary").open("a") as diary:
+            diary.write(".")
+        time.sleep(0.001)
+        self.notes = *self.notes[-2:], (Path("diary").stat().st_size, random.random(), round(time.time(), 3))
+        super().tick()
+
+
+class HasGenerator(Diarist):
+    numbers = None
+
+    def tick(self):
+        self.numbers = self.numbers or (number for number in range(10**6))
+        self.notes += (next(self.numbers),)
+        super().tick()
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("program", "can_be_saved"), [(Diarist, True), (HasGenerator, False)])
+def test_a_restored_follower_equals_a_replayed_one(program, can_be_saved, monkeypatch):
+    raft = RaftAdapter(
+        lambda names: small_raft.cluster(names, program),
+        server=small_raft.server,
+        features=["check_quorum", "forward_only"],
+    )
+    variant, replay, lengths = open_variant(raft), LiveObjects.replay, []
+    monkeypatch.setattr(LiveObjects, "replay", lambda *given: lengths.append(len(given[-1])) or replay(*given))
+
+    def notes_and_longest_replay():
+        run, notes = new_run(variant, 0, Mode.LIVE), []
+        run.set_environment(seed_kind(1))
+        run.fire(0, "timeout")
+        for _ in range(20):
+            run.fire(0, "heartbeat")
+            run.settle(100)
+            assert run.fire(1, "expire")
+            notes.append(repr(run.states[1].state.notes))
+        return notes, max(lengths)
+
+    restored, longest = notes_and_longest_replay()
+    monkeypatch.setattr(LiveNode, "save", lambda _: None)
+    replayed, whole = notes_and_longest_replay()
+
+    assert restored == replayed
+    assert (2 * longest < whole) == can_be_saved
 
 
 BUGS = {

@@ -1,4 +1,4 @@
-"""Takes back what an impossible event or a property has changed in a live node."""
+"""Takes back what an impossible event, a look ahead or a property has changed in a live node."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ CALLS_APART: Final = 32  # of those calls, every so many is saved
 
 
 class SavedNode:
-    """All contents of a node that can be put back. Call `release` within the step: it keeps these objects alive."""
+    """All contents of a node that can be put back. It keeps these objects alive until `release`."""
 
-    def __init__(self, driver: NodeDriver, node: Node) -> None:
+    def __init__(self, driver: NodeDriver, node: Node, *, is_partial: bool = True) -> None:
         self._node = node
-        self._snapshotter = Snapshotter(driver.program.ignore, is_partial=True)
+        self._snapshotter = Snapshotter(driver.program.ignore, is_partial=is_partial)
         self._snapshotter.statics = driver.control.finder.statics
         self._snapshotter.met_statics = driver.control.sharing.held[node.name]
         self._snapshot = self._take()
@@ -33,6 +33,11 @@ class SavedNode:
             return self._snapshotter.take(vars(self._node.memory), self._node.now)
         except (CannotSnapshot, RecursionError):
             return None
+
+    @property
+    def can_put_back(self) -> bool:
+        """Check whether the contents were saved. Unless the snapshot *is_partial*, that needs all of them."""
+        return self._snapshot is not None and self._snapshot.can_put_back
 
     @property
     def delays_a_death(self) -> bool:
