@@ -12,12 +12,13 @@ from typing import Any, Final
 
 from attrs import evolve, frozen
 
+from checker.model.preemption import holds_thread
 from checker.model.properties import Invariant, Monitor, MonitorMove, Property, Reason, StepRule
 from checker.model.system import EVENT_IGNORED, ActorId, Deliver, Event, Local, State, Step
 from checker.model.write_faults import CRASHED_IN_WRITE, FAIL_WRITE, FAULT_MARKS, WRITE_FAILED
 from checker.raft import properties as builtin
-from checker.raft.adapter.faults import FIRST_MISDIRECTED
-from checker.raft.adapter.views import AdaptedServer, Confirmation, Reader
+from checker.raft.adapter.faults import FIRST_MISDIRECTED, MISDIRECTED_COMMAND
+from checker.raft.adapter.views import NO_OPS, AdaptedServer, Confirmation, Reader
 from checker.raft.features import PARTIAL_COMMAND
 from checker.raft.properties import Commit, missing_at_leader, missing_at_majority
 from checker.raft.view import (
@@ -248,28 +249,37 @@ _QUEUED: Final = -2
 entry it gets. That holds for all later commands too, because the entry that follows one may be the queued command's."""
 
 
+@fills_missing_fields
 @frozen
 class _Seen:
     """The commands with their index and term, the last index that a client has seen, and that index for open reads.
 
     committed: the commands that some server has committed. A follower may pass on the answer of its leader.
+    queueing: the servers that have not appended a command. They may have refused it, or still have it in a queue.
+    doubtful: each later command of such a server, that server, and the highest `_late_index` so far. The entry that
+        has followed the command may be that of the queued one.
     """
 
     commands: tuple[tuple[int, int, int], ...] = ()
     newest: int = 0
     reads: tuple[tuple[int, int], ...] = ()
     committed: frozenset[int] = frozenset()
+    queueing: frozenset[ActorId] = frozenset()
+    doubtful: tuple[tuple[int, ActorId, int], ...] = ()
+
+
+_CALLS: Final = ("command", "read", PARTIAL_COMMAND, MISDIRECTED_COMMAND)
 
 
 def _client_news(has_reads: bool, actor: ActorId, before: State, event: Event, step: Step) -> tuple[Any, ...] | None:
-    call = event if isinstance(event, Local) and event.kind in ("command", "read", PARTIAL_COMMAND) else None
+    call = event if isinstance(event, Local) and event.kind in _CALLS else None
     answers = tuple(output for output in step.outputs if isinstance(output, Confirmation))
     view = server_of(step.state).view
     commits = has_reads and view.role == LEADER and view.commit > server_of(before).view.commit
     if not (call or answers or commits):
         return None
     place = (view.log.last_index, view.log.last_term) if FAULT_MARKS.isdisjoint(step.marks) else (0, _UNKNOWN_TERM)
-    if EVENT_IGNORED in step.marks:
+    if EVENT_IGNORED in step.marks or (holds_thread(step.choice) and view.log == server_of(before).view.log):
         place = view.commit + 1, _UNKNOWN_TERM
     if call is not None and call.kind == PARTIAL_COMMAND and view.log == server_of(before).view.log:
         place = view.commit + 1, _QUEUED
@@ -277,14 +287,41 @@ def _client_news(has_reads: bool, actor: ActorId, before: State, event: Event, s
     return actor, call, answers, view.log, view.commit, has_reads, place, has_led
 
 
+def _after_call(seen: _Seen, actor: ActorId, call: Local, place: tuple[int, int]) -> _Seen:
+    if call.kind == "read":
+        return evolve(seen, reads=(*seen.reads, (call.number, seen.newest)))
+    if call.kind == MISDIRECTED_COMMAND:
+        return evolve(seen, queueing=seen.queueing | {actor})
+    place = next((one[1:] for one in seen.commands if one[2] == _QUEUED and place[1] >= 0), place)
+    if place[0] and place[1] == _UNKNOWN_TERM:
+        seen = evolve(seen, queueing=seen.queueing | {actor})
+    elif actor in seen.queueing and place[1] >= 0:
+        seen = evolve(seen, doubtful=(*seen.doubtful, (call.number, actor, 0)))
+    return evolve(seen, commands=(*seen.commands, (call.number, *place)))
+
+
+def _late_index(seen: _Seen, server: ActorId, term: int, log: Log, commit: int) -> int:
+    """Return the last committed index that a command can have if *server* has kept it queued beyond *term*, or 0.
+
+    Its entry is no no-op, and belongs to no command of another server.
+    """
+    own = {number for number, holder, _ in seen.doubtful if holder == server}
+    taken = {one[1:] for one in seen.commands if one[0] not in own}
+    for index in range(min(commit, log.last_index), log.base_index, -1):
+        if (entry := log.at(index)).term > term and entry.command not in NO_OPS and (index, entry.term) not in taken:
+            return index
+    return log.base_index if log.base_term > term else 0
+
+
 def _follow_clients(seen: _Seen, news: tuple[Any, ...]) -> MonitorMove:
     actor, call, answers, log, commit, has_reads, place, has_led = news
-    if call is not None and call.kind != "read":
-        place = next((one[1:] for one in seen.commands if one[2] == _QUEUED and place[1] >= 0), place)
-        seen = evolve(seen, commands=(*seen.commands, (call.number, *place)))
-    elif call is not None:
-        seen = evolve(seen, reads=(*seen.reads, (call.number, seen.newest)))
+    seen = seen if call is None else _after_call(seen, actor, call, place)
     places = {number: (index, term) for number, index, term in seen.commands}
+    origins = {(server, places[one][1]) for one, server, _ in seen.doubtful}
+    late = {origin: _late_index(seen, *origin, log, commit) for origin in origins}
+    if has_reads and late:
+        doubtful = ((one, server, max(at, late[server, places[one][1]])) for one, server, at in seen.doubtful)
+        seen = evolve(seen, doubtful=tuple(doubtful))
     if has_reads:
         new = [
             one
@@ -298,6 +335,12 @@ def _follow_clients(seen: _Seen, news: tuple[Any, ...]) -> MonitorMove:
         index, term = places.get(number, (0, 0))
         is_forwarded = isinstance(number, int) and number >= FIRST_MISDIRECTED
         is_forwarded |= term == _QUEUED and not has_led  # a deposed leader may hand its queue to its successor
+        is_passed_on = is_read and not has_led
+        lates = (at if is_passed_on else late[server, term] for one, server, at in seen.doubtful if one == number)
+        late_index = next(lates, 0)
+        if late_index and (not is_read or late_index >= reads.get(answer.number, 0)):
+            seen = evolve(seen, newest=max(seen.newest, index)) if log.has(index, term) else seen
+            continue
         if is_forwarded or (term < 0 and (is_read or index <= commit)):
             continue
         told = f"{actor} answered read {answer.number} with" if is_read else f"{actor} confirmed"

@@ -90,6 +90,8 @@ def cluster(program, names):
         events = {name: getattr(program, name) for name in ("timeout", "heartbeat", "write")}
         free = ["write"]
     events["command"] = program.propose
+    if hasattr(program, "read"):
+        events["read"] = program.read
     return ObjectSystem(
         names, lambda name, node: program(name, names, node), program.receive, events=events, unbounded=free
     )
@@ -168,3 +170,76 @@ def test_an_exhaustive_search_reports_that_it_queues_no_command(raft, is_listed)
     report = check(raft, properties=raft.properties, bounds=bounds, limits=Limits(states=200))
 
     assert ("queued" in " ".join(report.notes())) == is_listed
+
+
+class AppendsOneAtATime(KeepsItsQueue):
+    """A command stays in the queue while an entry of the leader's term is uncommitted. Reads need no quorum."""
+
+    def tick(self):
+        is_busy = self.commit < len(self.log) and self.log[-1][0] == self.term
+        (small_raft.Server if is_busy else GroupCommit).tick(self)
+
+    def read(self, number):
+        self.node.reply({"read": number, "value": self.log[self.commit - 1][1]})
+
+
+class ConfirmsOnAnyCommit(AppendsOneAtATime):
+    def on_deposed(self):
+        if self.commit > 1:
+            self.node.reply({"command": self.queue.pop()})
+
+
+def deposed_with_command_2_queued(program, *, loses_entry):
+    raft = adapt(program, "forward_only", "reads")
+    run = new_run(open_variant(raft, raft.properties), 0)
+    take(run, (0, "timeout"))
+    assert [run.fire(0, "command"), run.fire(0, "command")] == [True, False]
+    run.settle(100)
+    run.fire(0, "command")  # its heartbeat appends command 1
+    run.lose_flight() if loses_entry else run.settle(100)
+    run.set_cut([(0, 1), (0, 2), (1, 0), (2, 0)])
+    take(run, (1, "timeout"), (1, "command"))
+    run.lose_flight()
+    run.heal()
+    return run
+
+
+@pytest.mark.parametrize("loses_entry", [True, False])
+def test_a_kept_command_may_be_confirmed_and_read_in_a_later_term(loses_entry):
+    run = deposed_with_command_2_queued(AppendsOneAtATime, loses_entry=loses_entry)
+
+    take(run, (1, "heartbeat"), (1, "heartbeat"), (0, "timeout"), (0, "heartbeat"), (0, "read"))
+
+    assert [*map(str, run.outputs[-3:])] == ["command 3: ok", "command 2: ok", "read 0: 2"]
+
+
+def test_the_entry_of_another_leader_does_not_excuse_a_confirmation():
+    run = deposed_with_command_2_queued(ConfirmsOnAnyCommit, loses_entry=True)
+
+    with pytest.raises(Found, match="linearizable"):
+        take(run, (1, "heartbeat"), (1, "heartbeat"))
+
+
+class RefusesWhileBusy(AppendsOneAtATime):
+    def propose(self, command):
+        if self.commit == len(self.log) or self.log[-1][0] < self.term:
+            super().propose(command)
+
+
+def test_a_stale_read_is_found_after_a_refused_command():
+    run = deposed_with_command_2_queued(RefusesWhileBusy, loses_entry=False)
+
+    with pytest.raises(Found, match="linearizable"):
+        take(run, (0, "read"))
+
+
+def test_a_command_that_a_follower_has_queued_may_take_the_entry_of_the_next():
+    raft = adapt(KeepsItsQueue, "forward_only", "any_role")
+    run = new_run(open_variant(raft, raft.properties), 0)
+    take(run, (0, "misdirected command"), (0, "timeout"))
+    run.fire(0, "command")
+    run.lose_flight()
+
+    take(run, (1, "timeout"), (1, "command"), (0, "timeout"), (0, "heartbeat"))
+
+    assert [output.number for output in run.outputs] == [1, 0]
