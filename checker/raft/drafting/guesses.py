@@ -43,6 +43,10 @@ class Observation:
     history: Sequence[Values]
     appends: Sequence[tuple[int, Values]]
 
+    def always_has(self, path: str) -> bool:
+        """Check whether an adapter can read *path* from each server, in every role."""
+        return all(path in values for values in (*self.start, *self.elected, *self.end))
+
 
 @frozen
 class ServerGuess:
@@ -70,7 +74,7 @@ def guess_server(seen: Observation, first_index: int | None = None, *, has_fixed
     term = _guess_term(seen)
     term_path = term.code or ""
     shift = int(seen.elected[0].get(term_path) == 0)
-    path = next(iter(grown_lists(seen.elected[0], seen.end[0], 2)), None)
+    path = max(grown_lists(seen.elected[0], seen.end[0], 2), key=seen.always_has, default=None)
     log = _guess_log(seen, path, _changes(seen.history, term_path)[1:], shift)
     indexes = {"commit": _guess_index(seen, "commit", "commit"), "applied": _guess_index(seen, "applied", "appl")}
     commit_path = indexes["commit"].code or ""
@@ -81,7 +85,9 @@ def guess_server(seen: Observation, first_index: int | None = None, *, has_fixed
         first_index = 0 if first == -1 or (path is not None and _counts_from_zero(seen, path, last)) else 1
     is_count = first_index == first == 0 and path is not None and last == _length(seen.end[0], path)
     for name, guess in indexes.items():
-        if is_count:
+        if seen.start[0].get(guess.place, 0) is None and name == "commit":
+            indexes[name] = evolve(guess, code=f"{first_index - 1} if {guess.code} is None else {guess.code}")
+        elif is_count:
             indexes[name] = Guess(f"{guess.code} - 1", f"{guess.reason}; it counts the entries", guess.place)
         elif first_index == 0 and seen.start[0].get(guess.code or "") == 0:
             indexes[name] = Guess(f"{guess.code} or -1", f"{guess.reason}; 0 is taken to mean none", guess.place)
@@ -195,7 +201,8 @@ def _guess_vote(seen: Observation, *, has_fixed_size: bool) -> Guess:
         nobody, *later = _changes(seen.history, path)
         vote = later[0] if later else None  # a leader may clear its own
         is_shared = any(values.get(path) == vote for values in seen.elected[1:])
-        is_likely = path in seen.start[0] and (is_shared or _last_name(path) == "votedfor")  # a voter may forget it
+        is_named = _last_name(path) == "votedfor" or path == hinted_path("vote")  # a voter may forget its vote
+        is_likely = path in seen.start[0] and (is_shared or is_named)
         if not is_likely or type(vote) not in (int, str):
             continue
         if code := _as_name(_identifiers(seen, vote), path, has_fixed_size=has_fixed_size):
@@ -322,6 +329,7 @@ def _part(step: str) -> str:
 
 def _guess_index(seen: Observation, field: str, word: str) -> Guess:
     paths = [path for path in seen.end[0] if word in _last_name(path) and type(seen.end[0][path]) is int]
+    paths = [*filter(seen.always_has, paths)] or paths
     rising = [path for path in paths if _changes(seen.history, path)[1:]]
     for path in _by_name(rising or paths, f"{field}index", f"last{field}", f"{field}idx", f"{field}len", field)[:1]:
         return Guess(path, f"it was {', '.join(map(str, _changes(seen.history, path)))}", path)

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from typing import Any, Final
 
 from checker.errors import UsageError
-from checker.raft.adapter.programs import Conventions
+from checker.raft.adapter.programs import LEAST_SERVERS, Conventions
 from checker.raft.adapter.spellings import message_fields
 from checker.raft.adapter.views import AdapterError
 from checker.raft.drafting.draft import Drafter
@@ -24,16 +24,19 @@ _UNGUARDED: Final = (
 
 
 def infer(
-    stated: Conventions, hints: Mapping[str, Any], size: int, *, is_strict: bool, is_guarded: bool
+    stated: Conventions, hints: Mapping[str, Any], size: int | None, *, is_strict: bool, is_guarded: bool
 ) -> Conventions:
     """Return *stated* without gaps. *hints* has `decode` and `message_aliases`. Raise AdapterError.
 
+    *size* is the only size of the cluster, or None if it has any.
     Unless it *is_strict*, the servers need only start. If it *is_guarded*, a follower must refuse a command.
     """
     options = {} if stated.first_index is None else {"first_index": stated.first_index}
     given = {**hints, "server": stated.server, "message": stated.message, "adapter_options": options}
-    source = AdapterSource({name: one for name, one in given.items() if one is not None}, "", stated.system, size)
-    source.size_reason = "" if stated.system.has_any_size else "the adapter's size"
+    source = AdapterSource(
+        {name: one for name, one in given.items() if one is not None}, "", stated.system, size or LEAST_SERVERS
+    )
+    source.size_reason = "" if size is None else "the adapter's size"
     drafter = Drafter(source, lambda _: None, infers=True)
     try:
         drafter.watch()

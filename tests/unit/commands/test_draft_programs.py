@@ -405,3 +405,44 @@ def test_without_a_client_call_the_summary_has_the_printed_log(call):
 
     assert code == 1 and '"log": s.server.log,' in output and "command: MISSING" in errors, errors + output
     assert "log: s.server.log\n" in errors, errors
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    ("edits", "line"),
+    [
+        ({'ticks = "follower", 0\n': 'ticks, self.vote = "follower", 0, None\n'}, '"vote": s.server.voted_for,'),
+        ({"self.commit = index": "self.commit = self.commit_index = index"}, '"commit": s.server.commit,'),
+        ({"self.log.append(": "self.entries = self.log; self.log.append(", "self.log": "self.wal"}, "s.server.wal,"),
+        (
+            {
+                '"follower", 0, 0': '"follower", 0, 0; self.commit_index = None',
+                "self.file.write": "self.commit_index = self.commit or None; self.file.write",
+            },
+            '"commit": s.server.commit_index,',
+        ),
+    ],
+    ids=["followers_clear_their_vote", "a_commit_of_leaders", "a_log_of_leaders", "no_commit_at_first"],
+)
+def test_the_adapter_reads_each_field_of_its_draft(call, edits, line):
+    text = NODE
+    for old, new in edits.items():
+        assert old in text
+        text = text.replace(old, new)
+    Path("node.py").write_text(re.sub(r"self\.vote\b", "self.voted_for", text))
+
+    code, output, errors = call("draft", "python node.py 800{number} {all:800{number} }")
+
+    assert code == 0 and line in output, errors + output
+
+
+@pytest.mark.extended
+def test_the_adapter_reads_votes_for_irregular_names_in_a_cluster_of_a_hinted_size(call):
+    names = 'IDS = {"8001": "oak", "8002": "elm", "8003": "fir"}\n'
+    names += "Server.id, Server.voted_for = property(lambda s: IDS[s.name]), property(lambda s: IDS.get(s.vote))\n"
+    Path("node.py").write_text(NODE.replace("def main", f"{names}def main"))
+    Path("three.py").write_text("servers = 3\n")
+
+    code, output, errors = call("draft", "python node.py 800{number} {all:800{number} }", "--hints", "three.py")
+
+    assert code == 0 and '"vote": s.server.voted_for,' in output, errors + output
