@@ -28,6 +28,8 @@ identity: Final = object.__hash__  # as `id`, which takes longer: it calls the a
 _SIMPLE: Final = (int, float, str, bytes, type(None), complex)
 _VALUES: Final = (complex, range, type(Ellipsis), type(NotImplemented), re.Pattern)
 _ADDRESS: Final = re.compile(r" at 0x[0-9a-fA-F]+")
+_LONG_NUMBER: Final = re.compile(r"(?<![\d.])(0x[\da-f]{12}|[1-9]\d{13,14})\b")
+_KNOWN_ADDRESSES: Final = id(show), id(Namespace), id(int)
 # Their objects have counters of the process, or belong to it.
 _NOT_CONTENTS: Final = (
     *("logging", "concurrent.futures.thread", "unittest.mock", "_pytest"),
@@ -68,7 +70,14 @@ def parts(thing: Any) -> Iterator[tuple[str, Any]]:
 
 def _text_of(thing: Any) -> str:
     """Return a text that is the same in every process: it has no address."""
-    return _ADDRESS.sub("", show(thing() if isinstance(thing, weakref.ref) else thing))
+    text = _ADDRESS.sub("", show(thing() if isinstance(thing, weakref.ref) else thing))
+    return _LONG_NUMBER.sub(_unless_address, text) if len(text) > 13 else text
+
+
+def _unless_address(number: re.Match[str]) -> str:
+    """Hide the `id` of an object that an import has made. It lies near to other objects or classes."""
+    is_near = any(abs(int(number[0], 0) - address) < 1 << 33 for address in _KNOWN_ADDRESSES)
+    return "an address" if is_near and int(number[0], 0) % _POINTER == 0 else number[0]
 
 
 def attributes(thing: Any) -> dict[str, Any]:
@@ -157,7 +166,7 @@ def contents(
             if name in left_out or getattr(kind, "IS_ENVIRONMENT", False) or kind.__module__.startswith(_NOT_CONTENTS):
                 continue
             if issubclass(kind, _SIMPLE) or is_value_class(kind):
-                text = "a time" if kind in INSTANTS else _ADDRESS.sub("", show(part))
+                text = "a time" if kind in INSTANTS else _text_of(part)
                 found.setdefault(path + name, []).append(text)
             elif (
                 identity(part) not in known and len(queue) < most and kind.__module__.partition(".")[0] not in stops_at

@@ -34,7 +34,17 @@ from checker.objects.ground.redirects import (
 )
 from checker.objects.memory.foreign import OF_NODE
 from checker.objects.memory.holders import BASIC, Holder, Items
-from checker.objects.world import clocks, file_locks, files, packages, randomness, refusals, replacements, shown_step
+from checker.objects.world import (
+    clocks,
+    file_locks,
+    files,
+    identities,
+    packages,
+    randomness,
+    refusals,
+    replacements,
+    shown_step,
+)
 from checker.objects.world.guard import GUARD, refuse
 from checker.objects.world.refusals import close_module
 
@@ -57,7 +67,7 @@ def install() -> None:
     """Redirect everything that Python itself has. Libraries follow when they are imported."""
     require_known_layout()
     with outside():
-        for part in (clocks, files, randomness, replacements, shown_step, refusals):
+        for part in (clocks, files, identities, randomness, replacements, shown_step, refusals):
             part.install()
         _install_process()
         _install_logging()
