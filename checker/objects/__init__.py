@@ -24,7 +24,14 @@
 
 from __future__ import annotations
 
-from checker.objects.system import ObjectSystem
-from checker.objects.world.node import Node
+from typing import TYPE_CHECKING
+
+from raftframe.exports import lazy_getattr
+
+if TYPE_CHECKING:
+    from checker.objects.system import ObjectSystem
+    from checker.objects.world.node import Node
+else:
+    __getattr__ = lazy_getattr(__name__)
 
 __all__ = ["Node", "ObjectSystem"]

@@ -31,7 +31,7 @@ from typing import Any, Final, NamedTuple
 
 from checker.errors import UsageError
 from checker.model.describing.description import shorten, show
-from checker.model.determinism.second_process import SEEDS, SWITCH, TIMEOUT_S, CannotCompare, SecondProcess
+from checker.model.determinism.second_process import SEEDS, SWITCH, TIMEOUT_S, CannotCompare, SecondProcess, pack
 from checker.model.properties import as_tuple
 from checker.model.system import Local, Step
 from raftframe.api.app import AppAPI, SupportsChunkedState, SupportsReadOnlyOperations
@@ -188,10 +188,11 @@ class ContractCheck:
         """Let *process* call `step`. It returns the result, which differs from the expected None."""
         system: Any = self
         process.prepare(system)
-        (result,) = process.compare(system, [("replica", tuple(trials), Local("replay"), None)], TIMEOUT_S)
-        if isinstance(result.there, str):
-            raise CannotCompare(f"in another process, {result.there}")
-        outcomes: list[_Outcome] = pickle.loads(result.there.state)
+        (result,) = process.compare([pack(system, [("replica", tuple(trials), Local("replay"), None)])], TIMEOUT_S)
+        ((_, (*_, there)),) = pickle.loads(result.packed)
+        if isinstance(there, str):
+            raise CannotCompare(f"in another process, {there}")
+        outcomes: list[_Outcome] = pickle.loads(there.state)
         return outcomes
 
     def step(self, _actor: object, trials: Sequence[ContractTrial], _event: object) -> Step:

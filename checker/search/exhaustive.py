@@ -20,7 +20,7 @@ from checker.engine.store.stores import ExactStore, HashStore
 from checker.engine.walks import ActionClasses, RandomWalkSearch, WalkStore
 from checker.engine.workers import Workers
 from checker.errors import ForcedStop, StaleCheckpointError
-from checker.model.determinism.second_process import SWITCH, begin
+from checker.model.determinism.second_process import SWITCH
 from checker.model.determinism.source_digest import NoDigestError, digest_of_system
 from checker.model.properties import Predicate, Property, StepRule
 from checker.model.state_space import StateSpace
@@ -32,6 +32,7 @@ from checker.model.system import (
 )
 from checker.search.by_rule import with_every_rule
 from checker.search.certificate import CertificateFile, has_same_answers
+from checker.search.hash_seeds import begin
 from checker.search.liveness import check_liveness
 from checker.search.problem import Predicates, SearchProblem
 from checker.search.reduced import explore_reduced

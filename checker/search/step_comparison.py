@@ -12,17 +12,15 @@ from checker.engine.tables.tables import Tables
 from checker.model.describing.step_differences import describe_result, explain_differences
 from checker.model.determinism.second_process import (
     MAX_STEPS,
-    TIMEOUT_S,
     CannotCompare,
     Difference,
     RecordedStep,
-    begin,
-    find_difference,
 )
 from checker.model.properties import StepRule
 from checker.model.step_runner import DETERMINISTIC_STEP, describe_event
 from checker.model.system import System
 from checker.search.confirm import FOUND_BY_COMPARING, CounterexampleReplay
+from checker.search.hash_seeds import find_difference
 from checker.search.problem import SearchProblem
 from checker.search.report import Report
 
@@ -35,18 +33,14 @@ def compared(report: Report, problem: SearchProblem, explore: Callable[[SearchPr
     if any(failure.property in FOUND_BY_COMPARING for failure in report.violations):
         return evolve(report, not_compared="the steps differ within this process already")
     stored = problem.stored
-    if stored is not None:
-        if stored.compared is not None:
-            return evolve(report, steps_compared=stored.compared)
-        begin(problem.space.system)
-    left = _time_left(problem)
-    if left <= 0:
-        return evolve(report, not_compared="there was no time left")
-    many = report.distinct_steps  # of the search that has the answer; others may have run more
-    tables = max(problem.tables, key=lambda known: (known.distinct_steps == many, known.distinct_steps))
-    steps = _steps_of(tables, MAX_STEPS)
+    if stored is not None and stored.compared is not None:
+        return evolve(report, steps_compared=stored.compared)
+    limit = problem.watch.check_time()
+    if limit == "interrupted" or (limit and report.verdict != "pass"):
+        return evolve(report, not_compared="there was no time left: give the search a longer time limit")
+    steps = sample_steps(report, problem)
     try:
-        difference = find_difference(problem.space.system, steps, left)
+        difference = find_difference(problem.space.system, steps, problem.watch.limits.time_s)
     except CannotCompare as error:
         return evolve(report, not_compared=str(error))
     if difference is None:
@@ -58,13 +52,15 @@ def compared(report: Report, problem: SearchProblem, explore: Callable[[SearchPr
     )
 
 
-def _steps_of(tables: Tables, most: int) -> list[RecordedStep]:
-    """Return the distinct steps in *tables*, except steps that raised or were refused. If there are more than *most*,
-    return an evenly spread sample.
+def sample_steps(report: Report, problem: SearchProblem) -> list[RecordedStep]:
+    """Return the distinct steps of a search, except steps that raised or were refused. If there are more than
+    `MAX_STEPS`, return an evenly spread sample.
     """
+    many = report.distinct_steps  # of the search that has the answer; others may have run more
+    tables = max(problem.tables, key=lambda known: (known.distinct_steps == many, known.distinct_steps))
     rows, columns, numbers = (of_each.tolist() for of_each in tables.sparse[0].known_cells())
     steps: list[RecordedStep] = []
-    for place in range(0, len(rows), max(1, -(-len(rows) // most))):
+    for place in range(0, len(rows), max(1, -(-len(rows) // MAX_STEPS))):
         number = numbers[place]
         if number in tables.violations or _may_lack_outcomes(tables, number):
             continue
@@ -79,13 +75,6 @@ def _may_lack_outcomes(tables: Tables, number: int) -> bool:
     if tables.space.state_constraint is None:
         return False
     return number == IMPOSSIBLE or tables.transitions[number].choice != ""
-
-
-def _time_left(problem: SearchProblem) -> float:
-    limit, watch = problem.watch.limits.time_s, problem.watch
-    if watch.check_time() is not None:
-        return 0
-    return TIMEOUT_S if limit is None else min(TIMEOUT_S, limit - watch.elapsed_s)
 
 
 def rule_against(system: System, taken: RecordedStep, difference: Difference) -> tuple[StepRule, str]:

@@ -10,6 +10,7 @@ from attrs import evolve
 
 from checker.engine.watchdog import Limits, Watchdog
 from checker.machine import peak_resident_bytes
+from checker.model.determinism.second_process import RecordedStep
 from checker.model.state_space import DROPS
 from checker.model.system import Bounds
 from checker.search.problem import SearchProblem
@@ -40,6 +41,7 @@ class Rounds:
         space = problem.space
         self.bounds: dict[str, int] = {}
         self.report: Report | None = None  # of the search within `bounds`
+        self.steps: list[RecordedStep] = []  # of the latest search, if the searches can end the simulation
         self.slice_s = max(SHORTEST_SLICE_S, min(FIRST_SLICE_S, FIRST_SLICE_SHARE * time_s))
         self._has_run_out = False  # the last search has needed more than its slice
         self.spent_s = 0.0
@@ -137,7 +139,12 @@ class Rounds:
 
         watch = Watchdog(Limits(memory_bytes=self._most_bytes), should_stop=should_stop, clock=clock)
         space = evolve(problem.space, bounds=Bounds(dict(bounds)))
-        report = self._explore(evolve(problem, space=space, watch=watch, workers=1, tables=[], property_checkers=[]))
+        problem = evolve(problem, space=space, watch=watch, workers=1, tables=[], property_checkers=[])
+        report = self._explore(problem)
+        if self.can_end and report.complete:
+            from checker.search.step_comparison import sample_steps  # slow to import: the engine
+
+            self.steps = sample_steps(report, problem)
         if self.spent_s:
             self._grown_bytes += peak_resident_bytes() - before_bytes
         else:

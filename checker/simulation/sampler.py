@@ -235,6 +235,12 @@ class Sampler:
             self._lanes.close()  # unfinished runs hand over the violations that they have gone past
         self._lanes = None
 
+    def audit_once(self) -> None:
+        """Take the first audit if it is still waiting, even after the time limit. Only audits record steps."""
+        if self._audits and not self._audited_moves:
+            self._counts.end_s = math.inf
+            self._audit(self._audits.pop(0))
+
     def sort_failures(self) -> None:
         """Count the runs that have failed since the last call."""
         pending_failures, self._pending = self._pending, []

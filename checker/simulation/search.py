@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import os
 import time
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
@@ -16,7 +17,7 @@ from checker.errors import ForcedStop, ProgramInterrupt, UsageError, expect
 from checker.machine import peak_resident_bytes, usable_cores
 from checker.model.abilities import hook
 from checker.model.caveats import join_caveats, split_caveats, untried
-from checker.model.determinism.second_process import TIMEOUT_S, CannotCompare, begin, find_difference
+from checker.model.determinism.second_process import SWITCH, SWITCHED_OFF, CannotCompare
 from checker.model.editions import edition_of
 from checker.model.live import TimeIsUp
 from checker.model.properties import StepRule
@@ -29,6 +30,7 @@ from checker.runs import CLOCK_BUDGETS, NO_BOUND
 from checker.search.counterexample import distinct
 from checker.search.evidence import sampled_fields
 from checker.search.facts import LEAST_RUNS, Gap, GapKind, MeasuredTime, Shortfall
+from checker.search.hash_seeds import begin, find_difference
 from checker.search.problem import SearchProblem
 from checker.search.report import Counterexample, Report, SometimesResult, Verdict
 from checker.search.strategy import Unbounded
@@ -164,13 +166,15 @@ class _UnboundedSearch:
                 raise
         self._finish()
         self._workers.raise_failure()
-        if not self._comparison and not self._is_decided() and self._limit_hit() is None:
+        if not (self._is_decided() or self._is_interrupted() or (self._comparison and self._limit_hit())):
             self._compare()
         return self._report(self._tally())
 
     def _finish(self) -> None:
         """Collect the failures that still wait to be shrunk, here and in the workers."""
         self._sampler.end()
+        if os.environ.get(SWITCH) != "off" and not (self._is_decided() or self._is_interrupted()):
+            self._sampler.audit_once()
         self._sampler.sort_failures()
         while self._sampler.should_shrink and self._wants_more():
             self._announce(self._tally())
@@ -277,11 +281,13 @@ class _UnboundedSearch:
         else:
             time.sleep(TURN_S / 2)
         self._collect()
-        if now_s - self._begin_s > self._compare_at_s * 0.7 and not self._comparison:
+        if now_s - self._begin_s > self._compare_at_s * 0.7 and not self._comparison and not self._strategy.runs:
             begin(self._system)  # it starts while the search goes on
-        if now_s - self._begin_s > self._compare_at_s and not self._is_over_or_busy():
+        # With a number of runs, the sample of steps must not depend on the speed of the machine.
+        if now_s - self._begin_s > self._compare_at_s and not self._strategy.runs and not self._is_over_or_busy():
             self._compare_at_s *= 2
             self._compare()
+            self._set_alarm()
 
     def _is_consequence(self, found: Counterexample) -> bool:
         """Check whether a complete search has gone on from a violation that would have ended a random run."""
@@ -315,12 +321,12 @@ class _UnboundedSearch:
 
     def _compare(self) -> None:
         """Let a process with another hash seed repeat some recent steps. If one differs, find a run to it."""
-        steps = self._sampler.take_recorded()
+        steps = self._sampler.take_recorded() + self._rounds.steps * self._rounds.is_whole
         if "not_compared" in self._comparison or self._differing or not steps:
             return
-        begin(self._system)
+        self._alarm.end_s = math.inf
         try:
-            difference = find_difference(self._system, steps, min(TIMEOUT_S, self._end_s - self._clock.wall()))
+            difference = find_difference(self._system, steps, self._problem.watch.limits.time_s)
         except CannotCompare as error:
             self._comparison |= {"not_compared": str(error)}
             return
@@ -329,7 +335,6 @@ class _UnboundedSearch:
             from checker.search.step_comparison import rule_against  # slow to import: the engine
 
             rule, reason = rule_against(self._system, steps[difference.place], difference)
-            self._alarm.end_s = math.inf
             self._differing = [Finding(name=rule.name, reason=reason, actions=(), seed=self._strategy.seed)]
             self._differing = self._run_to(rule) or self._differing
 
@@ -406,7 +411,8 @@ class _UnboundedSearch:
             problem.space, events=tally.events, delivered=tally.delivered, observations=observations, searched=searched
         )
         own["gaps"] += tuple(self._missing_evidence(tally))
-        return SampledReport(**_counts_of(rounds.report) | self._comparison | own)
+        why = SWITCHED_OFF if os.environ.get(SWITCH) == "off" else "the search has ended before that test"
+        return SampledReport(**_counts_of(rounds.report) | (self._comparison or {"not_compared": why}) | own)
 
     def _missing_evidence(self, tally: Tally) -> Iterator[Gap]:
         """Yield the gaps that turn a pass into `unknown`."""

@@ -3,11 +3,8 @@
 Each language has one ticket office in `world/`. A row seeds a bug in it, which sells a ticket twice.
 """
 
-import os
 import re
 import socket
-import subprocess
-import sys
 from functools import cache
 from pathlib import Path
 
@@ -140,13 +137,6 @@ def result_of_bug(name, row):
     return "found"
 
 
-def result_with_fixed_hash_seed(name, row):
-    """Search in a new process. Under a random hash seed, 1 run in 90 picks the same seats as the second process."""
-    program = f"from tests.rafts.test_world import result_of_bug; print(result_of_bug({name!r}, {row!r}))"
-    environment = {**os.environ, "PYTHONHASHSEED": "0"}
-    return subprocess.check_output([sys.executable, "-c", program], cwd=ROOT, env=environment, text=True).strip()
-
-
 def result_of_real_call(name, row, real_file):
     real_file.unlink(missing_ok=True)
     try:
@@ -187,9 +177,8 @@ def test_the_table_has_every_row_in_every_language():
 def test_a_cell_has_its_documented_result(name, row, expected, real_file, monkeypatch):
     if row in ("iteration_order", "identity_hashes"):
         monkeypatch.delenv(SWITCH)  # another process must take the same steps
-    result_of = result_with_fixed_hash_seed if (name, row) == ("python", "iteration_order") else result_of_bug
 
-    assert (result_of_real_call(name, row, real_file) if row in REAL_CALLS else result_of(name, row)) == expected
+    assert (result_of_real_call(name, row, real_file) if row in REAL_CALLS else result_of_bug(name, row)) == expected
 
 
 @pytest.mark.filterwarnings("ignore::checker.errors.EmptyPassWarning")

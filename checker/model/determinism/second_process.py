@@ -3,16 +3,10 @@
 Python hashes text differently in every process, so a set of text has another order there. A step that builds such a set
 and iterates over it gives the same result as long as the process lives, and another one in the next process.
 `step_runner.py` cannot detect that.
-
-The other process starts when the first check begins, and imports the user's code while the search runs. It serves all
-checks of this process. If a file that it may have imported changes, it is replaced. A difference can have other causes:
-a test that patched the code, a global variable, or a cache that an object fills when it is read. So a difference counts
-only if new processes, which have done the same work, also disagree with each other.
 """
 
 from __future__ import annotations
 
-import atexit
 import importlib
 import os
 import pickle
@@ -20,11 +14,10 @@ import re
 import signal
 import subprocess
 import sys
-import threading
-import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import nullcontext, suppress
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any, Final
 
 from attrs import frozen
@@ -44,19 +37,20 @@ SEEDS: Final = tuple(map(str, range(1, 8)))
 MAX_STEPS: Final = 1_000
 TIMEOUT_S: Final = 30.0
 MAX_DIFFERENCES: Final = 5  # differences that are looked into
+COMPARING: Final = SimpleNamespace(is_on=False)  # This process repeats the steps of another one.
 
 RecordedStep = tuple[ActorId, State, Event, Step | Steps | None]
 
 
 @frozen
 class Difference:
-    """A step that had the result *there* in another process. `place` is its index among the compared steps.
+    """A step that had another result in another process. `place` is its index among the compared steps.
 
     `description` was made there too: a state may look different here, if it travels as a history of events.
     """
 
     place: int
-    there: Any  # a Step, None, or a sentence about an exception
+    packed: bytes  # the step with that result, which this process may be unable to reach
     description: Description
 
 
@@ -64,13 +58,18 @@ class CannotCompare(Exception):
     """The steps cannot be compared with another process. The message says why."""
 
 
-class SecondProcess(ChildProcess):
-    """A process with its own hash seed that runs steps."""
+class ComparisonTimeout(CannotCompare):
+    """The other process was too slow."""
 
-    def __init__(self, seed: str) -> None:
+
+class SecondProcess(ChildProcess):
+    """A process with its own hash seed that runs steps, with the function `serve` of *module*."""
+
+    def __init__(self, seed: str, module: str = __name__) -> None:
         self.files = user_files()
+        self.needed = 1  # processes, for the code that this one has run
         environment = {**os.environ, "PYTHONHASHSEED": seed, SWITCH: "off"}
-        super().__init__(__name__, stderr=subprocess.DEVNULL, env=environment)
+        super().__init__(module, stderr=subprocess.DEVNULL, env=environment)
 
     @property
     def is_current(self) -> bool:
@@ -87,19 +86,17 @@ class SecondProcess(ChildProcess):
         with suppress(OSError):
             self.send((sys.path, type(system).__module__, _main_module()))
 
-    def compare(self, system: System, steps: Sequence[RecordedStep], patience_s: float) -> list[Difference]:
-        """Return the first of *steps* that have a different result there. Raise CannotCompare if there is no answer."""
+    def compare(self, packs: Sequence[bytes], patience_s: float) -> list[Difference]:
+        """Return the first steps in *packs* that have another result there. Raise CannotCompare without an answer."""
         try:
-            packed = pickle.dumps((system, list(steps)), pickle.HIGHEST_PROTOCOL)
-        except (Exception, SystemExit) as error:
-            raise CannotCompare(f"the system or its states cannot be pickled: {describe_error(error)}") from error
-        if b"__main__" in packed and _main_module() is None:
-            raise CannotCompare("it is defined in a script that cannot be imported: put it into a module")
-        try:
-            answer = self.ask([packed, are_logs_muted()], patience_s)
-        except (Exception, SystemExit) as error:  # it has ended, or what it returned cannot be unpickled
+            answer, self.needed = self.ask([packs, are_logs_muted()], patience_s)
+        except Exception as error:
             self.end()
-            raise CannotCompare("the other process gave no answer in time, or ended") from error
+            if isinstance(error, TimeoutError):
+                raise ComparisonTimeout(
+                    f"the other process gave no answer in {patience_s:g} s: give the search a longer time limit"
+                ) from error
+            raise CannotCompare("the other process has ended") from error
         except BaseException:  # Ctrl-C: its answer must not be taken for that to the next request
             self.end()
             raise
@@ -109,71 +106,15 @@ class SecondProcess(ChildProcess):
         return differences
 
 
-class _Shared:
-    """The process that serves all checks of this one."""
-
-    process: SecondProcess | None = None
-    lock = threading.Lock()
-
-
-def begin(system: System) -> None:
-    """Start the other process, unless it runs already, and let it import the code of *system*."""
-    if os.environ.get(SWITCH) == "off":
-        return
-    with _Shared.lock:
-        if _Shared.process is None or not _Shared.process.is_current:
-            _end()
-            with suppress(OSError):  # the system has no room for one more
-                _Shared.process = SecondProcess(_seeds()[0])
-        if _Shared.process is not None:
-            _Shared.process.prepare(system)
-
-
-def find_difference(system: System, steps: Sequence[RecordedStep], patience_s: float = TIMEOUT_S) -> Difference | None:
-    """Return the first of *steps* whose result depends on the hash seed, or None.
-
-    Raise CannotCompare if the steps cannot be compared. Call `begin` first.
-    """
-    begun = time.perf_counter()
-    if os.environ.get(SWITCH) == "off":
-        raise CannotCompare(SWITCHED_OFF)
-    with _Shared.lock:
-        if _Shared.process is None:
-            raise CannotCompare("no other process could be started")
-        found = _Shared.process.compare(system, steps, patience_s)
-    if not found:
-        return None
-    return found[_confirm(system, [(*steps[one.place][:3], one.there) for one in found], begun + patience_s)]
-
-
-def _confirm(system: System, steps: Sequence[RecordedStep], until: float) -> int:
-    """Return the index of a step on which new processes with different seeds disagree.
-
-    Raise CannotCompare if there is none.
-    """
-    for number, seed in enumerate(_seeds()):
-        other = SecondProcess(seed)
-        try:
-            other.prepare(system)
-            disagreeing = other.compare(system, steps, max(0.0, until - time.perf_counter()))
-        finally:
-            other.end()
-        if number and disagreeing:
-            return disagreeing[0].place
-        results = {one.place: one.there for one in disagreeing}  # the others are compared with the first
-        steps = [(*step[:3], results.get(place, step[3])) for place, step in enumerate(steps)]
-    raise CannotCompare("steps give different results in any other process: they depend on a global, or were patched")
-
-
-def _seeds() -> list[str]:
-    return [seed for seed in SEEDS if seed != os.environ.get("PYTHONHASHSEED")]
-
-
-@atexit.register
-def _end() -> None:
-    if _Shared.process is not None:
-        _Shared.process.end()
-        _Shared.process = None
+def pack(system: System, steps: Sequence[RecordedStep]) -> bytes:
+    """Return *steps* in the form that `compare` takes. Raise CannotCompare if another process could not load them."""
+    try:
+        packed = pickle.dumps([(system, step) for step in steps], pickle.HIGHEST_PROTOCOL)
+    except (Exception, SystemExit) as error:
+        raise CannotCompare(f"the system or its states cannot be pickled: {describe_error(error)}") from error
+    if b"__main__" in packed and _main_module() is None:
+        raise CannotCompare("it is defined in a script that cannot be imported: put it into a module")
+    return packed
 
 
 def user_files() -> dict[str, tuple[str, int]]:
@@ -212,9 +153,10 @@ def _main_module() -> dict[str, str] | None:
 # --- in the other process ---------------------------------------------------------------------------------------------
 
 
-def serve() -> None:
+def serve(count_needed: Callable[[], int] = lambda: 1) -> None:
     """Answer requests until the input ends. The user's code gets an empty standard input and output of its own."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)
+    COMPARING.is_on = True
     requests, answers = parent_pipes()
     main: dict[str, str] | None = None
     with suppress(EOFError):
@@ -226,27 +168,33 @@ def serve() -> None:
                 with suppress(Exception, SystemExit):  # it shows when a system is unpickled
                     _import_main(main) if module == "__main__" else __import__(module)
                 continue
-            packed, is_muted = request
+            packs, is_muted = request
             with without_logs() if is_muted else nullcontext():  # a node's log file is part of its state
-                pickle.dump(_answer(packed, main), answers, pickle.HIGHEST_PROTOCOL)
+                pickle.dump((_answer(packs, main), count_needed()), answers, pickle.HIGHEST_PROTOCOL)
             answers.flush()
 
 
-def _answer(packed: bytes, main: dict[str, str] | None) -> list[Difference] | str:
+def _answer(packs: Sequence[bytes], main: dict[str, str] | None) -> list[Difference] | str:
     """Return the steps that have a different result here, or a sentence if they cannot be run."""
     try:
-        if b"__main__" in packed:
+        if any(b"_main__" in packed for packed in packs):  # Here its module is `__mp_main__`.
             _import_main(main)
-        system, steps = pickle.loads(packed)
+        steps = [step for packed in packs for step in pickle.loads(packed)]
     except (Exception, SystemExit) as error:
         return f"its code cannot be imported in another process: {describe_error(error)}"
+    return repeat_steps(steps, pickle.dumps)
+
+
+def repeat_steps(steps: Sequence[tuple[System, RecordedStep]], dumps: Callable[[Any], bytes]) -> list[Difference]:
+    """Return the first of *steps* that have another result here."""
     found = []
-    for place, (actor, state, event, expected) in enumerate(steps):
+    for place, (system, (actor, state, event, expected)) in enumerate(steps):
         outcomes = () if isinstance(expected, str) else as_steps(expected)
         with PREEMPTION.only_if(any(holds_thread(step.choice) for step in outcomes)):  # as the step was taken
             there = _run_step(system, actor, state, event)
         if not _is_same(there, expected):
-            found.append(Difference(place, there, describe_result(system, there)))
+            packed = dumps([(system, (actor, state, event, there))])
+            found.append(Difference(place, packed, describe_result(system, there)))
             if len(found) == MAX_DIFFERENCES:
                 break
     return found

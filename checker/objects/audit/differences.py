@@ -14,6 +14,7 @@ from checker.objects.ground.choices import NodeEvent, without_options
 from checker.objects.memory.key_parts import are_alike
 from checker.objects.memory.messages import unpack
 from checker.objects.memory.paths import contents, path_to
+from checker.objects.memory.restoring import put_set
 from checker.objects.memory.snapshots import Snapshotter
 from checker.objects.steps.runner import History, ObjectRunner, Reaction
 
@@ -37,11 +38,16 @@ def explain_difference(runner: ObjectRunner, ways: Sequence[History], event: Nod
 def _cause(runner: ObjectRunner, history: History, event: NodeEvent) -> str:
     """Return the set whose order matters for *event*. If there is none, the cause is outside of the object."""
 
-    def differs(turned: Sequence[set[Any]]) -> bool:
-        return _fingerprint(runner, history, event, ()) != _fingerprint(runner, history, event, turned)
+    def outcome(turned: Sequence[set[Any]] = (), popped: object = None, slot: int = 0) -> object:
+        for members in sets:  # `pop` goes on after the slot of its last result, even in a set that was refilled.
+            put_set(members, [slot if members is popped else 0])
+            set.pop(members)
+        return _fingerprint(runner, history, event, turned)
 
-    for members in history.snapshot.sets if not differs(()) else ():
-        if differs([members]):
+    sets = [] if runner.always_replays else history.snapshot.sets
+    usual = outcome()
+    for members in sets if outcome() == usual else ():
+        if outcome([members]) != usual or any(outcome((), members, slot) != usual for slot in range(1, 8)):
             path = runner.read(history, partial(path_to, wanted=members))
             return f"the order of the set {path}, which differs between processes: iterate over sorted(...)"
     return outer_cause(runner)
@@ -58,9 +64,10 @@ def outer_cause(runner: ObjectRunner) -> str:
     of_threads = (
         '; if only a preempted thread has one in a variable, write interleave="none"' * runner.driver.has_threads
     )
-    return (
+    of_sets = "the order of a set, as in set.pop(); or " * ("pop" in runner.control.names)
+    return of_sets + (
         "something outside of the modules under control, such as a global variable of a library (name the library in "
-        f"control=), or an address, as in id() and hash() of an object (ignore= excludes a mere label){of_threads}"
+        f"control=), or an address, as in repr() and hash() of an object (ignore= excludes a mere label){of_threads}"
     )
 
 

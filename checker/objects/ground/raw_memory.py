@@ -30,6 +30,7 @@ _WORD: Final = ctypes.sizeof(c_void_p)
 _HEADER: Final = object.__basicsize__
 # These offsets are in bytes, from the address of an object.
 _TYPE_FLAGS: Final = _HEADER + 19 * _WORD  # `tp_flags`
+_TYPE_FINALIZER: Final = _HEADER + 47 * _WORD  # `tp_finalize`, which `tp_vectorcall` follows
 _BUILTIN_FIELDS: Final = _HEADER
 _TUPLE_ITEMS: Final = tuple.__basicsize__
 _GC_FLAGS: Final = -_WORD  # `_gc_prev`, whose lowest bit says that the finalizer has run
@@ -41,6 +42,7 @@ _SAVED_END: Final = 8
 _FIRST_SLOT: Final = 10 if sys.version_info >= (3, 14) else 9
 _TAG: Final = 3  # from Python 3.14 on, the lowest bits of a slot mark a borrowed reference (1) or a number (3)
 _NEW_SLOT: Final = 65  # `Py_tp_new` of the stable ABI
+_FINALIZE_SLOT: Final = 80
 _IS_IMMUTABLE: Final = 1 << 8
 _VARARGS_AND_KEYWORDS: Final = 3  # the flags of a C function that takes a tuple and a dict
 # The address of a tuple is the index of its items. A slice is several times as fast as a call of `read_bytes`.
@@ -199,6 +201,13 @@ def while_mutable(kind: type, change: Function, *arguments: Any) -> None:
         change(kind, *arguments)
     finally:
         flags.value |= immutable
+
+
+def disable_vectorcall(kind: type) -> None:
+    """Make a call of the C class *kind* go through its `__init__`. Change nothing if the probe fails."""
+    finalizer = _c_function("PyType_GetSlot", c_void_p, py_object, c_int)(types.GeneratorType, _FINALIZE_SLOT)
+    if _peek_word(id(types.GeneratorType) + _TYPE_FINALIZER) == finalizer:
+        c_void_p.from_address(id(kind) + _TYPE_FINALIZER + _WORD).value = None
 
 
 def _fields_of(function: Any) -> _Builtin:

@@ -10,6 +10,7 @@ from typing import Any, Protocol, TypeAlias
 from attrs import field, frozen
 
 from checker.model.describing.description import describe
+from checker.model.determinism.second_process import COMPARING
 from checker.model.real_types import builtin_type
 from checker.model.system import ActorId
 from checker.objects.ground.choices import NodeEvent, Taken
@@ -88,6 +89,8 @@ class Record:
         if history.before is first.before and history.event == first.event:
             return False
         if history.snapshot.now != first.snapshot.now:
+            return False
+        if history.hidden_ids != first.hidden_ids:
             return False
         hidden = first.snapshot.hidden
         if first is last:
@@ -203,7 +206,12 @@ def restore_state(system: StateReader, actor: ActorId, events: tuple[NodeEvent, 
 
     If the object has other contents there than in the process that it comes from, the state equals no other one.
     """
-    state = system.state_after(actor, events)
+    try:
+        state = system.state_after(actor, events)
+    except ValueError:
+        if not COMPARING.is_on:
+            raise
+        return NodeState(record_of(system.state_after(actor, ())), fingerprint)  # An event fails with this hash seed.
     return state if _fingerprint(state) == fingerprint else NodeState(record_of(state), fingerprint)
 
 

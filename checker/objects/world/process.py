@@ -44,7 +44,7 @@ _FILTERS: Final = [
     for category in (DeprecationWarning, PendingDeprecationWarning, ImportWarning, ResourceWarning)
 ]
 _ABSENT: Final = object()
-REAL_HASH: Final = hash
+REAL_HASH: Final = getattr(hash, "__wrapped__", hash)  # `forced_order.py` wraps it
 HIDDEN: Final = None  # in place of a real module that the program has not imported yet
 
 

@@ -11,11 +11,11 @@ from pathlib import Path
 import pytest
 
 from checker.explore import Full, Reduced, check
-from checker.model.determinism import second_process
 from checker.model.determinism.second_process import SWITCH
 from checker.model.step_runner import DETERMINISTIC_STEP
 from checker.model.system import Bounds, Step
 from checker.raft.mutants import MUTANTS
+from checker.search import hash_seeds
 from checker.search.strategy import Unbounded
 
 from .toys import Counters, Hashing, Steps
@@ -99,7 +99,7 @@ def test_one_process_serves_until_the_code_changes(tmp_path: Path, monkeypatch: 
             module = importlib.reload(module)
         report = check(module.Own(), bounds=BOUNDS)
         assert (report.verdict, report.not_compared) == ("pass", None)
-        served.add(second_process._Shared.process)
+        served.add(hash_seeds._SHARED[hash_seeds.SEEDS[0]])
 
     assert len(served) == 2
 

@@ -1,0 +1,142 @@
+"""Makes the code under test iterate over each set of strings in ascending or in descending order.
+
+A set of two strings has the same order under every second hash seed, so another seed alone would miss half of the steps
+that depend on it. The change lasts, so it is only for a process that repeats steps.
+"""
+
+from __future__ import annotations
+
+import builtins
+import dis
+import enum
+import sys
+import traceback
+from functools import cache, wraps
+from pathlib import PurePath
+from types import CodeType, FrameType
+from typing import Any, Final
+
+from checker.objects.ground.installation import is_user_file
+from checker.objects.ground.raw_memory import MISMATCH, disable_vectorcall
+from checker.objects.ground.redirects import Function, change_of
+from checker.own_code import PACKAGES, package_of
+
+_HASH, _POP = hash, set.pop
+_ITERATORS: Final[Any] = frozenset.__iter__, set.__iter__
+_ORDERLESS: Final = ("sorted", "min", "max")
+
+
+class SeedUse(enum.IntEnum):
+    """How the code may depend on the hash seed. The value is the number of processes that have to repeat its steps."""
+
+    NONE = 1
+    FORCED_ORDER = 2
+    OTHER = 7
+
+
+class ForcedOrder:
+    """The order of sets in this process. `use` is the highest one so far."""
+
+    def __init__(self) -> None:
+        self.use, self._is_descending = SeedUse.NONE, False
+        self._hashed: list[Any] | None = None  # the arguments of `hash` within a member's `__hash__`
+
+    def install(self, *, is_descending: bool) -> None:
+        """Change `set`, `frozenset` and `hash`."""
+        if MISMATCH:
+            self.use = SeedUse.OTHER
+            return
+        self._is_descending = is_descending
+        change_of(set, "__iter__", lambda real: lambda members: iter(ORDER.apply(members) or real(members))).make()
+        change_of(
+            frozenset, "__iter__", lambda real: lambda members: iter(ORDER.apply(members) or real(members))
+        ).make()
+        change_of(set, "pop", lambda _real: _pop).make()
+        # These read a set without its iterator.
+        change_of(dict, "fromkeys", lambda _real: classmethod(_with_order(vars(dict)["fromkeys"]))).make()
+        if sys.version_info >= (3, 13):
+            disable_vectorcall(list)
+            for name in ("__init__", "extend"):
+                change_of(list, name, _with_order).make()
+        builtins.hash = _hash
+
+    def apply(self, members: Any) -> list[Any] | None:
+        """Return the *members* of a set in the forced order, or None if they keep their own."""
+        frame = sys._getframe(1).f_back
+        while frame is not None and _package(frame) in sys.stdlib_module_names and frame.f_code.co_name != "<module>":
+            frame = frame.f_back
+        if frame is None or _package(frame) in PACKAGES:
+            return None
+        calls = (one.f_code for one, _ in traceback.walk_stack(frame) if _package(one) != "__main__")
+        importing = next((code.co_filename for code in calls if code.co_name == "<module>"), None)
+        if (importing and not is_user_file(importing)) or _is_orderless(frame.f_code, frame.f_lasti):
+            return None
+        texts = [(self._text_of(member), member) for member in _ITERATORS[isinstance(members, set)](members)]
+        if len(texts) < 2 or not any("'" in text for text, _ in texts):  # Numbers have one order in all processes.
+            return None
+        self.use = max(self.use, SeedUse.FORCED_ORDER)
+        return [member for _, member in sorted(texts, key=lambda pair: pair[0], reverse=self._is_descending)]
+
+    def _text_of(self, member: Any) -> str:
+        """Return the values that decide the hash of *member*. Only a string adds a quote."""
+        if isinstance(member, str | bytes | PurePath):
+            return f"'{member!s}"
+        if isinstance(member, tuple | frozenset):
+            texts = map(self._text_of, member)
+            return ",".join(texts if isinstance(member, tuple) else sorted(texts))
+        if isinstance(member, int | float):
+            return str(+member)
+        outer, self._hashed = self._hashed, []
+        try:
+            _HASH(member)
+            return self._text_of(tuple(self._hashed))
+        finally:
+            self._hashed = outer
+
+    def note_hash(self, thing: object, code: CodeType) -> None:
+        """Note that *code* has called `hash`."""
+        if self._hashed is not None:
+            self._hashed.append(thing)
+        elif code.co_name != "__hash__" and is_user_file(code.co_filename) and "'" in self._text_of(thing):
+            self.use = SeedUse.OTHER
+
+
+ORDER: Final = ForcedOrder()
+
+
+@wraps(hash)
+def _hash(thing: object, /) -> int:
+    ORDER.note_hash(thing, sys._getframe(1).f_code)
+    return _HASH(thing)
+
+
+def _pop(members: set[Any]) -> Any:
+    if not (ordered := ORDER.apply(members)):
+        return _POP(members)
+    set.remove(members, ordered[0])
+    return ordered[0]
+
+
+def _with_order(method: Function) -> Function:
+    def call(owner: Any, items: Any = (), /, *rest: Any, **named: Any) -> Any:
+        return method(owner, (type(items) in (set, frozenset) and ORDER.apply(items)) or items, *rest, **named)
+
+    return call
+
+
+def _package(frame: FrameType) -> str:
+    return package_of(frame.f_globals.get("__name__"))
+
+
+@cache
+def _is_orderless(code: CodeType, offset: int) -> bool:
+    """Check whether the instruction at *offset* calls one of `_ORDERLESS`, without a key that could cause a tie."""
+    if any(type(names) is tuple and "key" in names for names in code.co_consts):
+        return False
+    start = [*code.co_positions()][offset // 2][::2]
+    names = [
+        one.argval
+        for one in dis.get_instructions(code)
+        if one.opcode in dis.hasname and (one.positions or ())[::2] == start
+    ]
+    return len(names) == 1 and names[0] in _ORDERLESS
