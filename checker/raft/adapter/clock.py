@@ -36,16 +36,24 @@ def find_clock_event(system: System, events: Mapping[str, str]) -> str | None:
     return "tick" if "tick" in kinds else None
 
 
+def tick_length_s(election_timeout_s: float, rpc_timeout_s: float) -> float:
+    """Return a tick that ends before the timeout of an RPC which begins in it. *rpc_timeout_s* is 0 without one."""
+    length_s = election_timeout_s / TICKS_PER_TIMEOUT
+    if 0 < rpc_timeout_s <= length_s:
+        length_s = max(0.9 * rpc_timeout_s, 2 * election_timeout_s / MOST_TICKS)
+    return round(length_s, 6)
+
+
 @frozen
 class ServerClock:
-    """Ticks with the event `kind`. If that event fires the next timer, `timeout_s` returns the election timeout."""
+    """Ticks with the event `kind`. If that event fires the next timer, `length_s` returns the length of a tick."""
 
     kind: str
-    timeout_s: Callable[[], float] | None = None
+    length_s: Callable[[], float] | None = None
 
     def tick(self, system: System, actor: ActorId, state: State) -> Steps:
         """Return the outcomes of one tick."""
-        length_s = 0.0 if self.timeout_s is None else round(self.timeout_s() / TICKS_PER_TIMEOUT, 6)
+        length_s = 0.0 if self.length_s is None else self.length_s()
         with PREEMPTION.only_if(False):
             if not length_s:
                 return as_steps(system.step(actor, state, Local(self.kind)))

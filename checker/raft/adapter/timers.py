@@ -51,6 +51,15 @@ def timers_ms(system: System, state: State) -> list[int]:
     return [timer.left_ms for timer in pending(state) if timer.kind == TIMER]
 
 
+def added_timers(old: list[int], new: list[int]) -> list[int]:
+    """Return those of the `timers_ms` *new* that a step has set, in which the first of *old* has fired."""
+    added = [*new]
+    for left_ms in old[1:]:
+        for same in [one for one in added if abs(one + max(0, old[0]) - left_ms) <= _ROUNDING_MS][:1]:
+            added.remove(same)
+    return added
+
+
 class RpcTimeouts:
     """Follows the timers of a server from *state*, to find those that a step has set while it sent a message.
 
@@ -64,12 +73,8 @@ class RpcTimeouts:
     def follow(self, before: State, step: Step) -> None:
         """Record *step*, which has just fired the next timer of *before*."""
         (old, first_ms), new = self._known[before], timers_ms(self._system, step.state)
-        passed_ms = max([0, *old[:1]])
-        added = [*new] if step.sends else []
-        for left_ms in old[1:]:
-            for same in [one for one in added if abs(one + passed_ms - left_ms) <= _ROUNDING_MS][:1]:
-                added.remove(same)
-        self._known[step.state] = new, min([first_ms - passed_ms, *added])
+        added = added_timers(old, new) if step.sends else []
+        self._known[step.state] = new, min([first_ms - max([0, *old[:1]]), *added])
 
     def is_next(self, state: State) -> bool:
         """Check whether the next timer of *state* may be such a timeout."""

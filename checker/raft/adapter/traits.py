@@ -46,7 +46,7 @@ class AdapterTraits(RaftTraits):
 
     def has_rpc_timeouts(self) -> bool:
         """Check whether a first leader has such a timer."""
-        return self._raft.stepper.has_rpc_timeouts
+        return self._raft.stepper.rpc_timeout_ms > 0
 
     def greetings(self) -> Collection[str]:
         """Return the types with which servers start, if a probe elects nobody without them."""

@@ -10,6 +10,7 @@ import pytest
 
 from checker import ObjectSystem, RaftAdapter
 from checker.raft.adapter.fault_free import FaultFreeRun, first_leader
+from checker.raft.adapter.timers import timers_ms
 from checker.raft.operations.scheduler import RunScheduler
 from checker.raft.simulation.adapted import AdapterGuide
 from checker.raft.simulation.fair import FairScheduler
@@ -90,7 +91,7 @@ def adapt(program, features=()):
         def make(name, node):
             return program(name, names, node.send).start()
 
-        interleave = "locks" if program is ThreadPerFollower else "none"
+        interleave = "locks" if program in (ThreadPerFollower, LoopInAThread) else "none"
         return ObjectSystem(names, make, program.receive, events={"command": program.propose}, interleave=interleave)
 
     return RaftAdapter(cluster, server=small_raft.server, features=features)
@@ -188,3 +189,31 @@ def test_a_timeout_ends_when_the_server_connects_for_its_pre_votes(role):
     assert first_leader(raft.stepper, ["timeout"]).view("s1").role == "leader"
     unanswered = FaultFreeRun(raft.stepper)
     assert [unanswered.take("s1", "timeout") for _ in range(2)] == [True, True]
+
+
+class LoopInAThread(TaskPerFollower):
+    """Such a loop fires its overdue timers whenever it wakes."""
+
+    def start(self):
+        self.loop = asyncio.new_event_loop()
+        self.loop.run_until_complete(super().start())
+        threading.Thread(target=self.loop.run_forever).start()
+        return self
+
+    def receive(self, sender, message):
+        self.loop.call_soon_threadsafe(super().receive, sender, message)
+
+
+def test_a_tick_leaves_no_timeout_of_a_new_rpc_overdue():
+    raft = adapt(LoopInAThread, ["clock"])
+    run, _ = elected(raft)
+
+    assert any(run.fire(0, "elapse") and run.sent for _ in range(20))
+    assert min(timers_ms(raft.system, run.states[0].state)) > 0
+
+
+def test_an_rpc_timeout_may_be_as_long_as_the_sleep_after_it():
+    class Patient(TaskPerFollower):
+        timeout_s = 0.2
+
+    assert adapt(Patient).stepper.rpc_timeout_ms == 200

@@ -19,7 +19,7 @@ import pytest
 from checker import Bounds, Local, ObjectSystem, check
 from checker.model.system import as_steps
 from checker.objects.world.time_jumps import MAX_FREE_SLEEPS
-from checker.raft.adapter.clock import TICKS_PER_TIMEOUT, ServerClock
+from checker.raft.adapter.clock import ServerClock
 
 SUSPECT_S = 5
 
@@ -326,7 +326,7 @@ def test_the_ticks_of_an_adapter_add_up_at_a_node_with_a_rounded_time():
     async def make(_name, node):
         return WholeSeconds(node)
 
-    system, clock, marks = ObjectSystem(["it"], make), ServerClock("timer", lambda: TICKS_PER_TIMEOUT), []
+    system, clock, marks = ObjectSystem(["it"], make), ServerClock("timer", lambda: 1), []
     state = system.initial("it")
     for _ in range(2 * MAX_FREE_SLEEPS):
         (step,) = clock.tick(system, "it", state)
