@@ -27,6 +27,7 @@ from checker.model.describing.description import Description
 from checker.model.describing.step_differences import describe_result
 from checker.model.exclusive import are_logs_muted, without_logs
 from checker.model.identity import is_same
+from checker.model.late_threads import grants
 from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.step_runner import NOT_USER_CODE, describe_error
 from checker.model.system import ActorId, Disconnected, Event, State, Step, Steps, System, as_result, as_steps
@@ -66,7 +67,7 @@ class SecondProcess(ChildProcess):
     """A process with its own hash seed that runs steps, with the function `serve` of *module*."""
 
     def __init__(self, seed: str, module: str = __name__) -> None:
-        self.files = user_files()
+        self.files, self._grants = user_files(), grants()
         self.needed = 1  # processes, for the code that this one has run
         environment = {**os.environ, "PYTHONHASHSEED": seed, SWITCH: "off"}
         super().__init__(module, stderr=subprocess.DEVNULL, env=environment)
@@ -74,7 +75,7 @@ class SecondProcess(ChildProcess):
     @property
     def is_current(self) -> bool:
         """Check whether the process is alive, belongs to this process, and has imported no file that changed since."""
-        if self.owner != os.getpid() or self._process.poll() is not None:
+        if self.owner != os.getpid() or self._process.poll() is not None or self._grants != grants():
             return False
         now = user_files()
         changed = any(now.get(name, stamp) != stamp for name, stamp in self.files.items())
