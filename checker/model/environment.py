@@ -11,11 +11,7 @@ from typing import Final, NamedTuple
 ELAPSE_PREFIX, SEED_PREFIX = "elapse ", "random seed "
 ENVIRONMENT_EVENT: Final = re.compile(r"elapse [0-9]{1,12}ms|random seed [0-9]{1,20}")
 EXACT_CLOCK: Final = "elapse 0ms"
-"""From this event on, a node's state includes its clock. Otherwise a return to an equal state sets the clock back."""
-CLOCK_RESET_WARNING: Final = (
-    "if a node's fields return to earlier values, raftframe also sets its clock back to that moment; if your code "
-    "needs the clock to keep rising, prevent that with `self.started = time.time()` in its constructor"
-)
+"""From this event on, a node's state includes its clock, even after timers without a budget."""
 
 
 class Timeout(NamedTuple):
@@ -44,3 +40,9 @@ def elapsed_ms(kind: str) -> int | None:
 def seed_kind(seed: int) -> str:
     """Return the event after which a node draws new random numbers in each step."""
     return f"{SEED_PREFIX}{seed}"
+
+
+def without_clock(state: object) -> object:
+    """Return a value that is equal for the states of a node that differ only in the current time."""
+    method = getattr(type(state), "_without_clock", None)
+    return state if method is None else method(state)

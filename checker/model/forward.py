@@ -30,3 +30,5 @@ class ForwardRun:
 
 
 FORWARD: Final = ForwardRun()
+EXACT_TIMES: Final = ForwardRun()
+"""In this context, a step never ends in a state with another time, even if a periodic timer makes endless states."""

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Hashable, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from random import Random
 from typing import Final
 
 from checker.errors import CannotCheckError, NondeterminismError, UsageError
 from checker.model.channels import ExactMessage
 from checker.model.determinism.second_process import RecordedStep
-from checker.model.forward import FORWARD
+from checker.model.forward import EXACT_TIMES, FORWARD
 from checker.model.live import Chooser, LiveNodes, choose
 from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.state_space import StateSpace
@@ -160,6 +161,7 @@ class SavedNodes(LiveNodes):
 
     def __init__(self, system: System, states: Mapping[ActorId, State], *, keeps_all: bool = False) -> None:
         self.system, self.computed = system, 0
+        self._times: AbstractContextManager[None] = EXACT_TIMES
         self._states, self._keeps_all, self._observers = states, keeps_all, StepObservers()
         self._known: dict[
             Hashable, tuple[State, dict[Hashable, Outcomes]]
@@ -171,6 +173,7 @@ class SavedNodes(LiveNodes):
         states = dict(zip(space.system.actors, space.initial().states, strict=True))
         nodes = cls(space.system, states, keeps_all=keeps_all)
         nodes._observers = StepObservers(state_constraint=space.state_constraint)
+        nodes._times = nullcontext()  # The space must be able to replay the run.
         return nodes
 
     def begin(self, run: int) -> Mapping[ActorId, State]:
@@ -185,7 +188,7 @@ class SavedNodes(LiveNodes):
         known, key = self._known[slot][1], (ExactMessage(event), may_hold)
         if key not in known:
             self.computed += 1
-            with PREEMPTION.only_if(may_hold):
+            with PREEMPTION.only_if(may_hold), self._times:
                 known[key] = run_step(self.system, actor, state, event, self._observers)
         return known[key]
 

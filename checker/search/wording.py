@@ -12,7 +12,6 @@ from typing import Final
 
 from checker.model.caveats import CaveatKind, split_caveats
 from checker.model.determinism.second_process import SWITCHED_OFF
-from checker.model.environment import CLOCK_RESET_WARNING
 from checker.model.write_faults import armed_by
 from checker.runs import RECOVERS
 from checker.search.counterexample import Counterexample
@@ -199,8 +198,6 @@ def brief_notes(report: ReportFacts, details: str) -> Iterator[str]:
     yield from _first_notes(report, is_brief=True)
     if report.violations:
         clues = [caveat for caveat in split_caveats(report.not_explored) if caveat.kind is not CaveatKind.UNTRIED]
-        if _is_found_on_live_nodes(report):  # their clocks never go back
-            clues = [caveat for caveat in clues if caveat != CLOCK_RESET_WARNING]
         yield from _last_notes(report, [*report.not_resumed, *clues])
         return
     sampling, checked = report.sampling, _checked(report)
@@ -211,11 +208,6 @@ def brief_notes(report: ReportFacts, details: str) -> Iterator[str]:
     if omissions := "; ".join(_omissions(report)):
         yield f"not checked: {omissions} (see {details})"
     yield from _last_notes(report, warnings(report))
-
-
-def _is_found_on_live_nodes(report: ReportFacts) -> bool:
-    sampling = report.sampling
-    return sampling is not None and not sampling.no_live_nodes and all(found.found_by for found in report.violations)
 
 
 def _omissions(report: ReportFacts) -> Iterator[str]:

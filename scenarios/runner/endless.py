@@ -1,7 +1,7 @@
 """Executes `repeat forever`, and checks `eventually` in a run that never ends.
 
-The block is executed once. It can repeat for ever if the cluster is then as it was before. A dialect may leave
-counters out of the comparison: see `Setup.comparable`.
+The block is executed once. It can repeat for ever if the cluster is then as it was before, apart from the current
+time. A dialect may leave counters out of the comparison: see `Setup.comparable`.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ from collections.abc import Iterable, Mapping
 
 from attrs import frozen
 
+from checker.model.environment import without_clock
 from checker.model.system import State
 from checker.traces.recording import describe_state
 from scenarios.language import tree
@@ -70,7 +71,7 @@ def _difference(setup: Setup, before: Mapping[str, State], after: Mapping[str, S
     """Return a field that differs, or None. The servers *acting* have taken the steps."""
     lowered = [setup.comparable(servers, acting) for servers in (before, after)]
     for name, one, other in zip(before, *lowered, strict=True):
-        if one != other:
+        if without_clock(one) != without_clock(other):
             was, now = (describe_state(setup.system, setup.actors[name], server) for server in (one, other))
             changed = [
                 f"{name}.{field} is {now[field]}, not {was.get(field)}" for field in now if now[field] != was.get(field)

@@ -16,7 +16,7 @@ from typing import Any, Final, NamedTuple
 from checker.errors import CheckerError
 from checker.model.describing.source_lines import LineTracer
 from checker.model.exclusive import MutedStream, without_logs
-from checker.model.forward import FORWARD
+from checker.model.forward import EXACT_TIMES, FORWARD
 from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.system import ActorId, Deliver, Event, State, Step, System
 
@@ -97,7 +97,10 @@ class Debugging:
             calls = calls if isinstance(result, str) else []
         finally:
             self.calls = None
-        return _path_to(result, calls)
+        if (path := _path_to(result, calls)) or not calls or EXACT_TIMES.is_on:
+            return path
+        with EXACT_TIMES:  # The step may be one of a scenario.
+            return self.calls_of(system, actor, before, event, result)
 
 
 @contextmanager

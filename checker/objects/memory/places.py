@@ -139,6 +139,10 @@ class PlaceFinder:
             self._push_items(place)
         self.add(())
 
+    def has_met(self, thing: object) -> bool:
+        """Check whether the walk has come to *thing*."""
+        return identity(thing) in self._visited
+
     def is_tracked(self, module: str, file: str | None) -> bool:
         """Check whether the global variables of a module belong to each node."""
         package = package_of(module)

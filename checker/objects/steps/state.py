@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Hashable, Iterable
 from functools import partial
 from typing import Any, Protocol, TypeAlias
 
@@ -34,7 +34,7 @@ class StateReader(Protocol):
     def read(self, state: NodeState, question: Callable[[Any], Any]) -> Any:
         """Return question(object), while the object is as it was in *state*."""
 
-    def state_after(self, actor: ActorId, events: Iterable[NodeEvent]) -> NodeState:
+    def _state_after(self, actor: ActorId, events: Iterable[NodeEvent], exact_steps: int = 0) -> NodeState:
         """Return the state of *actor* after *events*, from its beginning."""
 
 
@@ -54,6 +54,7 @@ class Record:
         "description",
         "fingerprint",
         "histories",
+        "key",
         "kind",
         "latest",
         "number",
@@ -61,10 +62,13 @@ class Record:
         "outcomes",
         "repeated",
         "system",
+        "took_exact_times",
         "viewer",
     )
 
-    def __init__(self, system: StateReader, number: int, history: History) -> None:
+    def __init__(self, system: StateReader, number: int, history: History, key: Hashable) -> None:
+        self.key = key  # without the `ClockKey`
+        self.took_exact_times: dict[NodeEvent, bool] = {}  # for each outcome that depends on `EXACT_TIMES`
         self.system, self.actor, self.number = system, history.actor, number
         self.histories = [history]
         self.latest = history  # by which a scenario has come here; its node may still be alive
@@ -77,6 +81,12 @@ class Record:
         self.alike: set[Record] = set()  # states that differ only in the order of dicts, or in redefined classes
         self.kind: type | None = None  # of the object
         self.viewer: Viewer | None = None
+
+    def known_outcome(self, event: NodeEvent, default: Outcome, *, is_exact: bool) -> Outcome:
+        """Return the outcome of *event*, unless it has none, or one for the other setting of `EXACT_TIMES`."""
+        if self.took_exact_times and self.took_exact_times.get(event, is_exact) != is_exact:
+            return default
+        return self.outcomes.get(event, default)
 
     def add(self, history: History) -> bool:
         """Keep *history* as the second way into this state, if it can show more than those that are known.
@@ -183,7 +193,12 @@ class NodeState(ObjectState):
     def __reduce__(self) -> Any:
         record = self.__record
         fingerprint = self.__foreign or _fingerprint(self)
-        return restore_state, (record.system, record.actor, record.histories[0].events, fingerprint)
+        history = record.histories[0]
+        exact_steps = [history.exact_steps] if history.clock_key.branch else []
+        return restore_state, (record.system, record.actor, history.events, fingerprint, *exact_steps)
+
+    def _without_clock(self) -> Hashable:
+        return self.__record.key
 
     def __repr__(self) -> str:
         text: str = self.__record.system.read(self, lambda thing: describe(thing, opened=True).text)
@@ -201,17 +216,19 @@ def record_of(state: NodeState) -> Record:
     return record
 
 
-def restore_state(system: StateReader, actor: ActorId, events: tuple[NodeEvent, ...], fingerprint: bytes) -> NodeState:
+def restore_state(
+    system: StateReader, actor: ActorId, events: tuple[NodeEvent, ...], fingerprint: bytes, exact_steps: int = 0
+) -> NodeState:
     """Return the state to which *events* lead. So a state travels to other processes as its history.
 
     If the object has other contents there than in the process that it comes from, the state equals no other one.
     """
     try:
-        state = system.state_after(actor, events)
+        state = system._state_after(actor, events, exact_steps)
     except ValueError:
         if not COMPARING.is_on:
             raise
-        return NodeState(record_of(system.state_after(actor, ())), fingerprint)  # An event fails with this hash seed.
+        return NodeState(record_of(system._state_after(actor, ())), fingerprint)  # An event fails with this hash seed.
     return state if _fingerprint(state) == fingerprint else NodeState(record_of(state), fingerprint)
 
 

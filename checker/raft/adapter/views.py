@@ -10,10 +10,11 @@ from contextlib import suppress
 from operator import attrgetter
 from typing import Any, Final, TypeVar, cast
 
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 
 from checker.errors import CannotCheckError, did_you_mean
 from checker.model.describing.description import describe_as_message, show
+from checker.model.environment import without_clock
 from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, Message, Send, State, SupportsReading, System
 from checker.objects.ground.values import FrozenDict, FrozenList
@@ -121,6 +122,9 @@ class AdaptedServer:
     def role(self) -> str:
         """The role, or `down`."""
         return self.view.role if self.is_up else DOWN
+
+    def _without_clock(self) -> AdaptedServer:
+        return evolve(self, state=without_clock(self.state))
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("__") or name in ("state", "view") or name.startswith("_attrs"):

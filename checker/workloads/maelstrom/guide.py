@@ -11,9 +11,9 @@ from random import Random
 from typing import Any, Final, cast
 
 from checker.engine.garbage import FREEZER
-from checker.model.environment import CLOCK_RESET_WARNING
 from checker.model.state_space import StateSpace
 from checker.objects.runtimes.threads.runtime import GRANULARITY_GAPS
+from checker.objects.steps.clock_keys import MERGED_TIMES_GAP
 from checker.objects.world.clocks import WALL_GAP
 from checker.objects.world.time_jumps import CLOCK_GAP, PLAIN_TIME_GAP
 from checker.runs.run import Run
@@ -58,7 +58,7 @@ class MaelstromGuide(ServiceGuide):
     shrinker = "checker.workloads.maelstrom.shrink:ScriptShrinker"
     has_exhaustive_part = begins_with_short_runs = False
     # All runs are timed, and the fault model says where threads are preempted.
-    moot_gaps = (CLOCK_GAP, WALL_GAP, PLAIN_TIME_GAP, CLOCK_RESET_WARNING, *GRANULARITY_GAPS)
+    moot_gaps = (CLOCK_GAP, WALL_GAP, PLAIN_TIME_GAP, MERGED_TIMES_GAP, *GRANULARITY_GAPS)
     least_runs = 5  # together they have about as many calls as a short test of Maelstrom
 
     def __init__(self, test: MaelstromTest) -> None:

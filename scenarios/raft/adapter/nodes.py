@@ -42,6 +42,6 @@ class AdaptedNodes(SavedNodes):
         if outcomes is None:
             silence = nullcontext() if self._is_program else OUTPUT.discarded()  # a program prints to its own log
             pauses, calls = LOOP_PAUSES.only_if(self.may_pause), LATER_CALLS.only_if(self.fails_any_call)
-            with silence, PREEMPTION.only_if(False), pauses, calls, MERGING.only_if(self.merges), FORWARD:
+            with silence, PREEMPTION.only_if(False), pauses, calls, MERGING.only_if(self.merges), FORWARD, self._times:
                 outcomes = self._shared[key] = self._runner.run_in_place(actor, (state, event))
         return outcomes

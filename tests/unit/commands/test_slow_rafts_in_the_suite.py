@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from checker import RaftAdapter
+from checker.objects.ground.clock import START
 from examples import threaded_raft
 from scenarios.raft.adapter import cluster
 
@@ -22,7 +23,7 @@ class Forgetful(threaded_raft.Server):
 
 class ReadsTheClock(threaded_raft.Server):
     def handle(self, sender, message):
-        time.time()
+        self.is_late = time.time() > START + 1
         super().handle(sender, message)
 
 
@@ -52,10 +53,10 @@ def test_only_a_baseline_of_an_earlier_release_accepts_an_early_end(call, monkey
     assert is_cut_short("--known-failures=known.json")
 
 
-def test_a_scenario_warns_if_it_sets_back_the_clock_of_an_adapted_raft(call):
-    lines = "elect s1\nrepeat 8\n  heartbeat s1\n  settle\nexpect s1.term == 1\n"
+def test_the_clock_of_an_idle_leader_keeps_running_in_a_scenario(call):
+    lines = "elect s1\nrepeat 25\n  heartbeat s1\n  settle\nexpect s1.is_late == true\n"
     Path("own.scenario").write_text(f"scenario: own\nsystem: {__name__}:reads_the_clock\n{lines}")
 
     code, output, errors = call("run", "own.scenario")
 
-    assert (code, "sets its clock back" in " ".join((output + errors).split())) == (0, True), output
+    assert code == 0, output + errors

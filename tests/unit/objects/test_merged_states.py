@@ -1,4 +1,4 @@
-"""A scenario continues from the first of all states that differ only in ignored attributes, or in the clock."""
+"""A scenario continues from the first of all states that differ only in ignored attributes; its clocks are exact."""
 
 import asyncio
 import time
@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from checker import Bounds, ObjectSystem, check
+from checker.objects.steps.clock_keys import MERGED_TIMES_GAP
 from checker.workloads import Service
 from scenarios.runner import run_file
 
@@ -62,11 +63,6 @@ class RoundingCron(Cron):
         self.done, self.started = False, int(time.time())
 
 
-class Sleeper(ForgetfulCron):
-    def get(self):
-        time.sleep(1)
-
-
 def ignoring(*names, make=Server):
     return ObjectSystem(["a"], make=make, events={"get": make.get}, unbounded=["get"], ignore=names)
 
@@ -81,7 +77,7 @@ def no_totals(states):
 
 anywhere, in_cache, private = ignoring("hits"), ignoring("Cache.hits"), ignoring("_Server__calls")
 read, unread, service, cron = ignoring("hits"), ignoring("hits"), Service(ignoring("hits")), ignoring(make=Cron)
-forgetful, rounding, sleeper = (ignoring(make=make) for make in (ForgetfulCron, RoundingCron, Sleeper))
+forgetful, rounding = ignoring(make=ForgetfulCron), ignoring(make=RoundingCron)
 limiter = ignoring("hits", "_Limiter__calls", "seen", make=Limiter)
 
 
@@ -127,21 +123,13 @@ def test_scenarios_and_searches_warn_if_a_handler_reads_an_ignored_attribute(run
         assert [text.split("`")[1] for text in warnings if "Limiter.get reads" in text] == ["_Limiter__calls", "hits"]
 
 
-def test_a_search_warns_if_it_sets_back_a_clock_that_the_code_reads():
-    assert "sets its clock back" in check(ignoring(make=ForgetfulCron), bounds=Bounds()).not_explored
+def test_a_search_with_endless_sleeps_ends_and_warns():
+    assert MERGED_TIMES_GAP in check(ignoring(make=ForgetfulCron), bounds=Bounds()).not_explored
 
 
-def test_a_stored_start_time_keeps_the_clock_running(run):
-    assert run("cron", "never a.done == true").verdict.value == "fail"
-
-
-@pytest.mark.parametrize(
-    ("system", "warns"), [("forgetful", True), ("rounding", True), ("cron", False), ("sleeper", False)]
-)
-def test_a_scenario_warns_if_it_sets_back_a_clock_that_the_code_reads(run, system, warns):
-    result = run(system, "never a.done == true")
-
-    assert any("sets its clock back" in warning.message for warning in result.warnings) == warns
+@pytest.mark.parametrize("system", ["forgetful", "rounding", "cron"])
+def test_the_clock_keeps_running_in_a_scenario(run, system):
+    assert run(system, "never a.done == true").verdict.value == "fail"
 
 
 class Alarm:
@@ -163,5 +151,5 @@ def test_call_later_alone_causes_no_warning_about_the_clock(reads_clock):
     system = ObjectSystem(["a"], make)
     gaps = check(system, bounds=Bounds()).not_explored or ""
 
-    assert ("reads the clock" in gaps, "sets its clock back" in gaps) == (reads_clock, reads_clock)
+    assert ("reads the clock" in gaps, MERGED_TIMES_GAP in gaps) == (reads_clock, reads_clock)
     assert system.runner.driver.has_read_clock

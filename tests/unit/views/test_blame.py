@@ -15,7 +15,6 @@ from attrs import evolve
 from checker import Bounds, ObjectSystem, Unbounded, check
 from checker.model.caveats import join_caveats
 from checker.model.describing.source_lines import LineTracer
-from checker.model.environment import CLOCK_RESET_WARNING
 from checker.objects.world.write_faults import FIRST_START_GAP, SECOND_FAILURE_GAP
 from checker.pipes.program import failure_text
 from checker.traces.blame import MOST_LINES, blamed_step, explained_excerpts, source_excerpts, waiting_lines
@@ -352,13 +351,6 @@ def test_a_hang_shows_the_branch_that_ignores_a_retry():
     report = check(service, strategy=Unbounded(runs=100, workers=1))
 
     assert lines_under("a message again", report) == ['if message == "pong":', "elif not self.has_seen:"]
-
-
-def test_a_failure_warns_of_a_reset_clock_only_without_live_nodes():
-    report = evolve(ids_report(Ids.leak), not_explored=CLOCK_RESET_WARNING)
-    stepped = evolve(report, sampling=evolve(report.sampling, no_live_nodes="it copies states"))
-
-    assert ("warning" in str(report), "warning" in str(stepped)) == (False, True)
 
 
 def test_a_disk_fault_names_its_file_operation():
