@@ -40,5 +40,4 @@ system = ObjectSystem(
     edition="0.7",
     control=["filelock"],
     interleave="locks",
-    ignore=["_registry", "lock_id"],
 )
