@@ -90,7 +90,7 @@ def _install_process() -> None:
     redirect(os.getppid, lambda: 1)
     redirect(socket.gethostname, lambda: str(RUNNING.node.name))
     redirect(signals.signal, lambda _number, _handler: signals.SIG_DFL)  # no signal comes
-    redirect(atexit.register, lambda function, *_given, **_named: function)  # a node ends by a crash only
+    redirect(atexit.register, lambda function, *_given, **_named: function)  # only a program runs them
     if hasattr(os, "register_at_fork"):
         redirect(os.register_at_fork, lambda **_hooks: None)
     for change in (os.putenv, os.unsetenv):
@@ -135,7 +135,7 @@ def _submit(pool: ThreadPoolExecutor, function: Function, /, *given: Any, **name
     try:
         with RUNNING.node.in_thread():
             result = function(*given, **named)
-    except Exception as error:
+    except (Exception, SystemExit) as error:
         future.set_exception(error)
     else:
         future.set_result(result)

@@ -19,6 +19,7 @@ from checker.objects.world import disk, listings
 from checker.objects.world.disk import File, OpenFile, fail, find, names, opened, resolve
 from checker.objects.world.file_status import FOLDER_MODE, Status, is_same_file, set_mode
 from checker.objects.world.guard import refuse
+from checker.objects.world.pipes import PipeEnd, pipe2
 from checker.objects.world.randomness import unique_bytes
 from checker.objects.world.switches import system_call
 from checker.objects.world.write_faults import crash_point, failure_point, sync_point
@@ -37,9 +38,15 @@ def _is_installed(path: str) -> bool:
     return path not in names() and is_installed(path)
 
 
+def _on_disk(number: int, error: int = errno.ESPIPE) -> OpenFile:
+    """Return what a descriptor stands for. Fail with *error* for a pipe."""
+    target = opened(number)
+    return fail(error) if type(target) is PipeEnd else target
+
+
 def _file_of(number: int, refused: int = -1) -> File:
     """Return the file of a descriptor that was not opened with the access mode *refused*."""
-    target = opened(number)
+    target = _on_disk(number)
     if target.flags & ACCESS == refused:
         fail(errno.EBADF)
     if target.file is None:
@@ -180,7 +187,7 @@ def readlink(path: Any, *, dir_fd: int | None = None) -> None:
 
 def truncate(path: Any, length: int) -> None:
     """Cut a file, or fill it with zeros."""
-    if length < 0 or (isinstance(path, int) and not opened(path).flags & ACCESS):
+    if length < 0 or (isinstance(path, int) and not _on_disk(path, errno.EINVAL).flags & ACCESS):
         fail(errno.EINVAL)
     file = _file_of(path) if isinstance(path, int) else find(resolve(path), path)
     if file is None:
@@ -306,6 +313,19 @@ def set_inheritable(fd: int, inheritable: bool) -> None:
         disk.set_or_forget(target, "inheritable", tuple(sorted({*target.inheritable} ^ {fd})))
 
 
+def get_blocking(fd: int) -> bool:
+    """Check whether a descriptor lacks O_NONBLOCK, which only pipes obey."""
+    if socket_of(fd):
+        refuse("calls os.get_blocking on a socket: use its method getblocking")
+    return fd in STANDARD_STREAMS or not opened(fd).flags & os.O_NONBLOCK
+
+
+def set_blocking(fd: int, blocking: bool) -> None:
+    """Set or clear that flag."""
+    if fd not in STANDARD_STREAMS:
+        opened(fd).flags = opened(fd).flags & ~os.O_NONBLOCK | (0 if blocking else os.O_NONBLOCK)
+
+
 def fstat(fd: int) -> Any:
     """Return the kind and size of an open file."""
     return original(os.fstat)(fd) if fd in STANDARD_STREAMS else Status(opened(fd).path, opened(fd).file)
@@ -322,24 +342,26 @@ def read(fd: int, length: int) -> bytes:
     """Return the next bytes."""
     if fd == 0:
         refuse("waits for input (os.read), and nobody would answer during a search: hand it to an event (events=)")
-    data = pread(fd, length, opened(fd).position)
-    opened(fd).position += len(data)
+    if type(target := opened(fd)) is PipeEnd:
+        return target.read(length)
+    data = pread(fd, length, target.position)
+    target.position += len(data)
     return data
 
 
 def readv(fd: int, buffers: Any, offset: int | None = None, _flags: int = 0) -> int:
     """Fill *buffers* with the next bytes, or with those at *offset*."""
-    size = 0
-    for view in [memoryview(buffer).cast("B") for buffer in buffers]:
-        data = read(fd, len(view)) if offset is None else pread(fd, len(view), offset + size)
-        view[: len(data)] = data
-        size += len(data)
-    return size
+    views = [memoryview(buffer).cast("B") for buffer in buffers]
+    size = sum(map(len, views))
+    rest = data = read(fd, size) if offset is None else pread(fd, size, offset)
+    for view in views:
+        view[: len(rest)], rest = rest[: len(view)], rest[len(view) :]
+    return len(data)
 
 
 def pwrite(fd: int, data: Any, offset: int) -> int:
     """Write at *offset*. A descriptor that was opened to append writes at the end, as on Linux."""
-    target = opened(fd)
+    target = _on_disk(fd)
     if offset < 0:
         fail(errno.EINVAL)
     position = target.position
@@ -360,6 +382,8 @@ def write_to(target: OpenFile, data: Any) -> int:
     file, flags, written = target.file, target.flags, data if type(data) is bytes else bytes(memoryview(data))
     if file is None or not flags & ACCESS:
         fail(errno.EBADF)
+    if type(target) is PipeEnd:
+        return target.write(written)
     if written and target.path != os.devnull:
         position = len(file.data) if flags & os.O_APPEND else target.position
         failure_point("write", target.path)
@@ -388,7 +412,7 @@ def sendfile(out_fd: int, in_fd: int, offset: int | None, count: int) -> int:
 
 def lseek(fd: int, position: int, whence: int) -> int:
     """Move to another position. A file has no holes."""
-    target, position = opened(fd), operator.index(position)
+    target, position = _on_disk(fd), operator.index(position)
     size = 0 if target.file is None else len(target.file.data)
     if whence in (_SEEK_DATA, _SEEK_HOLE):
         if not 0 <= position < size:
@@ -416,7 +440,7 @@ def lockf(fd: int, command: int, _length: int, /) -> None:
 
 def fsync(fd: Any) -> None:
     """Make a file, or the names in a folder, survive a power failure."""
-    target = opened(fd if isinstance(fd, int) else fd.fileno())
+    target = _on_disk(fd if isinstance(fd, int) else fd.fileno(), errno.EINVAL)
     sync_point(target.file, target.path)
     if target.file is None:
         disk.sync_folder(target.path)
@@ -442,15 +466,18 @@ def install() -> None:
     """Redirect the functions of `os`, as far as this system has them."""
     for_names = (stat, access, listings.listdir, listings.scandir, mkdir, rmdir, unlink, readlink, truncate, getcwd)
     for_descriptors = (open, dup2, fstat, pread, read, readv, pwrite, write, lseek, copy_file_range, sendfile)
-    own = (*for_names, chdir, chmod, chown, umask, *for_descriptors, posix_fallocate, lockf, fsync)
-    calls: dict[str, Any] = {call.__name__: call for call in (*own, get_inheritable, set_inheritable)}
+    own = (*for_names, chdir, chmod, chown, umask, *for_descriptors, posix_fallocate, lockf, fsync, pipe2)
+    calls: dict[str, Any] = {
+        call.__name__: call for call in (*own, get_inheritable, set_inheritable, get_blocking, set_blocking)
+    }
     calls |= {"rename": _with_both_names(rename), "replace": _with_both_names(rename), "link": _with_both_names(link)}
     calls |= {"lstat": stat, "remove": unlink, "ftruncate": truncate, "fchdir": chdir, "preadv": readv}
     calls |= {"fchmod": chmod, "fchown": chown, "lchown": chown}
     calls |= {"fdatasync": fsync, "sync": disk.sync_all, "close": disk.close_descriptor}
-    calls |= dict.fromkeys(("utime", "set_blocking", "posix_fadvise"), _expect_file)
+    calls |= dict.fromkeys(("utime", "posix_fadvise"), _expect_file)
     calls |= {
         "dup": lambda fd: disk.new_descriptor(opened(fd)),
+        "pipe": lambda: pipe2(os.O_CLOEXEC),
         "_fcopyfile": lambda *_given: fail(errno.ENOTSUP),
         "getcwdb": lambda: os.fsencode(getcwd()),
         "listxattr": lambda path=".", **_named: _expect_file(path) or [],  # type: ignore[func-returns-value]  # it raises

@@ -13,6 +13,7 @@ from checker.objects.ground.redirects import RUNNING, original
 from checker.objects.world import disk
 from checker.objects.world.callers import calling_module
 from checker.objects.world.disk import File
+from checker.objects.world.pipes import Pipe
 from checker.objects.world.sqlite.database_files import is_log
 
 FOLDER_MODE: Final = 0o755
@@ -38,7 +39,10 @@ class Status:
             self.st_mode, self._size = modes.S_IFDIR | RUNNING.node.memory.folder_modes.get(path, FOLDER_MODE), 4096
             self.st_nlink = 2 + sum(map(disk.is_folder, disk.children(path)))
         else:
-            self.st_mode, self._size = modes.S_IFREG | file.mode, len(file.data)
+            self.st_mode, self._size = (
+                (modes.S_IFIFO if type(file) is Pipe else modes.S_IFREG) | file.mode,
+                len(file.data),
+            )
             self.st_nlink = list(disk.names().values()).count(file)
         self.st_blocks = -(-self._size // self.st_blksize) * 8
 

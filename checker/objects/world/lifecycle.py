@@ -7,7 +7,8 @@
 3. The injected error ends only its background thread or task, and the process goes on without that. Any other
    exception there is a violation. It never enters other code of the program, which could catch it.
 4. Messages that were sent before a crash may still arrive. `checker/model/network.py` puts them ahead of the reset.
-5. A program that exits with 0, or whose exit `on_exit` accepts, stays down. A recovery check starts it again.
+5. A process that exits with 0, or a program whose exit `on_exit` accepts, stays down. A recovery check starts it again.
+   Any other exit is a violation.
 
 The runtimes only tell the main thread from the background. `steps/driver.py` carries out crashes and restarts.
 """
@@ -37,6 +38,26 @@ class ProgramExitError(RuntimeError):
     """A program has exited with a code other than 0. Its output is no part of a state, so only `details` has it."""
 
     details: tuple[str, ...] = ()
+
+
+class FailedExit(SystemExit, Exception):
+    """An exit that fails its step. As an `Exception`, it is reported, and never ends the real process."""
+
+    @classmethod
+    def of(cls, end: SystemExit) -> FailedExit:
+        """Return an error with the code, the traceback and the notes of *end*."""
+        error = cls(*end.args).with_traceback(end.__traceback__)
+        vars(error).update(vars(end))
+        return error
+
+
+FailedExit.__name__ = "SystemExit"  # reports and baselines name what the user's code has raised
+
+
+def is_clean_exit(node: Node, end: BaseException) -> bool:
+    """Check whether *end* is an exit with the code 0, and follows no disk fault, after which the node would restart."""
+    is_zero = isinstance(end, SystemExit) and (end.code is None or (isinstance(end.code, int) and not end.code % 256))
+    return is_zero and not (node.memory.has_failed_write or node.crash_image)
 
 
 def is_injected(node: Node, error: BaseException | None, depth: int = 0) -> bool:

@@ -14,6 +14,7 @@ from checker.objects.memory.variables import Changes, IgnoredChanges
 _OF_THE_PROCESS: Final = (
     *("open", "databases", "folder", "random", "context", "unsent", "is_new", "maps", "umask", "process", "streams"),
     *("armed_fault", "restart_fault", "has_failed_write", "has_failed_sync", "refuses_connect", "task_names"),
+    "has_main_exited",
 )
 
 
@@ -52,6 +53,7 @@ class NodeMemory:
     task_names = 0  # that the service has asked for
     armed_fault: tuple[str, int] | None = None  # a crash or a failure, and the number of writes until it fires
     restart_fault: tuple[str, int] | None = None  # a second one, which counts only the writes of the next restart
+    has_main_exited = False  # a node that runs no program has called `sys.exit`
     has_failed_write = False
     has_failed_sync = False  # whose data the disk has kept
     refuses_connect = False  # the next blocking `connect` without a timeout
@@ -81,8 +83,8 @@ class NodeMemory:
 
     @property
     def has_exited(self) -> bool:
-        """Check whether the node's program has ended, and stays down until a restart."""
-        return self.process is not None and self.process.has_exited
+        """Check whether the node's process has ended, and stays down until a restart."""
+        return self.has_main_exited or (self.process is not None and self.process.has_exited)
 
     def disarm(self) -> bool:
         """Forget the faults that wait for a write. Return False if there are none."""

@@ -6,6 +6,7 @@ import asyncio
 import threading
 import types
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from typing import Any, Final
 
 from checker.objects.ground.redirects import RUNNING, original, redirect
@@ -73,7 +74,7 @@ class LoopTimer:
         self._handle = None
         RUNNING.node.gaps.add(TIMER_GAP)
         try:
-            with RUNNING.node.in_thread():
+            with RUNNING.node.in_thread(), suppress(SystemExit):  # `sys.exit` only ends a thread
                 self.function(*self.args, **self.kwargs)
         finally:
             self._is_finished = True

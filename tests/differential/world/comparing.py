@@ -79,7 +79,7 @@ def real_results(statements, folder):
     return results
 
 
-def simulated_results(statements, folder):
+def simulated_results(statements, folder, interleave="none"):
     """Return the results of the first outcome of each step."""
 
     async def run(results):
@@ -88,7 +88,7 @@ def simulated_results(statements, folder):
         space.clear()
 
     with contextlib.chdir(folder), warnings.catch_warnings(action="ignore"):
-        system = ObjectSystem(["node"], lambda _name, _node: [], events={"run": run}, interleave="none")
+        system = ObjectSystem(["node"], lambda _name, _node: [], events={"run": run}, interleave=interleave)
         history, event = system.runner.begin("node"), "run"
         while (step := system.runner.run(history, Local(event))) is not None:
             history = step[0]
@@ -96,7 +96,7 @@ def simulated_results(statements, folder):
         return system.runner.read(history, list)
 
 
-def compare(text, tmp_path):
+def compare(text, tmp_path, **named):
     """Assert that each statement of *text* has the same result or error in both worlds. Return the results."""
     for name in MODULES.split():
         importlib.import_module(name)
@@ -105,7 +105,7 @@ def compare(text, tmp_path):
         (tmp_path / name).mkdir()
     real = real_results(statements, tmp_path / "real")
     real = [result.replace(str(tmp_path / "real"), str(tmp_path / "step")) for result in real]
-    simulated = simulated_results(statements, tmp_path / "step")
+    simulated = simulated_results(statements, tmp_path / "step", **named)
 
     differences = [
         f"really: {one}\n in a step: {other}" for one, other in zip(real, simulated, strict=True) if one != other

@@ -42,7 +42,7 @@ from checker.objects.runtimes.aio.turns import (
     task_of,
 )
 from checker.objects.world.guard import StepInterrupted
-from checker.objects.world.lifecycle import is_injected, survives
+from checker.objects.world.lifecycle import is_clean_exit, is_injected, survives
 from checker.objects.world.network.sockets import SPLIT_GAP, Sockets
 from checker.objects.world.node import Node
 from checker.objects.world.replacements import LoopTimer
@@ -161,7 +161,12 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
         STEP.begin()
         STEP.has_run_service = is_service
         with self._running():
-            result = self._run_step(act)
+            try:
+                result = self._run_step(act)
+            except SystemExit as end:
+                if is_clean_exit(self.node, end):
+                    self._cancel_at_exit()
+                raise
         self._is_made = True
         if STEP.has_read_unframed:
             self.node.gaps.add(SPLIT_GAP)
@@ -315,6 +320,28 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
         handles: list[Any] = [*self._ready, *self._due]
         tasks = [task for task in map(task_of, handles) if task is not None]
         return f"continue {place_of(tasks[0]) if tasks else name_of(handles[0]._callback)}"
+
+    def _cancel_at_exit(self) -> None:
+        """Cancel the tasks, as `asyncio.run` does. Raise any unhandled exception, or the exit would hide it."""
+        for task in sorted(self.tasks, key=lambda one: (one.get_name(), hash(one))):
+            if not task.done():
+                task.cancel()
+        for _ in range(MAX_TURNS):
+            for call in list(self._threads.unfinished()):  # Python joins the threads of pools
+                call.finish()
+            try:
+                self._run_turn()
+            except SystemExit as end:  # each task that awaits the exiting one raises it again
+                self._errors.append(end)
+        self._forget([task for task in self.tasks if isinstance(task._exception, SystemExit) and task.exception()])
+        self._forget_finished_tasks()
+        self._errors = [error for error in self._errors if not is_clean_exit(self.node, error)]
+        if self._errors:
+            raise self._errors[0]
+
+    def halt(self) -> None:
+        """Drop all pending work, as the exit of a process does."""
+        self.timers, self._due, self._ready, self._threads = [], [], deque(), Threads(self.node)
 
     def close_tasks(self) -> None:
         """End all tasks, because the search continues elsewhere.

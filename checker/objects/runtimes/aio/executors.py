@@ -100,7 +100,7 @@ def _run(call: ThreadCall) -> None:
             call.outcome = contextvars.Context().run(call.function), None
     except StopIteration as error:  # a future cannot carry it
         call.outcome = None, RuntimeError(f"{call!r} raised {error!r}")
-    except Exception as error:
+    except (Exception, SystemExit) as error:
         call.outcome = None, error
 
 

@@ -1,4 +1,4 @@
-"""`select`, `poll` and `epoll` for the sockets of a node. The classes of `selectors` run on top of them."""
+"""`select`, `poll` and `epoll` for the sockets and pipes of a node. The classes of `selectors` use them."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from checker.objects.world.guard import refuse
 from checker.objects.world.network.buffers import FAILED, HUNG_UP, READABLE, WRITABLE, is_socket_number, os_error
 from checker.objects.world.network.raw_sockets import FILE_NUMBER
 from checker.objects.world.network.sockets import Sockets
+from checker.objects.world.pipes import pipe_end
 
 _URGENT, _INVALID = 0x2, 0x20  # POLLPRI and POLLNVAL
 _OF_SELECT: Final = (READABLE | HUNG_UP | FAILED, WRITABLE | FAILED, _URGENT)
@@ -20,7 +21,7 @@ _EDGES: Final = 0b11 << 30  # EPOLLET and EPOLLONESHOT
 
 
 def _number_of(file: Any) -> int:
-    """Return the number of a socket of the node. Refuse any other file."""
+    """Return the number of a socket or a pipe of the node. Refuse any other file."""
     if not isinstance(file, int) and not hasattr(file, "fileno"):
         raise TypeError("argument must be an int, or have a fileno() method.")
     number = file if isinstance(file, int) else int(file.fileno())
@@ -28,8 +29,8 @@ def _number_of(file: Any) -> int:
         raise ValueError(f"file descriptor cannot be a negative integer ({number})")
     if not is_socket_number(number) and _pipe(RUNNING.node.memory.sockets, number) is None:
         refuse(
-            f"waits for the file {number}, which is not a blocking socket of its node: wait for sockets only, and "
-            "wake the thread through socket.socketpair()"
+            f"waits for the file {number}, which is no blocking socket or pipe of its node: wait for sockets only, "
+            "or for a pipe that the node has opened"
         )
     return number
 
@@ -41,7 +42,7 @@ def _pipe(sockets: Sockets, number: int) -> Any:
 
 
 def _file(sockets: Sockets, number: int) -> Any:
-    return sockets.files.get(number) or _pipe(sockets, number)
+    return sockets.files.get(number) or pipe_end(sockets.node, number) or _pipe(sockets, number)
 
 
 def _events(sockets: Sockets, number: int) -> int:

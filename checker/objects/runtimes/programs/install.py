@@ -17,7 +17,7 @@ import sys
 import threading
 import uuid
 import zlib
-from functools import cache, partial
+from functools import cache, partial, partialmethod
 from typing import Any, Final
 
 from checker.objects.ground.redirects import (
@@ -39,12 +39,8 @@ from checker.objects.runtimes.threads.loop import ThreadLoop
 from checker.objects.runtimes.threads.stacks import passes_on
 from checker.objects.world.boundary import LIBRARY_HOOKS
 from checker.objects.world.disk import fail, resolve
-from checker.objects.world.guard import refuse
 
 _NUMBERS: Final = {0: 0, 1: 1, 2: 2, "/dev/stdin": 0, "/dev/stdout": 1, "/dev/stderr": 2}
-_ONLY_STREAMS: Final = (
-    "uses {}, which the simulated event loop lacks, except for a program's standard streams: replace it during the test"
-)
 _LOCAL_MAC_PREFIX: Final = 0x0242 << 32
 _PIPE_STATUS: Final = os.stat_result((0o10600, 0, 0, 1, 0, 0, 0, 0, 0, 0))
 
@@ -76,8 +72,8 @@ def install() -> None:
     LIBRARY_HOOKS.run()  # one of them redirects `fcntl` for all nodes
     _on_pipes(fcntl.fcntl, _control)
     for name, method in (
-        ("connect_read_pipe", _connect_pipe),
-        ("connect_write_pipe", _connect_pipe),
+        ("connect_read_pipe", partialmethod(_connect_pipe, ThreadLoop.connect_read_pipe)),
+        ("connect_write_pipe", partialmethod(_connect_pipe, ThreadLoop.connect_write_pipe)),
         ("add_signal_handler", _add_signal_handler),
         ("add_reader", _add_reader),
         ("remove_reader", _remove_reader),
@@ -227,9 +223,9 @@ def _new_loop(kind: type, *_given: Any, **_named: Any) -> Any:
     return ThreadLoop(need_scheduler()) if is_in_program else object.__new__(kind)
 
 
-async def _connect_pipe(loop: ThreadLoop, protocol_factory: Any, pipe: Any) -> tuple[PipeTransport, Any]:
+async def _connect_pipe(loop: ThreadLoop, connect_other: Function, protocol_factory: Any, pipe: Any) -> Any:
     if _pipe_of(pipe) is None:
-        refuse(_ONLY_STREAMS.format("a pipe"))
+        return await connect_other(loop, protocol_factory, pipe)
     protocol = protocol_factory()
     transport = PipeTransport(loop, pipe, _pipe_of(pipe), protocol)
     await asyncio.sleep(0)
@@ -252,10 +248,11 @@ def _add_signal_handler(loop: ThreadLoop, sig: int, callback: Function, *_given:
 
 
 def _add_reader(loop: ThreadLoop, fd: Any, callback: Function, *given: Any) -> None:
-    if not isinstance(pipe := _pipe_of(fd), InputPipe):
-        refuse(_ONLY_STREAMS.format("loop.add_reader()"))
-    pipe.watch((loop, partial(callback, *given)))
+    if isinstance(pipe := _pipe_of(fd), InputPipe):
+        pipe.watch((loop, partial(callback, *given)))
+    else:
+        loop._add_reader(fd, callback, *given)
 
 
-def _remove_reader(_loop: ThreadLoop, fd: Any) -> bool:
-    return isinstance(pipe := _pipe_of(fd), InputPipe) and pipe.watch(None)
+def _remove_reader(loop: ThreadLoop, fd: Any) -> bool:
+    return pipe.watch(None) if isinstance(pipe := _pipe_of(fd), InputPipe) else loop._remove_reader(fd)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import concurrent.futures.thread
 import inspect
 import logging
 import multiprocessing.context
@@ -27,7 +26,7 @@ from checker.objects.runtimes.programs.settings import check_environment
 from checker.objects.runtimes.programs.streams import InputPipe, OutputPipe, open_pipe
 from checker.objects.runtimes.threads.scheduler import Scheduler
 from checker.objects.runtimes.threads.stacks import frames_from, passes_on
-from checker.objects.runtimes.threads.thread import NodeThread, place_of
+from checker.objects.runtimes.threads.thread import place_of
 from checker.objects.world import disk
 from checker.objects.world.lifecycle import ProgramExitError
 from checker.objects.world.node import ProgramLaunch
@@ -216,7 +215,7 @@ class RunningProgram(NodeProcess):
                 stream.flush()
 
     def _has_only_daemons(self) -> bool:
-        return not any(map(_delays_exit, self._scheduler.threads))
+        return self._scheduler.has_only_daemons()
 
     def exit(self, code: int, cause: SystemExit | None = None) -> None:
         """End the process. The calling thread never goes on."""
@@ -262,14 +261,3 @@ def _left_by(end: SystemExit | None) -> list[types.FrameType]:
     """Return the frames of the program's functions that *end* has left, the outermost first."""
     entries = traceback.walk_tb(None if end is None else end.__traceback__)
     return [frame for frame, _ in entries if _is_own_function(frame)]
-
-
-def _delays_exit(thread: NodeThread) -> bool:
-    """Check whether Python would wait for *thread* before it exits. It ends the idle workers of pools."""
-    if thread.thread is None or thread.thread.daemon:
-        return False
-    if getattr(thread.thread, "_target", None) is not vars(concurrent.futures.thread)["_worker"]:
-        return True
-    return thread.can_run() or any(
-        frame.f_code.co_qualname == "_WorkItem.run" for frame in frames_from(thread.stack.gr_frame)
-    )

@@ -7,7 +7,7 @@ import sys
 from collections import deque
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from functools import cache, partial
+from functools import cache, partial, partialmethod
 from typing import Any, Final, cast
 
 from checker.objects.ground.libraries import is_service_module
@@ -19,7 +19,10 @@ from checker.objects.runtimes.threads.primitives import in_threads
 from checker.objects.runtimes.threads.scheduler import Scheduler
 from checker.objects.runtimes.threads.stacks import frames_from
 from checker.objects.runtimes.threads.thread import place_of
-from checker.objects.world.lifecycle import is_injected
+from checker.objects.world.guard import refuse
+from checker.objects.world.lifecycle import is_clean_exit, is_injected
+from checker.objects.world.network.buffers import READABLE, WRITABLE
+from checker.objects.world.pipes import PipeEnd, pipe_end
 from checker.own_code import package_of
 
 _UNSAFE_GAP: Final = (
@@ -30,6 +33,8 @@ _UNSAFE_GAP: Final = (
 
 class ThreadLoop(VirtualLoop):
     """A loop that runs only within `run_forever` or `run_until_complete`. Its thread can be held between two turns."""
+
+    _watchers: tuple[tuple[PipeEnd, int, int, asyncio.Handle], ...] = ()  # each with its descriptor and its mask
 
     def __init__(self, scheduler: Scheduler) -> None:
         super().__init__(scheduler.node, scheduler.sockets)
@@ -47,6 +52,10 @@ class ThreadLoop(VirtualLoop):
         asyncio._set_running_loop(self)
         try:
             self._run_until_stopped()
+        except SystemExit as end:
+            if self is self._scheduler.main_loop and is_clean_exit(self.node, end):
+                self._cancel_at_exit()
+            raise
         finally:
             self._is_running = self._is_stopped = False
             asyncio._set_running_loop(None)
@@ -73,6 +82,7 @@ class ThreadLoop(VirtualLoop):
                 if scheduler.step.may_hold and any(map(surely_runs_service, self._ready)):
                     scheduler.point()
             self._is_unaware = False
+            self._ready += self._ready_watchers()
             while self.timers and self.timers[0].when() <= self.node.monotonic_now():
                 self._due.append(self.timers.pop(0))
             self._run_turn()
@@ -98,7 +108,51 @@ class ThreadLoop(VirtualLoop):
 
     def has_work(self) -> bool:
         """Check whether the next turn can begin."""
+        if self._watchers and self._ready_watchers():
+            return True
         return bool(self._ready or self._due or self._is_stopped) and not self._is_unaware
+
+    def _ready_watchers(self) -> list[asyncio.Handle]:
+        """Return the callbacks of the pipes that are ready. An error or a hang-up wakes readers and writers alike."""
+        return [
+            handle
+            for end, number, mask, handle in self._watchers
+            if pipe_end(self.node, number) is end and end.events() & (mask | ~(READABLE | WRITABLE))
+        ]
+
+    def _watch(self, mask: int, fd: Any, callback: Any, *args: Any) -> None:
+        self._expect_open()
+        if (end := pipe_end(self.node, fd)) is None:
+            refuse("uses loop.add_reader() or add_writer(), which are modelled only for pipes: use asyncio's streams")
+        self._unwatch(mask, fd)
+        self._watchers += (
+            (end, fd if isinstance(fd, int) else fd.fileno(), mask, asyncio.Handle(callback, args, self)),
+        )
+
+    def _unwatch(self, mask: int, fd: Any) -> bool:
+        for watcher in self._watchers:
+            if watcher[1:3] == (fd if isinstance(fd, int) else fd.fileno(), mask):
+                watcher[3].cancel()
+                self._watchers = tuple(one for one in self._watchers if one is not watcher)
+                return True
+        return False
+
+    # asyncio's own transports for pipes call the private names.
+    add_reader = _add_reader = partialmethod(_watch, READABLE)
+    add_writer = _add_writer = partialmethod(_watch, WRITABLE)
+    remove_reader = _remove_reader = partialmethod(_unwatch, READABLE)
+    remove_writer = _remove_writer = partialmethod(_unwatch, WRITABLE)
+
+    async def _connect_pipe(self, kind: str, protocol_factory: Any, pipe: Any) -> tuple[Any, Any]:
+        if pipe_end(self.node, pipe) is None:
+            refuse("connects an event loop to a file that is no pipe of its node: replace it during the test")
+        protocol, waiter = protocol_factory(), self.create_future()
+        transport = getattr(asyncio.unix_events, kind)(self, pipe, protocol, waiter)
+        await waiter
+        return transport, protocol
+
+    connect_read_pipe = partialmethod(_connect_pipe, "_UnixReadPipeTransport")
+    connect_write_pipe = partialmethod(_connect_pipe, "_UnixWritePipeTransport")
 
     def _note_caller(self) -> None:
         """Wake the loop for the network and for events, but not for an unsafe call of another thread."""

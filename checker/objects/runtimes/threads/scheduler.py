@@ -30,7 +30,7 @@ from checker.objects.runtimes.threads.tracing import Follower
 from checker.objects.runtimes.threads.usage import ThreadUsage
 from checker.objects.world.clocks import SERIAL_GAP
 from checker.objects.world.guard import GUARD, refuse
-from checker.objects.world.lifecycle import survives
+from checker.objects.world.lifecycle import is_clean_exit, survives
 from checker.objects.world.node import Node
 
 DOZE_S: Final = 0.01  # so that a loop which polls the clock sees it move
@@ -400,12 +400,33 @@ class Scheduler:
         self.current.error = error
         self.suspend(never)
 
+    def has_only_daemons(self) -> bool:
+        """Check whether no thread delays the exit of the process."""
+        return not any(thread.delays_exit() for thread in self.threads)
+
+    def begin_exit(self, end: SystemExit) -> bool:
+        """Let a handler that has raised *end* wait for the threads that are no daemons.
+
+        In a program, return True instead: its main thread raises *end*, as it would after the handler of a signal.
+        """
+        memory = self.node.memory
+        if not self.step.is_open or self.step.maker or memory.has_failed_write:
+            return False
+        if memory.process is not None and not memory.process.has_main_ended:
+            memory.process.main_thread.pending_exit, memory.process.main_thread.is_due = end, True
+            return True
+        if memory.process is None and is_clean_exit(self.node, end) and not self.has_only_daemons():
+            memory.has_main_exited = True
+            self.block(self.has_only_daemons, None)
+        return False
+
     def halt(self) -> None:
         """Stop all threads for ever, as the exit of a process does. No `finally` block runs."""
         for thread in self.threads:
             thread.is_ready, thread.deadline, thread.awaited, thread.condition = never, None, None, None
             thread.is_due = thread.is_held = thread.is_dozing = False
-        self.suspend(never)
+        if self.current is not None:
+            self.suspend(never)
 
     def is_held_here(self, word: str = "at") -> bool:
         """Let the search decide whether the running thread is held. Then the caller has to suspend it."""
@@ -563,6 +584,8 @@ class Scheduler:
         is_in_time = not thread.is_due
         thread.is_ready, thread.deadline, thread.awaited, thread.handled = always, None, None, None
         thread.is_due = False
+        if thread.pending_exit is not None:
+            raise vars(thread).pop("pending_exit")
         return is_in_time
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import concurrent.futures.thread
 import os
 import re
 import threading
@@ -16,7 +17,7 @@ from checker.objects.ground.redirects import RUNNING, real_thread
 from checker.objects.memory.awaitables import read_only_attributes
 from checker.objects.runtimes.aio.turns import name_of
 from checker.objects.runtimes.threads.call_sites import all_service_frames
-from checker.objects.runtimes.threads.stacks import read_stack
+from checker.objects.runtimes.threads.stacks import frames_from, read_stack
 from checker.objects.world.lifecycle import is_injected
 
 _DEFAULT_NAME: Final = re.compile(r"(Thread|ThreadPoolExecutor)-\d|asyncio_\d")
@@ -47,6 +48,7 @@ class NodeThread:
     """
 
     is_main = False  # of a program
+    pending_exit: SystemExit | None = None  # it raises this when it wakes
 
     def __init__(self, function: Callable[[], Any], number: int, thread: threading.Thread | None) -> None:
         self.function, self.number, self.thread = function, number, thread
@@ -87,6 +89,10 @@ class NodeThread:
         """Call the function. If a thread dies of a failed write, the service's `excepthook` may stop the process."""
         try:
             return self.function()
+        except SystemExit as end:
+            if self.thread is not None or not RUNNING.node.memory.runtime.begin_exit(end):
+                raise
+            return None
         except Exception as error:
             hook = threading.excepthook
             module = str(getattr(hook, "func", hook).__module__)
@@ -100,12 +106,21 @@ class NodeThread:
         """Return all that decides what this thread does next, for a snapshot."""
         parts, is_complete = self.stack_contents = self.stack_contents or read_stack(self.stack.gr_frame)
         waits = self.is_ready, self.deadline, self.condition, self.ticket, self.is_due, self.is_held, self.is_dozing
-        own = self.handled, self.stack.gr_context or None, *self.locals
+        own = self.pending_exit or self.handled, self.stack.gr_context or None, *self.locals
         return self.function, self.number, self.thread, self.sender, waits, own, (*parts,), is_complete or self.stack
 
     def can_run(self) -> bool:
         """Check whether its wait is over."""
         return bool(self.is_due or self.is_ready())
+
+    def delays_exit(self) -> bool:
+        """Check whether Python would wait for this thread before it exits. It ends the idle workers of pools."""
+        if self.thread is None or self.thread.daemon:
+            return False
+        if getattr(self.thread, "_target", None) is not vars(concurrent.futures.thread)["_worker"]:
+            return True
+        frames = frames_from(self.stack.gr_frame)
+        return self.can_run() or any(frame.f_code.co_qualname == "_WorkItem.run" for frame in frames)
 
     def own_frames(self, innermost: types.FrameType | None = None) -> list[types.FrameType]:
         """Return the frames of the service, the innermost first. A running thread needs its *innermost* frame."""
