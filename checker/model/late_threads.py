@@ -6,6 +6,9 @@ outermost caller with `restarts_for_threads` then grants the request, and does a
 
 A request is no exception, because scenarios and probes turn exceptions into results. It names the system by a key of
 its code. So the grant also holds for other sizes and settings, and child processes inherit it.
+
+A library may keep its thread in a global variable, which later runs would find dead. So a library that starts one is
+requested as `KEY:LIBRARY`, and gets the effect of `control`.
 """
 
 from __future__ import annotations
@@ -31,6 +34,11 @@ _CALLERS: Final = set[int]()  # the real threads that are inside `restarts_for_t
 def grants() -> list[str]:
     """Return the keys of the systems that have got threads on request."""
     return os.environ.get(GRANTS_VARIABLE, "").split()
+
+
+def granted_libraries(key: str) -> list[str]:
+    """Return the libraries that have started a thread for the system with *key*."""
+    return [grant.partition(":")[2] for grant in grants() if grant.startswith(f"{key}:")]
 
 
 def forget_on_grant(dependent: Any, system: object) -> None:
@@ -87,7 +95,7 @@ def _repeatable(argument: object) -> object:
 
 def _grant() -> None:
     os.environ[GRANTS_VARIABLE] = " ".join(sorted(REQUESTS.union(grants())))
-    for dependent, key in list(_DEPENDENTS.items()):
-        if key in REQUESTS:
+    for dependent, key in reversed(list(_DEPENDENTS.items())):  # the oldest system knows a library's first state
+        if any(request.partition(":")[0] == key for request in REQUESTS):
             dependent._forget_runtime()
     REQUESTS.clear()

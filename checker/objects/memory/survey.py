@@ -4,14 +4,18 @@ from __future__ import annotations
 
 import itertools
 import sys
+import traceback
 import types
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
+from functools import partial
 from typing import Any, Final
 
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.libraries import is_service_module
-from checker.objects.memory.paths import contents
+from checker.objects.memory.holders import BASIC, holder_of
+from checker.objects.memory.paths import contents, has_dict
+from checker.own_code import package_of
 
 MAX_OBJECTS: Final = 200  # behind one variable
 MAX_MODULES: Final = 60  # of one package
@@ -27,6 +31,7 @@ class Survey:
 
     def __init__(self) -> None:
         self._first: dict[str, dict[str, str]] = {}
+        self._undo: dict[str, list[Callable[[], None]]] = {}
         self.form = "control=[{!r}]"  # a command has a flag instead
 
     def advice(self, variable: str) -> str:
@@ -39,6 +44,19 @@ class Survey:
             file = getattr(sys.modules.get(package), "__file__", None)
             if package and is_service_module(package) and not is_user_file(file):
                 self._first[package] = _texts_of(package)
+                with suppress(Exception):  # a foreign object may refuse to be read
+                    self._undo.setdefault(package, []).extend(_undo_steps(package))
+
+    def calling_library(self) -> str | None:
+        """Return the package that has made the running call, if it is one of these."""
+        modules = (frame.f_globals.get("__name__") for frame, _ in traceback.walk_stack(sys._getframe()))
+        package = package_of(next(filter(is_service_module, modules), ""))
+        return package if package in self._first else None
+
+    def restore(self, package: str) -> None:
+        """Give the variables of *package* their first values."""
+        for undo in self._undo.get(package, ()):
+            undo()
 
     def changed(self) -> list[str]:
         """Return the names of the variables that differ now."""
@@ -50,19 +68,38 @@ class Survey:
 
 
 def _texts_of(package: str) -> dict[str, str]:
-    names = sorted((name for name in sys.modules if name.partition(".")[0] == package), key=len)
     found = {}
-    for module in names[:MAX_MODULES]:
-        for name, value in _variables_of(sys.modules[module], module):
-            with suppress(Exception):  # the text of a foreign object
-                found[name] = repr(value if type(value) is itertools.count else contents([value], most=MAX_OBJECTS))
+    for name, _, value in _variables_of(package):
+        with suppress(Exception):  # the text of a foreign object
+            found[name] = repr(value if type(value) is itertools.count else contents([value], most=MAX_OBJECTS))
     return found
 
 
-def _variables_of(module: Any, title: str) -> Iterator[tuple[str, Any]]:
-    for name, value in list(getattr(module, "__dict__", {}).items()):
-        if isinstance(value, type) and value.__module__ == title:
-            members = [(part, one) for part, one in vars(value).items() if not part.startswith("__")]
-            yield from ((f"{title}.{name}.{part}", one) for part, one in members)
-        elif not name.startswith("__") and not isinstance(value, types.ModuleType):
-            yield f"{title}.{name}", value
+def _undo_steps(package: str) -> Iterator[Callable[[], None]]:
+    """Yield the calls that restore the variables of *package*, with their containers and its own objects."""
+    for name, owner, value in _variables_of(package):
+        yield partial(_restore_variable, owner, name.rpartition(".")[2], value)
+        things = [value]
+        for thing in itertools.islice(things, MAX_OBJECTS):
+            holder = BASIC.get(type(thing)) or holder_of(type(thing))
+            if holder and holder.write and thing is not sys.modules:
+                things += (items := holder.read(thing))
+                yield partial(holder.write, thing, items)
+            elif package_of(type(thing).__module__) in (package, "queue") and has_dict(thing):
+                things.append(vars(thing))
+
+
+def _restore_variable(owner: Any, name: str, value: object) -> None:
+    if vars(owner).get(name) is not value:  # some classes refuse any assignment
+        setattr(owner, name, value)
+
+
+def _variables_of(package: str) -> Iterator[tuple[str, Any, Any]]:
+    """Yield the dotted name, the module or class, and the value of each variable."""
+    for title in sorted((name for name in sys.modules if name.partition(".")[0] == package), key=len)[:MAX_MODULES]:
+        for name, value in list(getattr(sys.modules[title], "__dict__", {}).items()):
+            if isinstance(value, type) and value.__module__ == title:
+                members = [(part, one) for part, one in vars(value).items() if not part.startswith("__")]
+                yield from ((f"{title}.{name}.{part}", value, one) for part, one in members)
+            elif not name.startswith("__") and not isinstance(value, types.ModuleType):
+                yield f"{title}.{name}", sys.modules[title], value

@@ -27,6 +27,7 @@ from checker.objects.world.lifecycle import exit_at_once
 
 REPLACE: Final = "replace the call during the test"
 _SEND: Final = "let the node create the socket, or send through node.send(target, message)"
+STARTS_THREAD: Final = "starts a thread"
 _NO_ANSWER: Final = "and nobody would answer during a search"
 _NO_PROCESS: Final = f"{REPLACE}; a part of your service can be a node of its own, or a thread"
 _PROCESSES: Final = ("exec", "fork", "posix_spawn", "spawn", "startfile", "system")
@@ -93,7 +94,7 @@ def allow(event: str, is_modelled: Callable[..., bool]) -> None:
 
 
 def _start_thread(_thread: threading.Thread) -> NoReturn:
-    RUNNING.node.request_threads("starts a thread")
+    RUNNING.node.request_threads(STARTS_THREAD)
     refuse("starts a thread outside of an event, as in a property or an import: start it in make= or in a handler")
 
 

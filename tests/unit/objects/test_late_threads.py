@@ -21,7 +21,16 @@ pytestmark = pytest.mark.extended
 
 TWO = Bounds({"request": 2})
 LIBRARY = """
-import threading
+import queue, threading
+
+jobs, worker = queue.Queue(), None
+
+def defer(function):
+    global worker
+    jobs.put(function)
+    if worker is None:
+        worker = threading.Thread(target=lambda: [job() for job in iter(jobs.get, None)])
+        worker.start()
 
 def spawn(function, *given):
     threading.Thread(target=function, args=given).start()
@@ -141,6 +150,26 @@ def test_a_loop_that_an_event_gives_to_a_pool_gets_a_thread(loop):
     app_of(hall(f"def request(self): futures.ThreadPoolExecutor().submit({loop}); self.sell()"))
 
     check_scenario("scenario: a loop\nsystem: app.py:system\n\nrequest hall\nexpect hall.free == 0\n", beside="app.py")
+
+
+@pytest.mark.parametrize(("sales", "verdict"), [(1, "pass"), (2, "fail")])
+def test_each_run_has_its_own_global_worker_of_a_library(sales, verdict):
+    app = app_of(hall("def request(self): spawning.defer(lambda: setattr(self, 'free', self.free - 1))"))
+
+    report = check(app.system, properties=[app.seats], bounds=Bounds({"request": sales}), strategy=Full())
+
+    assert (report.verdict, {found.property for found in report.violations} - {"seats"}) == (verdict, set())
+    assert (app.spawning.worker, app.spawning.jobs.qsize()) == (None, 0)
+
+
+@pytest.mark.slow
+def test_the_second_process_gets_threads_too(monkeypatch):
+    monkeypatch.delenv("RAFTFRAME_SECOND_PROCESS", raising=False)
+    Path("app.py").write_text(hall())
+
+    code, text = command("raftframe check --system app.py:system --bound request=1 --test-every-step")
+
+    assert (code, "other process" in " ".join(text.split())) == (0, False), text
 
 
 def test_the_search_has_the_states_of_one_that_began_with_threads():

@@ -33,7 +33,7 @@ from checker.objects.runtimes.threads.stacks import frames_from, passes_on
 from checker.objects.runtimes.threads.thread import NodeThread, never
 from checker.objects.world.clocks import TIMED_WAITS, checked_duration
 from checker.objects.world.guard import refuse
-from checker.objects.world.refusals import REPLACE, refusal
+from checker.objects.world.refusals import REPLACE, STARTS_THREAD, refusal
 
 locks.OWN_MODULES.add(__name__)
 
@@ -215,7 +215,7 @@ def _make_thread(_scheduler: Scheduler, thread: Any, *given: Any, **named: Any) 
 
 def _start(scheduler: Scheduler, thread: Any) -> None:
     scheduler.fine_point("before a start")
-    scheduler.node.need_threads()
+    scheduler.node.request_threads(STARTS_THREAD)
     if not thread._initialized:
         raise RuntimeError("thread.__init__() not called")
     if thread._started._flag:
