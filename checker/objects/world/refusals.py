@@ -85,7 +85,7 @@ def install() -> None:
     redirect(socket.socketpair, _socket_pair)
     for name in _SOCKET_METHODS:
         if hasattr(socket.socket, name):
-            redirect_method(socket.socket, name, refusal(f"uses a real socket ({name}), {_NO_ANSWER}: {_SEND}"))
+            redirect_method(socket.socket, name, _use_of_socket(name))
 
 
 def allow(event: str, is_modelled: Callable[..., bool]) -> None:
@@ -104,8 +104,16 @@ def _start_new_thread(function: Function, given: Any, named: Any = None) -> int 
     return thread.ident
 
 
+def _use_of_socket(method: str) -> Function:
+    def refuse_use(*_given: Any, **_named: Any) -> None:
+        RUNNING.node.request_threads("uses a blocking socket")
+        refusal(f"uses a real socket ({method}), {_NO_ANSWER}: {_SEND}")()
+
+    return refuse_use
+
+
 def _socket_pair(*given: Any, **named: Any) -> Any:
-    """Begin again with threads if that is possible. Otherwise each use of the pair is refused."""
+    """Begin again with threads if that is possible. Otherwise the first use of the pair requests them."""
     RUNNING.node.need_threads()
     return original(socket.socketpair)(*given, **named)
 

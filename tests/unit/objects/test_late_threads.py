@@ -21,7 +21,7 @@ pytestmark = pytest.mark.extended
 
 TWO = Bounds({"request": 2})
 LIBRARY = """
-import queue, threading
+import queue, socket, threading
 
 jobs, worker = queue.Queue(), None
 
@@ -31,6 +31,12 @@ def defer(function):
     if worker is None:
         worker = threading.Thread(target=lambda: [job() for job in iter(jobs.get, None)])
         worker.start()
+
+def echo(data):
+    near, far = socket.socketpair()
+    with near, far:
+        near.sendall(data)
+        return far.recv(9)
 
 def spawn(function, *given):
     threading.Thread(target=function, args=given).start()
@@ -170,6 +176,14 @@ def test_the_second_process_gets_threads_too(monkeypatch):
     code, text = command("raftframe check --system app.py:system --bound request=1 --test-every-step")
 
     assert (code, "other process" in " ".join(text.split())) == (0, False), text
+
+
+def test_a_library_may_use_blocking_sockets():
+    app = app_of(hall("def request(self): self.free -= len(spawning.echo(b'ab'))"))
+
+    (found,) = check(app.system, properties=[app.seats], bounds=Bounds({"request": 1})).violations
+
+    assert found.property == "seats"
 
 
 def test_the_search_has_the_states_of_one_that_began_with_threads():
