@@ -188,8 +188,8 @@ class Sampler:
         """Return some of the steps of the given system since the last call, with their results."""
         return self._variants.given.stepped.take_recorded()
 
-    def tally(self) -> Tally:
-        """Return what was done so far."""
+    def tally(self, *, asks_system: bool = True) -> Tally:
+        """Return what was done so far. The system's own warnings need *asks_system*, which surveys its libraries."""
         counts = self._counts
         own = Tally(
             times=counts.times,
@@ -201,7 +201,7 @@ class Sampler:
         own.findings, own.notices = self.findings, list(self._triage.notices.items())
         system = self._task.config.space.system
         system = hook(system, "system", system)  # the user's, if an adapter wraps it
-        if isinstance(system, SupportsWarnings) and isinstance(system, SupportsGaps):
+        if asks_system and isinstance(system, SupportsWarnings) and isinstance(system, SupportsGaps):
             own.not_explored = [*split_caveats(system.not_explored())]
         own.not_explored += [*self._triage.warnings(), *self.guide.doubts()]
         return self._own + evolve(own, pending_failures=self._triage.waiting)

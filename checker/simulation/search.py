@@ -147,7 +147,7 @@ class _UnboundedSearch:
                 if not self._is_interrupted():
                     raise
                 self._is_forced = True
-                return self._report(self._tally())
+                return self._report(self._tally(asks_system=True))
 
     def _search(self) -> SampledReport:
         if self._strategy.workers is not None or self._strategy.ray:
@@ -168,7 +168,7 @@ class _UnboundedSearch:
         self._workers.raise_failure()
         if not (self._is_decided() or self._is_interrupted() or (self._comparison and self._limit_hit())):
             self._compare()
-        return self._report(self._tally())
+        return self._report(self._tally(asks_system=True))
 
     def _finish(self) -> None:
         """Collect the failures that still wait to be shrunk, here and in the workers."""
@@ -203,8 +203,8 @@ class _UnboundedSearch:
             seeds, self._end_s - self._clock.wall(), is_optional=strategy.workers is None and not strategy.ray
         )
 
-    def _tally(self) -> Tally:
-        return sum(self._workers.tallies.values(), self._sampler.tally())
+    def _tally(self, *, asks_system: bool = False) -> Tally:
+        return sum(self._workers.tallies.values(), self._sampler.tally(asks_system=asks_system))
 
     # Time
 
@@ -250,12 +250,16 @@ class _UnboundedSearch:
     def _samples_here(self) -> bool:
         """With Ray, this process takes only the runs whose steps another process is to repeat."""
         if self._strategy.ray:
-            return self._strategy.runs is None and self._sampler.tally().runs < LEAST_RUNS and not self._comparison
+            return (
+                self._strategy.runs is None
+                and self._sampler.tally(asks_system=False).runs < LEAST_RUNS
+                and not self._comparison
+            )
         return not self._sampler.is_spent
 
     def _complete_share(self) -> float:
         """Return the share of the complete searches. It is large if they can cover every run, and so end it all."""
-        tally = self._sampler.tally()
+        tally = self._sampler.tally(asks_system=False)
         if (self._strategy.ray and not self._samples_here()) or (tally.runs and not tally.moves):
             return 1.0
         return 0.5 if self._rounds.can_end and not self._sampler.has_more_to_see else COMPLETE_SHARE
@@ -342,7 +346,7 @@ class _UnboundedSearch:
         """Take the same runs again, until one violates *rule*. Leave time to replay it and to write its files."""
         properties = evolve(self._config.properties, step_rules=(*self._config.properties.step_rules, rule))
         task = evolve(self._task, config=evolve(self._config, properties=properties), is_stepped=True)
-        task = evolve(task, runs=self._sampler.tally().runs)
+        task = evolve(task, runs=self._sampler.tally(asks_system=False).runs)
         with closing(Sampler(task, self._strategy.seed, self._clock)) as again:
             now_s, share = self._clock.wall(), MOST_WRITING_SHARE if self._strategy.writes_files else 0.0
             again.budget.end_s = now_s + (1 - share) * (self._end_s - now_s)
