@@ -13,7 +13,7 @@ import warnings
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from itertools import islice
-from typing import Any, Final
+from typing import Any, Final, Self
 
 from checker.model.exclusive import LOG_MUTE
 from checker.objects.ground.redirects import outside
@@ -70,6 +70,15 @@ class NodeProcess:
         self._places: list[tuple[dict[Any, Any], Any]] = [*_VARIABLES]
         self._zone = env.get("TZ")  # None stands for the real one
         self.has_main_ended = False
+        self.lookups: dict[object, dict[str, Any]] | None = None  # while a reader looks at the waiting process
+
+    def look_up(self, search: Callable[[Self], dict[str, Any]]) -> dict[str, Any]:
+        """Return search(self). No thread runs during one read, so all its fields share one search of the stacks."""
+        if self.lookups is None:
+            return search(self)
+        if search not in self.lookups:
+            self.lookups[search] = search(self)
+        return self.lookups[search].copy()
 
     def make_private(self, table: dict[Any, Any], key: Any, other: Any = _ABSENT) -> None:
         """Exchange an entry of *table* around each step. *other* is the value that the next exchange puts there."""

@@ -446,3 +446,33 @@ def test_the_adapter_reads_votes_for_irregular_names_in_a_cluster_of_a_hinted_si
     code, output, errors = call("draft", "python node.py 800{number} {all:800{number} }", "--hints", "three.py")
 
     assert code == 0 and '"vote": s.server.voted_for,' in output, errors + output
+
+
+SUCCESSION = """import time
+class Role:
+    def __init__(self, term):
+        self.term = term
+def main():
+    for term in range(9):
+        role = Role(term)
+        time.sleep(1)
+main()"""
+
+
+@pytest.mark.extended
+def test_a_live_read_sees_a_reassigned_local_as_a_saved_state_does(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("succession.py").write_text(SUCCESSION)
+    system = ObjectSystem(["a"], lambda _, node: node.run_program("succession.py"), interleave="none")
+    saved, nodes = system.initial("a"), system.live()
+    live, seen = nodes.begin(0)["a"], []
+
+    def terms(s):
+        return {s.role.term, running_objects(s).pop("Role").term, running_objects(s)["Role"].term}
+
+    for _ in range(2):
+        saved, live = system.step("a", saved, Local("timer")).state, nodes.step(0, "a", live, Local("timer"), "").state
+        seen += [system.read(saved, terms), system.read(live, terms)]
+    nodes.close()
+
+    assert seen == [{1}, {1}, {2}, {2}]

@@ -28,6 +28,10 @@ def running_objects(program: Any) -> dict[str, Any]:
     process = getattr(parts_of_namespace(program)[1], "__self__", None) if type(program) is Namespace else None
     if not isinstance(process, RunningProgram):
         raise UsageError(f"running_objects got a {type(program).__name__}; give it the result of node.run_program")
+    return process.look_up(_find_objects)
+
+
+def _find_objects(process: RunningProgram) -> dict[str, Any]:
     found: dict[str, Any] = {}
     for value in _held_by(process._scheduler):
         thing = value.__self__ if type(value) is types.MethodType else value

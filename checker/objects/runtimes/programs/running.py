@@ -114,6 +114,9 @@ class RunningProgram(NodeProcess):
 
     def _further_names(self) -> dict[str, Any]:
         """Return the locals of the main functions, and the project's modules."""
+        return self.look_up(RunningProgram._find_names)
+
+    def _find_names(self) -> dict[str, Any]:
         found: dict[str, Any] = {}
         for frame in (*self._kept_frames, *self._main_frames()):
             found = locals_of(frame) | found
