@@ -157,10 +157,8 @@ def check(
         report = _solve(problem, strategy, reuse_steps=reuse_steps, test_every_step=test_every_step)
         report = _with_search_bounds(with_scope(report, problem), space, predicates)
     report = without_known(report, known, has_goal=goal is not None, is_interrupted=bool(known) and stop())
-    if not isinstance(properties, ExactProperties):
-        report = _with_replaced_properties(report, system, plain)
-    _flag_empty_pass(system, bounds, report)
-    return report
+    report = report if isinstance(properties, ExactProperties) else _with_replaced_properties(report, system, plain)
+    return _flag_empty_pass(system, bounds, report)
 
 
 def _with_replaced_properties(report: Report, system: System, checked: Iterable[AnyProperty]) -> Report:
@@ -180,12 +178,13 @@ def _with_search_bounds(report: Report, space: StateSpace, predicates: Predicate
     return evolve(report, violations=tuple(evolve(found, search_bounds=kept) for found in report.violations))
 
 
-def _flag_empty_pass(system: System, bounds: Bounds | None, report: Report) -> None:
-    """Warn of a pass that says little. Raise UsageError if an adapter without *bounds* has taken no step."""
+def _flag_empty_pass(system: System, bounds: Bounds | None, report: Report) -> Report:
+    """Return *report*, and warn if its pass says little. Raise UsageError if an adapter lacks *bounds* for any step."""
     is_empty = report.verdict == "pass" and not (report.transitions or report.reached)
     if is_empty and bounds is None and hook(system, "_default_properties"):  # `expect_events` counts its idle `timer`
         raise UsageError('nothing may happen: allow something, as in bounds=Bounds({"timeouts": 2})')
     warn_in_tests(report)
+    return report
 
 
 def _default_network(system: System, initial: GlobalState | None, bounds: Bounds | None) -> str:
