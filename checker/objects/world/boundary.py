@@ -30,6 +30,7 @@ from checker.objects.ground.redirects import (
     original,
     outside,
     redirect,
+    redirect_constructor,
     rehash_tables,
 )
 from checker.objects.memory.foreign import OF_NODE
@@ -250,6 +251,12 @@ def _install_fcntl(module: Any) -> None:
     close_module(module)
 
 
+def _install_multiprocessing(module: Any) -> None:
+    close_module(module)
+    if hasattr(module, "SemLock"):
+        redirect_constructor(module.SemLock, refusals.refusal(f"makes a real semaphore: {refusals.REPLACE}"))
+
+
 def _install_coverage(module: Any) -> None:
     """Let coverage.py see the real disk when it meets a file for the first time, which is often within a step."""
 
@@ -275,7 +282,7 @@ class LibraryHooks:
             "pdb": shown_step.install_debugger,
             "_dbm": files.install_dbm,
             "_gdbm": files.install_dbm,
-            "_multiprocessing": close_module,
+            "_multiprocessing": _install_multiprocessing,
             "_posixshmem": close_module,
             "_posixsubprocess": close_module,
             "resource": partial(close_module, harmless=("getpagesize",)),

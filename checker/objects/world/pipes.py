@@ -81,7 +81,6 @@ class PipeEnd(disk.OpenFile):
 
 def pipe2(flags: int) -> tuple[int, ...]:
     """Return the descriptors of a new pipe. The node gets threads, since it may wait for the pipe."""
-    RUNNING.node.request_threads("opens a pipe")
     if flags & ~(os.O_NONBLOCK | os.O_CLOEXEC):
         refuse("gives os.pipe2 a flag that is not modelled: use only O_NONBLOCK and O_CLOEXEC")
     pipe = Pipe()
@@ -89,6 +88,7 @@ def pipe2(flags: int) -> tuple[int, ...]:
     numbers = tuple(map(disk.new_descriptor, ends))
     for end in () if flags & os.O_CLOEXEC else ends:
         end.inheritable = numbers
+    RUNNING.node.request_threads("opens a pipe")
     return numbers
 
 

@@ -1,6 +1,7 @@
 """`os.pipe` in searches. `tests/differential/world/pipes.txt` compares single calls with Linux."""
 
 import asyncio
+import multiprocessing
 import os
 import threading
 
@@ -65,6 +66,22 @@ def test_a_handler_can_open_a_pipe_and_no_disk_fault_reaches_it():
     system = ObjectSystem(["a"], lambda *_: [], events={"echo": echo}, disk_faults=True)
 
     assert check(system, bounds=Bounds(budgets={"echo": 1, "failed_writes": 1})).verdict == "pass"
+
+
+def test_a_plain_make_can_watch_its_pipe_in_the_running_loop():
+    def make(*_):
+        box = Mailbox(wakes_first=False)
+        asyncio.get_running_loop().add_reader(box.reader, lambda: int(os.read(box.reader, 1)))
+        return box
+
+    report = check(ObjectSystem(["a"], make, events={"put": Mailbox.put}), bounds=Bounds({"put": 1}))
+
+    assert "ValueError" in report.violations[0].reason
+
+
+def test_a_queue_between_processes_is_refused():
+    with pytest.raises(UsageError, match=r"starts a process \(multiprocessing\)"):
+        check(ObjectSystem(["a"], lambda *_: multiprocessing.Queue()))
 
 
 def test_a_refusal_in_make_names_its_own_node():
