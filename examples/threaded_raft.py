@@ -146,6 +146,6 @@ def server(s: Server) -> dict[str, Any]:
     return small_raft.server(s) | {"applied": s.applied}
 
 
-OPT_OUT = ["any_role", "power_failures", "crash_points", "disk_faults"]
+OPT_OUT = ["any_role", "power_failures", "crash_points", "disk_faults", "split_votes"]
 raft = RaftAdapter(cluster, server=server, edition="0.7", opt_out=OPT_OUT)
 careless = RaftAdapter(lambda names: cluster(names, CarelessServer), server=server, edition="0.7", opt_out=OPT_OUT)

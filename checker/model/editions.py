@@ -56,6 +56,7 @@ OPT_INS: Final[Mapping[str, OptIn]] = {
     "faults_in_restarts": OptIn("0.6", _ALL, "disk faults also reach the writes of a restart", is_feature=False),
     "cas-none": OptIn("0.6", (SERVICE,), "a `cas` from None creates its key"),
     "file_faults": OptIn("0.7", _ALL, "disk faults also reach the real files of a Go node", is_feature=False),
+    "split_votes": OptIn("0.7", (RAFT,), "the election timeouts of the servers differ", is_feature=False),
     "stable_recovery": OptIn("0.7", (SERVICE,), "after faults, a condition must not keep becoming false"),
 }
 

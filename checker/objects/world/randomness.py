@@ -33,6 +33,7 @@ _MAKE_GAP: Final = untried(
     "random numbers that a node generates at startup were not explored: generate them in an event, or check each value"
 )
 _START_GAP: Final = "random numbers were the same at every first start: to vary them, draw them in an event"
+START_GAPS: Final = (_MAKE_GAP, _START_GAP)
 _EXTREMES_GAP: Final = (
     "{} returned only its smallest and its largest number: to try a branch in between, choose it with "
     "random.choices or node.choose"

@@ -18,6 +18,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Final
 
+from checker.model.editions import edition_of
 from checker.model.lanes import set_urgent
 from checker.model.system import Deliver, Event, State, Step
 from checker.raft.deadlines import (
@@ -33,6 +34,7 @@ from checker.raft.operations.control import Link, OperationLimits
 from checker.raft.operations.timers import RaftTicks
 from checker.raft.simulation.hints import RaftHints
 from checker.raft.simulation.plans.control import PlanControl, StepAbandoned
+from checker.raft.simulation.split_votes import has_equal_timeouts
 from checker.raft.view import FOLLOWER, LEADER, VOTE_TYPES, ServerView, has_majority
 from checker.runs.run import MOST_MESSAGES, Run
 from checker.simulation.guide import Stuck
@@ -44,6 +46,8 @@ FAILOVER, LONG_ABSENCE = "failover", "long_absence"
 ABSENCES: Final = {LONG_ABSENCE: (10, 20), "absence": (0.5, 3)}  # in election timeouts
 EXPERIMENTS: Final = (FAILOVER, *ABSENCES)
 STABLE_LEADER: Final = "stable leader"
+SPLIT_VOTES: Final = "split votes"
+SHOWN_SPLITS: Final = 3  # in a counterexample
 STABLE_TIMEOUTS: Final = 3  # for which a leader must last; its quorum check has run at least once by then
 MISSED_COMMANDS: Final = 3
 ISOLATED, MUTE, PAUSED, DEAF, BRIDGED = "cut off", "unable to send", "paused", "unable to receive", "cut off from {}"
@@ -123,6 +127,8 @@ class TimeCheck:
                 self._fail_over(leader)
             elif leader is not None:
                 self._lose_follower(leader, self._run.random.uniform(*ABSENCES[self._experiment]))
+            if "split_votes" in edition_of(self._raft).opt_ins and self._raft.shows(has_equal_timeouts):
+                self._split_votes()
             return (REPAIR, math.inf) not in self._times
         return bool(self._run.cut) or not all(self._view(server).is_up for server in members)
 
@@ -220,6 +226,22 @@ class TimeCheck:
             goals[STEP_DOWN] = self._deposal(leader)
         others = " and ".join(self._names[server] for server in side if server != leader)
         self._measure(goals, f"the leader {self._names[leader]} is cut off{f' with {others}' * bool(others)}", [leader])
+
+    def _split_votes(self) -> None:
+        """Show the effect of equal election timeouts: the last heartbeat has started all of them at the same time."""
+        self._cut_off(())
+        if not self._wait(longest_wait(ELECTION, {}), self._is_healthy) or (leader := self._leader()) is None:
+            return
+        rest = [server for server in self._members if server != leader]
+        self._cut_off([leader])
+        for _ in range(SHOWN_SPLITS):
+            for server in rest:
+                self._run.fire(server, "timeout")
+            self._wait(0, bool, rest)
+        if self._is_quorum(rest, leader) and self._leader() not in rest:
+            text = "all servers have the same election timeout, so they keep splitting the vote (§5.2); randomize it"
+            self._add(SPLIT_VOTES, f'{text}, or write opt_out=["split_votes"] if only your adapter pins it', ())
+        self._cut_off(())
 
     def _checks_quorum(self, leader: int) -> bool:
         """With a commit quorum of its own, a leader may count half of an even number of voters as enough."""

@@ -5,9 +5,12 @@ from functools import partial
 import pytest
 
 from checker import Bounds, Limits, ObjectSystem, RaftAdapter, Unbounded, check
+from checker.model.live import SteppedNodes
+from checker.model.system import Local
 from checker.raft.view import view_of
-from checker.runs.run import Found
-from examples import small_raft
+from checker.runs.rules import RunRules
+from checker.runs.run import Found, Run
+from examples import small_raft, threaded_raft
 from scenarios.runner import run_file
 from tests.differential.sampling import new_run, open_variant
 
@@ -243,3 +246,30 @@ def test_a_command_that_a_follower_has_queued_may_take_the_entry_of_the_next():
     take(run, (1, "timeout"), (1, "command"), (0, "timeout"), (0, "heartbeat"))
 
     assert [output.number for output in run.outputs] == [1, 0]
+
+
+class ConfirmsOnThreads(threaded_raft.Server):
+    def advance_commit(self):
+        known = self.commit
+        super().advance_commit()
+        for _, command in self.log[known : self.commit]:
+            self.reply({"command": command})
+
+
+def test_a_command_whose_thread_is_preempted_gets_a_later_entry():
+    def make(name, node):
+        server = ConfirmsOnThreads(name, ("s1", "s2", "s3"), node.send)
+        server.reply = node.reply
+        return server
+
+    events = {"command": ConfirmsOnThreads.propose}
+    system = ObjectSystem(("s1", "s2", "s3"), make, ConfirmsOnThreads.receive, events=events, interleave="lines")
+    raft = RaftAdapter(system, server=small_raft.server, reply=dict)
+    run = Run.on(SteppedNodes(raft), RunRules(raft), raft.properties)
+    take(run, (0, "timeout"))
+    held = next(step for step in raft.step("s1", run.states[0], Local("command", 0)) if not step.state.log.last_index)
+
+    run.fire_outcome(0, "command", held.choice)
+    take(run, (0, "loop_turn"))
+
+    assert [output.number for output in run.outputs] == [0]
