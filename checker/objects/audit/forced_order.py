@@ -47,17 +47,15 @@ class ForcedOrder:
             self.use = SeedUse.OTHER
             return
         self._is_descending = is_descending
-        change_of(set, "__iter__", lambda real: lambda members: iter(ORDER.apply(members) or real(members))).make()
-        change_of(
-            frozenset, "__iter__", lambda real: lambda members: iter(ORDER.apply(members) or real(members))
-        ).make()
-        change_of(set, "pop", lambda _real: _pop).make()
+        changes = [change_of(kind, "__iter__", _iterator_with_order) for kind in (set, frozenset)]
+        changes.append(change_of(set, "pop", lambda _real: _pop))
         # These read a set without its iterator.
-        change_of(dict, "fromkeys", lambda _real: classmethod(_with_order(vars(dict)["fromkeys"]))).make()
+        changes.append(change_of(dict, "fromkeys", lambda _real: classmethod(_with_order(vars(dict)["fromkeys"]))))
         if sys.version_info >= (3, 13):
             disable_vectorcall(list)
-            for name in ("__init__", "extend"):
-                change_of(list, name, _with_order).make()
+            changes += [change_of(list, name, _with_order) for name in ("__init__", "extend")]
+        for change in changes * 2:  # From Python 3.12 on, only the second assignment updates the slot of such a class.
+            change.make()
         builtins.hash = _hash
 
     def apply(self, members: Any) -> list[Any] | None:
@@ -115,6 +113,10 @@ def _pop(members: set[Any]) -> Any:
         return _POP(members)
     set.remove(members, ordered[0])
     return ordered[0]
+
+
+def _iterator_with_order(real: Function) -> Function:
+    return lambda members: iter(ORDER.apply(members) or real(members))
 
 
 def _with_order(method: Function) -> Function:

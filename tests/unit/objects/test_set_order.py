@@ -32,7 +32,7 @@ class Chooser:
 
 
 def system_with(choose):
-    return ObjectSystem(["a"], Chooser, events={"go": lambda self: setattr(self, "chosen", choose({*self.peers}))})
+    return ObjectSystem(["a"], Chooser, events={"go": lambda self: setattr(self, "chosen", choose(set("pq")))})
 
 
 first = system_with(lambda peers: next(iter(peers)))
