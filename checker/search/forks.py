@@ -23,7 +23,7 @@ def find_in_forks(system: System, steps: Sequence[RecordedStep]) -> Difference |
     """Return the first of *steps* on which the two forks disagree, or None."""
 
     def answer(is_descending: bool) -> tuple[list[Difference], SeedUse]:
-        pickler = _Pickler(file := io.BytesIO())
+        pickler = _SharingPickler(file := io.BytesIO())
         pickler.dump(steps)
         objects = [one for one in pickler.shared.values() if isinstance(one, ObjectSystem)]
         if not objects and package_of(type(system).__module__) == "checker":  # It may start a program.
@@ -32,7 +32,7 @@ def find_in_forks(system: System, steps: Sequence[RecordedStep]) -> Difference |
             one._forget()
         os.environ[SWITCH], COMPARING.is_on = "off", True
         ORDER.install(is_descending=is_descending)
-        unpickler = _Unpickler(io.BytesIO(file.getvalue()))
+        unpickler = _SharingUnpickler(io.BytesIO(file.getvalue()))
         unpickler.shared = pickler.shared
         return repeat_steps([(system, step) for step in unpickler.load()], lambda _: b""), ORDER.use
 
@@ -49,7 +49,7 @@ def find_in_forks(system: System, steps: Sequence[RecordedStep]) -> Difference |
     return min(filter(None, pair), key=lambda one: one.place, default=None)
 
 
-class _Pickler(pickle.Pickler):
+class _SharingPickler(pickle.Pickler):
     """Copies states, but shares their code and their system, which may have no names."""
 
     def __init__(self, file: io.BytesIO) -> None:
@@ -63,7 +63,7 @@ class _Pickler(pickle.Pickler):
         return id(thing)
 
 
-class _Unpickler(pickle.Unpickler):
+class _SharingUnpickler(pickle.Unpickler):
     shared: dict[int, Any]
 
     def persistent_load(self, address: Any) -> Any:

@@ -27,7 +27,7 @@ _ORDERLESS: Final = ("sorted", "min", "max")
 
 
 class SeedUse(enum.IntEnum):
-    """How the code may depend on the hash seed. The value is the number of processes that have to repeat its steps."""
+    """A kind of dependence on the hash seed. The value is the number of processes that have to repeat its steps."""
 
     NONE = 1
     FORCED_ORDER = 2
