@@ -347,7 +347,7 @@ def _attributes(thing: object) -> tuple[tuple[str, object], ...]:
             if isinstance(slot, types.MemberDescriptorType):
                 with suppress(AttributeError):
                     found[name] = slot.__get__(thing)
-    if isinstance(thing, attrs.Attribute):
+    if type(thing) is attrs.Attribute:
         found.pop("type", None)
     return tuple(pair for pair in found.items() if pair[0] not in _IGNORED)
 

@@ -8,6 +8,7 @@ import sys
 
 import pytest
 
+from checker.model import live
 from checker.model.determinism.reachable_code import ReachableCode
 
 PRELUDE = """
@@ -127,3 +128,7 @@ def test_raft_has_the_same_hash_in_every_process_and_after_a_search() -> None:
 
     assert first == second
     assert first.startswith(b"True")
+
+
+def test_the_walk_does_not_read_the_placeholder_of_a_stale_state():
+    assert ReachableCode(live.STALE).is_shipped
