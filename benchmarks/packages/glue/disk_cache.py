@@ -23,7 +23,7 @@ def start(index, request):
 
 
 service = Service(
-    ObjectSystem(["app"], lambda name, node: diskcache.Index("index"), edition="0.7", interleave="locks"),
+    ObjectSystem(["app"], lambda name, node: diskcache.Index("index"), edition="0.7"),
     KeyValue(),
     start=start,
 )

@@ -39,5 +39,4 @@ system = ObjectSystem(
     events={"request": App.request},
     edition="0.7",
     control=["filelock"],
-    interleave="locks",
 )

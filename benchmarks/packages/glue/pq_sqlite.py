@@ -36,6 +36,5 @@ system = ObjectSystem(
     ["app"],
     lambda name, node: persistqueue.SQLiteQueue("queue", multithreading=True),
     edition="0.7",
-    interleave="locks",
 )
 service = Service(system, Linearizable(Fifo, ["put {new}", "get"]), start=start)

@@ -9,12 +9,10 @@ from checker.workloads import KeyValue, Service
 
 
 def make(name, node):
-    db = SqliteDict("data.sqlite")
-    return lambda: db  # the report fails if it can see the dict
+    return SqliteDict("data.sqlite")
 
 
-def serve(app, request):
-    db = app()
+def serve(db, request):
     if request.name == "get":
         value = db.get(request.args[0])
     else:

@@ -45,9 +45,7 @@ def every_call_has_ended(nodes):
     return not nodes["client"]
 
 
-system = ObjectSystem(
-    ["client", "server"], lambda name, node: listen() if name == "server" else [], edition="0.7", interleave="locks"
-)
+system = ObjectSystem(["client", "server"], lambda name, node: listen() if name == "server" else [], edition="0.7")
 service = Service(
     system,
     Linearizable(Echo, ["echo {new}"]),
