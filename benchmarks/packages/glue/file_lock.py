@@ -39,4 +39,5 @@ system = ObjectSystem(
     events={"request": App.request},
     edition="0.7",
     control=["filelock"],
+    interleave="lines",
 )

@@ -1,7 +1,6 @@
 """A node may keep the result of `id`."""
 
 import asyncio
-import contextlib
 import copy
 import threading
 import time
@@ -197,18 +196,3 @@ def test_locks_that_are_taken_in_the_order_of_their_ids_do_not_deadlock(key, ver
     system = ObjectSystem(["a"], lambda *_: [threading.Lock(), threading.Lock()], events={"go": go}, interleave="locks")
 
     assert check(system, bounds=Bounds({"go": 1}), **how).verdict == verdict
-
-
-@pytest.mark.parametrize(("guard", "verdict"), [(threading.Lock, "pass"), (contextlib.nullcontext, "fail")])
-def test_two_threads_can_both_miss_a_weak_registry(guard, verdict):
-    def work(lock, registry, items):
-        with lock:
-            if (item := registry.get(id(items))) is None:
-                item = registry[id(items)] = Item()
-        items.append(item)
-        assert item is items[0]
-
-    events = {"go": lambda shared: threading.Thread(target=work, args=shared).start()}
-    system = ObjectSystem(["a"], lambda *_: (guard(), weakref.WeakValueDictionary(), []), events=events)
-
-    assert check(system, bounds=Bounds({"go": 2})).verdict == verdict

@@ -10,7 +10,6 @@ import re
 import sys
 import threading
 import time
-import weakref
 from collections.abc import Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from functools import cache, partial
@@ -81,32 +80,11 @@ def install() -> Loan:
             redirect(getattr(threading, name), refusal(f"calls threading.{name}, which is not modelled: {REPLACE}"))
     redirect(threading.stack_size, lambda _size=0: 0)  # it would apply to the threads of the real process
     hashes.install()
-    for kind in (weakref.WeakValueDictionary, weakref.WeakKeyDictionary):
-        change_of(kind, "__setitem__", _with_point).make()
     condition = threading.Condition
     return [
         *(borrow(owner, name, partial(_with_scheduler, owner, name, one)) for owner, name, one in _replacements()),
         *(_method_of_lock(condition, name) for name in ("acquire", "release", "locked", "_is_owned")),
     ]
-
-
-def _with_point(store: Function) -> Function:
-    """Let a thread be held before it fills a weak dict. That is usually a shared registry, which it has just missed."""
-
-    @passes_on
-    def call(registry: Any, key: Any, value: Any) -> None:
-        scheduler = running_scheduler() if RUNNING.is_here else None
-        if scheduler is not None and scheduler.current is not None and _is_own_caller(scheduler):
-            scheduler.fine_point("before a store")
-        store(registry, key, value)
-
-    return call
-
-
-def _is_own_caller(scheduler: Scheduler) -> bool:
-    """Check whether the caller's module belongs to the node. Another one may fill its cache in only one run."""
-    frame = sys._getframe(2)
-    return scheduler.step.follower.is_own(str(frame.f_globals.get("__name__")), frame.f_code.co_filename)
 
 
 def _method_of_lock(kind: type, name: str) -> Redirection:

@@ -23,7 +23,7 @@ class Follower:
     """Keeps trace functions working across switches. The lines of a module that *is_own* can be points."""
 
     def __init__(self, is_own: Callable[[str, str], bool]) -> None:
-        self.is_own = cache(is_own)
+        self._is_own = cache(is_own)
         self._coverage: Any = None  # its tracer, while that of the lines has its place
 
     @contextmanager
@@ -52,12 +52,12 @@ class Follower:
         """Trace the lines of *frames*, which may have begun in a step without tracing."""
         if sys.gettrace() == self._on_call:
             for frame in frames:
-                if self.is_own(str(frame.f_globals.get("__name__")), frame.f_code.co_filename):
+                if self._is_own(str(frame.f_globals.get("__name__")), frame.f_code.co_filename):
                     frame.f_trace, frame.f_trace_lines = self.on_line, True
 
     def _on_call(self, frame: types.FrameType, event: str, argument: Any) -> Any:
         module = str(frame.f_globals.get("__name__"))
-        if module.startswith("namedtuple_") or not self.is_own(module, frame.f_code.co_filename):
+        if module.startswith("namedtuple_") or not self._is_own(module, frame.f_code.co_filename):
             return None  # the generated code of a named tuple has no file, and the scheduler's own ones run it too
         if self._coverage is not None:
             self._coverage(frame, event, argument)
