@@ -9,7 +9,7 @@ from typing import Final, TypeGuard
 from attrs import field, frozen, validators
 
 from raftframe.configuration import Configuration
-from raftframe.ids import ClientId, Index, Term
+from raftframe.ids import ClientId, Term
 
 
 class Noop(Enum):
@@ -38,7 +38,7 @@ class FirstCommand(Command):
     *since* is a commit index that the client saw before it sent any command. All copies must have the same value.
     """
 
-    since: Index = field(validator=validators.instance_of(int))
+    since: int = field(validator=validators.instance_of(int))
 
 
 @frozen
