@@ -61,7 +61,9 @@ class Run:
 def data_of(system, state):
     """The number of a task depends on the step that has made it, and tells no states apart."""
     ignore = (*system.ignored, "NumberedFuture._number")
-    return system.read(state, partial(contents, ignore=ignore, stops_at=LIBRARIES | {"asyncio"}))
+    closed = LIBRARIES | {"asyncio"}
+    question = partial(contents, ignore=ignore, opens=lambda kind: kind.__module__.partition(".")[0] not in closed)
+    return system.read(state, question)
 
 
 def without_date(message):

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any, Final
 
+from checker.errors import CannotCheckError
 from checker.model.describing.description import ABSENT, describe, shorten, show
 from checker.model.describing.step_differences import MAX_TEXT, explain_differences
 from checker.model.step_runner import describe_event
@@ -13,29 +14,30 @@ from checker.model.system import Local, Send
 from checker.objects.ground.choices import NodeEvent, without_options
 from checker.objects.memory.key_parts import are_alike
 from checker.objects.memory.messages import unpack
-from checker.objects.memory.paths import contents, path_to
+from checker.objects.memory.paths import UNCOMPARED_PACKAGE, contents, is_compared, path_to
 from checker.objects.memory.restoring import put_set
 from checker.objects.memory.snapshots import Snapshotter
 from checker.objects.steps.runner import History, ObjectRunner, Reaction
 
 MAX_SHOWN: Final = 3
+_compared: Final = partial(contents, opens=is_compared)
 
 
 def explain_difference(runner: ObjectRunner, ways: Sequence[History], event: NodeEvent, one: Any, other: Any) -> str:
     """Return a text for the two outcomes *one* and *other* of *event*, after the first and the last of *ways*."""
     first, last = ways[0], ways[-1]
     text = f"{first.actor} handles {text_of_event(event)} differently the second time: {_results(one, other)}"
-    hidden = differences(runner.read(first, contents), runner.read(last, contents))
-    if hidden:
+    hidden = differences(runner.read(first, _compared), runner.read(last, _compared))
+    if hidden and first.snapshot.hidden != last.snapshot.hidden:
         return (
             f"{text}; the state before was the same except for {hidden}, which is ignored when states are compared: "
             "take it out of ignore="
         )
     after = _after(runner, first, last, event)
-    return f"{text}{f'; afterwards {after}' if after else ''}; likely cause: {_cause(runner, last, event)}"
+    return f"{text}{f'; afterwards {after}' if after else ''}; likely cause: {likely_cause(runner, last, event)}"
 
 
-def _cause(runner: ObjectRunner, history: History, event: NodeEvent) -> str:
+def likely_cause(runner: ObjectRunner, history: History, event: NodeEvent) -> str:
     """Return the set whose order matters for *event*. If there is none, the cause is outside of the object."""
 
     def outcome(turned: Sequence[set[Any]] = (), popped: object = None, slot: int = 0) -> object:
@@ -50,14 +52,18 @@ def _cause(runner: ObjectRunner, history: History, event: NodeEvent) -> str:
         if outcome([members]) != usual or any(outcome((), members, slot) != usual for slot in range(1, 8)):
             path = runner.read(history, partial(path_to, wanted=members))
             return f"the order of the set {path}, which differs between processes: iterate over sorted(...)"
-    return outer_cause(runner)
+    return _outer_cause(runner, history, event)
 
 
-def outer_cause(runner: ObjectRunner) -> str:
-    """Return what outside of a node may have made a step differ, and the way out."""
-    escaped = runner.control.survey.changed()
+def _outer_cause(runner: ObjectRunner, history: History, event: NodeEvent) -> str:
+    """Return what outside of a node may have made a step differ, and the way out.
+
+    Raise CannotCheckError if steps have changed a library's global variables, because then the code may be correct.
+    """
+    escaped = [name for name in runner.control.survey.changed() if name.partition(".")[0] != UNCOMPARED_PACKAGE]
     if escaped:
-        return (
+        raise CannotCheckError(
+            f"raftframe cannot repeat {text_of_event(event)} at {history.actor}, probably because "
             f"state has escaped to {', '.join(escaped[:MAX_SHOWN])}: {runner.control.survey.advice(escaped[0])}"
             f", so that each node has its own"
         )
@@ -126,7 +132,7 @@ def _after(runner: ObjectRunner, first: History, last: History, event: NodeEvent
             return ""
         if result is None:
             return ""
-        found.append(runner.read(result[0], contents))
+        found.append(runner.read(result[0], _compared))
     return differences(*found)
 
 

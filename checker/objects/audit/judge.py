@@ -14,10 +14,10 @@ from checker.model.forward import FORWARD
 from checker.model.late_threads import REQUESTS
 from checker.model.system import ActorId, Local
 from checker.objects.audit import fresh
-from checker.objects.audit.differences import differences, outer_cause, readable, text_of_event
+from checker.objects.audit.differences import differences, likely_cause, readable, text_of_event
 from checker.objects.ground.choices import NodeEvent, without_options
 from checker.objects.ground.libraries import CARRIERS
-from checker.objects.memory.paths import contents
+from checker.objects.memory.paths import contents, is_compared
 from checker.objects.steps.runner import History, ObjectRunner, Reaction
 from checker.objects.world.boundary import LIBRARY_HOOKS
 from checker.objects.world.guard import BlockingCallError
@@ -76,7 +76,7 @@ class Judge:
             here, there = ({_OUTCOME: one.get(_OUTCOME, "succeeds")} for one in (here, there))
         return (
             f"{before.actor} handles {text_of_event(event)} differently when a fresh process takes only this node's "
-            f"events: {differences(here, there)}; likely cause: {outer_cause(runner)}"
+            f"events: {differences(here, there)}; likely cause: {likely_cause(runner, before, event)}"
         )
 
     def _ask(self, actor: ActorId, events: tuple[NodeEvent, ...]) -> Observation | None:
@@ -101,11 +101,15 @@ def _observe(runner: ObjectRunner, node: Node, reaction: Reaction | None) -> Obs
     if reaction is None:
         return _observe_failure(None)
     thing = node.memory.object
-    found = contents([thing], ignore=runner.ignore, stops_at=_LIBRARIES)
+    found = contents([thing], ignore=runner.ignore, opens=_is_observed)
     found = {type(thing).__name__ + path.removeprefix("list[0]"): text for path, text in found.items()}
     for name, value in (("files", node.memory.files), ("", readable(reaction))):
         found |= {name + path.removeprefix("dict"): text for path, text in contents(value).items()}
     return found
+
+
+def _is_observed(kind: type) -> bool:
+    return is_compared(kind) and kind.__module__.partition(".")[0] not in _LIBRARIES
 
 
 def _observe_failure(error: BaseException | None) -> Observation:

@@ -36,6 +36,8 @@ _NOT_CONTENTS: Final = (
     *(f"checker.objects.runtimes.{name}" for name in ("programs", "threads.scheduler", "threads.thread")),
 )
 _VALUE_MODULES: Final = ("datetime", "decimal", "fractions", "uuid", "pathlib", "ipaddress")
+UNCOMPARED_PACKAGE: Final = "sqlalchemy"
+_DATA_MODULES: Final = ("engine.row", "orm.collections", "ext.mutable")  # of that package
 
 
 def _cache_by_class(function: Callable[[type], T]) -> Callable[[type], T]:
@@ -125,9 +127,20 @@ def is_value_class(kind: type) -> bool:
 
     Their attributes say less: a Path keeps its hash there, which differs from process to process.
     """
-    is_compared = getattr(kind, "__hash__", None) not in (None, object.__hash__)
+    has_own_hash = getattr(kind, "__hash__", None) not in (None, object.__hash__)
     package = kind.__module__.partition(".")[0]
-    return kind in _VALUES or package == "zoneinfo" or (package in _VALUE_MODULES and is_compared)
+    return kind in _VALUES or package == "zoneinfo" or (package in _VALUE_MODULES and has_own_hash)
+
+
+@_cache_by_class
+def is_compared(kind: type) -> bool:
+    """Check whether tests of determinism look into the objects of a class.
+
+    SQLAlchemy labels its tables, statements and sessions with addresses and global counters, which no replay repeats.
+    Its rows and collections hold the user's data.
+    """
+    package, _, module = str(kind.__module__).partition(".")
+    return package != UNCOMPARED_PACKAGE or module in _DATA_MODULES
 
 
 def path_to(root: Any, wanted: Any) -> str:
@@ -149,12 +162,16 @@ def path_to(root: Any, wanted: Any) -> str:
 
 
 def contents(
-    root: Any, *, most: int = MAX_OBJECTS, ignore: Collection[str] = (), stops_at: Collection[str] = ()
+    root: Any,
+    *,
+    most: int = MAX_OBJECTS,
+    ignore: Collection[str] = (),
+    opens: Callable[[type], bool] = lambda _kind: True,
 ) -> dict[str, str]:
     """Return the text of every simple value that *root* leads to, by its path. It is the same in every process.
 
     Members of a set have one path, and their texts are sorted. The attributes in *ignore* are left out, and so are the
-    objects of the packages in *stops_at*.
+    objects whose class *opens* rejects.
     """
     found: dict[str, list[str]] = {}
     known = {identity(root)}
@@ -168,9 +185,7 @@ def contents(
             if issubclass(kind, _SIMPLE) or is_value_class(kind):
                 text = "a time" if kind in INSTANTS else _text_of(part)
                 found.setdefault(path + name, []).append(text)
-            elif (
-                identity(part) not in known and len(queue) < most and kind.__module__.partition(".")[0] not in stops_at
-            ):
+            elif identity(part) not in known and len(queue) < most and opens(kind):
                 if kind is not tuple:  # equal tuples may be one object in one process, and two in another
                     known.add(identity(part))
                 queue.append((path + name, part))

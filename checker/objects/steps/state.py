@@ -15,7 +15,7 @@ from checker.model.real_types import builtin_type
 from checker.model.system import ActorId
 from checker.objects.ground.choices import NodeEvent, Taken
 from checker.objects.memory.key_parts import name_of_class
-from checker.objects.memory.paths import contents
+from checker.objects.memory.paths import contents, is_compared
 from checker.objects.steps.runner import History, ObjectRunner, Reaction
 from checker.objects.views.attributes import UNKNOWN, attribute_in, class_in
 from checker.objects.views.object_view import ObjectState, ObjectView, kept_attributes
@@ -229,16 +229,22 @@ def restore_state(
         if not COMPARING.is_on:
             raise
         return NodeState(record_of(system._state_after(actor, ())), fingerprint)  # An event fails with this hash seed.
-    return state if _fingerprint(state) == fingerprint else NodeState(record_of(state), fingerprint)
+    # The checkpoints of 0.7.0 and earlier have a hash of all contents.
+    is_same = fingerprint == _fingerprint(state) or fingerprint == _hash_contents(state)
+    return state if is_same else NodeState(record_of(state), fingerprint)
 
 
 def _fingerprint(state: NodeState) -> bytes:
     """Return a hash of the object's contents that is the same in every process."""
     record = record_of(state)
     if not record.fingerprint:
-        text = repr(record.system.read(state, contents))
-        record.fingerprint = hashlib.blake2b(text.encode(errors="surrogatepass"), digest_size=16).digest()
+        record.fingerprint = _hash_contents(state, ignore=record.system.runner.driver.program.ignore, opens=is_compared)
     return record.fingerprint
+
+
+def _hash_contents(state: NodeState, **selection: Any) -> bytes:
+    text = repr(record_of(state).system.read(state, partial(contents, **selection)))
+    return hashlib.blake2b(text.encode(errors="surrogatepass"), digest_size=16).digest()
 
 
 __all__ = ["NodeState", "Record", "record_of", "restore_state"]

@@ -13,6 +13,7 @@ from typing import Any
 import pytest
 
 from checker import Bounds, Full, check
+from checker.model.determinism.second_process import SWITCH
 from checker.model.system import Deliver, Local, Send, Step, as_steps
 from checker.objects import ObjectSystem
 
@@ -279,3 +280,15 @@ def test_finished_tasks_leave_the_registry_of_asyncio():
 
         assert step.state.answer == 7
         assert not [task for task in registry if task not in before]
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("key_of", [lambda task: task, lambda task: (task, 1)], ids=["task", "tuple"])
+def test_a_task_can_be_the_key_of_a_dict(key_of, monkeypatch):
+    async def add(tasks):
+        tasks[key_of(asyncio.current_task())] = len(tasks)
+        await asyncio.sleep(1)
+
+    monkeypatch.delenv(SWITCH, raising=False)
+
+    assert check(ObjectSystem(["a"], lambda *_: {}, events={"add": add}), bounds=Bounds({"add": 2})).verdict == "pass"

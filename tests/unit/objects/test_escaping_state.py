@@ -185,7 +185,30 @@ def check_shop(payments, **named):
 
 @needs_fork
 def test_a_fresh_process_finds_state_in_a_library(payments, fresh_process):
-    assert "state has escaped to payments.PAID: write control=['payments']" in check_shop(payments).violations[0].reason
+    with pytest.raises(UsageError, match=re.escape("state has escaped to payments.PAID: write control=['payments']")):
+        check_shop(payments)
+
+
+def test_a_library_counter_in_a_replayed_node_is_refused_until_it_is_in_control(payments):
+    def make(*_):
+        return types.SimpleNamespace(number=next(payments.NUMBERS), rows=(row for row in range(9)))
+
+    events = {"add": lambda shop: next(shop.rows)}
+
+    with pytest.raises(UsageError, match=re.escape("payments.NUMBERS: write control=['payments']")):
+        check(ObjectSystem(["a"], make, events=events), bounds=TWICE)
+    assert check(ObjectSystem(["a"], make, events=events, control=["payments"]), bounds=TWICE).verdict == "pass"
+
+
+@pytest.mark.extended
+def test_the_order_of_a_set_fails_although_a_library_has_changed(payments, fresh_process):
+    def add(shop):
+        payments.PAID.add(1)
+        shop.first = next(iter(shop.items))
+
+    system = ObjectSystem(["a"], lambda *_: types.SimpleNamespace(items={8, 0, 16}), events={"add": add})
+
+    assert "the order of the set" in check(system, bounds=TWICE).violations[0].reason
 
 
 def test_a_changed_library_is_named_without_a_fresh_process(payments):

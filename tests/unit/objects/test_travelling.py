@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import importlib
 import os
 import pickle
@@ -15,6 +16,8 @@ from checker import Bounds, ExactStates, Full, Limits, RandomWalks, check
 from checker.engine.store.checkpoints import Checkpoint
 from checker.model.determinism.second_process import SWITCH
 from checker.objects import Node, ObjectSystem
+from checker.objects.memory.paths import contents
+from checker.objects.steps.state import restore_state
 from checker.traces.replay import replay
 from examples.mutex import mutexes, one_holder
 
@@ -42,6 +45,53 @@ def test_a_state_that_depends_on_the_process_is_found() -> None:
     assert failure.property == "deterministic_step"
     assert failure.reason.startswith("a handles go differently in a process with another hash seed: state.names = [")
     assert "] here and [" in failure.reason
+
+
+class Column:
+    """Keeps a value that differs between processes and between replays, as SQLAlchemy's objects do."""
+
+    def __init__(self) -> None:
+        self.label = hash("column"), hash(self)
+
+
+class Store:
+    def __init__(self, kind: type[Column]) -> None:
+        self.columns = [kind()]
+
+    def go(self) -> None:
+        self.columns.append(type(self.columns[0])())
+
+
+def store_with_objects_of(module: str, *ignore: str) -> ObjectSystem:
+    kind = type("Column", (Column,), {"__module__": module})
+    return ObjectSystem(["a"], lambda *_: Store(kind), events={"go": Store.go}, ignore=ignore)
+
+
+with_schema = store_with_objects_of("sqlalchemy.sql.schema")
+with_rows = store_with_objects_of("sqlalchemy.engine.row")
+with_labels = store_with_objects_of(__name__)
+with_ignored_labels = store_with_objects_of(__name__, "label")
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("system", [with_schema, with_ignored_labels], ids=["sqlalchemy", "ignored"])
+def test_mere_labels_may_differ_between_processes(system: ObjectSystem) -> None:
+    report = check(system, bounds=Bounds({"go": 2}))
+
+    assert (report.verdict, report.not_compared) == ("pass", None)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("system", [with_rows, with_labels], ids=["rows", "own"])
+def test_data_must_not_differ_between_processes(system: ObjectSystem) -> None:
+    assert check(system, bounds=Bounds({"go": 2})).violations[0].property == "deterministic_step"
+
+
+def test_a_stored_fingerprint_with_ignored_attributes_is_accepted() -> None:
+    state = with_ignored_labels.initial("a")
+    stored = hashlib.blake2b(repr(with_ignored_labels.read(state, contents)).encode(), digest_size=16).digest()
+
+    assert restore_state(with_ignored_labels, "a", (), stored) is state
 
 
 SCRIPT = """
