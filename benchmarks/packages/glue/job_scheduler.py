@@ -1,4 +1,4 @@
-"""Jobs run and never overlap, through edits and errors, until shutdown."""
+"""Stored jobs run and never overlap, through edits, errors, shutdowns and restarts."""
 
 import asyncio
 import time
@@ -6,7 +6,9 @@ from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 
 from apscheduler.jobstores.base import JobLookupError
+from apscheduler.jobstores.sqlalchemy import SQLAlchemyJobStore
 from apscheduler.schedulers.asyncio import AsyncIOScheduler
+from sqlalchemy.exc import OperationalError
 
 from checker import ObjectSystem
 from checker.workloads import Service
@@ -28,10 +30,11 @@ async def job(name):
 
 class App:
     async def open(self, node):
-        self.choose, self.state = node.choose, STATE
+        self.choose, self.state, store = node.choose, STATE, SQLAlchemyJobStore(url="sqlite:///jobs.sqlite")
         defaults = {"misfire_grace_time": None, "coalesce": True}
-        self.scheduler = AsyncIOScheduler(timezone="UTC", job_defaults=defaults)
+        self.scheduler = AsyncIOScheduler(timezone="UTC", jobstores={"default": store}, job_defaults=defaults)
         self.scheduler.start()
+        STATE["owed"].update(j.id for j in self.scheduler.get_jobs() if j.next_run_time)
         return self
 
     async def add(self, number):
@@ -39,13 +42,14 @@ class App:
         triggers = {"date": {"run_date": due}, "interval": {"seconds": 20}, "cron": {"second": 0}}
         kind = self.choose(list(triggers))
         name = f"date{number}" if kind == "date" else kind
-        self.scheduler.add_job(job, kind, [name], id=name, replace_existing=True, **triggers[kind])
-        STATE["owed"].add(name)
+        with suppress(OperationalError):
+            self.scheduler.add_job(job, kind, [name], id=name, replace_existing=True, **triggers[kind])
+            STATE["owed"].add(name)
 
     async def edit(self):
         name, action = self.choose(["interval", "cron"]), self.choose(["pause", "resume", "remove", "modify"])
         STATE["owed"].discard(name)
-        with suppress(JobLookupError):
+        with suppress(JobLookupError, OperationalError):
             edited = getattr(self.scheduler, f"{action}_job")(name, **({"name": "new"} if action == "modify" else {}))
             if edited and edited.next_run_time:
                 STATE["owed"].add(name)
