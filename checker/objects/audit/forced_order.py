@@ -65,7 +65,8 @@ class ForcedOrder:
             frame = frame.f_back
         if frame is None or _package(frame) in PACKAGES:
             return None
-        calls = (one.f_code for one, _ in traceback.walk_stack(frame) if _package(one) != "__main__")
+        # A main module is no import. In a worker of pytest-xdist, its name is `__channelexec__`.
+        calls = (one.f_code for one, _ in traceback.walk_stack(frame) if not _package(one).startswith("__"))
         importing = next((code.co_filename for code in calls if code.co_name == "<module>"), None)
         if (importing and not is_user_file(importing)) or _is_orderless(frame.f_code, frame.f_lasti):
             return None
