@@ -26,6 +26,7 @@ from checker.errors import UsageError
 
 Function = Callable[..., Any]
 
+ADDRESS_READERS: Final = r"py_object|from_address|PyObj_FromPtr|ffi\.cast"  # matches code that dereferences an `id`
 _WORD: Final = ctypes.sizeof(c_void_p)
 _HEADER: Final = object.__basicsize__
 # These offsets are in bytes, from the address of an object.

@@ -162,11 +162,7 @@ def _numbering_package(module: str | None, file: str) -> str | None:
     if not is_service_module(module) and package not in CARRIERS:
         return None
     with outside():
-        return (
-            None
-            if re.search(r"py_object|from_address|PyObj_FromPtr|ffi\.cast", "".join(linecache.getlines(file)))
-            else package
-        )
+        return None if re.search(raw_memory.ADDRESS_READERS, "".join(linecache.getlines(file))) else package
 
 
 def _is_made_by_import(thing: Any) -> bool:
