@@ -325,6 +325,8 @@ def _is_cache(origin: Origin, name: str, value: object) -> bool:
 
 def _may_be_a_patch(thing: object) -> bool:
     """Check whether an attribute of a standard module is code or a constant, and no stream or table."""
+    if type(thing) is types.FunctionType and str(thing.__module__).startswith("checker.objects."):
+        return False  # The simulator's own replacement leads to whichever node has run last.
     return callable(thing) or type(thing) in (*_ATOMS, types.ModuleType)
 
 

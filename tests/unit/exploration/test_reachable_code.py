@@ -8,6 +8,7 @@ import sys
 
 import pytest
 
+from checker import ObjectSystem
 from checker.model import live
 from checker.model.determinism.reachable_code import ReachableCode
 
@@ -132,3 +133,9 @@ def test_raft_has_the_same_hash_in_every_process_and_after_a_search() -> None:
 
 def test_the_walk_does_not_read_the_placeholder_of_a_stale_state():
     assert ReachableCode(live.STALE).is_shipped
+
+
+def test_the_walk_does_not_enter_the_simulator_through_a_standard_module(load):
+    ObjectSystem(["a"], lambda _name, _node: []).initial("a")
+
+    assert ReachableCode(load("import copy\ndef step(): return id(copy.copy([]))")["step"]).unknown is None
