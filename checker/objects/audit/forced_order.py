@@ -21,6 +21,7 @@ from checker.objects.ground.raw_memory import MISMATCH, disable_vectorcall
 from checker.objects.ground.redirects import Function, change_of
 from checker.own_code import PACKAGES, package_of
 
+WRAPS_BUILTINS: Final = True  # so `id` looks past the wrapper of `list` for the caller of `list(map(id, items))`
 _HASH, _POP = hash, set.pop
 _ITERATORS: Final[Any] = frozenset.__iter__, set.__iter__
 _ORDERLESS: Final = ("sorted", "min", "max")

@@ -141,7 +141,7 @@ def _known_id(thing: object) -> int:
 
 def _id(thing: object, /) -> int:
     caller, ids = sys._getframe(2), RUNNING.node.ids
-    if caller.f_globals.get("__name__") == "checker.objects.audit.forced_order":  # It wraps `list(map(id, items))`.
+    if "WRAPS_BUILTINS" in caller.f_globals:
         caller = caller.f_back or caller
     package = _numbering_package(caller.f_globals.get("__name__"), caller.f_code.co_filename)
     # Snapshots refill sets and dicts outside of steps, where a hash must be the same.
