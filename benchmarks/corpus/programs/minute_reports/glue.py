@@ -1,4 +1,4 @@
-from reports import REPORTS, Archive, Worker
+from reporting import REPORTS, Archive, Worker
 
 from checker import ObjectSystem
 from checker.workloads import Service
