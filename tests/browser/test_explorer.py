@@ -126,6 +126,22 @@ def test_no_key_or_click_is_lost_while_the_server_is_busy(
     assert page.locator(".branches button").all_inner_texts() == ["or flush s1", "or crash s3"]
 
 
+def test_keys_in_a_field_do_not_overtake_those_that_wait(
+    open_page: Open, server: ExplorerServer, tmp_path: Path
+) -> None:
+    page = open_page(new_servers(tmp_path))
+
+    with server.turn:
+        press(page, "j Enter")
+        page.keyboard.type("crash")
+        page.get_by_label("a line of the scenario").focus()  # A waiting slash does this, while later keys still wait.
+        page.keyboard.type(" s3")
+        press(page, "Backspace 2 Enter Escape u")
+
+    page.wait_for_selector(".entry-line.ahead >> text=crash s2")
+    assert run_so_far(page) == ["timeout s1"]
+
+
 def test_a_slash_begins_each_line(open_page: Open, tmp_path: Path) -> None:
     """Also when the field has the focus already."""
     page = open_page(new_servers(tmp_path))

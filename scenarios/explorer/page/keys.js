@@ -3,6 +3,9 @@
 import { useLayoutEffect } from "./preact.js";
 import { inTurn, mustWait } from "./turns.js";
 
+const EDITING_KEYS = ["Enter", "Escape", "Backspace"];
+let waitingKeys = 0;
+
 const choices = () => [...document.querySelectorAll("[data-choice]")].filter((choice) => choice.offsetParent);
 
 /** Focus the choice at *place*, or the last one. */
@@ -22,8 +25,10 @@ function moveFocus(cursor, step) {
 function pressAgain(key) {
   const target = document.activeElement;
   const isButton = target.matches("button");
+  waitingKeys -= 1;
   if (key === "Enter" && target.form && !isButton) target.form.requestSubmit();
-  else if (target.matches("input")) document.execCommand("insertText", false, key);
+  else if (key === "Backspace") document.execCommand("delete");
+  else if (key.length === 1 && target.matches("input")) document.execCommand("insertText", false, key);
   else if (isButton && [" ", "Enter"].includes(key)) target.click();
   else target.dispatchEvent(new KeyboardEvent("keydown", { key, bubbles: true }));
 }
@@ -34,13 +39,18 @@ function useKeys(actions, cursor, layout) {
   useLayoutEffect(() => {
     const press = (event) => {
       const field = event.target.matches("input, select");
-      if (event.key === "Escape" && field) event.target.blur();
-      if (field || document.querySelector("dialog[open]") || event.ctrlKey || event.metaKey || event.altKey) return;
-      if (mustWait() && (event.key === "Enter" || event.key.length === 1)) {
+      const isForBrowser = document.querySelector("dialog[open]") || event.ctrlKey || event.metaKey || event.altKey;
+      // A waiting key may have moved the focus into a field. Text that went there at once would overtake other keys.
+      const isBehindKey = waitingKeys > 0 && (event.key.length === 1 || EDITING_KEYS.includes(event.key));
+      const isShortcut = !field && (event.key.length === 1 || event.key === "Enter");
+      if (mustWait() && !isForBrowser && (isBehindKey || isShortcut)) {
         event.preventDefault();
+        waitingKeys += 1;
         inTurn(() => pressAgain(event.key));
         return;
       }
+      if (event.key === "Escape" && field) event.target.blur();
+      if (field || isForBrowser) return;
       const moves = { j: () => moveFocus(cursor, 1), k: () => moveFocus(cursor, -1) };
       const action = { ...moves, ...actions }[event.key];
       if (!action) return;
