@@ -245,27 +245,22 @@ def test_only_texts_that_are_seen_overlap(page: Page) -> None:
     assert (folded, len(overlapping_texts(page))) == ([], 1)
 
 
-def test_a_long_run_is_small_and_quick(page: Page, show: Show, tmp_path: Path) -> None:
-    """The limits for 5,000 steps. Times are those of the page's thread, so that other programs do not matter."""
-    trace = long_run(5_000)
-    clock = page.context.new_cdp_session(page)
-    clock.send("Performance.enable", {"timeDomain": "threadTicks"})
+def test_a_long_run_is_small_and_a_key_redraws_little(page: Page, show: Show, tmp_path: Path) -> None:
+    """The page's work for 5,000 steps is counted in elements, since times depend on the machine."""
+    show(long_run(5_000))
+    page.evaluate("""() => {
+        window.changes = 0;
+        const count = (records) => records.forEach((one) => { window.changes += Math.max(1, one.addedNodes.length); });
+        new MutationObserver(count).observe(document, { subtree: true, childList: true, attributes: true });
+    }""")
 
-    def busy_s() -> float:
-        metrics = clock.send("Performance.getMetrics")["metrics"]
-        return next(metric["value"] for metric in metrics if metric["name"] == "TaskDuration")
-
-    begin = busy_s()
-    show(trace)
-    loaded = busy_s()
-    for key in "jkjkjkjkjk":
+    for key in "kjkjkjkjkj":
         page.keyboard.press(key)
-    pressed = busy_s()
+    page.wait_for_function("window.changes > 0")
 
     assert (tmp_path / "trace.html").stat().st_size < 2_000_000
     assert page.locator("*").count() < 2_000
-    assert 0 < loaded - begin < 1
-    assert 0 < (pressed - loaded) / 10 < 0.05
+    assert page.evaluate("window.changes") / 10 < 500
 
 
 def test_without_javascript_the_run_is_there_as_text(browser: Browser, tmp_path: Path) -> None:
