@@ -13,7 +13,7 @@ from checker.model.channels import ExactMessage
 from checker.model.determinism.second_process import RecordedStep
 from checker.model.forward import EXACT_TIMES, FORWARD
 from checker.model.live import Chooser, LiveNodes, choose
-from checker.model.preemption import PREEMPTION, holds_thread
+from checker.model.preemption import LOOP_PAUSES, PREEMPTION, holds_thread
 from checker.model.state_space import StateSpace
 from checker.model.step_runner import (
     DETERMINISTIC_STEP,
@@ -211,8 +211,8 @@ class UncheckedNodes(LiveNodes):
         return {actor: self.system.initial(actor) for actor in self.system.actors}
 
     def step(self, run: int, actor: ActorId, state: State, event: Event, chooser: Chooser) -> Step | None:
-        """Return the first outcome."""
-        with FORWARD, PREEMPTION.only_if(False):
+        """Return the first outcome. Each further one would cost a replay of a node whose code waits."""
+        with FORWARD, PREEMPTION.only_if(False), LOOP_PAUSES.only_if(False):
             return next(iter(as_steps(self.system.step(actor, state, event))), None)
 
     def resume(self, run: int, states: Sequence[State]) -> list[State]:

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import closing, contextmanager, nullcontext
 from typing import Any, Final
 
+from checker.model.forward import FORWARD
 from checker.model.live import LiveNodes
+from checker.model.preemption import PREEMPTION
 from checker.model.system import Event, State
 from checker.raft.adapter.properties import server_of
 from checker.raft.adapter.views import AdaptedServer
@@ -16,6 +19,7 @@ from checker.runs.rules import RunRules
 from checker.runs.run import Found, Packet, Run
 
 MOST_MESSAGES: Final = 2_000  # until the cluster is quiet
+_ELECTION: Final = ("timeout", "heartbeat")
 
 Checkpoint = tuple[list[State], list[Packet]]
 
@@ -82,11 +86,22 @@ class FaultFreeRun(RunScheduler):
 
 
 def first_leader(
-    stepper: Any, events: Sequence[str] = ("timeout", "heartbeat"), background: Sequence[str] = ()
+    stepper: Any, events: Sequence[str] = _ELECTION, background: Sequence[str] = (), live: LiveNodes | None = None
 ) -> FaultFreeRun:
     """Return a new cluster after *events* at its first server, each with all messages that follow."""
-    cluster = FaultFreeRun(stepper, background)
+    cluster = FaultFreeRun(stepper, background, live)
     for kind in events:
         cluster.take(stepper.names[0], kind)
         cluster.settle()
     return cluster
+
+
+@contextmanager
+def live_leader(stepper: Any, events: Sequence[str] = _ELECTION) -> Iterator[tuple[FaultFreeRun, Any]]:
+    """Yield the cluster of `first_leader`, and a stepper for its states.
+
+    Python nodes run live, because a saved state would cost a snapshot for each of their polls.
+    """
+    live = stepper.make_live and stepper.make_live(stepper)
+    with FORWARD, PREEMPTION.only_if(False), closing(live) if live else nullcontext():
+        yield first_leader(stepper, events, live=live), live.stepper if live else stepper

@@ -18,7 +18,7 @@ from attrs import evolve, frozen
 from checker.model.system import ActorId, Event, Local, State, Step, Steps, as_steps
 from checker.objects.steps.timed_event import TimedEvent
 from checker.objects.system import ObjectSystem
-from checker.raft.adapter.fault_free import first_leader
+from checker.raft.adapter.fault_free import first_leader, live_leader
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.timers import MOST_TICKS, sequences
 from checker.raft.adapter.views import AdaptedServer, AdapterError
@@ -106,8 +106,9 @@ def check_countdown(stepper: Stepper) -> bool:
 
 def election_timeout_s(stepper: Stepper) -> float:
     """Return the seconds after which the follower of a first leader campaigns, or 0. Only objects have seconds."""
-    name, follower = _first_follower(stepper)
-    return _time_to_stand(Ticker(stepper, stepper.events["timeout"]), stepper.actor_of(name), follower.state)
+    name = stepper.names[:2][-1]
+    with live_leader(stepper) as (cluster, live):
+        return _time_to_stand(Ticker(live, live.events["timeout"]), live.actor_of(name), cluster.server(name).state)
 
 
 def _first_follower(stepper: Stepper) -> tuple[str, AdaptedServer]:
