@@ -110,12 +110,15 @@ def slot_values(thing: Any, slots: Iterable[str]) -> dict[str, Any]:
 
 @_cache_by_class
 def slots_of(kind: type) -> tuple[str, ...]:
-    """Return the names of all slots of a class, as its objects have them."""
+    """Return the names of all slots of a class, as its objects have them.
+
+    Leave out cached hashes. They depend on the process, and on whether the search has hashed the object.
+    """
     found: list[str] = []
     for base in kind.__mro__:
-        given = base.__dict__.get("__slots__", ())
+        given = () if "FROZEN_COPY_OF" in base.__dict__ else base.__dict__.get("__slots__", ())
         for name in (given,) if isinstance(given, str) else given:
-            if name not in ("__dict__", "__weakref__"):
+            if name not in ("__dict__", "__weakref__", "_attrs_cached_hash"):
                 private = name.startswith("__") and not name.endswith("__")
                 found.append(f"_{base.__name__.lstrip('_')}{name}" if private else name)
     return tuple(found)
