@@ -9,7 +9,9 @@ from contextlib import suppress
 import pytest
 
 from checker import ObjectSystem, RaftAdapter
+from checker.raft.adapter import fault_free
 from checker.raft.adapter.fault_free import FaultFreeRun, first_leader
+from checker.raft.adapter.ticks import election_timeout_s
 from checker.raft.adapter.timers import timers_ms
 from checker.raft.operations.scheduler import RunScheduler
 from checker.raft.simulation.adapted import AdapterGuide
@@ -217,3 +219,40 @@ def test_an_rpc_timeout_may_be_as_long_as_the_sleep_after_it():
         timeout_s = 0.2
 
     assert adapt(Patient).stepper.rpc_timeout_ms == 200
+
+
+class CallsInTurn(TaskPerFollower):
+    """One task calls the next follower when the last one has answered."""
+
+    async def feed(self, peer):
+        while peer == "s2":
+            for follower in self.peers:
+                with suppress(TimeoutError):
+                    await asyncio.wait_for(self.call(follower, asyncio.Event()).wait(), self.timeout_s)
+            await asyncio.sleep(0.2)
+
+
+def probed(stepper):
+    return stepper.beats_in_turn, stepper.rpc_timeout_ms, election_timeout_s(stepper)
+
+
+@pytest.mark.parametrize("servers", [2, 3, 5])
+@pytest.mark.parametrize("program", [TaskPerFollower, ThreadPerFollower, PollsForEachFollower, CallsInTurn])
+def test_shared_probes_on_live_nodes_agree_with_those_on_saved_states(program, servers):
+    fast, slow = (adapt(program).with_servers(servers).stepper for _ in range(2))
+    slow.make_live = slow.with_three = None
+
+    assert probed(fast) == probed(slow)
+    assert fast.beats_in_turn == (program is CallsInTurn and servers > 2)
+
+
+def test_larger_clusters_run_no_probe_of_their_own(monkeypatch):
+    raft, sizes, real = adapt(TaskPerFollower), [], fault_free.first_leader
+    monkeypatch.setattr(
+        fault_free,
+        "first_leader",
+        lambda one, *given, live: sizes.append(len(one.names)) or real(one, *given, (), live),
+    )
+
+    assert {raft.with_servers(size).stepper.rpc_timeout_ms for size in (5, 4, 3)} == {30}
+    assert sizes == [3]
