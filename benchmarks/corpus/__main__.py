@@ -20,7 +20,7 @@ from typing import Final
 from attrs import evolve
 
 from benchmarks.corpus.catalog import NAMES, PROGRAMS, CorpusProgram
-from benchmarks.corpus.profiler import FAULTS, PARTS, PHASES, QUOTING, RECOVERY
+from benchmarks.corpus.profiler import FAULTS, PARTS, PHASES, QUOTING, RECOVERY, START_UP
 from benchmarks.corpus.trials import QUOTES, SAVED, SearchTrial, scenario_problem, search
 from benchmarks.running import machine
 
@@ -72,7 +72,7 @@ def measure(program: CorpusProgram, bug: str | None, scratch: Path, seed: int, l
 
 def summary(trials: Sequence[SearchTrial]) -> str:
     """Return a row for each program, and the totals."""
-    columns = ("found", "runs/s", "fault events", *PHASES, *PARTS)
+    columns = ("found", "first run s", "runs/s", "steps/event", "fault events", *PHASES, *PARTS)
     rows = [f"{'program':20}" + "".join(f"{column:>{_width(column)}}" for column in columns)]
     for name in dict.fromkeys(trial.program for trial in trials):
         cells = _cells([trial for trial in trials if trial.program == name])
@@ -98,10 +98,13 @@ def _cells(trials: Sequence[SearchTrial]) -> list[str]:
     """Take the rates from the correct program alone, because an early find would leave little but start-up."""
     correct = [trial for trial in trials if trial.bug is None]
     events = sum((trial.events for trial in correct), Counter[str]())
+    steps = sum((trial.steps for trial in correct), Counter[str]())
     seconds = {name: sum(trial.seconds.get(name, 0) for trial in trials) for name in (*PHASES, *PARTS)}
     return [
         f"{sum(trial.result == 'found' for trial in trials)}/{len(trials) - len(correct)}",
+        _ratio(seconds[START_UP], len(trials), ".1f"),
         _ratio(sum(trial.runs for trial in correct), sum(trial.search_end_s for trial in correct), ".1f"),
+        _ratio(steps[FAULTS] + steps[RECOVERY], events[FAULTS] + events[RECOVERY], ".1f"),
         _ratio(events[FAULTS], events[FAULTS] + events[RECOVERY], ".0%"),
         *(_ratio(part, sum(trial.total_s for trial in trials), ".0%") for part in seconds.values()),
     ]

@@ -39,6 +39,7 @@ PHASE_OF_METHOD: Final = {
     "checker.simulation.rounds:Rounds.take_next": SIDE_SEARCH,
 }
 EVENT_METHOD: Final = "checker.runs.run:Run._commit"
+STEP_METHOD: Final = "checker.objects.world.randomness:FixedNumbers.begin_step"  # A node's start counts as a step.
 PROPERTY_CODE: Final = ("checker.runs.checks:Checks", "checker.workloads.recovery:ServiceRecovery._is_true")
 
 
@@ -50,6 +51,7 @@ class Profiler:
         self._phase, self._since_s = START_UP, 0.0
         self._seconds = dict.fromkeys(PHASES, 0.0)
         self._events: Counter[str] = Counter()
+        self._steps: Counter[str] = Counter()
         self._samples: Counter[str | None] = Counter()
         self._search_end_s: float | None = None
         self._property_code = tuple(resolve_name(name).__qualname__ for name in PROPERTY_CODE)
@@ -58,7 +60,8 @@ class Profiler:
         """Wrap the methods of the search, and start sampling."""
         for name, phase in PHASE_OF_METHOD.items():
             _wrap(name, self._timed, phase)
-        _wrap(EVENT_METHOD, self._counted)
+        _wrap(EVENT_METHOD, self._counted, self._events)
+        _wrap(STEP_METHOD, self._counted, self._steps)
         signal.signal(signal.SIGPROF, self._sample)
         signal.setitimer(signal.ITIMER_PROF, SAMPLE_EVERY_S, SAMPLE_EVERY_S)
 
@@ -73,6 +76,7 @@ class Profiler:
             "search_end_s": self._search_end_s or total_s,
             "seconds": {**self._seconds, **{part: self._samples[part] * sample_s for part in PARTS}},
             "events": self._events,
+            "steps": self._steps,
         }
 
     def _enter(self, phase: str) -> None:
@@ -98,9 +102,9 @@ class Profiler:
 
         return timed
 
-    def _counted(self, method: Callable[..., Any]) -> Callable[..., Any]:
+    def _counted(self, method: Callable[..., Any], counts: Counter[str]) -> Callable[..., Any]:
         def counted(*arguments: Any) -> Any:
-            self._events[self._phase] += 1
+            counts[self._phase] += 1
             return method(*arguments)
 
         return counted
@@ -124,7 +128,7 @@ def _is_standard(frame: FrameType) -> bool:
     return str(frame.f_globals.get("__name__")).partition(".")[0] in sys.stdlib_module_names
 
 
-def _wrap(name: str, wrapper: Callable[..., Any], *arguments: str) -> None:
+def _wrap(name: str, wrapper: Callable[..., Any], *arguments: object) -> None:
     owner, _, method = name.rpartition(".")
     setattr(resolve_name(owner), method, wrapper(resolve_name(name), *arguments))
 

@@ -35,7 +35,7 @@ class SearchTrial:
 
     search_end_s: the CPU time, with start-up, at the first failing run or else at the end of the search.
     total_s: the CPU time of the whole command.
-    seconds, events: by the phases and parts of `profiler`.
+    seconds, events, steps: by the phases and parts of `profiler`. The nodes execute steps, and a run counts events.
     quoted: one of `QUOTES`, if a bug has a report.
     """
 
@@ -49,6 +49,7 @@ class SearchTrial:
     total_s: float = 0.0
     seconds: Mapping[str, float] = Factory(dict)
     events: Counter[str] = Factory(Counter)
+    steps: Counter[str] = Factory(Counter)
     quoted: str = ""
 
 
@@ -84,7 +85,7 @@ def search(
         result = "alarm" if violated else "quiet"
     else:
         result = "found" if violated and times["search_end_s"] <= limit_s else "missed"
-    times["events"] = Counter(times["events"])
+    times |= {name: Counter(times[name]) for name in ("events", "steps")}
     quoted = judge_quotes(program, bug, report["violations"][0]["report"]) if bug and violated else ""
     return SearchTrial(name, bug, seed, result, violated, report["sampling"]["runs"], **times, quoted=quoted)
 

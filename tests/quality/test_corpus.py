@@ -121,6 +121,9 @@ def test_a_short_search_of_a_correct_program_is_quiet_and_has_a_profile(name, ru
     assert (trial.result, trial.runs) == ("quiet", runs), trial.remark
     assert trial.events[FAULTS] and trial.events[RECOVERY]
     assert sum(trial.seconds[phase] for phase in PHASES) == pytest.approx(trial.total_s)
+    cells = summary([trial]).splitlines()[1].split()
+    assert float(cells[2]) == pytest.approx(trial.seconds["start-up"], abs=0.05)
+    assert float(cells[4]) > 0.5  # Nearly every event is a step of a node.
 
 
 @pytest.mark.extended
