@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import io
 import logging
 import random
@@ -16,6 +17,7 @@ from typing import Any, Final
 
 from checker.model.system import Send
 from checker.objects.ground.libraries import CARRIERS, is_service_module
+from checker.objects.ground.raw_memory import addresses_in, body_of
 from checker.objects.ground.sources import source_named
 from checker.objects.memory.awaitables import Contents
 from checker.objects.memory.holders import BASIC, CACHE, Holder, read_cache
@@ -77,6 +79,7 @@ class ForeignObjects:
         self.kinds: set[type] = set()
         self.weak_targets: list[Any] = []
         self.is_opaque = self.has_weak_callbacks = False
+        self.has_changed_object = False  # by reading it, as if it loads its data on demand
         self.last_opaque: type | None = None
         self._is_hidden = False  # the walk is in an attribute that `ignore` names
         self._generated: dict[types.CodeType, types.CodeType] = {}
@@ -234,7 +237,10 @@ class ForeignObjects:
             raise CannotSnapshot(thing)
         self._can_put_back = self._walk.can_repeat = False
         self._out.append(type(thing))
+        is_watched = is_service_module(type(thing).__module__)
+        before = is_watched and _shallow_contents(thing)
         saved = _reduce(thing)
+        self.has_changed_object |= is_watched and before != _shallow_contents(thing)
         if saved is None:
             self._out.append(OPAQUE)
             if not self._is_hidden:
@@ -246,6 +252,10 @@ class ForeignObjects:
 def _is_generated_method(code: types.CodeType) -> bool:
     is_method = code.co_name.startswith("__") or code.co_varnames[:1] == ("_cls",)  # as in a named tuple
     return is_method and code.co_filename.startswith(("<string>", "<attrs"))
+
+
+def _shallow_contents(thing: Any) -> tuple[bytes, bytes]:
+    return addresses_in(gc.get_referents(getattr(thing, "__dict__", None))), body_of(thing)
 
 
 def _reduce(thing: Any) -> Any:
