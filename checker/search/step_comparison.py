@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 
 from attrs import evolve
 
@@ -11,6 +12,7 @@ from checker.engine.layout import IMPOSSIBLE
 from checker.engine.tables.tables import Tables
 from checker.model.describing.step_differences import describe_result, explain_differences
 from checker.model.determinism.second_process import (
+    BEGIN,
     MAX_STEPS,
     CannotCompare,
     Difference,
@@ -18,7 +20,7 @@ from checker.model.determinism.second_process import (
 )
 from checker.model.properties import StepRule
 from checker.model.step_runner import DETERMINISTIC_STEP, describe_event
-from checker.model.system import System
+from checker.model.system import Step, System
 from checker.search.confirm import FOUND_BY_COMPARING, CounterexampleReplay
 from checker.search.hash_seeds import find_difference
 from checker.search.problem import SearchProblem
@@ -77,14 +79,24 @@ def _may_lack_outcomes(tables: Tables, number: int) -> bool:
     return number == IMPOSSIBLE or tables.transitions[number].choice != ""
 
 
-def rule_against(system: System, taken: RecordedStep, difference: Difference) -> tuple[StepRule, str]:
-    """Return a rule that the step *taken* violates, and the reason to report if no run violates it."""
+def rule_against(system: System, taken: RecordedStep, difference: Difference) -> tuple[StepRule | None, str]:
+    """Return a rule that the step *taken* violates, and the reason to report if no run violates it.
+
+    Return no rule if the actor's initial state differs already, because then all of its steps do.
+    """
     actor, _, event, here = taken
+    begun = Step(system.initial(actor))
+    with suppress(CannotCompare):
+        if at_start := find_difference(system, [(actor, begun.state, BEGIN, begun)]):
+            event, here, difference = BEGIN, begun, at_start
+    does = "begins" if event is BEGIN else f"handles {describe_event(event)}"
     reason = (
-        f"{actor} handles {describe_event(event)} differently in a process with another hash seed: "
+        f"{actor} {does} differently in a process with another hash seed: "
         f"{explain_differences(describe_result(system, here), difference.description, '{} here and {} there')}; "
         "likely cause: iteration over a set, or hash() of text"
     )
+    if event is BEGIN:
+        return None, f"{reason}, while the node is made"
     rule = StepRule(DETERMINISTIC_STEP, lambda *step: reason if step[:3] == taken[:3] else None)
     return rule, f"{reason}; no run to this step was found again, so the trace has no events"
 
@@ -98,20 +110,21 @@ def _report_difference(
 ) -> Report:
     """Return a report that fails because of the step *taken*. If no run to it is found, the trace has no events."""
     rule, reason = rule_against(problem.space.system, taken, difference)
-    space = evolve(problem.space, step_rules=(*problem.space.step_rules, rule))
-    properties = evolve(problem.properties, step_rules=(*problem.properties.step_rules, rule))
-    again = explore(
-        evolve(
-            problem,
-            space=space,
-            properties=properties,
-            watch=evolve(problem.watch, level_sizes=[]),
-            tables=[],
-            stored=None,
+    if rule is not None:
+        space = evolve(problem.space, step_rules=(*problem.space.step_rules, rule))
+        properties = evolve(problem.properties, step_rules=(*problem.properties.step_rules, rule))
+        again = explore(
+            evolve(
+                problem,
+                space=space,
+                properties=properties,
+                watch=evolve(problem.watch, level_sizes=[]),
+                tables=[],
+                stored=None,
+            )
         )
-    )
-    if any(failure.property == DETERMINISTIC_STEP for failure in again.violations):
-        return again
+        if any(failure.property == DETERMINISTIC_STEP for failure in again.violations):
+            return again
     failure = CounterexampleReplay(problem.space, problem.properties).failure(
         Discovery(DETERMINISTIC_STEP, 0, None, reason, depth=1), ()
     )

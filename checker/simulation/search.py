@@ -22,6 +22,7 @@ from checker.model.editions import edition_of
 from checker.model.live import TimeIsUp
 from checker.model.properties import StepRule
 from checker.model.state_space import FAULTS, validate_system
+from checker.model.step_runner import DETERMINISTIC_STEP
 from checker.model.system import Bounds, SupportsGaps, SupportsNetworkValidation, System
 from checker.model.system_info import system_name
 from checker.objects.world.randomness import FIXED_GAP
@@ -339,8 +340,8 @@ class _UnboundedSearch:
             from checker.search.step_comparison import rule_against  # slow to import: the engine
 
             rule, reason = rule_against(self._system, steps[difference.place], difference)
-            self._differing = [Finding(name=rule.name, reason=reason, actions=(), seed=self._strategy.seed)]
-            self._differing = self._run_to(rule) or self._differing
+            self._differing = [Finding(name=DETERMINISTIC_STEP, reason=reason, actions=(), seed=self._strategy.seed)]
+            self._differing = (rule and self._run_to(rule)) or self._differing
 
     def _run_to(self, rule: StepRule) -> list[Finding]:
         """Take the same runs again, until one violates *rule*. Leave time to replay it and to write its files."""

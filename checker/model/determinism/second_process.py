@@ -30,7 +30,7 @@ from checker.model.identity import is_same
 from checker.model.late_threads import grants
 from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.step_runner import NOT_USER_CODE, describe_error
-from checker.model.system import ActorId, Disconnected, Event, State, Step, Steps, System, as_result, as_steps
+from checker.model.system import ActorId, Disconnected, Event, Local, State, Step, Steps, System, as_result, as_steps
 
 SWITCH: Final = "RAFTFRAME_SECOND_PROCESS"  # in the environment: "off" leaves all of this out
 SWITCHED_OFF: Final = f"{SWITCH} is off"
@@ -39,6 +39,7 @@ MAX_STEPS: Final = 1_000
 TIMEOUT_S: Final = 30.0
 MAX_DIFFERENCES: Final = 5  # differences that are looked into
 COMPARING: Final = SimpleNamespace(is_on=False)  # This process repeats the steps of another one.
+BEGIN: Final = Local("")  # in a recorded step, it stands for `System.initial`
 
 RecordedStep = tuple[ActorId, State, Event, Step | Steps | None]
 
@@ -210,7 +211,7 @@ def _import_main(main: dict[str, str] | None) -> None:
 
 def _run_step(system: System, actor: ActorId, state: State, event: Event) -> Any:
     try:
-        result = system.step(actor, state, event)
+        result = Step(system.initial(actor)) if event == BEGIN else system.step(actor, state, event)
         if result is None and isinstance(event, Disconnected):
             return Step(state)  # as in the search: an actor cannot refuse the notice, only ignore it
         return as_result(as_steps(result))

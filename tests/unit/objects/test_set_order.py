@@ -130,3 +130,26 @@ def test_a_report_names_the_set_of_a_pop(monkeypatch):
     (failure,) = check(system, bounds=BOUNDS).violations
 
     assert "likely cause: the order of the set dict['free']" in failure.reason
+
+
+def make_with_a_choice(_name, _node):
+    return {"first": next(iter({"p", "q"})), "count": 0}
+
+
+def count_up(own):
+    own["count"] += 1
+
+
+starting = ObjectSystem(["a"], make_with_a_choice, events={"go": count_up})
+
+
+@pytest.mark.parametrize("how", [{}, {"strategy": Unbounded(runs=9, workers=1)}], ids=["full", "random"])
+@pytest.mark.parametrize("is_named", [True, False])
+def test_a_choice_in_make_is_not_blamed_on_an_event(is_named, how):
+    system = starting if is_named else ObjectSystem(["a"], make_with_a_choice, events={"go": count_up})
+
+    (failure,) = check(system, bounds=BOUNDS, **how).violations
+
+    assert (failure.property, failure.schedule) == ("deterministic_step", ())
+    assert failure.reason.startswith("a begins differently")
+    assert "first" in failure.reason
