@@ -33,7 +33,7 @@ class _NumberedHash:
         self._kind = kind
 
     def __get__(self, thing: object, owner: Any) -> Any:
-        inherited = super(self._kind, owner).__hash__
+        inherited: Any = super(self._kind, owner).__hash__
         if thing is None or inherited is None:
             return inherited
         return partial(_hash if inherited is identity else inherited, thing)
@@ -41,13 +41,14 @@ class _NumberedHash:
 
 def number_hashes(owners: Iterable[Any]) -> None:
     """Number the future objects of the classes among *owners* that are hashed by address."""
-    kinds = {one for one in owners if isinstance(one, type) and "__hash__" not in vars(one) and one.__weakrefoffset__}
+    kinds: set[Any] = {one for one in owners if isinstance(one, type) and one.__weakrefoffset__}
+    kinds = {kind for kind in kinds if "__hash__" not in vars(kind)}
     kinds = {kind for kind in kinds if kind.__hash__ is identity and is_python_class(kind, slots_of(kind))}
     if kinds:
-        family, bases = {*kinds}, [*kinds]
+        bases = [*kinds]
         for base in bases:
-            family.update(new := type.__subclasses__(base))
-            bases += new
+            bases += type.__subclasses__(base)
+        family = {*bases}
         with unfrozen():
             for thing in gc.get_objects():
                 if type(thing) in family and _known_hash(thing) is None:  # it may be a key already
