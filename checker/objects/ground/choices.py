@@ -177,7 +177,18 @@ class Choices:
 
     def _is_crowded(self, points: int) -> bool:
         """Check whether one more than *points* could give the step too many outcomes."""
-        return 2 * (points + 1) * math.prod(count for _, count in self.taken if count > 0) > MAX_OUTCOMES
+        return 2 * (points + 1) * self._combinations > MAX_OUTCOMES
+
+    def has_no_room(self, options: int) -> bool:
+        """Check whether a further choice among so many *options* could do that. Holds need half of the outcomes.
+
+        A live node would not mind, but `System.step` has to repeat its step in a counterexample.
+        """
+        return self.is_open and self._combinations > 1 and 2 * options * self._combinations > MAX_OUTCOMES
+
+    @property
+    def _combinations(self) -> int:
+        return math.prod(count for _, count in self.taken if count > 0)
 
     def decide(self, text: str, is_sure: Callable[[], bool] | None = None, *, is_pause: bool = False) -> bool:
         """Return False, and True in another outcome of the step, which alone has *text* as its choice.

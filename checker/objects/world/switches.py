@@ -23,6 +23,9 @@ class NodeThreads(Protocol):
     def io_point(self, words: str, *, is_direct: bool = False) -> None:
         """Let the running thread be held. With *is_direct*, do so only if the service itself has made the call."""
 
+    def continue_later(self) -> None:
+        """End the step here, if the running thread may be held."""
+
     def poll(self) -> None:
         """Count a look at something that another thread may change."""
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import random
+import threading
 from collections.abc import Callable, Mapping
 from typing import Any
 
@@ -11,6 +12,8 @@ import pytest
 
 from checker import Bounds, Full, check
 from checker.model.determinism.second_process import SWITCH
+from checker.model.preemption import holds_thread
+from checker.model.system import Local, as_steps
 from checker.objects import Node, ObjectSystem
 from checker.traces.replay import replay
 
@@ -239,3 +242,27 @@ def test_a_warning_says_that_random_numbers_were_not_explored() -> None:
     assert "warning: random numbers were the same in every step" in str(check(fixed, bounds=Bounds({"go": 1})))
     assert check(explored, bounds=Bounds({"go": 1})).not_explored is None
     assert check(chooser(lambda node: node.name), bounds=Bounds({"go": 1})).not_explored is None
+
+
+class Crowd:
+    """Each thread chooses once, and all of them wake in the same step."""
+
+    def __init__(self, _name: str, node: Node) -> None:
+        self.node, self.bell, self.chosen = node, threading.Event(), list[int]()
+        for _ in range(3):
+            threading.Thread(target=self.work).start()
+
+    def work(self) -> None:
+        self.bell.wait()
+        self.chosen.append(self.node.choose(range(7)))
+
+
+@pytest.mark.extended
+def test_a_step_of_many_choosing_threads_ends_before_it_has_too_many_outcomes() -> None:
+    system = ObjectSystem(["a"], Crowd, events={"ring": lambda crowd: crowd.bell.set()})
+
+    rung = as_steps(system.step("a", system.initial("a"), Local("ring")))
+    ends = as_steps(system.step("a", rung[0].state, Local("loop_turn")))
+
+    assert {len(step.state.chosen) for step in rung if not holds_thread(step.choice)} == {2}
+    assert {step.state.chosen[2] for step in ends if not holds_thread(step.choice)} == set(range(7))

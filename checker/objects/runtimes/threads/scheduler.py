@@ -484,6 +484,13 @@ class Scheduler:
         if self.step.may_hold and self.is_held_here():
             self.suspend()
 
+    def continue_later(self) -> None:
+        """End the step here in all outcomes, if the running thread may be held."""
+        thread, step = self.current, self.step
+        if thread and not (thread.inner_locks or step.maker or step.shown) and self.node.interleave != "none":
+            thread.is_held = step.is_stopped = True
+            self.suspend()
+
     def is_held_at_extra(self, words: str, site: types.FrameType, *, is_direct: bool = False) -> bool:
         """Do what `is_held_here` does at an extra point, which leaves the names and marks of the others alone."""
         thread, step = self.current, self.step
