@@ -224,7 +224,7 @@ class AdapterGuide(RaftGuide):
         parts = {"strict_recovery": "idle catch-up, transfers and campaigns", "answers": "unanswered requests"}
         off = {part: f"the edition's {name}" for name, part in parts.items() if name in self._raft.opt_ins_off}
         if "split_votes" in edition_of(self._raft).opt_ins and hides_timeouts(self._raft.stepper):
-            off[SPLIT_VOTES] = "the SDK or a module may have pinned the election timeouts"
+            off[SPLIT_VOTES] = "an SDK, an import or the start of a server may have pinned the election timeouts"
         return off | ({"time": reason} if (reason := self._why_untimed(space)) else {})
 
     def excuse(self, run: Run, demand: str) -> bool:

@@ -35,11 +35,17 @@ def hides_timeouts(stepper: Stepper) -> bool:
     """Check whether timeouts that are equal here may be random in production.
 
     An SDK pins them. So may an adapter that patches `random`, and a number that a module has drawn at its import is
-    the same for all nodes.
+    the same for all nodes. No seed reaches the numbers that a node draws while it starts, either.
     """
-    if not isinstance(stepper.system, ObjectSystem):
+    system = stepper.system
+    if not isinstance(system, ObjectSystem) or (
+        any(system.opening.values()) and "random" in system._named_environment()
+    ):
         return True
-    files = {code.co_filename for code in stepper.system.runner.control.finder.code.initial}
+    system._make_all()
+    if not system.runner.driver.gaps.isdisjoint(START_GAPS):
+        return True
+    files = {code.co_filename for code in system.runner.control.finder.code.initial}
     with suppress(SyntaxError):  # the file has changed since
         return any(_names_random(ast.parse("".join(linecache.getlines(file)))) for file in files)
     return True
@@ -70,9 +76,6 @@ def _start_together(stepper: Stepper, terms: int, shift_s: float) -> tuple[bool,
     system, kind, tick_s = cast(ObjectSystem, stepper.system), stepper.clock.kind, 0.0
     run = Run.of(system, network="tcp")
     with closing(run.nodes):
-        has_drawn = not system.runner.driver.gaps.isdisjoint(START_GAPS)
-        if has_drawn or (any(system.opening.values()) and "random" in run.rules.named_environment):
-            return False, 0  # no seed reaches the numbers of a start
         scheduler = RunScheduler(run, [work for work in stepper.free_kinds if work not in (TIMER, DEADLINE)])
         timers = NodeTimers(run, (TIMER, DEADLINE))
         run.choice_rate = 1  # `node.choose` may stand for a random timeout

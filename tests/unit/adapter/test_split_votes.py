@@ -158,3 +158,20 @@ def test_a_timeout_that_is_drawn_or_pinned_at_import_is_reported_as_unchecked(tm
 
     assert timed_problem(raft) is None
     assert "split votes" in AdapterGuide(raft).unchecked(Run.of(raft, live=False).rules.space)
+
+
+def drawn_at_start(server):
+    server.id = getattr(server, "id", None) or random.random()
+    return 0
+
+
+def test_a_raft_that_draws_while_it_starts_is_reported_as_unchecked():
+    raft = adapt(Counts, drawn_at_start)
+
+    assert "split votes" in AdapterGuide(raft).unchecked(Run.of(raft, live=False).rules.space)
+
+
+def test_a_raft_whose_timeouts_are_compared_is_not_reported_as_unchecked():
+    raft = adapt(Counts, drawn_by_candidates)
+
+    assert "split votes" not in AdapterGuide(raft).unchecked(Run.of(raft, live=False).rules.space)
