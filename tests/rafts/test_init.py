@@ -11,6 +11,18 @@ from tests.tidy.repository import ROOT
 
 SOURCES = {"go": "*.go", "rust": "src/*.rs", "java": "src/main/**/*.java"}
 ACTIONLINT = "github.com/rhysd/actionlint/cmd/actionlint@v1.7.12"
+# Prints the ticks that each server needs for two campaigns. `split_votes` does not check a program.
+CANDIDATES = """
+from adapter import raft
+from checker import Local
+
+system = raft.system
+for name in system.actors:
+    state, ticks = system.step(name, system.initial(name), Local("start")).state, 0
+    while raft.stepper.reader.read_server(state).term < 2:
+        state, ticks = system.step(name, state, Local("tick")).state, ticks + 1
+    print(ticks)
+"""
 
 
 @pytest.fixture(scope="module")
@@ -39,6 +51,15 @@ def test_a_new_project_passes_and_is_built_again_after_a_change(name, site, tmp_
     source.write_text(f"{source.read_text()}\nno code\n")
     done = subprocess.run([raftframe, "run"], cwd=tmp_path, capture_output=True, text=True, check=False)
     assert (done.returncode, f"{source.name}:" in done.stdout + done.stderr) == (2, True), done.stdout + done.stderr
+
+
+@pytest.mark.parametrize("name", ["go", "rust"])
+def test_the_servers_of_a_new_project_end_a_split_vote(name, tmp_path):
+    run(tmp_path, BIN / "raftframe", "init", "--for", "raft", "--language", name)
+
+    waits = run(tmp_path, sys.executable, "-c", CANDIDATES).split()
+
+    assert len(set(waits[-3:])) == 3
 
 
 @pytest.mark.parametrize(
