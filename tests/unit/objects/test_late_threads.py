@@ -254,6 +254,16 @@ def test_a_caller_that_holds_states_is_told_the_way_out():
         check(system, bounds=TWO, initial=make_state(system))
 
 
+def test_the_way_out_works_for_a_caller_that_holds_states():
+    app = app_of(hall(options='interleave="locks"'))
+
+    steps = app.system.step("hall", app.system.initial("hall"), Local("request"))
+    report = check(app.system, properties=[app.seats], bounds=TWO, initial=make_state(app.system))
+
+    assert 0 in [step.state.free for step in steps]
+    assert [found.property for found in report.violations] == ["seats"]
+
+
 def test_a_wrapper_that_would_never_resume_a_thread_is_refused():
     app = app_of(hall())
 
