@@ -13,7 +13,7 @@ PYTEST := $(BIN)/pytest -n 2 --dist loadfile
 unexport PYTHONDONTWRITEBYTECODE  # tests start hundreds of processes, each of which would compile all modules
 
 .DEFAULT_GOAL := help
-.PHONY: help demo browser pictures docs vsix test quick test-changed test-all test-extended not-slow compile test-python test-lowest test-bounds test-slow test-rafts record-rafts plans test-threads test-udp soak bench lint types fmt clean
+.PHONY: help demo browser pictures docs vsix test quick test-changed test-all test-extended not-slow compile test-python test-lowest test-bounds test-slow test-rafts test-rafts-quick record-rafts plans test-threads test-udp soak bench lint types fmt clean
 
 help: ## this list
 	@sed -nE 's/^([a-z-]+):.*## (.*)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 20
@@ -64,10 +64,14 @@ test-slow: $(WITH_RAY) ## the tests that take longer, and all examples of random
 	ALL_EXAMPLES=1 $(PYTEST) -m "slow or hypothesis" $(TESTS)
 
 # The crates share one folder, so that each of their dependencies is compiled once.
-TEST_RAFTS := RAFTS="$(RAFTS)" CARGO_TARGET_DIR="$(CURDIR)/build/cargo" $(BIN)/pytest -n $(if $(RAFTS),0,2) --dist worksteal
+CARGO_TARGET_DIR ?= $(CURDIR)/build/cargo
+TEST_RAFTS := RAFTS="$(RAFTS)" CARGO_TARGET_DIR="$(CARGO_TARGET_DIR)" $(BIN)/pytest -n $(if $(RAFTS),0,2) --dist worksteal
 
 test-rafts: $(WITH_RAFTS) ## public Rafts, the libraries, `init` and `lab`; needs Go, Rust and Java; RAFTS=noraft for one
 	$(TEST_RAFTS) tests/rafts
+
+test-rafts-quick: $(WITH_RAFTS) ## the same without its slow tests
+	$(TEST_RAFTS) -m "not slow" tests/rafts
 
 record-rafts: $(WITH_RAFTS) ## record anew which files of the portable suite fail on the public Rafts
 	RECORD=1 $(TEST_RAFTS) -rP tests/rafts/test_suites.py

@@ -22,6 +22,7 @@ from tests.tidy.repository import ROOT, shown
 
 RUNS = Path(__file__).with_name("runs.json")
 MAJOR_RAFTS = {"etcd_raft", "hashicorp_raft", "raft_rs", "openraft", "microraft"}
+QUICK_RAFTS = {"etcd_raft", "oxidedb"}  # CI runs the suite on one Raft behind a pipe, and on one in Python.
 MAX_NOT_EXERCISED = 0.05  # of the files whose features a major Raft has
 
 
@@ -33,7 +34,8 @@ def _adapters():
         for variant in ("raft", *variants):
             record = adapter.with_name(f"{prefix}known_failures.{variant}.json".replace(".raft.", "."))
             name = example if variant == "raft" else f"{example}/{variant}"
-            yield pytest.param(name, f"{shown(adapter)}:{variant}", record, id=name)
+            marks = [] if name in QUICK_RAFTS else [pytest.mark.slow]
+            yield pytest.param(name, f"{shown(adapter)}:{variant}", record, id=name, marks=marks)
 
 
 @pytest.mark.parametrize(("name", "system", "record"), list(_adapters()))
