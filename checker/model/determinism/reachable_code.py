@@ -163,7 +163,6 @@ class ReachableCode:
         module = str(kind.__module__)
         yield module, kind.__qualname__, _machine_code_of(module)
         origin, own = origin_of(module), [pair for pair in vars(kind).items() if pair[0] not in _IGNORED]
-        own = [pair for pair in own if not hasattr(type(pair[1]), "IS_TOOL")]
         if origin == "standard":  # only a patch matters, or a class that `type(...)` has made there
             yield tuple(pair for pair in own if _is_foreign_function(pair[1]))
             yield tuple(base for base in kind.__mro__[1:] if origin_of(base.__module__) != "standard")

@@ -174,22 +174,15 @@ def namespace_of(kind: type) -> dict[str, Any]:
     return namespace
 
 
-@contextmanager
-def unfrozen() -> Iterator[None]:
-    """Let `gc` list the objects that `gc.freeze` has hidden too."""
+def referrers(*things: Any) -> list[Any]:
+    """Return the objects that refer to *things*, also those that `gc.freeze` has hidden."""
     was_frozen = not FREEZER.is_on and gc.get_freeze_count() > 0  # a freeze within a step would hide its new objects
     gc.unfreeze()
     try:
-        yield
+        return gc.get_referrers(*things)
     finally:
         if was_frozen:
             gc.freeze()
-
-
-def referrers(*things: Any) -> list[Any]:
-    """Return all objects that refer to *things*."""
-    with unfrozen():
-        return gc.get_referrers(*things)
 
 
 def rehash_tables() -> None:

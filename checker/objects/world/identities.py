@@ -70,7 +70,7 @@ class Identities:
         number = (series << _SERIES_BITS) + (1 << _SERIES_BITS - 1) + 16 * (salt + (count if salt % 2 else -count))
         is_weak = type(thing).__weakrefoffset__
         self.entries[identity(thing)] = (number, weakref.ref(thing), None) if is_weak else (number, None, thing)
-        if count > 1 and package and package not in CARRIERS:
+        if count > 1 and package not in CARRIERS:
             RUNNING.node.gaps.add(ID_GAP)
         return number
 

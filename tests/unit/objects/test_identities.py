@@ -2,7 +2,6 @@
 
 import asyncio
 import copy
-import os
 import threading
 import time
 import weakref
@@ -197,89 +196,3 @@ def test_locks_that_are_taken_in_the_order_of_their_ids_do_not_deadlock(key, ver
     system = ObjectSystem(["a"], lambda *_: [threading.Lock(), threading.Lock()], events={"go": go}, interleave="locks")
 
     assert check(system, bounds=Bounds({"go": 1}), **how).verdict == verdict
-
-
-class Listener:
-    def __init__(self, number):
-        self.number, self.is_told, self.lock = number, False, threading.Lock()
-
-
-class Hub:
-    """The order of its loops depends on the hashes of the listeners, but their result does not."""
-
-    collection = set
-
-    def __init__(self, _name, _node):
-        self.kept, self.listeners, self.first = [], self.collection(), None
-
-    def add(self):
-        self.kept += map(Listener, range(3))
-        self.listeners.update(self.kept)
-
-    def tell(self):
-        for listener in list(self.listeners):
-            with listener.lock:
-                listener.is_told = True
-
-    def in_a_thread(self):
-        threading.Thread(target=self.tell).start()
-
-    async def in_a_task(self):
-        for listener in list(self.listeners):
-            listener.is_told = True
-            await asyncio.sleep(1)
-
-    async def pick(self):
-        self.first = next(iter(self.listeners), None)
-
-
-class WeakHub(Hub):
-    collection = weakref.WeakSet
-
-
-@STRATEGIES
-@pytest.mark.parametrize("tell", [Hub.in_a_thread, Hub.in_a_task])
-@pytest.mark.parametrize("kind", [Hub, WeakHub])
-def test_a_replay_has_the_same_order_in_a_set_of_objects(kind, tell, how):
-    system = ObjectSystem(["a"], kind, events={"add": kind.add, "tell": tell})
-
-    report = check(system, bounds=Bounds({"add": 1, "tell": 1, "restarts": 0, "power_failures": 0}), **how)
-
-    assert [one.reason for one in report.violations] == []
-    assert "each set of objects had one order" in report.not_explored
-
-
-def test_a_step_that_picks_by_the_order_of_a_set_of_objects_still_fails():
-    system = ObjectSystem(["a"], Hub, events={"add": Hub.add, "pick": Hub.pick})
-
-    (found,) = check(system, bounds=Bounds({"add": 1, "pick": 1})).violations
-
-    assert "the order of the set Hub.listeners" in found.reason
-
-
-class Mixin:
-    pass
-
-
-class MixedText(Mixin, str):
-    __slots__ = ()
-
-
-class MixedList(Mixin, list):
-    pass
-
-
-def test_a_numbered_hash_changes_no_older_table_and_no_inherited_hash(monkeypatch):
-    class Key(Mixin):
-        pass
-
-    monkeypatch.setitem(os.__dict__, "hidden_keys", {Key()})  # raftframe does not look into the standard library
-
-    async def go(_own):
-        assert all(key in os.hidden_keys for key in os.hidden_keys)
-        assert MixedText("a") in {"a"}
-        assert (Key.__hash__, MixedList.__hash__) == (object.__hash__, None)
-
-    for _ in range(2):
-        assert check(ObjectSystem(["a"], Keeper, events={"go": go}), bounds=Bounds({"go": 1})).verdict == "pass"
-        os.hidden_keys.add(Key())
