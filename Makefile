@@ -34,7 +34,7 @@ test-all: test ## `make test`, then `make test-extended`
 	@$(MAKE) --no-print-directory test-extended
 
 test-extended: $(COMPILED) $(WITH_RAY) ## the extended tests, and one slow test of each file
-	$(PYTEST) -m "extended or smoke" $(TESTS)
+	$(PYTEST) -m "(extended and not slow) or smoke" $(TESTS)
 
 compile: $(COMPILED) ## compile the search kernels, which takes a minute after a change
 

@@ -45,6 +45,15 @@ def test_the_extended_tier_has_its_list_and_one_slow_test_of_each_file(tmp_path)
     assert sorted(re.findall(r"\d s  (\S+)", output)) == ["test_a.py", "test_b.py"]
 
 
+def test_a_long_test_leaves_the_extended_tier_and_stands_for_no_file(tmp_path):
+    long = ["test_a.py::test_case[2]", "test_a.py::test_slow[1]"]
+    conftest = CONFTEST.replace("smoke=smoke", f"smoke=smoke, long={long}")
+
+    output = run_pytest(tmp_path, "-m", "extended or smoke", conftest=conftest, test_a=TESTS, test_b=TESTS).stdout
+
+    assert re.findall(r"PASSED (\S+)", output) == ["test_b.py::test_slow[2]"]
+
+
 @pytest.mark.parametrize(
     ("file", "text", "code"),
     [
@@ -61,7 +70,7 @@ def test_only_an_unlisted_skip_fails_the_run(file, text, code, tmp_path):
     assert (done.returncode, "skips.txt" in done.stdout) == (code, bool(code))
 
 
-@pytest.mark.parametrize("name", ["slow", "extended", "smoke", "skips"])
+@pytest.mark.parametrize("name", ["slow", "extended", "smoke", "long", "skips"])
 def test_every_line_of_a_list_names_a_test(name):
     named = {re.split(r"\[| \| ", line)[0].partition("::") for line in read_list(name)}
 

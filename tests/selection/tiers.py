@@ -22,10 +22,13 @@ def names_of(nodeid):
 
 
 class Tiers:
-    """A plugin that sets the markers `slow`, `extended` and `smoke` before `-m` selects by them."""
+    """A plugin that sets the markers `slow`, `extended` and `smoke` before `-m` selects by them.
 
-    def __init__(self, *, slow, extended, smoke):
-        self.slow, self.extended, self.smoke = set(slow), set(extended), set(smoke)
+    A *long* test is slow, and never stands for its file. No other test takes its place, since that may be longer still.
+    """
+
+    def __init__(self, *, slow, extended, smoke, long=()):
+        self.slow, self.extended, self.smoke, self.long = set(slow), set(extended), set(smoke), set(long)
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_collection_modifyitems(self, items):
@@ -35,8 +38,11 @@ class Tiers:
             if names & self.slow or item.get_closest_marker("slow"):
                 item.add_marker(pytest.mark.slow)
                 slow_by_file.setdefault(file_of(item.nodeid), []).append(item)
+            elif names & self.long:
+                item.add_marker(pytest.mark.slow)
             elif names & self.extended:
                 item.add_marker(pytest.mark.extended)
         for tests in slow_by_file.values():
             for item in [item for item in tests if names_of(item.nodeid) & self.smoke] or tests[:1]:
-                item.add_marker(pytest.mark.smoke)
+                if not names_of(item.nodeid) & self.long:
+                    item.add_marker(pytest.mark.smoke)
