@@ -27,7 +27,7 @@ from checker.raft.habits import HABITS
 from checker.raft.simulation.guide import RaftGuide
 from checker.raft.simulation.leader_terms import freshness
 from checker.raft.simulation.recovery import LEADERLESS
-from checker.raft.simulation.split_votes import hides_timeouts
+from checker.raft.simulation.split_votes import may_have_pinned_timeouts
 from checker.raft.simulation.strategy import CHANGES
 from checker.raft.simulation.timing import EXPERIMENTS, SPLIT_VOTES, TimeCheck, experiment_of, timed_seed
 from checker.raft.simulation.watch import TWINS, RaftWatch
@@ -223,7 +223,8 @@ class AdapterGuide(RaftGuide):
         """Return the opt-ins of recovery that are off, and why no time is measured."""
         parts = {"strict_recovery": "idle catch-up, transfers and campaigns", "answers": "unanswered requests"}
         off = {part: f"the edition's {name}" for name, part in parts.items() if name in self._raft.opt_ins_off}
-        if "split_votes" in edition_of(self._raft).opt_ins and hides_timeouts(self._raft.stepper):
+        has_split_votes = "split_votes" in edition_of(self._raft).opt_ins and "clock" in self._features
+        if has_split_votes and self._raft.shows(may_have_pinned_timeouts):
             off[SPLIT_VOTES] = "an SDK, an import or the start of a server may have pinned the election timeouts"
         return off | ({"time": reason} if (reason := self._why_untimed(space)) else {})
 

@@ -31,16 +31,14 @@ _FINE_TERMS, _FINE_TICKS = 2, 20  # the second attempt divides each tick into so
 _RANDOM_NAMES: Final = frozenset({"random", "uniform", "randint", "randrange", "secrets"})
 
 
-def hides_timeouts(stepper: Stepper) -> bool:
+def _hides_timeouts(stepper: Stepper) -> bool:
     """Check whether timeouts that are equal here may be random in production.
 
-    An SDK pins them. So may an adapter that patches `random`, and a number that a module has drawn at its import is
-    the same for all nodes. No seed reaches the numbers that a node draws while it starts, either.
+    An adapter that patches `random` may pin them, and a number that a module has drawn at its import is the same for
+    all nodes. No seed reaches the numbers that a node draws while it starts, either.
     """
-    system = stepper.system
-    if not isinstance(system, ObjectSystem) or (
-        any(system.opening.values()) and "random" in system._named_environment()
-    ):
+    system = cast(ObjectSystem, stepper.system)
+    if any(system.opening.values()) and "random" in system._named_environment():
         return True
     system._make_all()
     if not system.runner.driver.gaps.isdisjoint(START_GAPS):
@@ -60,9 +58,17 @@ def _names_random(node: ast.AST) -> bool:
 
 
 def has_equal_timeouts(stepper: Stepper) -> bool:
+    """Check whether the servers keep splitting the vote, and would do so in production too."""
+    return isinstance(stepper.system, ObjectSystem) and not _hides_timeouts(stepper) and _splits_votes(stepper)
+
+
+def may_have_pinned_timeouts(stepper: Stepper) -> bool:
+    """Check whether the timeouts cannot be judged, because only the test may have made them equal, as an SDK does."""
+    return not isinstance(stepper.system, ObjectSystem) or (_hides_timeouts(stepper) and _splits_votes(stepper))
+
+
+def _splits_votes(stepper: Stepper) -> bool:
     """Check whether servers that start together campaign together for `TERMS` terms, and elect nobody."""
-    if hides_timeouts(stepper):
-        return False
     with suppress(Found):  # a step has raised, which a checked run will report
         splits, tick_s = _start_together(stepper, TERMS, 0)
         # If a tick moves the clock, the adapter has chosen by how much. Timeouts may differ by less.
@@ -72,7 +78,7 @@ def has_equal_timeouts(stepper: Stepper) -> bool:
 
 def _start_together(stepper: Stepper, terms: int, shift_s: float) -> tuple[bool, float]:
     """Return whether so many *terms* are split, and the seconds that a tick takes. *shift_s* is added to each tick."""
-    assert stepper.clock is not None, "only a timed check asks"
+    assert stepper.clock is not None, "the opt-in needs one"
     system, kind, tick_s = cast(ObjectSystem, stepper.system), stepper.clock.kind, 0.0
     run = Run.of(system, network="tcp")
     with closing(run.nodes):

@@ -171,7 +171,12 @@ def test_a_raft_that_draws_while_it_starts_is_reported_as_unchecked():
     assert "split votes" in AdapterGuide(raft).unchecked(Run.of(raft, live=False).rules.space)
 
 
-def test_a_raft_whose_timeouts_are_compared_is_not_reported_as_unchecked():
-    raft = adapt(Counts, drawn_by_candidates)
+def drawn_each_time(_server):
+    return random.randrange(5)
+
+
+@pytest.mark.parametrize("spread", [drawn_by_candidates, drawn_each_time])
+def test_a_raft_whose_timeouts_are_compared_is_not_reported_as_unchecked(spread):
+    raft = adapt(Counts, spread)
 
     assert "split votes" not in AdapterGuide(raft).unchecked(Run.of(raft, live=False).rules.space)
