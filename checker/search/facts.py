@@ -153,6 +153,7 @@ class Sampling:
     slowest: with too few runs, the code that took the most time, and its share of the time.
     no_live_nodes: why the runs saved a state at each step, which is slower. None if states are plain values anyway.
     least_runs: the runs that a pass needs.
+    coverage, least_coverage: of a Raft, the leader changes, commits and crashes in the runs, and those for a pass.
     lost_workers: why there was only one worker, although the machine has more cores.
     messages_per_operation: of a Maelstrom test, for `all` and between `servers`, in the run with the most `operations`.
     availability: of a Maelstrom test, the fraction of the calls of all runs that succeeded.
@@ -183,6 +184,8 @@ class Sampling:
     least_runs: int = LEAST_RUNS
     messages_per_operation: Mapping[str, float] | None = field(default=None, hash=False)
     availability: float | None = None
+    coverage: Mapping[str, int] = field(factory=dict, hash=False)
+    least_coverage: Mapping[str, int] = field(factory=dict, hash=False)
 
 
 @frozen

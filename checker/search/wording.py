@@ -154,6 +154,10 @@ def why_void(report: ReportFacts) -> str:
 def shortfall(sampling: Sampling) -> str:
     """Return why the sampled runs are too little for a pass."""
     match sampling.shortfall:
+        case Shortfall.FEW_RUNS if sampling.least_coverage:
+            had, least = sampling.coverage, sampling.least_coverage
+            lacking = (f"{name} {had[name]} of {count}" for name, count in least.items() if had[name] < count)
+            return f"they reached too little for a pass: {', '.join(lacking)}"
         case Shortfall.FEW_RUNS:
             return f"{_counted(sampling.runs, 'run')} ended, and a pass needs {sampling.least_runs}"
         case Shortfall.NO_EVENT:
@@ -203,6 +207,8 @@ def brief_notes(report: ReportFacts, details: str) -> Iterator[str]:
     sampling, checked = report.sampling, _checked(report)
     if checked and (sampling is None or len(checked) <= MOST_NAMES):
         yield f"checked: {', '.join(checked) if len(checked) <= MOST_NAMES else f'{len(checked)} properties'}"
+    if sampling is not None and sampling.coverage:
+        yield f"reached: {', '.join(_reached(sampling))}"
     if sampling is not None and sampling.complete_within and not report.complete:
         yield f"exhaustive: {_exhaustive_part(sampling)}"
     if omissions := "; ".join(_omissions(report)):
@@ -359,6 +365,7 @@ def _sampled_coverage(report: ReportFacts, sampling: Sampling) -> dict[str, list
         "application alone": _application_coverage(report),
         "exhaustive": [_exhaustive_part(sampling)],
         "sampled": [f"{_counted(sampling.runs, 'random run')}{where}", *sizes, f"seed {sampling.seed}"],
+        "reached": _reached(sampling),
         "strategies": _strategies(sampling),
         "varied between runs": [
             *[f"{_listed(sampling.sizes)} servers"] * (len(sampling.sizes) > 1),
@@ -371,6 +378,10 @@ def _sampled_coverage(report: ReportFacts, sampling: Sampling) -> dict[str, list
         "events that never occurred": [one.name for one in events if _was_tried(one)] or ["none"],
         "rules that never occurred": [*sampling.never_marked],
     }
+
+
+def _reached(sampling: Sampling) -> list[str]:
+    return [f"{name} {count:,}" for name, count in sampling.coverage.items()]
 
 
 def _strategies(sampling: Sampling) -> list[str]:

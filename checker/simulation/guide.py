@@ -63,7 +63,7 @@ class Guide(Hints):
     has_exhaustive_part: every order of events is legal, so exhaustive searches take turns with the runs.
     begins_with_short_runs: the first runs have few phases, and no slow recovery check.
     moot_gaps: those warnings of the nodes that do not apply to these runs.
-    least_runs: the runs that a pass needs.
+    least_runs: the runs that a pass needs, unless there is a `least_coverage`.
     least_availability: the fraction of `call_outcomes` that must be successes for a pass.
     shows_earlier_states: the state before a step can be read after it, also on live nodes.
     """
@@ -107,6 +107,14 @@ class Guide(Hints):
     def has_progress(self, run: Run) -> bool:
         """Check whether a request of a client has succeeded in *run*."""
         return True
+
+    def coverage_of(self, run: Run) -> Counter[str]:
+        """Count the events of *run* on which a pass rests."""
+        return Counter()
+
+    def least_coverage(self, space: StateSpace) -> Mapping[str, int]:
+        """Return how much of `coverage_of` the runs in *space* need for a pass, or nothing if their number decides."""
+        return {}
 
     def doubts(self) -> Sequence[str]:
         """Return warnings about the runs so far, which a worker must pass on to the report."""

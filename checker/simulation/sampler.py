@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Callable, Hashable, Iterator
+from collections.abc import Callable, Hashable, Iterator, Mapping
 from contextlib import contextmanager, nullcontext, suppress
+from functools import cached_property
 from random import Random
 from typing import Final
 
@@ -39,7 +40,7 @@ from checker.simulation.guide import FoundAtDemand, Guide, Inconclusive
 from checker.simulation.portfolio import portfolio_of
 from checker.simulation.shrink import SLOT, Finding, PendingFailure, watch_rules
 from checker.simulation.strategy import RandomStrategy
-from checker.simulation.triage import TimeBudget, Triage
+from checker.simulation.triage import OVERHEAD_SHARE, TimeBudget, Triage
 from checker.simulation.variants import Mode, SimulationConfig, Variants, every_property
 from checker.traces.signature import Signature
 
@@ -49,7 +50,8 @@ FULL_RECOVERY_RATE: Final = 0.25  # of brief runs; the others test only the firs
 LOOK_AHEAD_EVERY: Final = 8  # runs, in which rules may look ahead; that takes further steps
 TIMED_SHARE: Final = 0.1  # of the moves, for recovery checks that measure times; each is as long as several runs
 TIMED_MOVES: Final = 600  # are reserved for such a check while it runs, or all concurrent runs would begin one
-FIRST_TIMED: Final = 2  # such checks are free, so that a short search reports times too
+TIMED_CHECKS: Final = "timed recovery checks"
+FIRST_TIMED: Final = 2  # such checks are free if the user has set deadlines, which a pass needs measured; else one is
 UNSEEDED_EVERY: Final = (
     4  # runs, in which all nodes draw the same random numbers, or `explore_random` takes the extremes
 )
@@ -95,6 +97,7 @@ class Tally:
     reach: Counter[str] = Factory(Counter)  # the maxima of `Guide.latest_reach`
     messages: tuple[int, int, int] = (0, 0, 0)  # the `Guide.message_counts` of the run with the most operations
     outcomes: Counter[bool] = Factory(Counter)  # see `Guide.call_outcomes`
+    coverage: Counter[str] = Factory(Counter)  # see `Guide.coverage_of`
     progressed: int = 0
     pending_failures: int = 0
     recoveries: int = 0
@@ -169,6 +172,14 @@ class Sampler:
     def is_spent(self) -> bool:
         """True if this worker has taken all its runs."""
         return self._has_ended or (self._task.runs is not None and self._own.runs >= self._task.runs)
+
+    @cached_property
+    def least_coverage(self) -> Mapping[str, int]:
+        """The `Guide.least_coverage`, with a timed recovery check if there is a clock."""
+        guide = self.guide
+        least = guide.least_coverage(self._task.config.space)
+        is_timed = least and self._tests_recovery and guide.timed(guide.draw_ending(Random(0), is_last=True), 0)
+        return {**least, TIMED_CHECKS: 1} if is_timed else least
 
     @property
     def has_more_to_see(self) -> bool:
@@ -280,9 +291,9 @@ class Sampler:
             self._audit(self._audits.pop(0))
 
     def _can_afford(self, audit: PendingFailure) -> bool:
-        if not self._audited_moves:
-            return self.is_spent or self._counts.moves >= FIRST_AUDIT_AFTER_MOVES
         cost = (self._audited_moves + len(audit.moves)) * self._audit_factor
+        if not self._audited_moves:
+            return self.is_spent or self._counts.moves >= max(FIRST_AUDIT_AFTER_MOVES, cost / OVERHEAD_SHARE)
         return cost <= FREE_AUDIT_MOVES * self.is_spent + AUDIT_SHARE * self._counts.moves
 
     # Runs
@@ -328,6 +339,7 @@ class Sampler:
         own.reach |= Counter(variant.guide.latest_reach())
         own.messages = max(own.messages, variant.guide.message_counts(run))
         own.outcomes += variant.guide.call_outcomes(run)
+        own.coverage += variant.guide.coverage_of(run)
         own.progressed += variant.guide.has_progress(run)
         own.succeeded.update(variant.guide.succeeded_operations(run))
         own.sizes[len(run.states)] += 1
@@ -444,10 +456,8 @@ class Sampler:
     def _timing(self, guide: Guide, run: Run, ending: object, *, is_last: bool) -> Iterator[object]:
         """Yield *ending* with a measurement if their share allows one, and else None."""
         checks, allowed = self._timed_checks, TIMED_SHARE * self._counts.moves
-        if guide.measures_times:
-            is_due = checks < FIRST_TIMED or self._timed_moves <= allowed
-        else:  # The next whole check of a service must fit into the share too, since one can exceed it by far.
-            is_due = not checks or self._timed_moves * (1 + 1 / checks) <= allowed
+        is_free = checks < (FIRST_TIMED if guide.deadlines() else 1)
+        is_due = is_free or self._timed_moves * (1 + 1 / checks) <= allowed  # the next check must fit in too
         is_early = guide.begins_with_short_runs and self._begun < FIRST_TIMED_RUN
         timed = guide.timed(ending, self._timed_checks) if is_last and is_due and not is_early else None
         if timed is None:
@@ -458,8 +468,15 @@ class Sampler:
         self._timed_checks += 1
         try:
             yield timed
+        except TimeIsUp:
+            self._own.coverage[TIMED_CHECKS] -= 1
+            raise
         finally:
-            self._timed_moves += len(run.moves) + run.sibling_steps - first - TIMED_MOVES
+            self._own.coverage[TIMED_CHECKS] += 1
+            moves = len(run.moves) + run.sibling_steps - first
+            self._timed_moves += moves - TIMED_MOVES
+            # Concurrent runs take turns within a check, so a stopwatch would count their time too.
+            self.budget.overhead_s += self.budget.elapsed_s * moves / max(1, self._counts.moves)
 
     def _audit(self, audited: PendingFailure) -> None:
         self._audited_moves += len(audited.moves)
@@ -469,7 +486,7 @@ class Sampler:
         run.checks.tolerated = self._tolerated
         self._watch_warnings(audited, run, may_look_ahead=True)
         try:
-            with suppress(RunEnds):
+            with suppress(RunEnds), self.budget.overhead():
                 run.begin()
                 for move in audited.moves:
                     repeat_move(run, move)

@@ -7,7 +7,7 @@ import os
 import time
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import closing, suppress
+from contextlib import closing, nullcontext, suppress
 from typing import Any, Final
 
 from attrs import asdict, evolve
@@ -273,12 +273,15 @@ class _UnboundedSearch:
         share = self._complete_share()
         is_aside, spent_s = share == COMPLETE_SHARE, now_s - self._begin_s
         is_early = is_aside and spent_s < min(COMPLETE_AFTER_S, self._time_s / 3)
-        is_due = not is_early and rounds.is_due(share * spent_s, is_aside=is_aside)
+        budget = self._sampler.budget
+        allowed_s = min(share * spent_s, rounds.spent_s + budget.spare_s if is_aside and rounds.spent_s else math.inf)
+        is_due = not is_early and rounds.is_due(allowed_s, is_aside=is_aside)
         if self._sampler.should_shrink:
             self._alarm.end_s = math.inf  # nothing may interrupt the last replay of a finding
             self._sampler.shrink(self._is_interrupted)
         elif self._strategy.runs is None and rounds.has_more and is_due and not self._decisive:
-            report = rounds.take_next(self._is_over_or_busy)
+            with budget.overhead() if is_aside else nullcontext():
+                report = rounds.take_next(self._is_over_or_busy)
             self._decisive += [report] if report.violations or report.reached else []
             self._complete += [found for found in report.violations if not self._is_consequence(found)]
         elif self._samples_here():
@@ -289,9 +292,11 @@ class _UnboundedSearch:
         if now_s - self._begin_s > self._compare_at_s * 0.7 and not self._comparison and not self._strategy.runs:
             begin(self._system)  # it starts while the search goes on
         # With a number of runs, the sample of steps must not depend on the speed of the machine.
-        if now_s - self._begin_s > self._compare_at_s and not self._strategy.runs and not self._is_over_or_busy():
+        may_compare = not self._strategy.runs and (not self._comparison or budget.spare_s > 0)
+        if now_s - self._begin_s > self._compare_at_s and may_compare and not self._is_over_or_busy():
             self._compare_at_s *= 2
-            self._compare()
+            with budget.overhead():
+                self._compare()
             self._set_alarm()
 
     def _is_consequence(self, found: Counterexample) -> bool:
@@ -310,7 +315,8 @@ class _UnboundedSearch:
         if len(tally.findings) > self._collected and self._wants_more():
             self._collected = len(tally.findings)
             violations = self._confirmed(self._violations_in(tally))
-            self._confirmed_so_far = (*violations, *self._warnings(tally, violations))
+            with self._sampler.budget.overhead():
+                self._confirmed_so_far = (*violations, *self._warnings(tally, violations))
         if self._strategy.writes_files:
             self._leave_time_for_files(tally)
         self._problem.watch.check_limits(tally.moves, tally.longest, 0, lambda: 0)
@@ -320,7 +326,9 @@ class _UnboundedSearch:
         """End the search earlier by the time that the caller needs for the files of the findings."""
         waiting = min(1, tally.pending_failures) if self._problem.stop_at_first else tally.pending_failures
         needed_s = self._confirmations.writing_s((*self._complete, *self._confirmed_so_far), waiting)
-        self._writing_s = max(self._writing_s, min(needed_s, MOST_WRITING_SHARE * self._time_s))
+        further_s = max(0.0, min(needed_s, MOST_WRITING_SHARE * self._time_s) - self._writing_s)
+        self._writing_s += further_s
+        self._sampler.budget.overhead_s += further_s
         self._sampler.budget.end_s = self._end_s
         self._workers.hurry(self._end_s - self._clock.wall())
 
@@ -463,11 +471,13 @@ class _UnboundedSearch:
         asked, space = self._strategy.runs, self._problem.space
         if self._rounds.is_whole or (asked is not None and tally.runs >= asked and tally.moves):
             return None
-        if tally.runs < self._guide.least_runs:
-            return Shortfall.FEW_RUNS
-        if not tally.moves:
+        has_runs, least = tally.runs >= self._guide.least_runs, self._sampler.least_coverage
+        is_enough = tally.coverage >= Counter(least) if least else has_runs
+        if has_runs and not tally.moves:
             return Shortfall.NO_EVENT
-        return Shortfall.NO_SUCCESS if not tally.progressed and self._guide.expects_progress(space) else None
+        if (has_runs or is_enough) and not tally.progressed and self._guide.expects_progress(space):
+            return Shortfall.NO_SUCCESS
+        return None if is_enough else Shortfall.FEW_RUNS
 
     def _sometimes(self, name: str, tally: Tally) -> SometimesResult:
         known = SometimesResult(0, None) if self._rounds.report is None else self._rounds.report.sometimes[name]
@@ -492,7 +502,7 @@ class _UnboundedSearch:
         if availability is not None and availability < self._guide.least_availability:
             shortfall = shortfall or Shortfall.LOW_AVAILABILITY
         calls, sent, between = tally.messages
-        timed = sorted({*deadlines, *measured})
+        timed, least = sorted({*deadlines, *measured}), self._sampler.least_coverage
         return Sampling(
             seed=self._strategy.seed if first is None else first.seed,
             complete_within=None if self._rounds.report is None else self._rounds.bounds,
@@ -517,7 +527,9 @@ class _UnboundedSearch:
             },
             found_by=first.strategy or None if first else None,
             shortfall=shortfall,
-            least_runs=min(self._guide.least_runs, self._strategy.runs or self._guide.least_runs),
+            least_runs=1 if least else min(self._guide.least_runs, self._strategy.runs or self._guide.least_runs),
+            coverage={name: tally.coverage[name] for name in least},
+            least_coverage=least,
             slowest=self._alarm.slowest() if shortfall is Shortfall.FEW_RUNS else None,
             no_live_nodes=self._sampler.why_not_live,
             lost_workers=self._workers.excuse,

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, nullcontext
 from functools import cache
 from pkgutil import resolve_name
 from typing import Final
@@ -22,6 +23,7 @@ from checker.simulation.shrink import Finding, PendingFailure, Shrinker, Symptom
 from checker.simulation.variants import Variants
 from checker.traces.signature import Signature
 
+OVERHEAD_SHARE: Final = 0.25  # of the time, for all work beside the runs
 SHRINKING_SHARE: Final = 0.15  # of the sampled moves, while the simulation goes on
 WAITING_MOVES: Final = 20_000  # before a bucket is shrunk: a shorter run may arrive, or a violation may end the search
 WALL_FACTOR: Final = 2  # times the budget of a finding; the processor time of an external program is not counted
@@ -57,6 +59,9 @@ class TimeBudget:
     """The time limit of a search: `total_s` seconds, which end at `end_s` of the clock `now`.
 
     One finding may take `finding_s` of the clock `cpu`. Without a time limit, no clock decides anything.
+
+    `overhead_s` has gone into audits, timed recovery checks, exhaustive searches, warnings and pages. The first two
+    influence later runs, so they are budgeted in moves. The others get the rest of `OVERHEAD_SHARE`.
     """
 
     now: Callable[[], float]
@@ -64,8 +69,29 @@ class TimeBudget:
     finding_s: float
     total_s: float = math.inf
     end_s: float = math.inf
+    overhead_s: float = 0.0
+    _begin_s: float = Factory(lambda self: self.now(), takes_self=True)
     _replayed_s: float = 0.0
     _replayed_moves: int = 0
+
+    @property
+    def elapsed_s(self) -> float:
+        """The time since the worker has begun."""
+        return self.now() - self._begin_s
+
+    @property
+    def spare_s(self) -> float:
+        """The time that work beside the runs may take now. It is negative if that work has exceeded its share."""
+        return math.inf if self.end_s == math.inf else OVERHEAD_SHARE * self.elapsed_s - self.overhead_s
+
+    @contextmanager
+    def overhead(self) -> Iterator[None]:
+        """Count the time within this context as overhead."""
+        begin_s = self.now()
+        try:
+            yield
+        finally:
+            self.overhead_s += self.now() - begin_s
 
     def note_replay(self, moves: int, seconds: float) -> None:
         """Record that `System.step` has taken so many *seconds* for *moves*."""
@@ -219,6 +245,8 @@ class Triage:
             return next(iter(waiting), None)
         if self._shrinking_moves > SHRINKING_SHARE * self.sampled_moves:
             return None
+        if waiting and waiting[0].samples[0].is_warning and self._budget.spare_s < 0:
+            return None
         if waiting:
             return next((old for old in waiting if self.sampled_moves - old.first_move > WAITING_MOVES), None)
         ambiguous = (bucket for bucket in self._buckets.values() if bucket.samples and bucket.samples[0].is_ambiguous)
@@ -238,9 +266,11 @@ class Triage:
         else:
             others = [other.samples[0] for other in self._waiting() if other is not bucket]
             end_s = min(budget.shrinking_deadline([pending, *others]), budget.now() + RESERVE_SHARE * budget.total_s)
+            if pending.is_warning:  # it gets a little in any case, because a long run is slow to confirm
+                end_s = min(end_s, budget.now() + max(budget.spare_s, OVERTIME_SHARE * budget.total_s))
         cpu_end_s = budget.cpu_deadline()
         shrinker = self._shrinker(pending, lambda: budget.now() > end_s or budget.cpu() > cpu_end_s or stop())
-        with ACTIVITY.task("shrinking a failing run"):
+        with ACTIVITY.task("shrinking a failing run"), budget.overhead() if pending.is_warning else nullcontext():
             finding = shrinker.finding()
         budget.note_replay(len(finding.actions), shrinker.confirming_s)
         self._shrinking_moves += shrinker.moves

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
+from collections import Counter
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Final
 
@@ -12,7 +13,9 @@ from checker.raft.features import EVENTS, EXPIRE_LEADER, EXPIRIES, FAIL_CALL
 from checker.raft.operations.traits import RaftTraits
 from checker.raft.view import LEADER, ServerView, has_majority, reader_of
 from checker.runs.run import Run
+from checker.simulation import NO_BOUND
 from checker.simulation.guide import Guide
+from raftframe.marks import Mark
 
 WEIGHTS: Final = {
     "timeouts": 2.0,
@@ -26,6 +29,9 @@ WEIGHTS: Final = {
     "heartbeats": 1.0,
 }
 """Most bugs need some elections and some entries. A server that is down does nothing, so crashes are rarer."""
+LEADER_CHANGES, LATER_COMMITS, CRASHES = "leader changes", "commits after a leader change", "crashes"
+LEAST_COVERAGE: Final = 30
+"""A pass needs so many of each. A bug that shows in one of ten then escapes with a chance below 5%."""
 
 
 class RaftHints(Guide, ABC):
@@ -48,7 +54,6 @@ class RaftHints(Guide, ABC):
     has_strict_recovery = True
     has_lasting_faults = False
     slow_disks_rate = 0.0  # such a run would hardly elect a leader
-    begins_with_short_runs = False  # an election alone takes several phases
     spares = 0
     followers_answer_reads = False
 
@@ -122,6 +127,22 @@ class RaftHints(Guide, ABC):
     def traits(self) -> RaftTraits:
         """The description of this Raft for the operations of a plan."""
 
+    # Coverage
+
+    def coverage_of(self, run: Run) -> Counter[str]:
+        """Count only what follows the first commit. No entry is at stake before it, and so short runs count little."""
+        marks = _after(Mark.COMMITTED, run.marks)
+        crashes = max(marks.count("crashed"), marks.count("restarted"))  # a restart may include its crash
+        later = _after(Mark.BECAME_LEADER, marks).count(Mark.COMMITTED)
+        return Counter({LEADER_CHANGES: marks.count(Mark.BECAME_LEADER), LATER_COMMITS: later, CRASHES: crashes})
+
+    def least_coverage(self, space: StateSpace) -> Mapping[str, int]:
+        """Demand leader changes, commits and crashes, unless the user has ruled out what they take."""
+        if not self.can_recover_in(space) or len(self.reader.names) - self.spares < 2:
+            return {}
+        may_crash = "crash" in self._kinds and space.bounds.of(self._kinds["crash"].budget or "") >= NO_BOUND
+        return dict.fromkeys((LEADER_CHANGES, LATER_COMMITS, *[CRASHES] * may_crash), LEAST_COVERAGE)
+
     # Clients
 
     def expects_progress(self, space: StateSpace) -> bool:
@@ -176,3 +197,7 @@ class RaftHints(Guide, ABC):
     def excuse(self, run: Run, demand: str) -> bool:
         """Check whether correct Rafts are known to lack *demand* at the end of *run*. Raise Inconclusive if unknown."""
         return False
+
+
+def _after(mark: str, marks: Sequence[str]) -> Sequence[str]:
+    return marks[marks.index(mark) + 1 :] if mark in marks else ()
