@@ -54,6 +54,7 @@ from checker.model.system import (
     expect_events,
 )
 from checker.model.temporal import Strength, TemporalProperty, split_properties
+from checker.probe_cache import confirm_probes
 from checker.search.counterexample import search_bounds
 from checker.search.known import KnownFindings, entry_of, without_known
 from checker.search.problem import LivenessProblem, Predicates, SearchProblem
@@ -156,6 +157,8 @@ def check(
         problem = SearchProblem(space, checked, predicates, watchdog, stop_at_first, workers, sample, liveness=liveness)
         report = _solve(problem, strategy, reuse_steps=reuse_steps, test_every_step=test_every_step)
         report = _with_search_bounds(with_scope(report, problem), space, predicates)
+        if report.verdict == "fail" and not stop():
+            confirm_probes()
     report = without_known(report, known, has_goal=goal is not None, is_interrupted=bool(known) and stop())
     report = report if isinstance(properties, ExactProperties) else _with_replaced_properties(report, system, plain)
     return _flag_empty_pass(system, bounds, report)

@@ -21,6 +21,7 @@ from typing import Any, Final, ParamSpec, TypeVar
 from weakref import WeakKeyDictionary
 
 from checker.model.abilities import hook, innermost_system
+from checker.probe_cache import confirm_probes
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -81,6 +82,7 @@ def restarts_for_threads(function: Callable[P, T]) -> Callable[P, T]:
                         return result
                 except Exception:
                     if not (may_restart and REQUESTS):
+                        confirm_probes()  # a stale one may have caused the error
                         raise
         finally:
             _CALLERS.discard(get_ident())

@@ -17,12 +17,11 @@ import os
 import pickle
 from collections.abc import Sequence
 from contextlib import suppress
-from pathlib import Path
 from typing import Final, NamedTuple
 
 from attrs import define, field, frozen
 
-from checker.disk_cache import cache_folders, read_cached, write_cached
+from checker.disk_cache import cache_folders, delete_oldest, read_cached, write_cached
 from checker.engine.garbage import relaxed_gc
 from checker.engine.layout import IMPOSSIBLE
 
@@ -74,8 +73,7 @@ class SystemCache:
         except (Exception, SystemExit):
             return
         if len(packed) <= MOST_BYTES and (folder := write_cached(cache_folders(), self._file(name), packed)):
-            with suppress(OSError):
-                _delete_oldest(folder)
+            delete_oldest(folder, PREFIX, MOST_BYTES)
 
     def is_current(self, steps: Sequence[StoredStep]) -> bool:
         """Check whether a sample of *steps* has the same results now. If not, delete all files of the system."""
@@ -179,17 +177,6 @@ class StoredSteps:
             steps = self._steps[key] = tuple(map(tables.rebuild_step, outcomes))
             self._kept.append(StoredStep(actor, value, tables.columns[actor][column], steps))
             self._has_news = True
-
-
-def _delete_oldest(folder: Path) -> None:
-    """Delete the files that were not used for the longest time, until the others are small enough."""
-    with suppress(OSError):
-        files = sorted(folder.glob(f"{PREFIX}*.bin"), key=lambda path: path.stat().st_mtime_ns, reverse=True)
-        total = 0
-        for path in files:
-            total += path.stat().st_size
-            if total > MOST_BYTES:
-                path.unlink()
 
 
 __all__ = ["StoredStep", "StoredSteps", "SystemCache"]

@@ -16,6 +16,7 @@ from checker.model.describing.logged_errors import LOGGED_ERRORS
 from checker.model.late_threads import restarts_for_threads
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.write_faults import LATE_WRITE
+from checker.probe_cache import confirm_probes
 from checker.programs import programs_of
 from checker.traces.files import write_file
 from checker.traces.recorder import print_output_of, stop_before_blamed_step
@@ -173,6 +174,8 @@ def execute_guarded(
             result, run = execute_guarded(instance, sources, handlers, overrides, to_line=to_line)
             return result.detached(keeps_trace=True), run
     result, run = execute_instance(instance, sources, handlers, overrides, to_line=to_line)
+    if result.verdict is not Verdict.PASS:
+        confirm_probes()
     if run is None or to_line is not None or result.verdict is Verdict.SKIP:
         return result, run
     if result.verdict is Verdict.PASS and overrides.seed is None and (seeds := run.setup.nearby_seeds(run)):

@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from contextlib import closing
+from contextlib import closing, suppress
 from typing import TYPE_CHECKING, Final
 from weakref import WeakKeyDictionary
 
-from checker.model.preemption import PREEMPTION
 from checker.objects.system import ObjectSystem
-from checker.objects.world.output import OUTPUT
 from checker.raft.adapter.clock import NO_CLOCK
 from checker.raft.adapter.settings import OUTSIDERS
 from checker.raft.adapter.timers import MOST_TICKS
@@ -38,11 +36,7 @@ def election_ticks(raft: RaftAdapter) -> int:
 
     plain = raft.without_settings(OUTSIDERS, "seed", *DEADLINE_SETTINGS).with_servers(3)
     if plain not in _TICKS:
-        with OUTPUT.discarded(), PREEMPTION.only_if(False):
-            try:
-                _TICKS[plain] = _measure_election_ticks(plain)
-            except Found:  # a step has raised, which a checked run will report
-                _TICKS[plain] = 0
+        _TICKS[plain] = plain.probed("election_ticks", lambda: _measure_election_ticks(plain))
     return _TICKS[plain]
 
 
@@ -50,8 +44,9 @@ def _measure_election_ticks(raft: RaftAdapter) -> int:
     network = "tcp" if raft.network == "fifo" else raft.network  # streams refuse the drops that `fifo` allows
     # A saved state of a Python node costs a snapshot for each timer. Programs keep their live nodes for sampled runs.
     run = Run.of(raft, live=isinstance(raft.system, ObjectSystem), network=network)
-    with closing(run.nodes):
+    with closing(run.nodes), suppress(Found):  # a step has raised, which a checked run will report
         return _longest_wait(raft, run)
+    return 0
 
 
 def _longest_wait(raft: RaftAdapter, run: Run) -> int:

@@ -1,0 +1,96 @@
+"""Keeps the results of an adapter's probes for later commands, and for the workers of this one.
+
+A stale result must never change a verdict. Three rules see to that:
+
+1. The file's name is a hash of the adapter's name, the folder, the environment and the version of Python.
+2. The file lists each source file and library that was loaded. If one has changed, all results are dropped.
+3. A program may depend on more, such as a data file. So `confirm_probes` repeats the probes before a failure is
+   reported. A pass needs leader changes and commits, which the runs read with the cached results.
+
+Only the command line turns the cache on. A test in Python may patch a class, which none of the first two rules sees.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import pickle
+import sys
+import time
+from collections.abc import Callable, Hashable, Iterable
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, Final, TypeVar
+
+from checker.disk_cache import cache_folders, delete_oldest, read_cached, write_cached
+from checker.errors import UsageError
+
+T = TypeVar("T")
+
+PROBE_CACHE: Final = "RAFTFRAME_PROBE_CACHE"  # environment variable: `on` or `off`
+MOST_BYTES: Final = 32 << 20  # of all files together
+_PREFIX: Final = "probes-"
+_STARTED_NS: Final = time.time_ns()  # before the user's code is loaded
+# Shells and child processes set these variables, and none of them reaches a result.
+_VOLATILE: Final = ("_", "OLDPWD", "SHLVL", "PYTHONHASHSEED", "RAFTFRAME_SECOND_PROCESS", "RAFTFRAME_PROGRESS")
+_UNCONFIRMED: Final[dict[tuple[ProbeCache, Hashable], Callable[[], object]]] = {}
+
+
+class ProbeCache:
+    """The results for the adapter with *name*. *sources* returns the files that it has loaded, apart from modules."""
+
+    def __init__(self, name: str, sources: Callable[[], Iterable[str]]) -> None:
+        environment = sorted(pair for pair in os.environ.items() if not pair[0].startswith(_VOLATILE))
+        digest = hashlib.sha256(repr((name, Path.cwd(), environment, sys.version)).encode()).hexdigest()
+        self._file, self._sources = f"{_PREFIX}{digest}.bin", sources
+        self._known_files: Iterable[str] = ()  # of earlier commands; this one may not have loaded them yet
+        self._results: dict[Hashable, Any] = {}
+        packed = next(filter(None, (read_cached(folder / self._file) for folder in cache_folders())), None)
+        with suppress(Exception):  # another version of raftframe may have had other classes
+            stamps, results = pickle.loads(packed or b"")
+            if all(_stamp(path) == stamp for path, stamp in stamps.items()):
+                self._known_files, self._results = stamps.keys(), results
+
+    def get(self, key: Hashable, probe: Callable[[], T], may_keep: Callable[[T], bool]) -> T:
+        """Return the result of *probe*, or the one that is stored for *key*. Store a new one if *may_keep* agrees."""
+        if key in self._results:
+            _UNCONFIRMED.setdefault((self, key), probe)
+            known: T = self._results[key]
+            return known
+        result = probe()
+        if may_keep(result):
+            self._results[key] = result
+            self._save()
+        return result
+
+    def _save(self) -> None:
+        modules = (vars(module).get("__file__") for module in [*sys.modules.values()] if type(module) is type(sys))
+        stamps = {path: _stamp(path) for path in {*filter(None, modules), *self._sources(), *self._known_files}}
+        is_edited = any(changed_ns > _STARTED_NS for changed_ns, _ in stamps.values())  # since it was loaded, perhaps
+        packed = pickle.dumps((stamps, {} if is_edited else self._results))
+        if folder := write_cached(cache_folders(), self._file, packed):
+            delete_oldest(folder, _PREFIX, MOST_BYTES)
+
+
+def confirm_probes() -> None:
+    """Repeat each probe whose result has come from a cache. Raise UsageError if a result differs."""
+    while _UNCONFIRMED:
+        cache, key = first = next(iter(_UNCONFIRMED))  # later probes rest on earlier ones
+        probe, is_same = _UNCONFIRMED.pop(first), False
+        with suppress(Exception):  # the next command will show it
+            is_same = probe() == cache._results[key]
+        if not is_same:
+            _UNCONFIRMED.clear()
+            cache._results.clear()
+            cache._save()
+            raise UsageError(
+                "the Raft behaves differently than in an earlier command, although its code is the same. That "
+                f"command's probes are no longer cached, so run this one again; {PROBE_CACHE}=off avoids the cache"
+            )
+
+
+def _stamp(path: str) -> tuple[int, int]:
+    with suppress(OSError):
+        status = Path(path).stat()
+        return max(status.st_mtime_ns, status.st_ctime_ns), status.st_size
+    return 0, 0
