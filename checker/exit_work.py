@@ -17,6 +17,7 @@ import weakref
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import partial
+from itertools import compress
 from pathlib import Path
 from typing import Any, Final
 
@@ -27,6 +28,7 @@ _ONLY_CLEAN_UP: Final = frozenset(
     | {"numba", "llvmlite", "certifi", "colorama", "grpc", "ray"}
 )
 """The packages whose exit handlers are known to write no results. Any other handler may."""
+_WRITING_TYPES: Final = frozenset(map(object.__hash__, (weakref.finalize, io.BufferedWriter, io.BufferedRandom)))
 
 
 def find_exit_work() -> str | None:
@@ -73,18 +75,19 @@ def _module_of(function: object) -> str:
 def _unfinished_objects() -> Iterator[str]:
     """Yield the objects that write when they end. Only their types are asked, since a proxy may run any code."""
     things = gc.get_objects()
-    kinds = {id(type(thing)): type(thing) for thing in things}.values()
+    types = [*map(type, things)]  # there are millions, so no Python code runs for each
+    keys = [*map(object.__hash__, types)]  # `id` may be redirected, and a metaclass may have its own hash
     buffering = getattr(sys.modules.get("logging.handlers"), "BufferingHandler", ())
-    for kind in kinds:
+    for kind in dict(zip(keys, types, strict=True)).values():
         if issubclass(kind, buffering):
             yield f"a {kind.__name__} of logging"
         if any("__del__" in vars(base) and _is_in_project(base.__module__) for base in kind.__mro__):
             yield f"{kind.__qualname__}.__del__"
-    for thing in things:
+    for thing in compress(things, map(_WRITING_TYPES.__contains__, keys)):
         if type(thing) is weakref.finalize and thing.atexit and (pending := thing.peek()):
             if _is_in_project(module := _module_of(_unwrapped(pending[1]))):
                 yield f"a finalizer in {module}"
-        elif (type(thing) is io.BufferedWriter or type(thing) is io.BufferedRandom) and _is_named_file(thing):
+        elif type(thing) is not weakref.finalize and _is_named_file(thing):
             yield f"the open file {os.fsdecode(thing.name)}"
 
 

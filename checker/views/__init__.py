@@ -11,9 +11,16 @@ Each view depends only on the trace: equal traces give equal bytes.
 (`scenarios/explorer`) uses some of them, too.
 """
 
-from checker.traces.json_format import TraceFileError, from_json, to_json
-from checker.views.html import render_html
-from checker.views.mermaid import render_mermaid
-from checker.views.text import print_text, render_text
+from typing import TYPE_CHECKING
+
+from raftframe.exports import lazy_getattr
+
+if TYPE_CHECKING:
+    from checker.traces.json_format import TraceFileError, from_json, to_json
+    from checker.views.html import render_html
+    from checker.views.mermaid import render_mermaid
+    from checker.views.text import print_text, render_text
+else:
+    __getattr__ = lazy_getattr(__name__)  # a search that passes draws no page
 
 __all__ = ["TraceFileError", "from_json", "print_text", "render_html", "render_mermaid", "render_text", "to_json"]

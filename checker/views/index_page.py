@@ -11,7 +11,6 @@ from urllib.parse import quote
 from checker.traces.signature import Signature
 from checker.traces.trace import FAILING_RUNS, STRATEGY, Trace
 from checker.views.embedding import escaped, read_asset, static_page
-from checker.views.html import headline
 
 LONGEST_NAME: Final = 100  # characters of a signature in the name of a file
 _COLUMNS: Final = ("", "signature", FAILING_RUNS, "steps", STRATEGY, "files")
@@ -53,6 +52,8 @@ def render_index(entries: Sequence[IndexEntry], about: Mapping[str, str]) -> str
 
 
 def _cells(entry: IndexEntry) -> Iterator[str]:
+    from checker.views.html import headline  # slow to import, and every `check` needs `file_names`
+
     trace, links, violation = entry.trace, dict(entry.links), entry.trace.violation
     name = trace.title if violation is None else str(Signature.of(violation, trace))
     reason = "" if violation is None else headline(violation)

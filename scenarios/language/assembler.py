@@ -179,7 +179,7 @@ class Assembler:
             kinds = [found[0]] if found else []
         else:
             kinds = []
-        for kind in sorted(kinds, key=len, reverse=True):
+        for kind in sorted((kind for kind in kinds if text.startswith(kind, start)), key=len, reverse=True):
             found = re.compile(rf"{re.escape(kind)}( +at(?= ))?(?= |$)").match(text, start)
             if found is None:
                 continue

@@ -125,7 +125,7 @@ def test_a_check_that_passes_loads_no_runner_of_scenarios() -> None:
     loaded = _loaded_by("check", "--bound", "timeouts=1")
 
     assert "checker.explore" in loaded
-    assert "scenarios.runner.execution" not in loaded
+    assert not loaded & {"scenarios.runner.execution", "checker.views.html"}
 
 
 def test_no_pattern_repeats_a_group_possessively():
