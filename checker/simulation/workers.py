@@ -59,14 +59,13 @@ class RemoteSampler:
         if sampler.should_shrink:
             sampler.shrink()
             return sampler.tally()
-        end_s, before = REAL_CLOCK.wall() + SLICE_S, sampler.tally()
+        end_s, before = REAL_CLOCK.wall() + SLICE_S, sampler.tally(asks_system=False)
         while True:
             sampler.sample(lambda: REAL_CLOCK.wall() > end_s)
             sampler.sort_failures()
-            tally = sampler.tally()
-            has_news = tally.pending_failures > before.pending_failures
+            has_news = sampler.tally(asks_system=False).pending_failures > before.pending_failures
             if has_news or sampler.is_spent or sampler.should_shrink or REAL_CLOCK.wall() > end_s:
-                return tally
+                return sampler.tally()  # any slice may be the last one
 
 
 def _machine() -> str:

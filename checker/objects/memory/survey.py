@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import marshal
 import sys
 import traceback
 import types
@@ -19,6 +20,7 @@ from checker.own_code import package_of
 
 MAX_OBJECTS: Final = 200  # behind one variable
 MAX_MODULES: Final = 60  # of one package
+_PLAIN: Final = (int, float, str, bytes, bool, type(None), tuple, list, dict, set, frozenset)
 # Packages whose global variables are caches, or that only a test uses.
 HARMLESS_PACKAGES: Final = frozenset(
     {"annotated_types", "attr", "attrs", "msgpack", "numpy", "pydantic", "pydantic_core", "typing_extensions"}
@@ -30,7 +32,7 @@ class Survey:
     """The texts of the global variables and class attributes of some packages, as they were before the steps."""
 
     def __init__(self) -> None:
-        self._first: dict[str, dict[str, str]] = {}
+        self._first: dict[str, dict[str, tuple[bytes | None, str]]] = {}  # see `_plain` and `_text`
         self._undo: dict[str, list[Callable[[], None]]] = {}
         self.form = "control=[{!r}]"  # a command has a flag instead
 
@@ -43,7 +45,8 @@ class Survey:
         for package in set(packages) - self._first.keys() - HARMLESS_PACKAGES:
             file = getattr(sys.modules.get(package), "__file__", None)
             if package and is_service_module(package) and not is_user_file(file):
-                self._first[package] = _texts_of(package)
+                texts = ((name, _plain(value), _text(value)) for name, _, value in _variables_of(package))
+                self._first[package] = {name: (plain, text) for name, plain, text in texts if text}
                 with suppress(Exception):  # a foreign object may refuse to be read
                     self._undo.setdefault(package, []).extend(_undo_steps(package))
 
@@ -62,17 +65,26 @@ class Survey:
         """Return the names of the variables that differ now."""
         found = []
         for package, first in sorted(self._first.items()):
-            now = _texts_of(package)
-            found += [name for name in first if now.get(name) != first[name]]
+            now = {name: value for name, _, value in _variables_of(package)}
+            for name, (plain, text) in first.items():
+                if name not in now or not ((plain and plain == _plain(now[name])) or text == _text(now[name])):
+                    found.append(name)
         return found
 
 
-def _texts_of(package: str) -> dict[str, str]:
-    found = {}
-    for name, _, value in _variables_of(package):
-        with suppress(Exception):  # the text of a foreign object
-            found[name] = repr(value if type(value) is itertools.count else contents([value], most=MAX_OBJECTS))
-    return found
+def _text(value: object) -> str:
+    """Return the contents of *value*, or nothing if a foreign object refuses to be read."""
+    with suppress(Exception):
+        return repr(value if type(value) is itertools.count else contents([value], most=MAX_OBJECTS))
+    return ""
+
+
+def _plain(value: Any) -> bytes | None:
+    """Return the bytes of plain data. While they stay equal, so does its `_text`, which is slow for a large table."""
+    with suppress(ValueError):
+        if type(value) in _PLAIN:
+            return marshal.dumps(value, 2)  # later versions also encode shared objects
+    return None
 
 
 def _undo_steps(package: str) -> Iterator[Callable[[], None]]:
