@@ -3,6 +3,10 @@
 import json
 import random
 import time
+from collections import namedtuple
+from dataclasses import dataclass
+from enum import Enum
+from itertools import islice, starmap
 from pathlib import Path
 
 import pytest
@@ -180,6 +184,29 @@ def test_the_changes_of_a_server_are_read_like_the_whole_server(translate, first
     for wrong in ({"commit": -2}, {"term": "1"}, {"role": "boss"}, {"vote": "s9"}, {"log": [7]}, *rare):
         with pytest.raises(AdapterError):
             fast.read({**states[-1], **wrong})
+
+
+@dataclass
+class MutableEntry:
+    term: int
+    command: object
+
+
+@pytest.mark.parametrize("entry", [MutableEntry, namedtuple("Pair", "term command")])
+def test_enums_and_entry_objects_are_read_like_the_whole_server(entry):
+    roles = Enum("Role", "Follower Candidate Leader")
+    reader = Reader(RaftAdapter(small_raft.cluster).system, dict, None, None, 1)
+    reader.ask = lambda state, question: question(state)
+    fast, log = ChangeReader(reader, is_printed=False), []
+
+    for state in islice(states_of_a_program(), 2_000):
+        log[:] = starmap(entry, state["log"])
+        server = {**state, "role": roles[state["role"]], "log": log}
+        assert fast.read(server) == reader.read_server(server)
+        if log and entry is MutableEntry:
+            log[0].command = "edited"
+            assert fast.read(server).log.entries[0].command == "edited"
+    assert fast._translate is not None, "it has fallen back to its slow twin"
 
 
 class WideNodes(SteppedNodes):

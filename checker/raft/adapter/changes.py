@@ -10,7 +10,8 @@ from typing import Any, Final
 
 from checker.objects.memory.messages import pack
 from checker.raft.adapter.commands import equal_after_json
-from checker.raft.adapter.views import Reader
+from checker.raft.adapter.spellings import word_of
+from checker.raft.adapter.views import Reader, as_pairs
 from checker.raft.view import ServerView
 from raftframe import Entry, Log
 
@@ -46,11 +47,12 @@ class ChangeReader:
         return self._view
 
     def _copy_fields(self, server: Any) -> Any:
-        """Return a copy of the result of the adapter's `server` function, or None if it is no dict of plain data."""
+        """Return the result of the adapter's `server` function as a new dict of plain data, or None if it has none."""
         assert self._translate is not None
         try:
             fields = self._translate(server)
             if type(fields) is dict:
+                fields = {**fields, "role": word_of(fields["role"]), "log": as_pairs(fields["log"])}
                 return self._fields if fields == self._fields else marshal.loads(marshal.dumps(fields))
         except Exception:  # the slow twin raises it again, if the function is to blame
             pass

@@ -400,7 +400,7 @@ class Reader:
     def _read_server(self, thing: Any) -> ServerView:
         fields = _Fields("server", self.translate_server, thing, SERVER_FIELDS)
         fields.hide(self._unread)
-        role, log = word_of(fields.need("role")), _as_pairs(fields.need("log"))
+        role, log = word_of(fields.need("role")), as_pairs(fields.need("log"))
         content = role, log, *map(fields.get, _BESIDE_ROLE_AND_LOG)
         return self._views.result(content, self._server_view, fields, role, log)
 
@@ -525,9 +525,9 @@ def _named(thing: Any) -> str:
     return f"<{kind.__name__}>" if kind.__repr__ is object.__repr__ else show(thing)
 
 
-def _as_pairs(log: Any) -> Any:
+def as_pairs(log: Any) -> Any:
     """Return a list of objects with `term` and `command` as plain data, whose view can be remembered."""
-    if type(log) is list and log and not isinstance(log[0], (list, tuple, dict, Mapping)):
+    if type(log) is list and log and type(log[0]) not in (list, tuple) and not isinstance(log[0], (dict, Mapping)):
         with suppress(AttributeError):
             return [*map(_TERM_AND_COMMAND, log)]
     return log

@@ -24,6 +24,7 @@ from checker.objects.runtimes.programs.finalizing import ProgramObjects, flush_f
 from checker.objects.runtimes.programs.importing import Importer, ProjectFiles
 from checker.objects.runtimes.programs.settings import check_environment
 from checker.objects.runtimes.programs.streams import InputPipe, OutputPipe, open_pipe
+from checker.objects.runtimes.threads import loop as thread_loop
 from checker.objects.runtimes.threads.scheduler import Scheduler
 from checker.objects.runtimes.threads.stacks import frames_from, passes_on
 from checker.objects.runtimes.threads.thread import place_of
@@ -34,6 +35,7 @@ from checker.objects.world.process import HIDDEN, NodeProcess
 
 _MAIN_FUNCTIONS: Final = 3  # the locals of so many outermost functions are variables of the program
 _QUOTED_LINES: Final = 5
+_OF_LOOP: Final = vars(thread_loop)
 
 
 class RunningProgram(NodeProcess):
@@ -139,9 +141,10 @@ class RunningProgram(NodeProcess):
         innermost = sys._getframe() if thread.stack and thread.stack.gr_frame is None else thread.stack.gr_frame
         frames: list[types.FrameType] = []
         for frame in reversed(list(frames_from(innermost))):
-            if frame.f_code.co_qualname == "ThreadLoop.run_until_complete":
+            name = frame.f_code.co_qualname if frame.f_globals is _OF_LOOP else ""
+            if name == "ThreadLoop.run_until_complete":
                 frames += [awaited for _, awaited, _ in frames_of_task(locals_of(frame).get("task"))]
-            elif frame.f_code.co_qualname == "ThreadLoop.run_forever":
+            elif name == "ThreadLoop.run_forever":
                 break
             frames.append(frame)
         return list(islice(filter(_is_own_function, frames), _MAIN_FUNCTIONS))
@@ -257,7 +260,8 @@ read_only_attributes(RunningProgram, "contents")
 
 
 def _is_own_function(frame: types.FrameType) -> bool:
-    return bool(frame.f_code.co_flags & inspect.CO_OPTIMIZED and source_named(frame.f_globals.get("__name__")))
+    # The module comes first, because each read of `f_code` calls the audit hook.
+    return bool(source_named(frame.f_globals.get("__name__")) and frame.f_code.co_flags & inspect.CO_OPTIMIZED)
 
 
 def _left_by(end: SystemExit | None) -> list[types.FrameType]:
