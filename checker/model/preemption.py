@@ -49,6 +49,8 @@ LOOP_PAUSES: Final = Preemption()
 """The same for the outcomes in which an event loop pauses, or reads its data later."""
 LATER_CALLS: Final = Preemption()
 """The same for the outcomes of `fail_call` after the first, if the node sends nothing in that one."""
+CRASH_RULES: Final = Preemption()
+"""While this is off, a `departure` may leave out the `rules_about_crashes`, which restart the node."""
 MERGING: Final = Preemption()
 """While this is off, equal nodes with threads may be different states. The caller must not search for a cycle then."""
 

@@ -51,10 +51,15 @@ def _reference_of(system: System) -> Reference | None:
     return system.reference() if isinstance(system, SupportsReference) else None
 
 
+def last_crashes(steps: Sequence[TraceStep]) -> dict[str | None, int]:
+    """Return the index of each actor's last crash or restart."""
+    return {one.actor: at for at, one in enumerate(steps) if one.kind in (StepKind.CRASH, StepKind.RESTART)}
+
+
 def without_harmless_departures(system: System, steps: Sequence[TraceStep]) -> tuple[TraceStep, ...]:
     """Return *steps* without the departures that would matter only if their actor crashed later."""
     rules = system.rules_about_crashes if isinstance(system, SupportsDepartures) else ()
-    last_crash = {one.actor: at for at, one in enumerate(steps) if one.kind in (StepKind.CRASH, StepKind.RESTART)}
+    last_crash = last_crashes(steps)
 
     def shown(at: int, step: TraceStep) -> TraceStep:
         return step if at < last_crash.get(step.actor, 0) else _without(step, rules)

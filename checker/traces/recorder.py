@@ -16,6 +16,7 @@ from checker.model.describing.message_text import describe_message
 from checker.model.describing.pickled import describe_pickled
 from checker.model.describing.source_lines import LazySource, LazyWaits, LineTracer, StepSource
 from checker.model.network import Traffic, segment_kind
+from checker.model.preemption import CRASH_RULES
 from checker.model.state_space import (
     Delivery,
     Disconnect,
@@ -30,7 +31,14 @@ from checker.model.state_space import (
 from checker.model.step_runner import NO_HANDLER_ERROR, marks_of_errors
 from checker.model.system import ActorId, Event, Message, State, Step, System
 from checker.model.write_faults import FAIL_WRITE, WRITE_FAILED
-from checker.traces.departures import departure_of, has_departures, result_of, without_harmless_departures
+from checker.traces.departures import (
+    SupportsDepartures,
+    departure_of,
+    has_departures,
+    last_crashes,
+    result_of,
+    without_harmless_departures,
+)
 from checker.traces.recording import (
     OWN_KINDS,
     SupportsApplication,
@@ -96,6 +104,7 @@ class Recorder:
         self._actors = {str(actor): actor for actor in states}
         self._has_departures = has_departures(system)
         self._reactions: dict[int, tuple[State, Any, Step | str]] = {}  # by step, until they are compared
+        self._compared = 0  # the steps before this one lack only the rules about crashes
         self._next_reaction: tuple[State, Any, Step | str] | None = None
         self._application = system if isinstance(system, SupportsApplication) else None
         self._changes: dict[int, tuple[State, State | None]] = {}  # by step, until its commands are described
@@ -165,13 +174,23 @@ class Recorder:
     def trace(self, about: Mapping[str, str]) -> Trace:
         """Return the trace of the run so far."""
         self._reactions.pop(len(self.steps), None)  # of a step that was refused
-        for number in [*self._reactions]:
-            step = self.steps[number]
-            departure = self.departure_of(str(step.actor), *self._reactions.pop(number))
-            self.steps[number] = evolve(step, departure=departure)
+        self._compare_reactions()
         self._describe_commands()
         steps = without_harmless_departures(self.system, self.steps)
         return evolve(self.beginning, steps=steps, about=dict(about), loop=self.loop)
+
+    def _compare_reactions(self) -> None:
+        """Add the departures. A rule about crashes is slow, so it waits until the actor crashes in a later step."""
+        last_crash = last_crashes(self.steps)
+        for number, reaction in [*self._reactions.items()]:
+            step = self.steps[number]
+            crashes = number < last_crash.get(step.actor, 0)
+            if crashes or number >= self._compared:
+                with CRASH_RULES.only_if(crashes):
+                    self.steps[number] = evolve(step, departure=self.departure_of(str(step.actor), *reaction))
+            if crashes or not isinstance(self.system, SupportsDepartures):
+                del self._reactions[number]
+        self._compared = len(self.steps)
 
     def _describe_commands(self) -> None:
         """Add each command of the application to the first step that has applied it."""
