@@ -37,6 +37,7 @@ class AddressBook:
         self.has_streams = False  # a node listens for them from its start
         self._names: dict[str, ActorId] = {str(actor): actor for actor in actors}
         self._bound: dict[Address, list[ActorId]] = {}
+        self._called: set[Address] = set()  # before they had an owner
 
     def bind(self, actor: ActorId, host: Any, port: int) -> Address:
         """Return the address that others see when *actor* uses *port* of *host*."""
@@ -48,6 +49,17 @@ class AddressBook:
     def knows(self, port: Any) -> bool:
         """Check whether a node had bound *port* at its start."""
         return any(bound == port for _, bound in self._bound)
+
+    def count_of(self, actor: ActorId) -> int:
+        """Return the number of addresses that *actor* has bound."""
+        return sum(actor in actors for actors in self._bound.values())
+
+    def lacks_called_address(self) -> bool:
+        """Check whether a node has called an address that no node has bound so far."""
+        return not all(self._owners(*address) for address in self._called)
+
+    def _owners(self, host: str, port: Any) -> list[ActorId]:
+        return self._bound.get((host, port)) or (self.on_loopback(port) if host in _THIS_HOST else [])
 
     def of(self, actor: ActorId, port: int) -> Address:
         """Return the address of a port that *actor* has not bound, such as that of a client."""
@@ -85,14 +97,13 @@ class AddressBook:
         """
         if str(host) in self._names:
             return self._names[str(host)]
-        found = self._bound.get((str(host), port), [])
-        if not found and str(host) in _THIS_HOST:
-            found = self.on_loopback(port)
+        found = self._owners(str(host), port)
         if own in found:
             return own
         if len(found) == 1:
             return found[0]
         if not self.is_complete:
+            self._called.add((str(host), port))
             return None
         names = ", ".join(self._names)
         if found:
