@@ -210,6 +210,13 @@ class InstanceResult:
         """Check whether a test suite accepts this result."""
         return self.verdict in (Verdict.PASS, Verdict.KNOWN_BUG, Verdict.SKIP)
 
+    def skip_replays(self, *, keeps_sources: bool = False) -> None:
+        """Leave out the user's own fields and source lines that were not read yet, since those repeat the run."""
+        for step in () if self.trace is None else (*self.trace.steps, *self.log_steps):
+            step.skip_own_fields()
+            if not keeps_sources:
+                step.source.skip()
+
     def detached(self, *, keeps_trace: bool) -> InstanceResult:
         """Return a copy that can be pickled. It has no objects of the system, so its events cannot be replayed.
 
@@ -219,8 +226,8 @@ class InstanceResult:
         plain = evolve(plain, other_runs=tuple(one.detached(keeps_trace=keeps_trace) for one in self.other_runs))
         if not keeps_trace or self.trace is None:
             return evolve(plain, make_trace=None, find_origins=tuple, log_steps=(), replayable_events=())
-        for step in () if self.failures else (*self.trace.steps, *self.log_steps):
-            step.skip_own_fields()
+        if not self.failures:
+            self.skip_replays(keeps_sources=True)
         return evolve(
             plain,
             make_trace=partial(copy, self.trace),  # a lambda cannot be pickled

@@ -30,6 +30,7 @@ _MOST_NAMES: Final = 16  # of a function whose lines are all compared with every
 _MOST_ITEMS: Final = 400  # that are compared in one value
 _DEEPEST: Final = 3  # attributes in a row, as in `self.raft.log.entries`
 _MOST_FRAMES: Final = 4
+_CONTAINERS: Final = (dict, list, tuple, set, deque)
 _ATOMS: Final = (int, float, str, bytes, bool, type(None))
 # The code under test may be an installed package too, so its folder cannot tell. These are the supported libraries.
 _LIBRARIES: Final = CARRIERS | {
@@ -129,6 +130,10 @@ class LazySource:
     def waits(self) -> tuple[PythonLine, ...]:
         """Return the lines at which the node waits after the step."""
         return self().waits
+
+    def skip(self) -> None:
+        """Leave the source empty, unless it was found already."""
+        self._find = StepSource
 
     def __reduce__(self) -> Any:
         return type(self), (StepSource, self._found)
@@ -326,11 +331,15 @@ def _contents_of(value: object) -> list[object]:
         return [value]
     waiting: list[Any] = [value]
     contents: list[object] = []
+    base: Any  # the built-in class, whose methods run no code of the user
     for item in waiting:
-        base: Any = next((base for base in (dict, list, tuple, set, deque) if issubclass(type(item), base)), None)
-        contents.append(item if base is None else base.__len__(item))
-        if base is not None:
-            waiting += islice(dict.items(item) if base is dict else base.__iter__(item), _MOST_ITEMS - len(waiting))
+        if not issubclass(base := type(item), _CONTAINERS):
+            contents.append(item)
+            continue
+        while base.__base__ is not object:
+            base = base.__base__
+        contents.append(base.__len__(item))
+        waiting += islice(dict.items(item) if base is dict else base.__iter__(item), _MOST_ITEMS - len(waiting))
     return contents
 
 

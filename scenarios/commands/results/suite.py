@@ -22,7 +22,7 @@ from checker.traces.fitting import report_width, wrap_line
 from checker.traces.signature import Signature
 from scenarios.raft.adapter.portable import is_in_suite, short_name, table_of
 from scenarios.runner.failure_report import diagnostic_lines, explain, loop_lines, repeated_rejections, report_lines
-from scenarios.runner.results import Failure, InstanceResult
+from scenarios.runner.results import InstanceResult
 
 
 def groups_of(results: Iterable[InstanceResult]) -> list[list[InstanceResult]]:
@@ -31,17 +31,40 @@ def groups_of(results: Iterable[InstanceResult]) -> list[list[InstanceResult]]:
     The first result of a group shows its cause in the fewest steps.
     """
     groups: dict[tuple[bool, Hashable], list[InstanceResult]] = {}
-    failed = [(result.cause, result) for result in results if not result.ok and result.cause is not None]
-    for cause, result in sorted(failed, key=lambda pair: (pair[0].step, pair[1].id)):
-        groups.setdefault((cause.is_property, _key_of(result, cause)), []).append(result)
+    for result in sorted((one for one in results if not one.ok and one.cause is not None), key=_length_of):
+        groups.setdefault(_key_of(result), []).append(result)
     return [groups[key] for key in sorted(groups, key=lambda key: (not key[0], -len(groups[key])))]
 
 
-def _key_of(result: InstanceResult, cause: Failure) -> Hashable:
-    """Return the signature of *cause*. It has the text of a stuck line, so a repeated rejection says more."""
+def _length_of(result: InstanceResult) -> tuple[int, str]:
+    assert result.cause is not None
+    return result.cause.step, result.id
+
+
+def _key_of(result: InstanceResult) -> tuple[bool, Hashable]:
+    """Return whether the cause is a property, and its signature.
+
+    That has the text of a stuck line, so a repeated rejection says more.
+    """
+    cause = result.cause
+    assert cause is not None
     signature = result.signature_of(cause)
     rejections = [] if result.trace is None else repeated_rejections(cause, result.trace)
-    return (signature.rule, frozenset(kind_of(message.text) for message in rejections)) if rejections else signature
+    kinds = frozenset(kind_of(message.text) for message in rejections)
+    return cause.is_property, (signature.rule, kinds) if kinds else signature
+
+
+@define
+class ShortestFailures:
+    """The first result of each group of `groups_of`, among the failures so far."""
+
+    by_cause: dict[Hashable, InstanceResult] = field(factory=dict)
+
+    def add(self, result: InstanceResult) -> bool:
+        """Note the failed *result*. Return whether it is now the shortest of its cause."""
+        key = _key_of(result)
+        self.by_cause[key] = min(self.by_cause.get(key, result), result, key=_length_of)
+        return self.by_cause[key] is result
 
 
 @define(kw_only=True)
@@ -57,15 +80,30 @@ class SuitePrinter:
     _pages: dict[str, Path] = field(factory=dict)
     _explained: set[Signature] = field(factory=set)
 
+    def _is_grouped(self, result: InstanceResult) -> bool:
+        return self.is_text and self.total > 1 and not self.is_verbose and is_in_suite(result.id)
+
+    def prints_by_cause(self, result: InstanceResult) -> bool:
+        """Check whether *result* is a failure that `finish` prints with the others of its cause."""
+        return result.verdict == "fail" and result.cause is not None and not result.reason and self._is_grouped(result)
+
+    def add_page(self, result: InstanceResult, written: Sequence[str], page: Path | None) -> None:
+        """Note the *page* of a failure that is printed by its cause, and the lines about it."""
+        self._later[result.id] = [*written, *self._later[result.id]]
+        self._note_page(result, page)
+
+    def _note_page(self, result: InstanceResult, page: Path | None) -> None:
+        self._pages |= {result.id: page} if page is not None and page.is_file() else {}
+
     def add(self, result: InstanceResult, written: Sequence[str], page: Path | None) -> None:
         """Print *result*, and the lines about the files *written* for it."""
         self._results.append(result)
-        self._pages |= {result.id: page} if page is not None and page.is_file() else {}
-        is_grouped = self.is_text and self.total > 1 and not self.is_verbose and is_in_suite(result.id)
-        if is_grouped and result.verdict == "fail" and result.cause is not None and not result.reason:
+        self._note_page(result, page)
+        if self.prints_by_cause(result):
             self._later[result.id] = written
             return
-        is_shown = self.is_verbose or result.warnings or (result.unmet_premise and not is_grouped) or not result.ok
+        has_premise = result.unmet_premise and not self._is_grouped(result)
+        is_shown = self.is_verbose or result.warnings or has_premise or not result.ok
         if written or is_shown:
             self.show_progress(None)
         if self.is_text and is_shown:

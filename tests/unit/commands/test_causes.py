@@ -160,3 +160,30 @@ def test_a_second_vote_is_shown_with_its_guard(call, source):
     output = call("run", "portable/elections/candidates_refuse_each_other")[1]
 
     assert "in on_request_vote: if self.vote in (None, sender)" in output and "self.saved" not in output
+
+
+@pytest.mark.parametrize("workers", ["1", "2"])
+def test_the_suite_writes_one_page_for_each_cause(call, source, workers):
+    files = *LOSERS[::-1], "portable/elections/shorter_log_of_the_same_term_loses", "portable/commit/figure_8"
+    call("run", *files, "--html", "all/index.html", "--reports", "all")
+
+    output = call("run", *files, "--workers", workers)[1]
+
+    pages = {Path(page) for page in re.findall(r"trace: +(\S+)", output)}
+    assert pages == {*Path("reports/portable").rglob("*.html")} and len(pages) == output.count("in this way")
+    assert 0 < len(pages) < len([*Path("all/portable").rglob("*.html")])
+    assert all(page.read_text() == Path("all", *page.parts[1:]).read_text() for page in pages)
+    assert all(f'href="{page.relative_to("reports")}"' in Path("reports/index.html").read_text() for page in pages)
+
+
+def test_ctrl_c_leaves_the_page_of_each_cause_so_far(call, source, monkeypatch):
+    def interrupt(_printer, done):
+        if done == len(LOSERS):
+            raise KeyboardInterrupt
+
+    monkeypatch.setattr("scenarios.commands.results.suite.SuitePrinter.show_progress", interrupt)
+
+    output = call("run", *LOSERS, "portable/commit/figure_8", "--workers", "1")[1]
+
+    (page,) = re.findall(r"trace: +(\S+)", output)
+    assert Path(page).is_file() and "in on_request_vote: self.vote" in output and "interrupted" in output
