@@ -116,7 +116,7 @@ class Snapshotter(ForeignObjects):
             Namespace: lambda thing: self._each((Namespace, *parts_of_namespace(thing))),
             property: lambda thing: self._each((property, thing.fget, thing.fset, thing.fdel)),
             **dict.fromkeys((classmethod, staticmethod), lambda thing: self._each((type(thing), thing.__func__))),
-            types.CodeType: self._identity,
+            **dict.fromkeys((types.CodeType, types.ClassMethodDescriptorType), self._identity),
             Running: self._identity,  # a redirected method refers to it; what it holds is the checker's
             types.CellType: self._cell,
             types.MappingProxyType: self._mapping_proxy,

@@ -16,6 +16,7 @@ an *extra* point with words of its own, such as "before I/O".
     usage        reads from bytecode which differences the user's code can notice
     silence      finds the points that add nothing
     polling      finds out that a loop only polls
+    read_only    finds out that such a loop writes nothing
     deadlocks    finds threads that wait for each other
     tracing      makes each line a point, and lets debuggers and coverage.py follow a switch
     stacks       tells waiting threads apart

@@ -45,6 +45,11 @@ def caller() -> tuple[bool, bool]:
     return frame is not None and sort == SERVICE, is_indirect
 
 
+def is_own_frame(frame: types.FrameType) -> bool:
+    """Check whether *frame* runs code of raftframe. A redirected function keeps the globals of its module."""
+    return _SORTS[frame.f_globals.get("__name__")] == OWN or frame.f_code.co_filename == "<redirect>"
+
+
 def is_logging() -> bool:
     """Check whether `logging` has made the running call."""
     frame: types.FrameType | None = sys._getframe(2)

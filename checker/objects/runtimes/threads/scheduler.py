@@ -547,16 +547,17 @@ class Scheduler:
 
     def _watch(self, thread: NodeThread) -> None:
         step = self.step
-        watch = thread.poll_watch = thread.poll_watch or PollWatch(step.fingerprint)
+        watch = thread.poll_watch = thread.poll_watch or PollWatch(step.fingerprint, thread)
         holds_lock = self.holds_lock()
         while (verdict := self._judge(watch, holds_lock)) is not PollVerdict.GOES_ON:
             if verdict is PollVerdict.ENDLESS:
+                watch.stop_trace()
                 thread.is_held, thread.poll_watch = True, None
                 self.suspend()
                 return
             thread.is_dozing = True
             self.suspend(never, self.deadline_in(DOZE_S) if verdict is PollVerdict.WAITS_FOR_TIME else None)
-            watch = thread.poll_watch = PollWatch(step.fingerprint, has_dozed=True)
+            watch = thread.poll_watch = PollWatch(step.fingerprint, thread, has_dozed=True)
             thread.is_dozing, thread.polls = False, MAX_POLLS
 
     def _judge(self, watch: PollWatch, holds_lock: bool) -> PollVerdict:
@@ -573,6 +574,8 @@ class Scheduler:
             refuse("goes on after the end of its process")  # no `except` can catch this, and nobody reads it
         if thread is None:
             refuse("waits for a thread where none can run, as in a property: let it read attributes")
+        if thread.poll_watch is not None:
+            thread.poll_watch.stop_trace()
         if thread.is_main:
             self.node.memory.process.keep_last_call()
         thread.is_ready, thread.deadline, thread.awaited, thread.handled = is_ready, deadline, awaited, sys.exception()

@@ -49,6 +49,9 @@ _SKIPPED: Final = frozenset(
     }
 )
 _PASSING_ON: Final[set[int]] = set()  # the addresses of code
+# The keys are addresses too, because Python computes the hash of code each time, with that of all code within it.
+_LAYOUTS: Final[dict[int, tuple[types.CodeType, tuple[int, dict[int, StackPosition]]]]] = {}
+_MOST_LAYOUTS: Final = 4096
 
 AnyFunction = TypeVar("AnyFunction", bound=Callable[..., Any])
 
@@ -94,11 +97,37 @@ def read_stack(innermost: types.FrameType | None) -> tuple[list[Any], bool]:
     if not CAN_READ_FRAMES:
         return parts, innermost is None
     for frame in frames_from(innermost):
-        code, module = frame.f_code, frame.f_globals.get("__name__")
-        if module not in _SKIPPED and identity(code) not in _PASSING_ON and code.co_filename != "<redirect>":
+        code = frame.f_code
+        if not (is_skipped := is_passing_on(frame, code)):
             is_complete &= _read_frame(frame, code, inner, is_at_line, parts)
-        inner, is_at_line = frame, module in _SKIPPED and code.co_name == "on_line"
+        inner, is_at_line = frame, is_skipped and code.co_name == "on_line"
     return parts, is_complete
+
+
+def is_passing_on(frame: types.FrameType, code: types.CodeType) -> bool:
+    """Check whether *frame*, which runs *code*, only passes a call on."""
+    module = frame.f_globals.get("__name__")
+    return module in _SKIPPED or identity(code) in _PASSING_ON or code.co_filename == "<redirect>"
+
+
+def next_instruction(frame: types.FrameType) -> StackPosition | None:
+    """Return the instruction that a traced *frame* is about to execute. Python reports only its first prefix."""
+    positions, offset = _layout_of(frame.f_code)[1], frame.f_lasti
+    while (position := positions.get(offset)) is not None and position.name == "EXTENDED_ARG":
+        offset += 2
+    return position
+
+
+def operands(frame: types.FrameType, position: StackPosition) -> list[Any]:
+    """Return the values with which a traced *frame* begins the instruction *position*. An empty slot gives None."""
+    first = _layout_of(frame.f_code)[0]
+    return FrameSlots(frame, first + position.depth).values(first, first + position.depth, None)
+
+
+def arguments_of(frame: types.FrameType) -> list[Any]:
+    """Return the values of the positional parameters of *frame*."""
+    count = frame.f_code.co_argcount
+    return FrameSlots(frame, count).values(0, count, EMPTY) if count else []
 
 
 def _read_frame(frame: Any, code: types.CodeType, inner: Any, is_at_line: bool, parts: list[Any]) -> bool:
@@ -153,9 +182,17 @@ def _runs(function: Any, frame: types.FrameType) -> bool:
     return getattr(function, "__code__", None) is frame.f_code
 
 
-@functools.lru_cache(maxsize=4096)
 def _layout_of(code: types.CodeType) -> tuple[int, dict[int, StackPosition]]:
     """Return the number of variables of *code*, and its instruction for each value that `f_lasti` can have."""
+    known = _LAYOUTS.get(identity(code))
+    if known is None:
+        if len(_LAYOUTS) >= _MOST_LAYOUTS:
+            _LAYOUTS.clear()
+        known = _LAYOUTS[identity(code)] = code, _read_layout(code)
+    return known[1]
+
+
+def _read_layout(code: types.CodeType) -> tuple[int, dict[int, StackPosition]]:
     steps = list(dis.get_instructions(code))
     depths, positions = _depths(code, steps), dict[int, StackPosition]()
     ends = [step.offset for step in steps[1:]] + [len(code.co_code)]

@@ -70,6 +70,7 @@ class NodeThread:
         self.is_marked = True  # it could be held at `mark` or at its start, and has met no point since
         self.mark: tuple[types.FrameType, int] | None = None
         self.poll_watch: Any = None
+        self.polls_read_only = False  # when it last dozed, its loop wrote nothing
         self.result: Any = None
         self.error: BaseException | None = None
         self.stack, self.real_thread = _Stack(self._run), real_thread()

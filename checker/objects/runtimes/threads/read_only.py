@@ -1,0 +1,152 @@
+"""Follows the instructions of the running thread for as long as they only read.
+
+A loop that only reads changes nothing but its stack and its locks, so `polling.py` needs no snapshot to compare it with
+itself. Each instruction and each function that is not listed here counts as a write. That is always safe.
+"""
+
+from __future__ import annotations
+
+import inspect
+import sys
+import types
+from collections import deque
+from itertools import takewhile
+from typing import Any, Final
+
+from checker.objects.ground.clock import INSTANTS
+from checker.objects.ground.redirects import replacement_of
+from checker.objects.ground.values import ATOMS
+from checker.objects.runtimes.threads.call_sites import is_own_frame
+from checker.objects.runtimes.threads.stacks import arguments_of, frames_from, is_passing_on, next_instruction, operands
+
+MOST_INSTRUCTIONS: Final = 5_000  # a traced one takes some fifty times as long
+
+# Python code that these instructions call, such as a property, is followed too. The names are prefixes.
+_READS: Final = (
+    *("LOAD_", "STORE_FAST", "POP_", "PUSH_", "COPY", "SWAP", "JUMP_", "NOP", "NOT_TAKEN", "RESUME", "KW_NAMES"),
+    *("COMPARE_OP", "IS_OP", "UNARY_NOT", "TO_BOOL", "RETURN_", "RAISE_VARARGS", "RERAISE", "CHECK_EXC_MATCH"),
+)
+_CALLS: Final = ("PRECALL", "CALL", "CALL_KW")
+_READING_BUILTINS: Final = (len, isinstance, dict.get)
+_VALUES: Final = ATOMS | INSTANTS
+_CONTAINERS: Final = frozenset({dict, list, tuple, set, frozenset, deque})
+_EXIT_METHOD: Final = -5 if sys.version_info >= (3, 14) else -4  # among the operands of WITH_EXCEPT_START
+# These functions of raftframe change at most the scheduler's claims and the clock, unless they suspend their thread.
+_LOOKS: Final = {
+    "checker.objects.runtimes.threads.locks": {
+        *("enter", "acquire", "release", "locked", "enter_condition", "exit_condition", "look_at_queue")
+    },
+    "checker.objects.runtimes.threads.primitives": {"_is_set", "_is_alive"},
+    "checker.objects.world.clocks": {"wall_time", "_monotonic_time"},
+    "checker.objects.ground.clock": {"__add__", "__sub__", "__lt__", "__le__", "__gt__", "__ge__"},
+}
+
+
+class ReadOnlyTrace:
+    """Traces the running thread from within a poll, until `stop` or its first write. Until then, it `is_on`.
+
+    It never begins beside another trace function, such as that of a debugger.
+    """
+
+    def __init__(self) -> None:
+        self.is_on = sys.gettrace() is None
+        self._left = MOST_INSTRUCTIONS
+        self._own_call: types.FrameType | None = None  # the outermost frame of a call whose code is not followed
+        self._is_look = False  # that call has reached one of `_LOOKS`
+        self._may_leave = True  # Python has reported an instruction of the running frame; some versions miss frames
+        frames = list(frames_from(sys._getframe()))
+        for frame in reversed(list(takewhile(is_own_frame, frames))):
+            self._enter_own(frame)
+        if self.is_on:
+            for frame in frames:
+                if not is_own_frame(frame):
+                    self._follow(frame)
+            sys.settrace(self._on_call)
+
+    def stop(self) -> None:
+        """End the trace. The thread must do so before it waits, since all greenlets share one trace function."""
+        if self.is_on:
+            self.is_on, self._own_call = False, None
+            if sys.gettrace() == self._on_call:  # an interruption of the step may have taken its place
+                sys.settrace(None)
+            for frame in frames_from(sys._getframe()):
+                if frame.f_trace == self._on_event:
+                    frame.f_trace, frame.f_trace_lines, frame.f_trace_opcodes = None, True, False
+
+    def _follow(self, frame: types.FrameType, *, has_opcodes: bool = True) -> None:
+        frame.f_trace, frame.f_trace_lines, frame.f_trace_opcodes = self._on_event, False, has_opcodes
+
+    def _on_call(self, frame: types.FrameType, _event: str, _argument: Any) -> None:
+        if self._is_look or _runs_for_signal(frame):
+            return
+        if self._own_call is not None or is_own_frame(frame):
+            self._enter_own(frame)
+            return
+        code = frame.f_code  # a call allocates its cells and packed arguments, so equal stacks would differ
+        if not self._may_leave or code.co_cellvars or code.co_flags & (inspect.CO_VARARGS | inspect.CO_VARKEYWORDS):
+            self.stop()
+        else:
+            self._follow(frame)
+            self._may_leave = False
+
+    def _enter_own(self, frame: types.FrameType) -> None:
+        if self.is_on and not self._is_look:
+            if self._own_call is None:
+                self._own_call = frame
+                self._follow(frame, has_opcodes=False)
+            self._is_look = frame.f_code.co_name in _LOOKS.get(frame.f_globals["__name__"], ())
+            if not (self._may_leave and (self._is_look or is_passing_on(frame, frame.f_code))):
+                self.stop()
+
+    def _on_event(self, frame: types.FrameType, event: str, _argument: Any) -> None:
+        is_read = True
+        if event == "opcode":
+            self._left -= 1
+            is_read = self._left > 0 and _only_reads(frame)
+        elif event == "return":
+            is_read = self._is_look if frame is self._own_call else self._may_leave
+            is_read &= frame.f_back is not None and frame.f_back.f_trace is not None
+            self._own_call, self._is_look = None, False
+        self._may_leave = event != "return"
+        if not is_read:
+            self.stop()
+
+
+def _runs_for_signal(frame: types.FrameType | None) -> bool:
+    """Check whether *frame* is within the handler of a signal, which gets the frame that it has interrupted.
+
+    A signal comes at any time, so it must not decide where a thread dozes.
+    """
+    while frame is not None and frame.f_trace is None:
+        if any(one is frame.f_back for one in arguments_of(frame)):
+            return True
+        frame = frame.f_back
+    return False
+
+
+def _only_reads(frame: types.FrameType) -> bool:
+    """Check whether the next instruction of *frame* leaves all objects as they are."""
+    position = next_instruction(frame)
+    if position is None:
+        return False
+    name = position.name
+    if name.startswith(_READS):
+        return True
+    values = operands(frame, position)
+    if name in _CALLS:
+        function = next(one for one in values[position.kept :] if one is not None)
+        is_listed = any(function is one for one in _READING_BUILTINS)
+        return is_listed or _is_python(function) or replacement_of(function) is not None
+    if name == "BEFORE_WITH":
+        return _is_python(getattr(type(values[-1]), "__enter__", None))
+    if name == "WITH_EXCEPT_START":
+        return _is_python(values[_EXIT_METHOD])
+    if name == "BINARY_OP":
+        return _VALUES.issuperset(map(type, values[-2:]))
+    if name == "BINARY_SUBSCR":
+        return type(values[-2]) in _CONTAINERS and type(values[-1]) in ATOMS
+    return name == "CONTAINS_OP" and type(values[-1]) in _CONTAINERS
+
+
+def _is_python(function: Any) -> bool:
+    return type(function.__func__ if type(function) is types.MethodType else function) is types.FunctionType
