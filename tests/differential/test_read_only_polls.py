@@ -57,7 +57,7 @@ def sleeps():
 
 def under_a_lock(poller):
     with poller.lock:
-        return poller.is_busy or ("a" in poller.table and poller.table["a"] + poller.table.get("b", 0))
+        return poller.is_busy or poller.done + 1 < 0
 
 
 def stores_the_same(poller):

@@ -127,7 +127,9 @@ def _outline(scheduler: Any, parts: list[Any]) -> list[Any]:
 
 
 def _token(part: Any) -> Hashable:
-    """Return the value or the address of *part*. An object that the loop allocates may get the same address again."""
+    """Return the value or the address of *part*. Exceptions and methods of C equal nothing: each round may allocate
+    new ones, and their addresses would be equal by chance.
+    """
     kind = type(part)
     if kind in ATOMS:
         return kind, part
@@ -135,6 +137,4 @@ def _token(part: Any) -> Hashable:
         return float(part), getattr(part, "offset_s", None)
     if kind is types.MethodType:
         return identity(part.__func__), identity(part.__self__)
-    if kind is types.BuiltinFunctionType:
-        return part.__name__, identity(part.__self__)
-    return object() if issubclass(kind, BaseException) else identity(part)
+    return object() if issubclass(kind, (BaseException, types.BuiltinFunctionType)) else identity(part)

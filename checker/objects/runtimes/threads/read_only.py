@@ -9,7 +9,6 @@ from __future__ import annotations
 import inspect
 import sys
 import types
-from collections import deque
 from itertools import takewhile
 from typing import Any, Final
 
@@ -27,9 +26,7 @@ _READS: Final = (
     *("COMPARE_OP", "IS_OP", "UNARY_NOT", "TO_BOOL", "RETURN_", "RAISE_VARARGS", "RERAISE", "CHECK_EXC_MATCH"),
 )
 _CALLS: Final = ("PRECALL", "CALL", "CALL_KW")
-_READING_BUILTINS: Final = (len, isinstance, dict.get)
 _VALUES: Final = ATOMS | INSTANTS
-_CONTAINERS: Final = frozenset({dict, list, tuple, set, frozenset, deque})
 _EXIT_METHOD: Final = -5 if sys.version_info >= (3, 14) else -4  # among the operands of WITH_EXCEPT_START
 # These functions of raftframe change at most the scheduler's claims and the clock, unless they suspend their thread.
 _LOOKS: Final = {
@@ -135,17 +132,12 @@ def _only_reads(frame: types.FrameType) -> bool:
     values = operands(frame, position)
     if name in _CALLS:
         function = next(one for one in values[position.kept :] if one is not None)
-        is_listed = any(function is one for one in _READING_BUILTINS)
-        return is_listed or _is_python(function) or replacement_of(function) is not None
+        return function is len or _is_python(function) or replacement_of(function) is not None
     if name == "BEFORE_WITH":
         return _is_python(getattr(type(values[-1]), "__enter__", None))
     if name == "WITH_EXCEPT_START":
         return _is_python(values[_EXIT_METHOD])
-    if name == "BINARY_OP":
-        return _VALUES.issuperset(map(type, values[-2:]))
-    if name == "BINARY_SUBSCR":
-        return type(values[-2]) in _CONTAINERS and type(values[-1]) in ATOMS
-    return name == "CONTAINS_OP" and type(values[-1]) in _CONTAINERS
+    return name == "BINARY_OP" and _VALUES.issuperset(map(type, values[-2:]))
 
 
 def _is_python(function: Any) -> bool:
