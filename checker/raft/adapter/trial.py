@@ -233,7 +233,7 @@ class _Trial(FaultFreeRun):
         """Check whether *server* shows unfinished work. A timer that finds none has to be undone by a replay."""
         view, has_queued = self.view(self.names[server]), server in self.may_have_queued
         self.may_have_queued.discard(server)
-        if has_queued or self.tries_every_timer or "timer" in self.worked:
+        if has_queued or self.tries_every_timer or "timer" in self.worked or self.stepper.connects_later:
             return True
         if view.applied is not None and view.applied < view.commit:
             return True

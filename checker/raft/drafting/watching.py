@@ -9,6 +9,7 @@ from typing import Any, Final
 from checker.errors import CannotCheckError, CheckerError, UsageError
 from checker.model.describing.tracebacks import explanation_of
 from checker.model.live import Chooser
+from checker.model.network import segment_kind
 from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, Event, Local, Message, State, Step
 from checker.objects.memory.messages import unpack
@@ -61,6 +62,7 @@ class UnknownServers:
         self.reached = {self.first}  # the first server has sent to these
         self.by_timer: list[bool] = [False]  # for each item of `history`, whether a timer has led to it
         self.late_answers = 0  # messages that a server has left to its next timer
+        self._connects_later = False  # the first server began its election before the step of its first `connect`
         self.gives_up: Callable[[], bool] = bool
         self._owing: set[ActorId] = set()  # these have sent nothing since they got a message with content
         kinds = [kind.name for kind in system.local_kinds if kind.budget is None]
@@ -106,6 +108,9 @@ class UnknownServers:
 
     def _observe(self, index: int, _before: State, event: Event, step: Step) -> None:
         actor, messages = self.system.actors[index], [send.message for send in step.sends]
+        if messages and not self.messages and segment_kind(messages[0]) == "connect":
+            start, last = self.history[0], self.history[-1]
+            self._connects_later = any("term" in path.lower() and last.get(path) != start[path] for path in start)
         self.messages += messages
         self.contents += _contents(messages)
         if messages:
@@ -132,7 +137,9 @@ class UnknownServers:
         if _contents([packet.message]):  # the end of a stream asks for nothing, and a needless timer starts an election
             self._owing.add(target)
         self._run.deliver(packet)
-        for _ in range(_MOST_POLLS if target in self._owing and _has_queued(before, self, target) else 0):
+        may_answer = target in self._owing and before and (self._connects_later or _has_queued(before, self, target))
+        polls = _MOST_POLLS * (len(self.system.actors) if self._connects_later else 1)  # a thread for each peer
+        for _ in range(polls if may_answer else 0):
             if self.take(target, Local(str(poll))):
                 self.late_answers += 1
                 break

@@ -13,15 +13,17 @@ import _thread
 import queue
 import sys
 import types
+import weakref
 from functools import partial
 from typing import Any, Final, TypeVar
 
 from checker.objects.ground import loans
 from checker.objects.ground.loans import C_METHODS
 from checker.objects.ground.redirects import Function
+from checker.objects.memory.paths import identity
 from checker.objects.runtimes.threads.call_sites import caller
 from checker.objects.runtimes.threads.scheduler import ENDED, Claim, Scheduler
-from checker.objects.runtimes.threads.stacks import passes_on
+from checker.objects.runtimes.threads.stacks import arguments_of, passes_on
 from checker.objects.runtimes.threads.thread import never
 from checker.objects.runtimes.threads.usage import releases_its_locks
 from checker.objects.world.guard import refuse
@@ -30,6 +32,7 @@ LOCK: Final[Any] = _thread.LockType
 RLOCK: Final[Any] = vars(_thread)["RLock"]
 OWN_MODULES: Final = {__name__, loans.__name__}  # between a lock and its caller; `primitives` adds itself
 REAL_THREAD: Final = "{} a real thread, which was started before the search: start it in make="
+_LOOKS_AT_QUEUE: Final = ("Queue.get", "Queue.empty", "Queue.qsize")
 _HANDOVER_GAP: Final = (
     "no wait for a lock that {} acquires counted as a deadlock, since another function may release it: take it in a "
     "`with` block"
@@ -76,6 +79,9 @@ def _take(scheduler: Scheduler, lock: Any, blocking: bool, timeout: float, *, is
     scheduler.claims[lock] = Claim(number, 1, is_kept, is_inner)
     if is_inner and thread is not None:
         thread.inner_locks += 1
+        if (frame := _calling_frame()).f_code.co_qualname in _LOOKS_AT_QUEUE:
+            for items in arguments_of(frame)[:1]:
+                thread.polled[identity(items)] = weakref.ref(items)
     return True
 
 

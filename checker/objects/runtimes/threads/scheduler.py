@@ -385,7 +385,7 @@ class Scheduler:
         self.become_threaded()
         is_in_time = self.suspend(is_ready, deadline, awaited)
         assert self.current is not None, "`suspend` refuses any other caller"
-        self.current.polls, self.current.poll_watch = 0, None
+        self.current.polls, self.current.poll_watch, self.current.polled = 0, None, {}
         return is_in_time
 
     def wait_for_program(self) -> None:
@@ -603,6 +603,13 @@ def running_scheduler() -> Scheduler | None:
     """Return the scheduler of the node whose step runs, or None if that node has another runtime."""
     runtime = RUNNING.node.memory.runtime
     return runtime if type(runtime) is Scheduler else None
+
+
+def count_queued_items(_object: object) -> int:
+    """Return the number of items that the sleeping threads of the node that is read will find in their queues."""
+    scheduler = running_scheduler()
+    sleepers = [thread for thread in scheduler.timers() if thread.is_ready is never] if scheduler else []
+    return sum(len(getattr(items(), "queue", ())) for thread in sleepers for items in thread.polled.values())
 
 
 def _deadline_of(thread: NodeThread) -> float:
