@@ -1,14 +1,18 @@
-"""An event that moves a node's clocks, and tells how long it took. Only `RaftAdapter` makes one."""
+"""Events that let time pass at a node, and tell how much. Only `RaftAdapter` makes them."""
 
 from __future__ import annotations
 
 import math
 from collections.abc import Callable
+from typing import Any, Final
 
 from attrs import frozen
 
 from checker.model.system import Local
 from checker.objects.world.node import Node
+
+SILENT_TIMER: Final = "silent timer"  # a mark
+MOST_IN_A_ROW: Final = 64  # each timer counts towards the `MAX_CHOICES` of a saved step
 
 
 @frozen
@@ -35,6 +39,47 @@ class TimedEvent(Local):
             return False
         node.replies.append(None if is_idle else round(node.now - begin, 6))
         return True
+
+
+@frozen
+class TimerRow(TimedEvent):
+    """Fires timers until one has an effect, but at most `most`. Single events `timer` are its slow twin.
+
+    The step has the mark `SILENT_TIMER` for each timer before the last one.
+    """
+
+    most: int = 1
+
+    def fire(self, node: Node, fire_next: Callable[[], bool], shown: Callable[[Any], object]) -> bool:
+        """Call *fire_next* for each timer. An effect is a send, a mark, a reply, or a change of shown(object).
+
+        A saved state also stops at a timer with options, or its outcomes would multiply. A live node must not, since
+        the options that it records depend on its chooser, and its replay has another one.
+        """
+        choices, before, silent = node.choices, _read(node, shown), 0
+        is_possible = fire_next()
+        while is_possible and silent + 1 < self.most and not (node.sends or node.marks or node.replies):
+            if choices.chooser is not None:
+                choices.taken, choices.listing = (), None
+            if sum(max(0, options) for _, options in choices.taken) > silent + 1 or _read(node, shown) != before:
+                break
+            kept = {**vars(choices)}
+            node.begin_step()
+            vars(choices).update(kept)
+            if not fire_next():
+                break
+            silent += 1
+        node.marks += [SILENT_TIMER] * silent
+        return is_possible
+
+
+def _read(node: Node, shown: Callable[[Any], object]) -> object:
+    try:
+        return node.ask(shown)
+    except Exception:  # the adapter reads the node after the step, and reports that
+        return object()
+    finally:
+        node.ids.is_open = True
 
 
 def _until_next_timer_s(node: Node) -> float:

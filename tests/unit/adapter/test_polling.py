@@ -1,0 +1,112 @@
+"""Rafts whose threads sleep between two looks at a queue or at the clock."""
+
+from contextlib import closing
+from functools import cache
+from pathlib import Path
+from random import Random
+
+import pytest
+
+from checker import RaftAdapter
+from checker.model.preemption import PREEMPTION
+from checker.objects.steps.live import LiveNode
+from checker.raft.adapter.forward_only import ForwardStepper
+from checker.raft.adapter.live import _MomentSystem
+from checker.raft.adapter.timers import LEAST_TICKS
+from checker.raft.simulation.adapted import AdapterGuide
+from checker.runs.replaying import repeat_move
+from checker.runs.run import Run
+from tests.unit.adapter.test_forward_only import walk
+
+pytestmark = pytest.mark.extended
+
+PROGRAM = Path(__file__).with_name("polling_raft.py")
+
+
+@cache
+def adapt(style):
+    return RaftAdapter(
+        f"python {PROGRAM} {style} 800{{number}} {{peers:800{{number}} }}",
+        command=lambda s, number: s.server.propose(number),
+        server=lambda s: {name: getattr(s.server, name) for name in ("role", "term", "log", "commit")},
+        events={"restart": None},
+        edition="0.7",
+    )
+
+
+def count_calls(monkeypatch, kind, name):
+    calls, method = [], getattr(kind, name)
+    monkeypatch.setattr(kind, name, lambda *given: calls.append(None) or method(*given))
+    return calls
+
+
+@pytest.mark.parametrize("style", ["connections", "streams", "inbox"])
+def test_a_raft_whose_sender_threads_poll_passes_validation(style):
+    adapt(style).validate()
+
+    assert adapt(style).trial.is_whole
+
+
+@pytest.fixture
+def run():
+    adapt("connections").validate()
+    run = Run.of(adapt("connections"))
+    with closing(run.nodes), PREEMPTION.only_if(False):
+        yield run
+
+
+def elect(run):
+    """Let s1 campaign, and fire the timers that a random run would."""
+    guide = AdapterGuide(adapt("connections"))
+
+    def work():
+        due = [place for place, state in enumerate(run.states) if guide.is_worth_trying("timer", state, Random(0))]
+        return any(run.fire(place, "timer") for place in due) or any(run.fire(one, "loop_turn") for one in range(3))
+
+    run.fire(0, "timeout")
+    run.settle(200, deliver=lambda: bool(run.sent) and run.deliver(run.pop_sent()), work=work)
+
+
+def test_random_runs_fire_the_timers_that_have_queued_work_and_undo_none(run, monkeypatch):
+    replays = count_calls(monkeypatch, _MomentSystem, "return_to")
+
+    elect(run)
+
+    assert [(one.role, one.term) for one in run.states] == [("leader", 1), ("follower", 1), ("follower", 1)]
+    assert not replays
+
+
+def test_a_leader_with_open_calls_gets_less_time_for_a_heartbeat(run):
+    elect(run)
+    assert run.fire(0, "heartbeat")  # nobody accepts its connections
+
+    assert not run.fire(0, "heartbeat")
+    assert run.moves[-1].choice.count("sleep") == LEAST_TICKS < adapt("connections").stepper.patience
+
+
+def moves_of_a_walk(raft, steps):
+    run = Run.of(raft)
+    with closing(run.nodes):
+        list(walk(run, ["timeout", "heartbeat", "loop_turn"], steps))
+        return run.moves, [(one.view, float(one.server.deadline)) for one in run.states]
+
+
+def test_a_row_of_silent_timers_is_one_step_that_does_what_single_timers_do(monkeypatch):
+    raft = adapt("connections")
+    raft.validate()
+    steps = count_calls(monkeypatch, LiveNode, "take")
+    in_rows, fewer = moves_of_a_walk(raft, 40), len(steps)
+    steps.clear()
+    monkeypatch.setattr(ForwardStepper, "_has_own_timers", lambda *_: False)
+
+    assert in_rows == moves_of_a_walk(raft, 40)
+    assert 2 * fewer < len(steps)
+
+
+def test_saved_states_repeat_the_rows_of_live_servers():
+    moves, ends = moves_of_a_walk(adapt("connections"), 12)
+    saved = Run.of(adapt("connections"), live=False)
+
+    assert all(repeat_move(saved, move) for move in moves)
+    assert [one.choice for one in saved.moves] == [one.choice for one in moves]
+    assert [one.view for one in saved.states] == [view for view, _ in ends]
