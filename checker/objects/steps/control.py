@@ -238,7 +238,7 @@ class Control:
         try:
             if node.memory.process is not None:
                 self.switch_process(node.memory.process)
-            return question(node.memory.object)
+            return node.ask(question)
         except StepInterrupted as interruption:
             raise interruption.ERROR(str(interruption)) from None
         finally:

@@ -56,21 +56,21 @@ class TimerRow(TimedEvent):
         A saved state also stops at a timer with options, or its outcomes would multiply. A live node must not, since
         the options that it records depend on its chooser, and its replay has another one.
         """
-        choices, before, silent = node.choices, _read(node, shown), 0
-        is_possible = fire_next()
-        while is_possible and silent + 1 < self.most and not (node.sends or node.marks or node.replies):
-            if choices.chooser is not None:
-                choices.taken, choices.listing = (), None
-            if sum(max(0, options) for _, options in choices.taken) > silent + 1 or _read(node, shown) != before:
-                break
+        choices, before, fired = node.choices, _read(node, shown), 0
+        while fired < self.most:
             kept = {**vars(choices)}
             node.begin_step()
             vars(choices).update(kept)
             if not fire_next():
                 break
-            silent += 1
-        node.marks += [SILENT_TIMER] * silent
-        return is_possible
+            fired += 1
+            if choices.chooser is not None:
+                choices.taken, choices.listing = (), None
+            has_options = sum(max(0, options) for _, options in choices.taken) > fired
+            if node.sends or node.marks or node.replies or has_options or _read(node, shown) != before:
+                break
+        node.marks += [SILENT_TIMER] * (fired - 1)
+        return fired > 0
 
 
 def _read(node: Node, shown: Callable[[Any], object]) -> object:
@@ -78,8 +78,6 @@ def _read(node: Node, shown: Callable[[Any], object]) -> object:
         return node.ask(shown)
     except Exception:  # the adapter reads the node after the step, and reports that
         return object()
-    finally:
-        node.ids.is_open = True
 
 
 def _until_next_timer_s(node: Node) -> float:

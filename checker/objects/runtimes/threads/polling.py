@@ -52,7 +52,7 @@ class PollWatch:
         self._place: object = None
         self._atoms: list[Any] = []
         self._key: Hashable = None
-        self._outline: list[Any] | None = None
+        self._outline: list[Any] = []
         self._trace: ReadOnlyTrace | None = None  # since the sample
 
     @property
@@ -94,7 +94,7 @@ class PollWatch:
     def _take_sample(self, scheduler: Any) -> None:
         self.stop_trace()
         parts, is_complete = read_stack(sys._getframe(2))
-        self._atoms, self._key, self._outline = _atoms_in(parts), None, None
+        self._atoms, self._key = _atoms_in(parts), None
         if is_complete:
             expects_reads = self._thread.polls_read_only and self._samples <= SAMPLES_WITHOUT_SNAPSHOT
             if not expects_reads or sys.gettrace() is not None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import inspect
 import sys
 import types
-from itertools import takewhile
+from itertools import filterfalse, takewhile
 from typing import Any, Final
 
 from checker.objects.ground.clock import INSTANTS
@@ -55,9 +55,8 @@ class ReadOnlyTrace:
         for frame in reversed(list(takewhile(is_own_frame, frames))):
             self._enter_own(frame)
         if self.is_on:
-            for frame in frames:
-                if not is_own_frame(frame):
-                    self._follow(frame)
+            for frame in filterfalse(is_own_frame, frames):
+                self._follow(frame)
             sys.settrace(self._on_call)
 
     def stop(self) -> None:
@@ -70,8 +69,8 @@ class ReadOnlyTrace:
                 if frame.f_trace == self._on_event:
                     frame.f_trace, frame.f_trace_lines, frame.f_trace_opcodes = None, True, False
 
-    def _follow(self, frame: types.FrameType, *, has_opcodes: bool = True) -> None:
-        frame.f_trace, frame.f_trace_lines, frame.f_trace_opcodes = self._on_event, False, has_opcodes
+    def _follow(self, frame: types.FrameType) -> None:
+        frame.f_trace, frame.f_trace_lines, frame.f_trace_opcodes = self._on_event, False, frame is not self._own_call
 
     def _on_call(self, frame: types.FrameType, _event: str, _argument: Any) -> None:
         if self._is_look or _runs_for_signal(frame):
@@ -90,7 +89,7 @@ class ReadOnlyTrace:
         if self.is_on and not self._is_look:
             if self._own_call is None:
                 self._own_call = frame
-                self._follow(frame, has_opcodes=False)
+                self._follow(frame)
             self._is_look = frame.f_code.co_name in _LOOKS.get(frame.f_globals["__name__"], ())
             if not (self._may_leave and (self._is_look or is_passing_on(frame, frame.f_code))):
                 self.stop()
@@ -102,7 +101,7 @@ class ReadOnlyTrace:
             is_read = self._left > 0 and _only_reads(frame)
         elif event == "return":
             is_read = self._is_look if frame is self._own_call else self._may_leave
-            is_read &= frame.f_back is not None and frame.f_back.f_trace is not None
+            is_read &= bool(frame.f_back and frame.f_back.f_trace)
             self._own_call, self._is_look = None, False
         self._may_leave = event != "return"
         if not is_read:

@@ -127,7 +127,7 @@ def operands(frame: types.FrameType, position: StackPosition) -> list[Any]:
 def arguments_of(frame: types.FrameType) -> list[Any]:
     """Return the values of the positional parameters of *frame*."""
     count = frame.f_code.co_argcount
-    return FrameSlots(frame, count).values(0, count, EMPTY) if count and CAN_READ_FRAMES else []
+    return FrameSlots(frame, count).values(0, count, EMPTY) if CAN_READ_FRAMES else []
 
 
 def _read_frame(frame: Any, code: types.CodeType, inner: Any, is_at_line: bool, parts: list[Any]) -> bool:
