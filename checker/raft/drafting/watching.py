@@ -138,8 +138,8 @@ class UnknownServers:
             self._owing.add(target)
         self._run.deliver(packet)
         may_answer = target in self._owing and before and (self._connects_later or _has_queued(before, self, target))
-        polls = _MOST_POLLS * (len(self.system.actors) if self._connects_later else 1)  # a thread for each peer
-        for _ in range(polls if may_answer else 0):
+        threads = len(self.system.actors) if self._connects_later else 1  # each peer may have a sender
+        for _ in range(_MOST_POLLS * threads if may_answer else 0):
             if self.take(target, Local(str(poll))):
                 self.late_answers += 1
                 break

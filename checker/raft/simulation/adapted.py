@@ -137,15 +137,11 @@ class AdapterGuide(RaftGuide):
 
     def is_worth_trying(self, name: str, state: State, random: Random) -> bool:
         """Try a timer mostly where it is likely to have work. Without any, a live server has to go back."""
-        if name != "timer":
+        if name != "timer" or self._raft.stepper.polls_queues or not self._answers_at_once:
             return True
-        view, stepper = self.view(state), self._raft.stepper
+        view = self.view(state)
         may_commit = view.role == LEADER and view.commit < view.log.last_index
         may_apply = view.applied is not None and view.applied < view.commit
-        if stepper.polls_queues and stepper.clock is not None:  # `elapse` does any other work
-            return may_apply or stepper.queued_items(_own_state(state)) > 0
-        if not self._answers_at_once:
-            return True
         return may_commit or may_apply or random.random() < COSTLY_RATE
 
     def plainer(self, name: str) -> Sequence[Sequence[str]]:
@@ -189,8 +185,8 @@ class AdapterGuide(RaftGuide):
 
     def has_exited(self, state: Any) -> bool:
         """Ask the user's system."""
-        has_exited = hook(self._raft.system, "_has_exited")
-        return bool(has_exited and has_exited(_own_state(state)))
+        own, has_exited = state.state, hook(self._raft.system, "_has_exited")
+        return bool(has_exited and has_exited(own._state() if type(own) is Moment else own))
 
     def has_transfers(self, run: Run) -> bool:
         """Also count the requests to followers, which may forward them. Of a scenario, only the budget is known."""
@@ -260,12 +256,6 @@ class AdapterGuide(RaftGuide):
             if self.may_stand(place, view) and has_majority(backers, self.reader.voters(view)):
                 return True
         return False
-
-
-def _own_state(server: Any) -> State:
-    """Return the state that the user's system has for *server*."""
-    own: State = server.state
-    return own._state() if type(own) is Moment else own
 
 
 def _view_of(server: Any) -> ServerView:

@@ -1,7 +1,7 @@
 """A correct Raft whose threads poll: `python polling_raft.py STYLE PORT PEER...`. It keeps nothing on disk.
 
 Handlers only put their messages into queues. A sender thread for each peer finds them when its sleep ends. With the
-style `streams` it keeps its connection, and with `inbox` the received messages wait for a poll too.
+style `streams` it keeps its connection. With `inbox` or `deque`, the received messages wait for a poll too.
 """
 
 import json
@@ -11,6 +11,7 @@ import socket
 import sys
 import threading
 import time
+from collections import deque
 from contextlib import suppress
 
 POLL_S, HEARTBEAT_S, TIMEOUT_S = 0.1, 0.3, (0.7, 0.9)
@@ -22,6 +23,7 @@ class Server:
         self.role, self.term, self.vote, self.log, self.commit = "follower", 0, None, [], 0
         self.votes, self.match, self.next = set(), {}, {}
         self.inbox, self.outboxes = queue.Queue(), {peer: queue.Queue() for peer in peers}
+        self.received = deque()
         self.wait_for_leader()
 
     def run(self):
@@ -48,17 +50,21 @@ class Server:
             except OSError:
                 pass
             link = link and link.close()
+            time.sleep(POLL_S if self.style == "inbox" else 0)  # it then sleeps without a look at its queue
 
     def read(self, link):
+        take = {"inbox": self.inbox.put, "deque": self.received.append}.get(self.style, self.handle)
         with suppress(OSError), link, link.makefile() as lines:
             for line in lines:
-                (self.inbox.put if self.style == "inbox" else self.handle)(json.loads(line))
+                take(json.loads(line))
 
     def keep_time(self):
         while True:
             time.sleep(POLL_S)
             while not self.inbox.empty():
                 self.handle(self.inbox.get())
+            while self.received:
+                self.handle(self.received.popleft())
             with self.lock:
                 if time.monotonic() >= self.deadline:
                     self.replicate() if self.role == "leader" else self.campaign()

@@ -3,7 +3,6 @@
 from contextlib import closing
 from functools import cache
 from pathlib import Path
-from random import Random
 
 import pytest
 
@@ -13,7 +12,7 @@ from checker.objects.steps.live import LiveNode
 from checker.raft.adapter.forward_only import ForwardStepper
 from checker.raft.adapter.live import _MomentSystem
 from checker.raft.adapter.timers import LEAST_TICKS
-from checker.raft.simulation.adapted import AdapterGuide
+from checker.raft.operations.scheduler import RunScheduler
 from checker.runs.replaying import repeat_move
 from checker.runs.run import Run
 from tests.unit.adapter.test_forward_only import walk
@@ -40,11 +39,12 @@ def count_calls(monkeypatch, kind, name):
     return calls
 
 
-@pytest.mark.parametrize("style", ["connections", "streams", "inbox"])
+@pytest.mark.parametrize("style", ["connections", "streams", "inbox", "deque"])
 def test_a_raft_whose_sender_threads_poll_passes_validation(style):
     adapt(style).validate()
 
     assert adapt(style).trial.is_whole
+    assert adapt(style).stepper.polls_queues == (style != "deque")
 
 
 @pytest.fixture
@@ -56,18 +56,11 @@ def run():
 
 
 def elect(run):
-    """Let s1 campaign, and fire the timers that a random run would."""
-    guide = AdapterGuide(adapt("connections"))
-
-    def work():
-        due = [place for place, state in enumerate(run.states) if guide.is_worth_trying("timer", state, Random(0))]
-        return any(run.fire(place, "timer") for place in due) or any(run.fire(one, "loop_turn") for one in range(3))
-
     run.fire(0, "timeout")
-    run.settle(200, deliver=lambda: bool(run.sent) and run.deliver(run.pop_sent()), work=work)
+    RunScheduler(run, adapt("connections").background_kinds).settle()
 
 
-def test_random_runs_fire_the_timers_that_have_queued_work_and_undo_none(run, monkeypatch):
+def test_only_the_timers_with_queued_work_fire_so_none_is_undone(run, monkeypatch):
     replays = count_calls(monkeypatch, _MomentSystem, "return_to")
 
     elect(run)

@@ -32,7 +32,7 @@ LOCK: Final[Any] = _thread.LockType
 RLOCK: Final[Any] = vars(_thread)["RLock"]
 OWN_MODULES: Final = {__name__, loans.__name__}  # between a lock and its caller; `primitives` adds itself
 REAL_THREAD: Final = "{} a real thread, which was started before the search: start it in make="
-_LOOKS_AT_QUEUE: Final = ("Queue.get", "Queue.empty", "Queue.qsize")
+_QUEUE_METHODS: Final = ("Queue.put", "Queue.get", "Queue.empty", "Queue.qsize")
 _HANDOVER_GAP: Final = (
     "no wait for a lock that {} acquires counted as a deadlock, since another function may release it: take it in a "
     "`with` block"
@@ -79,10 +79,19 @@ def _take(scheduler: Scheduler, lock: Any, blocking: bool, timeout: float, *, is
     scheduler.claims[lock] = Claim(number, 1, is_kept, is_inner)
     if is_inner and thread is not None:
         thread.inner_locks += 1
-        if (frame := _calling_frame()).f_code.co_qualname in _LOOKS_AT_QUEUE:
-            for items in arguments_of(frame)[:1]:
-                thread.polled[identity(items)] = weakref.ref(items)
+        _note_queue(scheduler, _calling_frame())
     return True
+
+
+def _note_queue(scheduler: Scheduler, frame: types.FrameType) -> None:
+    """Note who polls the queue whose method runs in *frame*. If nobody has looked at it yet, any thread may."""
+    name = frame.f_code.co_qualname
+    for items in arguments_of(frame)[:1] if name in _QUEUE_METHODS else ():
+        key, reference = identity(items), weakref.ref(items)
+        is_new = all(thread.polled.get(key) is not reference for thread in scheduler.threads)
+        for thread in scheduler.threads:
+            if is_new if name == "Queue.put" else thread is scheduler.current:
+                thread.polled[key] = reference
 
 
 def _is_held(scheduler: Scheduler, is_inner: bool) -> bool:

@@ -65,16 +65,16 @@ class PollWatch:
         self._polls += 1
         self._within_lock = self._within_lock + 1 if holds_lock else 0
         is_awkward = 0 < self._within_lock < POLLS_WITHIN_LOCK and not (self._has_dozed and self._polls == 1)
-        if is_awkward and self._place_of(sys._getframe(1)) != self._place:
+        if is_awkward and _place() != self._place:
             return PollVerdict.GOES_ON
         reads_clock = clock_reads > self._clock_reads
         if self._polls > MOST_POLLS:
             return PollVerdict.WAITS_FOR_TIME if reads_clock else PollVerdict.ENDLESS
         if self._polls > self._next_sample:
             self._samples, self._comparisons, self._clock_reads = self._samples + 1, 0, clock_reads
-            self._next_sample, self._place = 2 * self._polls + MOST_COMPARISONS, self._place_of(sys._getframe(1))
+            self._next_sample, self._place = 2 * self._polls + MOST_COMPARISONS, _place()
             self._take_sample(scheduler)
-        elif self._comparisons < MOST_COMPARISONS and self._place_of(sys._getframe(1)) == self._place:
+        elif self._comparisons < MOST_COMPARISONS and _place() == self._place:
             self._comparisons += 1
             if self._equals_sample(scheduler):
                 self.is_idle_since_doze = self.is_undecided
@@ -87,9 +87,6 @@ class PollWatch:
         """Note that other code than that of the thread may run before its next poll."""
         if self._trace is not None:
             self._trace.stop()
-
-    def _place_of(self, frame: types.FrameType) -> list[int]:
-        return [offset_of(one) for one in frames_from(frame)][2:]  # without those of the scheduler, which differ
 
     def _take_sample(self, scheduler: Any) -> None:
         self.stop_trace()
@@ -104,8 +101,6 @@ class PollWatch:
 
     def _equals_sample(self, scheduler: Any) -> bool:
         has_only_read = self._trace is not None and self._trace.is_on
-        if not has_only_read and self._key is None:
-            return False
         parts, is_complete = read_stack(sys._getframe(2))
         if not is_complete or _atoms_in(parts) != self._atoms:
             return False
@@ -114,6 +109,11 @@ class PollWatch:
             self._thread.polls_read_only = is_read_only
             return True
         return False
+
+
+def _place() -> list[int]:
+    """Return where the running thread polls. The innermost frames are left out: those of the scheduler differ."""
+    return [*map(offset_of, frames_from(sys._getframe(4)))]
 
 
 def _atoms_in(parts: list[Any]) -> list[Any]:

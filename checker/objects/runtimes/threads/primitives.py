@@ -13,8 +13,10 @@ import time
 from collections.abc import Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from functools import cache, partial
+from inspect import isfunction
 from typing import Any, Final
 
+from checker.objects.ground.clock import LateInstant
 from checker.objects.ground.loans import C_METHODS, Loan, borrow, set_in_local
 from checker.objects.ground.redirects import (
     RUNNING,
@@ -28,10 +30,11 @@ from checker.objects.ground.redirects import (
 from checker.objects.memory.holders import BASIC, read_queue
 from checker.objects.memory.paths import identity
 from checker.objects.runtimes.threads import hashes, locks
+from checker.objects.runtimes.threads.read_only import LOOKS
 from checker.objects.runtimes.threads.scheduler import Scheduler, running_scheduler
 from checker.objects.runtimes.threads.stacks import frames_from, passes_on
 from checker.objects.runtimes.threads.thread import NodeThread, never
-from checker.objects.world.clocks import TIMED_WAITS, checked_duration
+from checker.objects.world.clocks import TIMED_WAITS, checked_duration, wall_time
 from checker.objects.world.guard import refuse
 from checker.objects.world.refusals import REPLACE, STARTS_THREAD, refusal
 
@@ -80,6 +83,15 @@ def install() -> Loan:
             redirect(getattr(threading, name), refusal(f"calls threading.{name}, which is not modelled: {REPLACE}"))
     redirect(threading.stack_size, lambda _size=0: 0)  # it would apply to the threads of the real process
     hashes.install()
+    looks = (
+        *(locks.enter, locks.acquire, locks.release, locks.enter_condition, locks.exit_condition, locks.look_at_queue),
+        _is_set,
+        _is_alive,
+        replacement_of(time.monotonic),
+        wall_time,
+        *vars(LateInstant).values(),
+    )
+    LOOKS.update(one.__code__ for one in looks if isfunction(one))
     condition = threading.Condition
     return [
         *(borrow(owner, name, partial(_with_scheduler, owner, name, one)) for owner, name, one in _replacements()),

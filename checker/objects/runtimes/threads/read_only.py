@@ -29,14 +29,7 @@ _CALLS: Final = ("PRECALL", "CALL", "CALL_KW")
 _VALUES: Final = ATOMS | INSTANTS
 _EXIT_METHOD: Final = -5 if sys.version_info >= (3, 14) else -4  # among the operands of WITH_EXCEPT_START
 # These functions of raftframe change at most the scheduler's claims and the clock, unless they suspend their thread.
-_LOOKS: Final = {
-    "checker.objects.runtimes.threads.locks": {
-        *("enter", "acquire", "release", "locked", "enter_condition", "exit_condition", "look_at_queue")
-    },
-    "checker.objects.runtimes.threads.primitives": {"_is_set", "_is_alive"},
-    "checker.objects.world.clocks": {"wall_time", "_monotonic_time"},
-    "checker.objects.ground.clock": {"__add__", "__sub__", "__lt__", "__le__", "__gt__", "__ge__"},
-}
+LOOKS: Final[set[types.CodeType]] = set()  # `primitives.install` adds their code
 
 
 class ReadOnlyTrace:
@@ -49,7 +42,7 @@ class ReadOnlyTrace:
         self.is_on = sys.gettrace() is None
         self._left = MOST_INSTRUCTIONS
         self._own_call: types.FrameType | None = None  # the outermost frame of a call whose code is not followed
-        self._is_look = False  # that call has reached one of `_LOOKS`
+        self._is_look = False  # that call has reached one of `LOOKS`
         self._may_leave = True  # Python has reported an instruction of the running frame; some versions miss frames
         frames = list(frames_from(sys._getframe()))
         for frame in reversed(list(takewhile(is_own_frame, frames))):
@@ -90,21 +83,20 @@ class ReadOnlyTrace:
             if self._own_call is None:
                 self._own_call = frame
                 self._follow(frame)
-            self._is_look = frame.f_code.co_name in _LOOKS.get(frame.f_globals["__name__"], ())
+            self._is_look = frame.f_code in LOOKS
             if not (self._may_leave and (self._is_look or is_passing_on(frame, frame.f_code))):
                 self.stop()
 
     def _on_event(self, frame: types.FrameType, event: str, _argument: Any) -> None:
-        is_read = True
-        if event == "opcode":
-            self._left -= 1
-            is_read = self._left > 0 and _only_reads(frame)
-        elif event == "return":
+        self._left -= 1
+        if event == "return":
             is_read = self._is_look if frame is self._own_call else self._may_leave
             is_read &= bool(frame.f_back and frame.f_back.f_trace)
             self._own_call, self._is_look = None, False
+        else:
+            is_read = event == "exception" or _only_reads(frame)
         self._may_leave = event != "return"
-        if not is_read:
+        if not (is_read and self._left):
             self.stop()
 
 

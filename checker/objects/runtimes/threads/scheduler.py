@@ -22,6 +22,7 @@ from checker.model.caveats import untried
 from checker.model.preemption import HELD
 from checker.objects.ground.clock import NEVER_S
 from checker.objects.ground.redirects import RUNNING, real_thread
+from checker.objects.memory.paths import identity
 from checker.objects.runtimes.threads.call_sites import caller, is_logging, is_preemptible, service_frames
 from checker.objects.runtimes.threads.polling import MAX_POLLS, Fingerprint, PollVerdict, PollWatch
 from checker.objects.runtimes.threads.silence import are_constant, lookups_since, only_returns
@@ -385,7 +386,7 @@ class Scheduler:
         self.become_threaded()
         is_in_time = self.suspend(is_ready, deadline, awaited)
         assert self.current is not None, "`suspend` refuses any other caller"
-        self.current.polls, self.current.poll_watch, self.current.polled = 0, None, {}
+        self.current.polls, self.current.poll_watch = 0, None
         return is_in_time
 
     def wait_for_program(self) -> None:
@@ -551,9 +552,9 @@ class Scheduler:
         holds_lock = self.holds_lock()
         while (verdict := self._judge(watch, holds_lock)) is not PollVerdict.GOES_ON:
             if verdict is PollVerdict.ENDLESS:
-                watch.stop_trace()
-                thread.is_held, thread.poll_watch = True, None
+                thread.is_held = True
                 self.suspend()
+                thread.poll_watch = None
                 return
             thread.is_dozing = True
             self.suspend(never, self.deadline_in(DOZE_S) if verdict is PollVerdict.WAITS_FOR_TIME else None)
@@ -609,7 +610,8 @@ def count_queued_items(_object: object) -> int:
     """Return the number of items that the sleeping threads of the node that is read will find in their queues."""
     scheduler = running_scheduler()
     sleepers = [thread for thread in scheduler.timers() if thread.is_ready is never] if scheduler else []
-    return sum(len(getattr(items(), "queue", ())) for thread in sleepers for items in thread.polled.values())
+    polled = {identity(one): one() for thread in sleepers for one in thread.polled.values()}
+    return sum(len(getattr(items, "queue", ())) for items in polled.values())
 
 
 def _deadline_of(thread: NodeThread) -> float:

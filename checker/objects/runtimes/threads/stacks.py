@@ -121,7 +121,7 @@ def next_instruction(frame: types.FrameType) -> StackPosition | None:
 def operands(frame: types.FrameType, position: StackPosition) -> list[Any]:
     """Return the values with which a traced *frame* begins the instruction *position*. An empty slot gives None."""
     first = _layout_of(frame.f_code)[0]
-    return FrameSlots(frame, first + position.depth).values(first, first + position.depth, None)
+    return FrameSlots(frame, end := first + position.depth).values(first, end, None)
 
 
 def arguments_of(frame: types.FrameType) -> list[Any]:

@@ -71,7 +71,7 @@ class NodeThread:
         self.mark: tuple[types.FrameType, int] | None = None
         self.poll_watch: Any = None
         self.polls_read_only = False  # when it last dozed, its loop wrote nothing
-        self.polled: dict[int, Any] = {}  # weak references to the queues that it has looked at since its last wait
+        self.polled: dict[int, Any] = {}  # weak references to the queues that it may poll, by their addresses
         self.result: Any = None
         self.error: BaseException | None = None
         self.stack, self.real_thread = _Stack(self._run), real_thread()
