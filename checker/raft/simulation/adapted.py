@@ -137,7 +137,7 @@ class AdapterGuide(RaftGuide):
 
     def is_worth_trying(self, name: str, state: State, random: Random) -> bool:
         """Try a timer mostly where it is likely to have work. Without any, a live server has to go back."""
-        if name != "timer" or not self._answers_at_once:
+        if name != "timer" or self._raft.stepper.polls_queues or not self._answers_at_once:
             return True
         view = self.view(state)
         may_commit = view.role == LEADER and view.commit < view.log.last_index

@@ -13,15 +13,17 @@ import _thread
 import queue
 import sys
 import types
+import weakref
 from functools import partial
 from typing import Any, Final, TypeVar
 
 from checker.objects.ground import loans
 from checker.objects.ground.loans import C_METHODS
 from checker.objects.ground.redirects import Function
+from checker.objects.memory.paths import identity
 from checker.objects.runtimes.threads.call_sites import caller
 from checker.objects.runtimes.threads.scheduler import ENDED, Claim, Scheduler
-from checker.objects.runtimes.threads.stacks import passes_on
+from checker.objects.runtimes.threads.stacks import arguments_of, passes_on
 from checker.objects.runtimes.threads.thread import never
 from checker.objects.runtimes.threads.usage import releases_its_locks
 from checker.objects.world.guard import refuse
@@ -30,6 +32,7 @@ LOCK: Final[Any] = _thread.LockType
 RLOCK: Final[Any] = vars(_thread)["RLock"]
 OWN_MODULES: Final = {__name__, loans.__name__}  # between a lock and its caller; `primitives` adds itself
 REAL_THREAD: Final = "{} a real thread, which was started before the search: start it in make="
+_QUEUE_METHODS: Final = ("Queue.put", "Queue.get", "Queue.empty", "Queue.qsize")
 _HANDOVER_GAP: Final = (
     "no wait for a lock that {} acquires counted as a deadlock, since another function may release it: take it in a "
     "`with` block"
@@ -76,7 +79,19 @@ def _take(scheduler: Scheduler, lock: Any, blocking: bool, timeout: float, *, is
     scheduler.claims[lock] = Claim(number, 1, is_kept, is_inner)
     if is_inner and thread is not None:
         thread.inner_locks += 1
+        _note_queue(scheduler, _calling_frame())
     return True
+
+
+def _note_queue(scheduler: Scheduler, frame: types.FrameType) -> None:
+    """Note who polls the queue whose method runs in *frame*. If nobody has looked at it yet, any thread may."""
+    name = frame.f_code.co_qualname
+    for items in arguments_of(frame)[:1] if name in _QUEUE_METHODS else ():
+        key, reference = identity(items), weakref.ref(items)
+        is_new = all(thread.polled.get(key) is not reference for thread in scheduler.threads)
+        for thread in scheduler.threads:
+            if is_new if name == "Queue.put" else thread is scheduler.current:
+                thread.polled[key] = reference
 
 
 def _is_held(scheduler: Scheduler, is_inner: bool) -> bool:

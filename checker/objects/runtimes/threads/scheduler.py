@@ -22,6 +22,7 @@ from checker.model.caveats import untried
 from checker.model.preemption import HELD
 from checker.objects.ground.clock import NEVER_S
 from checker.objects.ground.redirects import RUNNING, real_thread
+from checker.objects.memory.paths import identity
 from checker.objects.runtimes.threads.call_sites import caller, is_logging, is_preemptible, service_frames
 from checker.objects.runtimes.threads.polling import MAX_POLLS, Fingerprint, PollVerdict, PollWatch
 from checker.objects.runtimes.threads.silence import are_constant, lookups_since, only_returns
@@ -547,16 +548,17 @@ class Scheduler:
 
     def _watch(self, thread: NodeThread) -> None:
         step = self.step
-        watch = thread.poll_watch = thread.poll_watch or PollWatch(step.fingerprint)
+        watch = thread.poll_watch = thread.poll_watch or PollWatch(step.fingerprint, thread)
         holds_lock = self.holds_lock()
         while (verdict := self._judge(watch, holds_lock)) is not PollVerdict.GOES_ON:
             if verdict is PollVerdict.ENDLESS:
-                thread.is_held, thread.poll_watch = True, None
+                thread.is_held = True
                 self.suspend()
+                thread.poll_watch = None
                 return
             thread.is_dozing = True
             self.suspend(never, self.deadline_in(DOZE_S) if verdict is PollVerdict.WAITS_FOR_TIME else None)
-            watch = thread.poll_watch = PollWatch(step.fingerprint, has_dozed=True)
+            watch = thread.poll_watch = PollWatch(step.fingerprint, thread, has_dozed=True)
             thread.is_dozing, thread.polls = False, MAX_POLLS
 
     def _judge(self, watch: PollWatch, holds_lock: bool) -> PollVerdict:
@@ -573,6 +575,8 @@ class Scheduler:
             refuse("goes on after the end of its process")  # no `except` can catch this, and nobody reads it
         if thread is None:
             refuse("waits for a thread where none can run, as in a property: let it read attributes")
+        if thread.poll_watch is not None:
+            thread.poll_watch.stop_trace()
         if thread.is_main:
             self.node.memory.process.keep_last_call()
         thread.is_ready, thread.deadline, thread.awaited, thread.handled = is_ready, deadline, awaited, sys.exception()
@@ -600,6 +604,14 @@ def running_scheduler() -> Scheduler | None:
     """Return the scheduler of the node whose step runs, or None if that node has another runtime."""
     runtime = RUNNING.node.memory.runtime
     return runtime if type(runtime) is Scheduler else None
+
+
+def count_queued_items(_object: object) -> int:
+    """Return the number of items that the sleeping threads of the node that is read will find in their queues."""
+    scheduler = running_scheduler()
+    sleepers = [thread for thread in scheduler.timers() if thread.is_ready is never] if scheduler else []
+    polled = {identity(one): one() for thread in sleepers for one in thread.polled.values()}
+    return sum(len(getattr(items, "queue", ())) for items in polled.values())
 
 
 def _deadline_of(thread: NodeThread) -> float:
