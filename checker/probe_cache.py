@@ -43,13 +43,13 @@ class ProbeCache:
         environment = sorted(pair for pair in os.environ.items() if not pair[0].startswith(_VOLATILE))
         digest = hashlib.sha256(repr((name, Path.cwd(), environment, sys.version)).encode()).hexdigest()
         self._file, self._sources = f"{_PREFIX}{digest}.bin", sources
-        self._known_files: Iterable[str] = ()  # of earlier commands; this one may not have loaded them yet
+        self._stamps: dict[str, tuple[int, int]] = {}  # also of files that only an earlier command has loaded
         self._results: dict[Hashable, Any] = {}
         packed = next(filter(None, (read_cached(folder / self._file) for folder in cache_folders())), None)
         with suppress(Exception):  # another version of raftframe may have had other classes
             stamps, results = pickle.loads(packed or b"")
             if all(_stamp(path) == stamp for path, stamp in stamps.items()):
-                self._known_files, self._results = stamps.keys(), results
+                self._stamps, self._results = stamps, results
 
     def get(self, key: Hashable, probe: Callable[[], T], may_keep: Callable[[T], bool]) -> T:
         """Return the result of *probe*, or the one that is stored for *key*. Store a new one if *may_keep* agrees."""
@@ -65,7 +65,8 @@ class ProbeCache:
 
     def _save(self) -> None:
         modules = (vars(module).get("__file__") for module in [*sys.modules.values()] if type(module) is type(sys))
-        stamps = {path: _stamp(path) for path in {*filter(None, modules), *self._sources(), *self._known_files}}
+        stamps = self._stamps
+        stamps |= {path: _stamp(path) for path in {*filter(None, modules), *self._sources()} - stamps.keys()}
         is_edited = any(changed_ns > _STARTED_NS for changed_ns, _ in stamps.values())  # since it was loaded, perhaps
         packed = pickle.dumps((stamps, {} if is_edited else self._results))
         if folder := write_cached(cache_folders(), self._file, packed):

@@ -185,7 +185,7 @@ def begin_after_greetings(stepper: Stepper) -> frozenset[str]:
     if not isinstance(system, ObjectSystem) or stepper.events["timeout"] != stepper.timer or system.opening:
         return frozenset()
     with suppress(Exception), OUTPUT.discarded(), FORWARD, PREEMPTION.only_if(False):  # validation will show it
-        if not stepper._first_elections and not _campaigns(_started(stepper), stepper):
+        if not stepper.timers_to_campaign and not _campaigns(_started(stepper), stepper):
             system.opening, types = _greetings(stepper)
             return types
     return frozenset()

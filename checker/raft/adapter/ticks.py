@@ -74,16 +74,18 @@ class Ticker:
         return tuple(self.stepper.checked(server, Local(PASS_TIME), step) for step in steps)
 
 
-def find_ticker(stepper: Stepper) -> Ticker | None:
-    """Return ticks of which the follower of a first leader takes several before it stands, or None."""
+def find_tick(stepper: Stepper) -> tuple[str, float | None] | None:
+    """Return the kind and the length of a tick of which a follower takes several before it stands, or None."""
     if len(stepper.reader.founders) < 2:
         return None
-    name, follower = _first_follower(stepper)
-    for ticker in _tickers(stepper, name, follower):
-        ticks = next((ticks for ticks, _, _ in ticker.until_election(name, follower)), 0)
-        is_only_a_tick = ticker.kind not in stepper.events.values()  # so a follower that stands at once has a bug
-        if ticks >= (1 if is_only_a_tick else LEAST_TICKS_TO_STAND):
-            return ticker
+    name = stepper.names[1]
+    with live_leader(stepper) as (cluster, live):
+        follower = cluster.server(name)
+        for ticker in _tickers(live, name, follower):
+            ticks = next((ticks for ticks, _, _ in ticker.until_election(name, follower)), 0)
+            is_only_a_tick = ticker.kind not in stepper.events.values()  # so a follower that stands at once has a bug
+            if ticks >= (1 if is_only_a_tick else LEAST_TICKS_TO_STAND):
+                return ticker.kind, ticker.length_s
     return None
 
 
@@ -94,7 +96,8 @@ def check_countdown(stepper: Stepper) -> bool:
     """
     if (countdown := stepper.countdown) is None:
         return True
-    name, follower = _first_follower(stepper)
+    name = stepper.names[:2][-1]
+    follower = first_leader(stepper).server(name)
     ticker, state = Ticker(stepper, countdown.kind), follower.state
     for ticks in range(next((ticks for ticks, _, _ in ticker.until_election(name, follower)), 0), 0, -1):
         if (told := countdown.ticks_left(stepper.reader, state)) != ticks:
@@ -111,18 +114,12 @@ def election_timeout_s(stepper: Stepper) -> float:
         return _time_to_stand(Ticker(live, live.events["timeout"]), live.actor_of(name), cluster.server(name).state)
 
 
-def _first_follower(stepper: Stepper) -> tuple[str, AdaptedServer]:
-    name = stepper.names[:2][-1]
-    return name, first_leader(stepper).server(name)
-
-
 def _tickers(stepper: Stepper, name: str, server: AdaptedServer) -> Iterator[Ticker]:
     own = Ticker(stepper, stepper.events["timeout"])
-    if own.kind != "tick" and any(kind.name == "tick" and not kind.numbered for kind in stepper.system.local_kinds):
+    system = stepper.original.system
+    if own.kind != "tick" and any(kind.name == "tick" and not kind.numbered for kind in system.local_kinds):
         yield Ticker(stepper, "tick")
-    timeout_s = (
-        _time_to_stand(own, stepper.actor_of(name), server.state) if isinstance(stepper.system, ObjectSystem) else 0
-    )
+    timeout_s = _time_to_stand(own, stepper.actor_of(name), server.state) if isinstance(system, ObjectSystem) else 0
     if timeout_s:
         yield from (evolve(own, length_s=timeout_s * fraction) for fraction in _FRACTIONS)
     elif own.kind == stepper.timer or own.kind not in ("timeout", "election_timeout"):  # else it is a whole timeout
