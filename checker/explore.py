@@ -156,12 +156,17 @@ def check(
         sample, workers = _sample_of(system, test_every_step=test_every_step), strategy.workers or 1
         problem = SearchProblem(space, checked, predicates, watchdog, stop_at_first, workers, sample, liveness=liveness)
         report = _solve(problem, strategy, reuse_steps=reuse_steps, test_every_step=test_every_step)
-        report = _with_search_bounds(with_scope(report, problem), space, predicates)
-        if report.verdict == "fail" and not stop():
-            confirm_probes()
+        report = _with_search_bounds(with_scope(_confirmed(report, stop), problem), space, predicates)
     report = without_known(report, known, has_goal=goal is not None, is_interrupted=bool(known) and stop())
     report = report if isinstance(properties, ExactProperties) else _with_replaced_properties(report, system, plain)
     return _flag_empty_pass(system, bounds, report)
+
+
+def _confirmed(report: Report, stop: Callable[[], bool]) -> Report:
+    """Return *report*. Raise UsageError if its failure may come from a stale probe of an adapter."""
+    if report.verdict == "fail" and not stop():
+        confirm_probes()
+    return report
 
 
 def _with_replaced_properties(report: Report, system: System, checked: Iterable[AnyProperty]) -> Report:
