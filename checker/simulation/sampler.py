@@ -51,7 +51,7 @@ LOOK_AHEAD_EVERY: Final = 8  # runs, in which rules may look ahead; that takes f
 TIMED_SHARE: Final = 0.1  # of the moves, for recovery checks that measure times; each is as long as several runs
 TIMED_MOVES: Final = 600  # are reserved for such a check while it runs, or all concurrent runs would begin one
 TIMED_CHECKS: Final = "timed recovery checks"
-FIRST_TIMED: Final = 2  # such checks are free if the user has set deadlines, which a pass needs measured; else one is
+FIRST_TIMED: Final = 2  # such checks of a Raft are free, since a pass needs them; with deadlines, a long one is too
 UNSEEDED_EVERY: Final = (
     4  # runs, in which all nodes draw the same random numbers, or `explore_random` takes the extremes
 )
@@ -175,11 +175,15 @@ class Sampler:
 
     @cached_property
     def least_coverage(self) -> Mapping[str, int]:
-        """The `Guide.least_coverage`, with a timed recovery check if there is a clock."""
+        """The `Guide.least_coverage`, with the first timed recovery checks if there is a clock."""
         guide = self.guide
         least = guide.least_coverage(self._task.config.space)
         is_timed = least and self._tests_recovery and guide.timed(guide.draw_ending(Random(0), is_last=True), 0)
-        return {**least, TIMED_CHECKS: 1} if is_timed else least
+        return {**least, TIMED_CHECKS: self._free_timed_checks} if is_timed else least
+
+    @property
+    def _free_timed_checks(self) -> int:
+        return FIRST_TIMED + bool(self.guide.deadlines()) if self.guide.measures_times else 1
 
     @property
     def has_more_to_see(self) -> bool:
@@ -456,8 +460,8 @@ class Sampler:
     def _timing(self, guide: Guide, run: Run, ending: object, *, is_last: bool) -> Iterator[object]:
         """Yield *ending* with a measurement if their share allows one, and else None."""
         checks, allowed = self._timed_checks, TIMED_SHARE * self._counts.moves
-        is_free = checks < (FIRST_TIMED if guide.deadlines() else 1)
-        is_due = is_free or self._timed_moves * (1 + 1 / checks) <= allowed  # the next check must fit in too
+        # The next check must fit into the share too, since one can exceed it by far.
+        is_due = checks < self._free_timed_checks or self._timed_moves * (1 + 1 / checks) <= allowed
         is_early = guide.begins_with_short_runs and self._begun < FIRST_TIMED_RUN
         timed = guide.timed(ending, self._timed_checks) if is_last and is_due and not is_early else None
         if timed is None:

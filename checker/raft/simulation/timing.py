@@ -67,7 +67,7 @@ def untimed_seed(seed: int) -> int:
 
 def timed_seed(seed: int, number: int) -> int:
     """Return a seed near *seed* that selects the experiment for the timed check with this *number*."""
-    return untimed_seed(seed) + 1 + number % len(EXPERIMENTS)
+    return untimed_seed(seed) + 1 + -number % len(EXPERIMENTS)  # backwards, so that the long absence comes last
 
 
 class TimeCheck:
