@@ -157,7 +157,7 @@ def shortfall(sampling: Sampling) -> str:
         case Shortfall.FEW_RUNS if sampling.least_coverage:
             had, least = sampling.coverage, sampling.least_coverage
             lacking = (f"{name} {had[name]} of {count}" for name, count in least.items() if had[name] < count)
-            return f"they reached too little for a pass: {', '.join(lacking)}"
+            return f"the runs reached too little for a pass: {', '.join(lacking)}"
         case Shortfall.FEW_RUNS:
             return f"{_counted(sampling.runs, 'run')} ended, and a pass needs {sampling.least_runs}"
         case Shortfall.NO_EVENT:

@@ -151,7 +151,7 @@ def test_an_explore_with_too_few_runs_says_so(call):
 
     assert (
         code,
-        "and a pass needs 100; give it more time, with `limit time` or `limit runs`" in " ".join(out.split()),
+        "crashes 0 of 30; give it more time, with `limit time` or `limit runs`" in " ".join(out.split()),
     ) == (3, True), out
 
 
