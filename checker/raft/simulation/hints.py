@@ -194,6 +194,9 @@ class RaftHints(Guide, ABC):
     def let_time_pass(self, run: Run, leader: int, idle_rounds: int) -> None:
         """Let the timer of *leader* fire with which it checks its quorum and gives up a transfer, if that is due."""
 
+    def outlast_timers(self, run: Run, gone: Collection[int]) -> None:
+        """Advance all clocks together until the pending timers have fired, if the servers show any."""
+
     def excuse(self, run: Run, demand: str) -> bool:
         """Check whether correct Rafts are known to lack *demand* at the end of *run*. Raise Inconclusive if unknown."""
         return False

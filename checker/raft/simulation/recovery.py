@@ -195,6 +195,7 @@ class RaftRecoveryCheck(Recovery):
         """Take rounds until a leader lacks nothing. Raise NotRecovered if they achieve nothing."""
         run, count = self._run, len(self._servers)
         rounds, progress, turns, may_retry = [len(run.moves)], self._progress(), 0, True
+        may_wake = True  # only once, since each election appends an entry, which looks like progress
         self._terms.clear()
         while self._unmet(lacking) is not None:
             if (leader := self._fair.leader()) is not None:
@@ -218,10 +219,22 @@ class RaftRecoveryCheck(Recovery):
                 elif unmet.demand == LEADERLESS and may_retry and self._wins_a_second_campaign():
                     rounds, turns, may_retry = [len(run.moves)], 0, False
                 elif not self._may_back_up_unseen(len(rounds) - 1):
-                    raise NotRecovered(partial(self._stuck, unmet, rounds))
+                    if not (may_wake and self._wakes_up(lacking)):
+                        raise NotRecovered(partial(self._stuck, unmet, rounds))
+                    rounds, turns, may_wake = [len(run.moves)], 0, False
             # A livelock uses up the moves too, so a stretch without progress always gets its verdict.
             if rounds[0] > self._last_move or len(self._terms) > 2 * TERM_COUNTS * count:
                 raise Inconclusive
+
+    def _wakes_up(self, lacking: Callable[[int], UnmetCondition | None]) -> bool:
+        """Check whether the cluster makes progress when all its timers fire. A hasty check does not try that.
+
+        No time passes at a follower that hears its leader, so a thread that sleeps after an error would never wake.
+        """
+        before, first = self._progress(), len(self._run.moves)
+        if self._turns > HASTY_TURNS:
+            self._guide.outlast_timers(self._run, self._gone)
+        return len(self._run.moves) > first and (self._progress() != before or self._unmet(lacking) is None)
 
     def _wins_a_second_campaign(self) -> bool:
         """Check whether a server is elected if it times out twice in a row.

@@ -50,6 +50,8 @@ SPLIT_VOTES: Final = "split votes"
 SHOWN_SPLITS: Final = 3  # in a counterexample
 STABLE_TIMEOUTS: Final = 3  # for which a leader must last; its quorum check has run at least once by then
 MISSED_COMMANDS: Final = 3
+USUAL_TIMER, LONGEST_TIMER = 2, 30  # in election timeouts; a stalled cluster waits for no longer one
+TIMERS_IN_A_ROW: Final = 3
 ISOLATED, MUTE, PAUSED, DEAF, BRIDGED = "cut off", "unable to send", "paused", "unable to receive", "cut off from {}"
 HARMLESS_FAULTS, DISRUPTIVE_FAULTS = (ISOLATED, MUTE, PAUSED), (DEAF, DEAF, BRIDGED)
 """A server with a disruptive fault deposes the leaders of a Raft that lacks pre-vote or check-quorum (thesis §9.6)."""
@@ -131,6 +133,19 @@ class TimeCheck:
                 self._split_votes()
             return (REPAIR, math.inf) not in self._times
         return bool(self._run.cut) or not all(self._view(server).is_up for server in members)
+
+    def outlast_timers(self, gone: Collection[int], left: Callable[[State], Sequence[float]]) -> None:
+        """Advance the clocks of all servers but the *gone* ones until their timers have fired.
+
+        *left* returns the timers of a server, in election timeouts. A long one may set another, as a retry loop does.
+        """
+        self._members = [server for server in self._members if server not in gone]
+        with self._timing():
+            self._cut_off(gone)
+            for number in range(TIMERS_IN_A_ROW):
+                waits = (one for at in self._members for one in left(self._run.states[at]) if one <= LONGEST_TIMER)
+                if (longest := max(waits, default=0)) > (USUAL_TIMER if number else 0):
+                    self._wait(longest + 1, bool)
 
     def conclude(self) -> Stuck | None:
         """Count the times of a cluster that was not stuck. Return its first failure, or else its first warning."""

@@ -1,0 +1,69 @@
+"""A Raft is not stuck while one of its followers only waits for a timer."""
+
+import asyncio
+from contextlib import closing
+
+import pytest
+
+from checker import ObjectSystem, RaftAdapter
+from checker.raft.simulation.adapted import AdapterGuide
+from checker.runs.run import Run
+from checker.simulation.recovery import FaultEnding
+from examples import small_raft
+
+pytestmark = pytest.mark.extended
+
+
+class BacksOff(small_raft.Server):
+    """After an error, it stores no entry until it has slept."""
+
+    timer, sleeps_s = None, ()
+
+    async def start(self):
+        self.wait()
+        return self
+
+    def wait(self):
+        if self.timer:
+            self.timer.cancel()
+        self.timer = asyncio.get_running_loop().call_later(0.2 if self.role == "leader" else 1, self.expire)
+
+    def expire(self):
+        self.ticks = small_raft.ELECTION_TICKS
+        self.tick()
+        self.wait()
+
+    def sleep(self, sleeps_s):
+        self.sleeps_s = sleeps_s
+        if sleeps_s:
+            asyncio.get_running_loop().call_later(sleeps_s[0], self.sleep, sleeps_s[1:])
+
+    def receive(self, sender, message):
+        if not (self.sleeps_s and message.get("entries")):
+            super().receive(sender, message)
+        if self.role != "candidate":
+            self.wait()
+
+
+def problem_after(sleeps_s):
+    def cluster(names):
+        events = {"command": BacksOff.propose, "error": lambda server: server.sleep(sleeps_s)}
+        return ObjectSystem(
+            names, lambda name, node: BacksOff(name, names, node.send).start(), BacksOff.receive, events=events
+        )
+
+    raft = RaftAdapter(cluster, server=small_raft.server, edition="0.7")
+    run = Run.of(raft)
+    with closing(run.nodes):
+        assert run.fire(0, "timeout") and run.settle(100) and run.fire(2, "error")
+        return AdapterGuide(raft).recovery_problem(run, FaultEnding(True, None, 0))
+
+
+@pytest.mark.parametrize("sleeps_s", [(10,), (10, 10)])
+def test_recovery_waits_for_a_follower_that_sleeps(sleeps_s):
+    assert problem_after(sleeps_s) is None
+
+
+@pytest.mark.parametrize("sleeps_s", [(1000,), (2,) * 100])
+def test_a_follower_that_does_not_wake_in_time_is_stuck(sleeps_s):
+    assert problem_after(sleeps_s).about["waiting"] == "s3"
