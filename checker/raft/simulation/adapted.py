@@ -19,8 +19,7 @@ from checker.raft.adapter.live import Moment
 from checker.raft.adapter.rules import rules_at_risk
 from checker.raft.adapter.settings import required_settings
 from checker.raft.adapter.system import RaftAdapter
-from checker.raft.adapter.tick_lengths import election_ticks, why_untimed
-from checker.raft.adapter.timers import timers_ms
+from checker.raft.adapter.tick_lengths import why_untimed
 from checker.raft.adapter.traits import AdapterTraits
 from checker.raft.adapter.views import Confirmation
 from checker.raft.features import ELAPSES, EXPIRE_LEADER, EXPIRE_TRANSFER, PARTIAL_EVENTS
@@ -186,8 +185,8 @@ class AdapterGuide(RaftGuide):
 
     def has_exited(self, state: Any) -> bool:
         """Ask the user's system."""
-        has_exited = hook(self._raft.system, "_has_exited")
-        return bool(has_exited and has_exited(_own_state(state)))
+        own, has_exited = state.state, hook(self._raft.system, "_has_exited")
+        return bool(has_exited and has_exited(own._state() if type(own) is Moment else own))
 
     def has_transfers(self, run: Run) -> bool:
         """Also count the requests to followers, which may forward them. Of a scenario, only the budget is known."""
@@ -212,19 +211,6 @@ class AdapterGuide(RaftGuide):
         if experiment is None or self._why_untimed(run.rules.space):
             return None
         return TimeCheck(self._raft, self, run, experiment)
-
-    def outlast_timers(self, run: Run, gone: Collection[int]) -> None:
-        """Do so for Python nodes with a clock, since only they show their timers."""
-        clock = self._raft.stepper.clock
-        if clock is None or clock.length_s is None or not (check := self.time_check(run, timed_seed(0, 0))):
-            return
-        timeout_ms = 1000 * clock.length_s() * election_ticks(self._raft)
-
-        def left(server: Any) -> list[float]:
-            return [one / timeout_ms for one in timers_ms(self._raft.system, _own_state(server))]
-
-        if timeout_ms:
-            check.outlast_timers(gone, left)
 
     def _why_untimed(self, space: StateSpace) -> str | None:
         return why_untimed(self._raft) or (f"{ELAPSES} has a bound" if space.bounds.of(ELAPSES) < NO_BOUND else None)
@@ -271,11 +257,6 @@ class AdapterGuide(RaftGuide):
             if self.may_stand(place, view) and has_majority(backers, self.reader.voters(view)):
                 return True
         return False
-
-
-def _own_state(server: Any) -> State:
-    own: State = server.state
-    return own._state() if type(own) is Moment else own
 
 
 def _view_of(server: Any) -> ServerView:

@@ -37,7 +37,7 @@ from checker.raft.features import ELAPSE
 from checker.raft.simulation.fair import FairScheduler
 from checker.raft.simulation.hints import RaftHints
 from checker.raft.simulation.loops import LoopFinder
-from checker.raft.simulation.timing import TimeCheck
+from checker.raft.simulation.timing import TimeCheck, timed_seed
 from checker.raft.view import APPEND, CANDIDATE, FOLLOWER, LEADER, PRE_CANDIDATE, PRE_VOTE, ServerView
 from checker.runs.moves import DELIVER
 from checker.runs.run import Run
@@ -232,8 +232,8 @@ class RaftRecoveryCheck(Recovery):
         No time passes at a follower that hears its leader, so a thread that sleeps after an error would never wake.
         """
         before, first = self._progress(), len(self._run.moves)
-        if self._turns > HASTY_TURNS:
-            self._guide.outlast_timers(self._run, self._gone)
+        if self._turns > HASTY_TURNS and (check := self._guide.time_check(self._run, timed_seed(0, 0))):
+            check.outlast_timers(self._gone)
         return len(self._run.moves) > first and (self._progress() != before or self._unmet(lacking) is None)
 
     def _wins_a_second_campaign(self) -> bool:

@@ -21,6 +21,9 @@ from typing import TYPE_CHECKING, Final
 from checker.model.editions import edition_of
 from checker.model.lanes import set_urgent
 from checker.model.system import Deliver, Event, State, Step
+from checker.raft.adapter.live import LiveRaft
+from checker.raft.adapter.properties import server_of
+from checker.raft.adapter.tick_lengths import election_ticks
 from checker.raft.deadlines import (
     CONTACT,
     ELECTION,
@@ -51,7 +54,6 @@ SHOWN_SPLITS: Final = 3  # in a counterexample
 STABLE_TIMEOUTS: Final = 3  # for which a leader must last; its quorum check has run at least once by then
 MISSED_COMMANDS: Final = 3
 USUAL_TIMER, LONGEST_TIMER = 2, 30  # in election timeouts; a stalled cluster waits for no longer one
-TIMERS_IN_A_ROW: Final = 3
 ISOLATED, MUTE, PAUSED, DEAF, BRIDGED = "cut off", "unable to send", "paused", "unable to receive", "cut off from {}"
 HARMLESS_FAULTS, DISRUPTIVE_FAULTS = (ISOLATED, MUTE, PAUSED), (DEAF, DEAF, BRIDGED)
 """A server with a disruptive fault deposes the leaders of a Raft that lacks pre-vote or check-quorum (thesis §9.6)."""
@@ -134,18 +136,33 @@ class TimeCheck:
             return (REPAIR, math.inf) not in self._times
         return bool(self._run.cut) or not all(self._view(server).is_up for server in members)
 
-    def outlast_timers(self, gone: Collection[int], left: Callable[[State], Sequence[float]]) -> None:
+    def outlast_timers(self, gone: Collection[int]) -> None:
         """Advance the clocks of all servers but the *gone* ones until their timers have fired.
 
-        *left* returns the timers of a server, in election timeouts. A long one may set another, as a retry loop does.
+        A long timer that a new server lacks may be a back-off, which can be set again. So all its repetitions count.
         """
+        raft, nodes = self._raft, self._run.nodes
+        clock, stepper = raft.stepper.clock, nodes.stepper if isinstance(nodes, LiveRaft) else raft.stepper
+        timeout_ms = 1000 * clock.length_s() * election_ticks(raft) if clock and clock.length_s else 0
+        if not timeout_ms:  # only Python nodes show their timers
+            return
+        periodic = {name for _, name in raft.stepper.named_timers(raft.initial(self._names[0]).state)}
+
+        def pending() -> list[tuple[float, str]]:
+            states = (server_of(self._run.states[server]).state for server in self._members)
+            timers = (timer for state in states for timer in stepper.named_timers(state))
+            return [(left_ms / timeout_ms, name) for left_ms, name in timers if left_ms <= LONGEST_TIMER * timeout_ms]
+
+        def have_fired() -> bool:
+            back_offs.update(name for left, name in pending() if left > USUAL_TIMER and name not in periodic)
+            return self._clock.timeouts >= longest and back_offs.isdisjoint(name for _, name in pending())
+
         self._members = [server for server in self._members if server not in gone]
+        longest, back_offs = max((left for left, _ in pending()), default=0), set[str]()
         with self._timing():
             self._cut_off(gone)
-            for number in range(TIMERS_IN_A_ROW):
-                waits = (one for at in self._members for one in left(self._run.states[at]) if one <= LONGEST_TIMER)
-                if (longest := max(waits, default=0)) > (USUAL_TIMER if number else 0):
-                    self._wait(longest + 1, bool)
+            self._wait(2 * LONGEST_TIMER, have_fired)
+            self._wait(1, bool)  # for the leader to reach those that have woken
 
     def conclude(self) -> Stuck | None:
         """Count the times of a cluster that was not stuck. Return its first failure, or else its first warning."""

@@ -59,11 +59,11 @@ def problem_after(sleeps_s):
         return AdapterGuide(raft).recovery_problem(run, FaultEnding(True, None, 0))
 
 
-@pytest.mark.parametrize("sleeps_s", [(10,), (10, 10)])
+@pytest.mark.parametrize("sleeps_s", [(0.5,), (10,), (10, 10, 10, 10)])
 def test_recovery_waits_for_a_follower_that_sleeps(sleeps_s):
     assert problem_after(sleeps_s) is None
 
 
-@pytest.mark.parametrize("sleeps_s", [(1000,), (2,) * 100])
+@pytest.mark.parametrize("sleeps_s", [(1000,), (3,) * 100])
 def test_a_follower_that_does_not_wake_in_time_is_stuck(sleeps_s):
     assert problem_after(sleeps_s).about["waiting"] == "s3"
