@@ -70,10 +70,10 @@ class RunScheduler:
 
     def fail_call(self, server: int) -> bool:
         """Let *server* get past a silent peer. It may call its peers in turn, or wait until all RPCs have ended."""
-        return self.run.fire(server, FAIL_CALL) if FAIL_CALL in self.run.rules.kinds else self._refuse(server)
+        return self.run.fire(server, FAIL_CALL) or self._refuse(server)
 
     def _refuse(self, server: int) -> bool:
-        """End a `connect` of *server* to a peer that is gone. An asyncio server has no event for that."""
+        """End a `connect` of *server* to a peer that is gone. No `fail_call` ends one that is still in flight."""
         run = self.run
         gone = (peer for peer in range(len(run.states)) if run.rules.is_tcp and peer not in self.servers)
         return any(self._is_connecting(server, peer) and run.disconnect(server, peer) for peer in gone)

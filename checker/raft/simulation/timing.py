@@ -40,7 +40,7 @@ from checker.raft.simulation.plans.control import PlanControl, StepAbandoned
 from checker.raft.simulation.split_votes import has_equal_timeouts
 from checker.raft.view import FOLLOWER, LEADER, VOTE_TYPES, ServerView, has_majority
 from checker.runs.run import MOST_MESSAGES, Run
-from checker.simulation.guide import Stuck
+from checker.simulation.guide import Inconclusive, Stuck
 
 if TYPE_CHECKING:
     from checker.raft.adapter import RaftAdapter
@@ -163,6 +163,9 @@ class TimeCheck:
             self._cut_off(gone)
             self._wait(2 * LONGEST_TIMER, have_fired)
             self._wait(1, bool)  # for the leader to reach those that have woken
+            return
+        if not have_fired() and back_offs:  # a flood of messages has stopped the clocks
+            raise Inconclusive
 
     def conclude(self) -> Stuck | None:
         """Count the times of a cluster that was not stuck. Return its first failure, or else its first warning."""

@@ -2,7 +2,8 @@
 
 import asyncio
 import json
-from contextlib import suppress
+import socket
+from contextlib import closing, suppress
 
 import pytest
 
@@ -10,6 +11,7 @@ from checker import ObjectSystem, RaftAdapter, Unbounded, check
 from checker.raft.operations.scheduler import RunScheduler
 from checker.runs.run import Run
 from examples import small_raft
+from tests.unit.adapter import socket_rafts
 
 pytestmark = pytest.mark.extended
 
@@ -124,3 +126,23 @@ def test_recovery_refuses_a_connect_that_a_crashed_server_has_lost():
     scheduler = RunScheduler(run, (), gone=[0])
 
     assert [scheduler.fail_call(1), scheduler.fail_call(1), scheduler.fail_call(2)] == [True, False, False]
+
+
+class ConnectsInTurn(socket_rafts.ConnectsForEachMessage):
+    """Its blocking `connect` has no timeout, so a silent peer holds up the others."""
+
+    def post(self, peer, line):
+        with suppress(OSError), socket.create_connection((peer, socket_rafts.PORT)) as connection:
+            connection.sendall(line)
+
+
+def test_recovery_ends_a_blocking_connect_to_a_server_that_is_gone():
+    raft = socket_rafts.adapt(ConnectsInTurn, "tcp")
+    run = Run.of(raft, network="tcp")
+    scheduler = RunScheduler(run, raft.background_kinds, gone=[0])
+
+    with closing(run.nodes):
+        assert run.fire(0, "crash") and scheduler.settle() and run.fire(1, "timeout") and scheduler.settle()
+        scheduler.give_up_calls()
+
+        assert run.states[2].view.term == 1

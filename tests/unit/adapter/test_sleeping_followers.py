@@ -7,7 +7,10 @@ import pytest
 
 from checker import ObjectSystem, RaftAdapter
 from checker.raft.simulation.adapted import AdapterGuide
+from checker.raft.simulation.plans.control import StepAbandoned
+from checker.raft.simulation.timing import TimeCheck
 from checker.runs.run import Run
+from checker.simulation.guide import Inconclusive
 from checker.simulation.recovery import FaultEnding
 from examples import small_raft
 
@@ -67,3 +70,13 @@ def test_recovery_waits_for_a_follower_that_sleeps(sleeps_s):
 @pytest.mark.parametrize("sleeps_s", [(1000,), (3,) * 100])
 def test_a_follower_that_does_not_wake_in_time_is_stuck(sleeps_s):
     assert problem_after(sleeps_s).about["waiting"] == "s3"
+
+
+def test_a_check_has_no_result_if_no_time_can_pass_while_a_follower_sleeps(monkeypatch):
+    def flood(*_given):
+        raise StepAbandoned
+
+    monkeypatch.setattr(TimeCheck, "_wait", flood)
+
+    with pytest.raises(Inconclusive):
+        problem_after((10,))
