@@ -90,4 +90,10 @@ class RunScheduler:
     def give_up_calls(self) -> bool:
         """Let the open RPCs fail, and deliver what follows. Return False if messages go on."""
         give_up_calls(self.servers, self.fail_call, lambda: len(self.run.sent))
-        return not self.run.sent or self.settle()
+        is_quiet = not self.run.sent or self.settle()
+        # A blocking `connect` holds up its thread's queue, whose next item may connect again. A real one fails at once.
+        for _ in range(MOST_OPEN_CALLS if FAIL_CALL in self.run.rules.kinds else 0):
+            if not (is_quiet and sum(map(self._refuse, self.servers))):
+                break
+            is_quiet = self.settle()
+        return is_quiet

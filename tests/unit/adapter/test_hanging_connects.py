@@ -136,8 +136,15 @@ class ConnectsInTurn(socket_rafts.ConnectsForEachMessage):
             connection.sendall(line)
 
 
-def test_recovery_ends_a_blocking_connect_to_a_server_that_is_gone():
-    raft = socket_rafts.adapt(ConnectsInTurn, "tcp")
+class ConnectsTwice(ConnectsInTurn):
+    def post(self, peer, line):
+        for _ in range(2):
+            super().post(peer, line)
+
+
+@pytest.mark.parametrize("program", [ConnectsInTurn, ConnectsTwice])
+def test_recovery_ends_each_blocking_connect_to_a_server_that_is_gone(program):
+    raft = socket_rafts.adapt(program, "tcp")
     run = Run.of(raft, network="tcp")
     scheduler = RunScheduler(run, raft.background_kinds, gone=[0])
 
