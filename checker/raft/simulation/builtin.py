@@ -29,6 +29,7 @@ class BuiltinGuide(RaftGuide):
     """The guide of *system*."""
 
     sampled_only = ("wipes",)
+    begins_with_short_runs = False  # even its long runs take only milliseconds
 
     def __init__(self, system: RaftSystem) -> None:
         super().__init__(system)
