@@ -10,7 +10,7 @@ from checker.raft.simulation.hints import RaftHints
 from checker.raft.simulation.leader_terms import LeaderTermStrategy
 from checker.raft.simulation.recheck import RECOVERY_CHECK, RecoveryCheck
 from checker.raft.simulation.recovery import HASTY_TURNS, READ, RaftRecoveryCheck
-from checker.raft.simulation.timing import untimed_seed
+from checker.raft.simulation.timing import TimeCheck, untimed_seed
 from checker.runs.run import Run
 from checker.simulation.guide import Stuck
 from checker.simulation.recovery import ALL_DEMANDS, FaultEnding
@@ -66,4 +66,8 @@ class RaftGuide(RaftHints):
     def recovery_problem(self, run: Run, ending: Any, *, is_hasty: bool = False) -> Stuck | None:
         """Demand a leader, commits, answers and equal logs."""
         turns = HASTY_TURNS if is_hasty else self.turns
-        return RaftRecoveryCheck(self, run, ending, turns, self.time_check(run, ending.seed)).problem()
+        return RaftRecoveryCheck(self, run, ending, turns, self.time_check).problem()
+
+    def time_check(self, run: Run, seed: int) -> TimeCheck | None:
+        """Return the time check that *seed* selects, if the servers have clocks."""
+        return None

@@ -5,7 +5,7 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from checker.model.state_space import StateSpace
 from checker.model.system import EventKind, State, Step, System
@@ -16,9 +16,6 @@ from checker.runs.run import Run
 from checker.simulation import NO_BOUND
 from checker.simulation.guide import Guide
 from raftframe.marks import Mark
-
-if TYPE_CHECKING:
-    from checker.raft.simulation.timing import TimeCheck
 
 WEIGHTS: Final = {
     "timeouts": 2.0,
@@ -196,10 +193,6 @@ class RaftHints(Guide, ABC):
     @abstractmethod
     def let_time_pass(self, run: Run, leader: int, idle_rounds: int) -> None:
         """Let the timer of *leader* fire with which it checks its quorum and gives up a transfer, if that is due."""
-
-    def time_check(self, run: Run, seed: int) -> TimeCheck | None:
-        """Return the time check that *seed* selects, if the servers have clocks."""
-        return None
 
     def excuse(self, run: Run, demand: str) -> bool:
         """Check whether correct Rafts are known to lack *demand* at the end of *run*. Raise Inconclusive if unknown."""

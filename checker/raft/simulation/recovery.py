@@ -84,14 +84,20 @@ class _Request(NamedTuple):
 class RaftRecoveryCheck(Recovery):
     """The end of *run* without faults. After so many *turns* of each server without progress, it is stuck.
 
-    With *timing*, the clocks of the servers are checked too.
+    *time_check* returns the check of the servers' clocks that a seed selects, or None.
     """
 
     def __init__(
-        self, guide: RaftHints, run: Run, ending: FaultEnding, turns: int, timing: TimeCheck | None = None
+        self,
+        guide: RaftHints,
+        run: Run,
+        ending: FaultEnding,
+        turns: int,
+        time_check: Callable[[Run, int], TimeCheck | None],
     ) -> None:
         super().__init__(run, ending)
-        self._guide, self._turns = guide, turns
+        self._guide, self._turns, self._time_check = guide, turns, time_check
+        timing = time_check(run, ending.seed)
         self._gone = self._find_minority() if ending.keeps_faults else self._find_gone()
         self._keeps_faults = ending.keeps_faults and bool(self._gone)
         self._fair = FairScheduler(guide, run, self._gone)
@@ -232,7 +238,7 @@ class RaftRecoveryCheck(Recovery):
         No time passes at a follower that hears its leader, so a thread that sleeps after an error would never wake.
         """
         before, first = self._progress(), len(self._run.moves)
-        if self._turns > HASTY_TURNS and (check := self._guide.time_check(self._run, timed_seed(0, 0))):
+        if self._turns > HASTY_TURNS and (check := self._time_check(self._run, timed_seed(0, 0))):
             check.outlast_timers(self._gone)
         return len(self._run.moves) > first and (self._progress() != before or self._unmet(lacking) is None)
 
