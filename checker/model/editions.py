@@ -17,7 +17,7 @@ from checker.errors import UsageError, did_you_mean
 from checker.model.abilities import hook
 from checker.model.properties import as_tuple
 
-EDITIONS: Final = ("0.6", "0.7")  # the oldest first
+EDITIONS: Final = ("0.6", "0.7", "0.8")  # the oldest first
 LATEST: Final = EDITIONS[-1]
 ADD_EDITION: Final = f'edition="{LATEST}"'
 RAFT, SERVICE, NODES = "RaftAdapter", "Service", "ObjectSystem or PipeSystem"

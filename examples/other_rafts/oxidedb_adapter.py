@@ -55,6 +55,6 @@ raft = RaftAdapter(
     server=server,
     message=message,
     features=["snapshots"],
-    edition="0.7",
+    edition="0.8",
     opt_out=["power_failures", "disk_faults"],
 )

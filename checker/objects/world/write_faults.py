@@ -33,7 +33,7 @@ from checker.objects.world.node import Node
 INJECTED: Final = " (injected by raftframe)"  # in the text of the error
 SYNC_GAP: Final = untried(
     "a sync succeeded after a failed sync and stored everything, but Linux may have dropped the data: "
-    'edition="0.7" tries that, and so does an ObjectSystem with failed_sync_loses_data=True'
+    'edition="0.8" tries that, and so does an ObjectSystem with failed_sync_loses_data=True'
 )
 MAP_SYNC_GAP: Final = untried(
     "a sync of a memory-mapped file succeeded after a failed sync and stored everything, but Linux may have dropped "
@@ -41,7 +41,7 @@ MAP_SYNC_GAP: Final = untried(
 )
 RESTART_GAP: Final = untried(
     "a node writes while it restarts, and no fault reached those writes: "
-    'edition="0.7" tries that, and so does an ObjectSystem with faults_in_restarts=True'
+    'edition="0.8" tries that, and so does an ObjectSystem with faults_in_restarts=True'
 )
 FIRST_START_GAP: Final = untried(
     "a node writes in its first start, and no fault reached those writes: "

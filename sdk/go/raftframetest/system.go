@@ -32,7 +32,7 @@ import (
 type System struct {
 	// Main serves the nodes, like the function main of a program for raftframe.
 	Main func() `json:"-"`
-	// Edition, such as "0.7", turns on all opt-in checks and faults of that release that the system supports.
+	// Edition, such as "0.8", turns on all opt-in checks and faults of that release that the system supports.
 	Edition string `json:"edition"`
 	// OptOut names the checks and faults that the edition leaves off.
 	OptOut []string `json:"opt_out"`

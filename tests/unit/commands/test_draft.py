@@ -106,7 +106,7 @@ async def with_port(name, names, node):
 def test_a_server_that_listens_on_a_port_gets_the_network_tcp(draft):
     code, output, errors = draft("Server", WITH_PORT, "with_port")
 
-    assert code == 0 and 'network="tcp"' in output and 'edition="0.7"' in output, errors
+    assert code == 0 and 'network="tcp"' in output and 'edition="0.8"' in output, errors
 
 
 @pytest.mark.extended

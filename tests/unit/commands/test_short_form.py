@@ -18,7 +18,7 @@ FORM = {
     "system": repr(LINE),
     "command": "lambda s, n: s.server.propose(n)",
     "server": "lambda s: dict(role=s.server.role, term=s.server.term, log=s.server.log, commit=s.server.commit)",
-    "edition": '"0.7"',
+    "edition": '"0.8"',
     "opt_out": '["power_failures"]',
 }
 FIRST = "portable/elections/first_election"
