@@ -8,6 +8,10 @@ A system shows writes in one of two ways:
   and `fail write N` then arm a fault, which fires at the node's Nth write from now. `repair disk` and a restart disarm
   it. With `faults_in_restarts`, it can still fire within that restart, and a second fault can be armed for the restart
   that follows the first one.
+
+Each of the `DISK_MODES` makes a node's disk harsher for the rest of the run. `repeat first start` takes back the start
+of a node that has handled no event yet, so that an armed fault can fire in it. An SDK arms such a fault with further
+events of the same budget.
 """
 
 from __future__ import annotations
@@ -24,6 +28,18 @@ FINISH_WRITE: Final = "finish_write"
 FAIL_WRITE: Final = "fail write"
 REPAIR_DISK: Final = EventKind("repair disk", "repairs", is_expected=False)
 
+# The budget of each of these events has the name of its opt-in.
+TEAR_WRITES: Final = EventKind("tear writes", "torn_writes", is_expected=False)
+SHORTEN_WRITES: Final = EventKind("shorten failed writes", "partial_writes", is_expected=False)
+SHUFFLE_LISTINGS: Final = EventKind("shuffle listings", "listing_order", is_expected=False)
+REPEAT_START: Final = EventKind("repeat first start", "faults_in_starts", is_expected=False)
+DISK_MODES: Final = (TEAR_WRITES, SHORTEN_WRITES, SHUFFLE_LISTINGS)
+
+WIPE_DISK: Final = EventKind("wipe disk", "wiped_disks", is_expected=False)
+FLIP_BYTE: Final = EventKind("flip byte", "flipped_bytes", is_expected=False)
+
+NOT_ON_EXT4: Final = "impossible_on_ext4"
+"""The mark of a power failure that undoes only such changes of folders as ext4 would have kept."""
 CRASHED_IN_WRITE: Final = "crashed_in_write"
 """The mark of a step in which the node crashed at a write, or stopped after a failed one, and then restarted."""
 WRITE_FAILED: Final = "write_failed"
