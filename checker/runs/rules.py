@@ -28,6 +28,10 @@ class RunGuide(Histories):
     background: Sequence[str] = ()
     sampled_only: Collection[str] = ()
 
+    def forward_kind(self, name: str, state: State) -> str:
+        """Return *name*, or a similar event if a live node in *state* would have to look ahead and go back for it."""
+        return name
+
     def permits(self, states: Sequence[State], kind: EventKind, actor: int) -> bool:
         """Check whether an event of *kind*, which is `sampled_only`, may happen at *actor* in *states*.
 
