@@ -53,6 +53,7 @@ class Workload:
     _warning: str | None = None  # about the histories that it has judged
     _may_refuse = True  # and a refusal counts, as for an empty queue
     _has_preconditions = True  # an operation may wait or be refused until another one is called
+    _has_model = False  # so `_may_be_impossible` can tell
 
     def __init__(self, templates: Iterable[str], probes: Iterable[str] | None = None) -> None:
         texts = as_tuple("operations", templates)
@@ -148,7 +149,7 @@ class _Sequential(Workload):
 
     initial: Hashable = None
     _limits = NO_LIMITS
-    _has_preconditions = False
+    _has_preconditions, _has_model = False, True
     reads: tuple[str, ...] = ()  # the operations that never change the state
 
     def apply(self, state: Any, operation: Operation) -> tuple[Any, Any]:

@@ -202,7 +202,7 @@ def _story_of(error: BaseException, heading: str, depth: int = 0) -> Iterator[st
     """Yield the lines of the causes of *error* and its own. A group, as of a `TaskGroup`, has those of its members."""
     for place, one in enumerate(_chain_of(error)):
         yield "which led to:" if place else heading
-        yield from _lines_of(frames_of(one))
+        yield from lines_of(frames_of(one))
         with suppress(Exception):  # the text of a foreign exception
             yield from (f"  {text}" for text in read_in_time(traceback.format_exception_only, one)[0].splitlines()[:1])
         yield from _remarks_on(one)
@@ -255,7 +255,8 @@ def is_users(frame: FrameType) -> bool:
     )
 
 
-def _lines_of(frames: list[tuple[FrameType, int]]) -> list[str]:
+def lines_of(frames: list[tuple[FrameType, int]]) -> list[str]:
+    """Return a line with the place and the source of each frame."""
     lines = []
     for frame, line in frames:
         file = frame.f_code.co_filename
