@@ -27,6 +27,7 @@ from checker.model.determinism.second_process import SWITCH
 from checker.model.editions import LATEST
 from checker.model.forward import FORWARD
 from checker.model.late_threads import restarts_for_threads
+from checker.model.live import LiveNodes
 from checker.model.preemption import MERGING, PREEMPTION
 from checker.model.step_runner import describe_error
 from checker.model.system import Bounds, Local
@@ -203,12 +204,17 @@ class Drafter:
         self.commits_alone = self.has_started = False
         self._has_seen_raft, self._is_overdue = bool(source.hint("server")), False
         self._latest: ObjectSystem | None = None  # even if it has not started, it knows the files that it missed
+        self._live: LiveNodes | None = None  # only a draft tries calls, and so has to fork
         self._calls_end_s = time.process_time() + CALLS_CPU_S
 
     def watch(self) -> None:
         """Guess the events, elect a server, give it two commands, and guess the fields."""
         with OUTPUT.discarded(), FORWARD, PREEMPTION.only_if(False), MERGING.only_if(False), _without_second_process():
-            self._watch()
+            try:
+                self._watch()
+            finally:
+                if self._live is not None:
+                    self._live.close()
 
     def _watch(self) -> None:
         source, calls = self.source, {}
@@ -236,12 +242,12 @@ class Drafter:
         server = self._guess_fields(cluster, start, elected)
         if server.first_index == 0:
             source.options["first_index"] = Guess("0", "the commit index of the first entry is 0")
-        source.messages.learn([*cluster.contents], server, partial(self._request_of_follower, cluster.fork()))
-        if not all(guess.code for guess in source.fields.values()):
-            return
-        self.missing_guard = _missing_guard(cluster, self.command, server.log_path)
-        self._guess_timer_work(cluster)
-        if not self.infers:
+        if has_fields := all(guess.code for guess in source.fields.values()):
+            self.missing_guard = _missing_guard(cluster, self.command, server.log_path)
+            self._guess_timer_work(cluster)
+        spare = cluster if self.infers else cluster.fork()
+        source.messages.learn([*cluster.contents], server, partial(self._request_of_follower, spare))
+        if has_fields and not self.infers:
             with suppress(UsageError):
                 commit = cluster.values_after(0, Local(self.command, 2)).get(server.commit_path)
                 self.commits_alone = commit != cluster.history[-1].get(server.commit_path)
@@ -398,7 +404,8 @@ class Drafter:
         source = self.source
         self._find_timers(system)
         read = partial(values_of, hint=source.hint("server"))
-        cluster = UnknownServers(system, partial(read, walks=not self.infers))
+        self._live = system.live() if self.infers else None
+        cluster = UnknownServers(system, partial(read, walks=not self.infers), self._live)
         start = [cluster.read(place, read) for place in range(len(system.actors))]  # with the names of the servers
         if self.infers:
             _check_fields(cluster.read(0, source.namespace["server"]))

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from copy import copy
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from checker.errors import CannotCheckError, CheckerError, UsageError
 from checker.model.describing.tracebacks import explanation_of
-from checker.model.live import Chooser
+from checker.model.live import Chooser, History, LiveNodes
 from checker.model.network import segment_kind
 from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, Event, Local, Message, State, Step
@@ -25,15 +25,23 @@ from checker.runs.run import Run
 
 MOST_TICKS: Final = 1_000  # timer events in one wait
 _MOST_MESSAGES: Final = 500  # until the cluster is quiet
+_SPARE_RUN: Final = 1
 _MOST_POLLS: Final = 3  # timers of a server that has not answered
 
 
 class _DraftNodes(UncheckedNodes):
     """Raises UsageError for a step that fails: it shows a wrong guess, and no bug."""
 
+    def __init__(self, system: ObjectSystem, live: LiveNodes | None) -> None:
+        super().__init__(system)
+        self._inner, self.keeps_states = live or UncheckedNodes(system), live is None
+
+    def begin(self, run: int) -> Mapping[ActorId, State]:
+        return self._inner.begin(run)
+
     def step(self, run: int, actor: ActorId, state: State, event: Event, chooser: Chooser) -> Step | None:
         try:
-            step = super().step(run, actor, state, event, chooser)
+            step = self._inner.step(run, actor, state, event, chooser)
         except (UsageError, CannotCheckError):
             raise
         except CheckerError as error:
@@ -47,12 +55,17 @@ class _DraftNodes(UncheckedNodes):
 
 
 class UnknownServers:
-    """Runs *system* without faults. `history` has the values of the first server after each of its steps."""
+    """Runs *system* without faults. `history` has the values of the first server after each of its steps.
 
-    def __init__(self, system: ObjectSystem, read: Callable[[Any], Values] = values_of) -> None:
+    On the *live* nodes of the system, no step takes a snapshot, and the cluster cannot `fork`.
+    """
+
+    def __init__(
+        self, system: ObjectSystem, read: Callable[[Any], Values] = values_of, live: LiveNodes | None = None
+    ) -> None:
         self._read = system.runner.question = read  # each step answers it, which saves a replay
-        self.system, self.first = system, system.actors[0]
-        self._run = Run.on(_DraftNodes(system), RunRules(system))
+        self.system, self.first, self.live = system, system.actors[0], live
+        self._run = Run.on(_DraftNodes(system, live), RunRules(system))
         self._run.on_step = self._observe
         self._values: dict[tuple[ActorId, State], Values] = {}  # heartbeats lead back to states that need a replay
         self.history = [self.values(self.first)]
@@ -89,9 +102,13 @@ class UnknownServers:
 
     def values_after(self, position: int, event: Local) -> Values:
         """Return the values that a server would have after *event*. Raise UsageError if that raises."""
-        other, actor = self.fork(), self.system.actors[position]
-        other.take(actor, event)
-        return other.values(actor)
+        actor = self.system.actors[position]
+        state = self._state(actor)
+        if self.live is not None:
+            history = [(move.event, move.choice or "") for move in self._run.moves if move.actor == position]
+            state = self.live.replay(_SPARE_RUN, actor, cast(History, history))
+        step = self._run.nodes.step(_SPARE_RUN, actor, state, event, "")
+        return cast(Values, self.system.read(step.state if step else state, self._read))
 
     def read(self, position: int, question: Callable[[Any], Any]) -> Any:
         """Return question(server)."""
