@@ -174,6 +174,10 @@ class Guide(Hints):
     def timed(self, ending: Any, number: int) -> Any:
         """Return *ending* as the check with this *number* among those that measure times, or None without a clock."""
 
+    def timed_checks_after(self, count: int) -> Sequence[str]:
+        """Return the kinds of timed checks that a worker has yet to make after *count* of them."""
+        return ()
+
     def deadlines(self) -> Mapping[str, float]:
         """Return the limits that the user has set for those times."""
         return {}

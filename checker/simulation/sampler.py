@@ -94,6 +94,7 @@ class Tally:
     runs: int = 0
     moves: int = 0
     longest: int = 0
+    most_timed_checks: int = 0  # of one worker, since all take the experiments in the same order
     reach: Counter[str] = Factory(Counter)  # the maxima of `Guide.latest_reach`
     messages: tuple[int, int, int] = (0, 0, 0)  # the `Guide.message_counts` of the run with the most operations
     outcomes: Counter[bool] = Factory(Counter)  # see `Guide.call_outcomes`
@@ -118,8 +119,9 @@ class Tally:
 
     def __add__(self, other: Tally) -> Tally:
         sums = {name: getattr(self, name) + getattr(other, name) for name in self.__match_args__}
-        maxima = {"longest": max(self.longest, other.longest), "reach": self.reach | other.reach}
-        return Tally(**sums | maxima | {"messages": max(self.messages, other.messages)})
+        for name in "longest", "messages", "most_timed_checks":
+            sums[name] = max(getattr(self, name), getattr(other, name))
+        return Tally(**sums | {"reach": self.reach | other.reach})
 
 
 class Sampler:
@@ -208,6 +210,7 @@ class Sampler:
         counts = self._counts
         own = Tally(
             times=counts.times,
+            most_timed_checks=self._own.coverage[TIMED_CHECKS],
             moves=counts.moves,
             marks=counts.marks,
             events=counts.events,
@@ -366,7 +369,7 @@ class Sampler:
 
     def _follow(self, blank: PendingFailure, strategy: RandomStrategy) -> None:
         """Let *strategy* choose the moves of its run, with recovery checks. *blank* is the template of its suspects."""
-        fault_phases = strategy.sample_fault_phases()
+        fault_phases, strategy.run.goes_forward = strategy.sample_fault_phases(), True
         if self.guide.begins_with_short_runs:
             fault_phases = [min(phases, FIRST_PHASES + self._begun // 2) for phases in fault_phases]
         if not self._tests_recovery:
@@ -430,6 +433,7 @@ class Sampler:
         # A demand that always fails would hide the later ones.
         if skipped := [one for one in sorted(self._conditions) if one and strategy.chance(SKIPPING_RATE)]:
             ending = variant.guide.without_demands(ending, skipped)
+        run.goes_forward = False  # a scenario must be able to repeat the check from its ending alone
         try:
             with self._timing(variant.guide, run, ending, is_last=is_last) as timed:
                 ending, stuck = timed or ending, None
@@ -443,6 +447,7 @@ class Sampler:
             self._own.inconclusive += 1
             raise RunEnds from None
         set_urgent(is_urgent=False)
+        run.goes_forward = True
         if stuck is None:
             self._own.recoveries += 1
         else:

@@ -491,6 +491,8 @@ class _UnboundedSearch:
         if not tally.recoveries and not tally.times:
             return {"time": "no recovery check has ended"}
         untimed = {} if tally.times else {"time": "no timed check has ended; search longer"}
+        if tally.times and (left := self._guide.timed_checks_after(tally.most_timed_checks)):
+            untimed["some times"] = f"{', '.join(left)}; search longer"
         return {**untimed, **self._guide.unchecked(self._problem.space)}
 
     def _sampling(self, tally: Tally, marks: Counter[str], first: Finding | None) -> Sampling:

@@ -101,3 +101,11 @@ def test_an_exhaustive_search_happens_once_although_other_overhead_has_used_up_t
     check(Ledger(), strategy=Unbounded(workers=1), clock=ticking_clock(0.002))
 
     assert len(taken) == 1
+
+
+@pytest.mark.extended
+def test_a_pass_names_the_timed_experiments_that_have_not_run():
+    report = check(adapted(features=small_raft.OPT_INS), strategy=Unbounded(runs=20, workers=1))
+
+    assert report.sampling.coverage[TIMED_CHECKS] == 2
+    assert report.sampling.unchecked["some times"] == "long absence, lasting faults; search longer"
