@@ -15,7 +15,7 @@ from attrs import evolve, field, frozen
 from checker.errors import CannotCheckError, did_you_mean
 from checker.model.describing.description import describe_as_message, show
 from checker.model.environment import without_clock
-from checker.model.step_runner import describe_error
+from checker.model.step_runner import IS_OBSERVATION, describe_error
 from checker.model.system import ActorId, Message, Send, State, SupportsReading, System
 from checker.objects.ground.values import FrozenDict, FrozenList
 from checker.objects.memory.messages import pack, unpack
@@ -80,6 +80,12 @@ class ImpossibleValueError(AdapterError):
 
     fact = ""
 
+    def as_finding(self) -> ValueError:
+        """Return the error of a step after the run without faults. Stored signatures name its class."""
+        error = ValueError(self.fact)
+        vars(error)[IS_OBSERVATION] = True
+        return error
+
 
 def impossible_value(fact: str, text: str) -> ImpossibleValueError:
     """Return the error with *text*, which tells how to mend the adapter."""
@@ -109,6 +115,7 @@ class AdaptedServer:
         comes with the last index that it has acknowledged.
     waiting: number, index and term of the commands that the adapter answers itself, when they are applied.
     greetings: the messages that a server which is down will send when it starts.
+    has_expired: this follower has had a `partial expire`, and since then no request of a leader.
     """
 
     state: State
@@ -117,6 +124,7 @@ class AdaptedServer:
     support: tuple[tuple[str, float], ...] = ()
     waiting: Waiting = ()
     greetings: tuple[Send, ...] = ()
+    has_expired: bool = field(default=False, repr=False)
 
     @property
     def role(self) -> str:
