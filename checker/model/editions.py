@@ -59,6 +59,7 @@ OPT_INS: Final[Mapping[str, OptIn]] = {
     "split_votes": OptIn("0.7", (RAFT,), "the election timeouts of the servers differ", is_feature=False),
     "stable_recovery": OptIn("0.7", (SERVICE,), "after faults, a condition must not keep becoming false"),
     "answered_calls": OptIn("0.8", (SERVICE,), "after faults, a waiting call must end if the model accepts it"),
+    "brief_timers": OptIn("0.8", (RAFT,), "heartbeats and recovery checks fire fewer idle timers", is_feature=False),
     "torn_writes": OptIn("0.8", _ALL, "a power failure can keep some sectors of a write", is_feature=False),
     "partial_writes": OptIn("0.8", _ALL, "a failed write can store a part of its data", is_feature=False),
     "faults_in_starts": OptIn("0.8", _ALL, "disk faults also reach the first start of a node", is_feature=False),

@@ -19,6 +19,7 @@ from checker.objects.system import ObjectSystem
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.timers import joined
 from checker.raft.adapter.views import AdaptedServer, Reader
+from checker.raft.features import PARTIAL_EXPIRE
 from checker.raft.view import LEADER, OTHER, ServerView
 
 HOLDING_GAP: Final = untried(
@@ -26,7 +27,7 @@ HOLDING_GAP: Final = untried(
     "changed the fields that the adapter reads: a search of the ObjectSystem itself tries that"
 )
 _FIELDS: Final = ("role", "term", "vote", "commit", "applied", "log", "snapshot", "members", "data")
-_PLAIN: Final = ("crash", "restart", "start", "expire", "timer", "timeout", "heartbeat")
+_PLAIN: Final = ("crash", "restart", "start", "expire", PARTIAL_EXPIRE, "timer", "timeout", "heartbeat")
 
 
 def shown_by(server: Callable[[Any], Any] | None) -> Callable[[Any], str]:

@@ -85,7 +85,7 @@ def missing_faults(
 ) -> dict[str, str]:
     """Return the opt-ins that are no features, concern a Raft and are off, each with the thing that it needs."""
     missing, inner = (
-        dict.fromkeys(sorted(edition.opt_out & {"lasting_faults", "file_faults", "split_votes"}), ""),
+        dict.fromkeys(sorted(edition.opt_out & {"lasting_faults", "file_faults", "split_votes", "brief_timers"}), ""),
         missing_opt_ins(system),
     )
     if events.get("restart", POWER_FAILURE) != POWER_FAILURE and _can_lose_power(system):

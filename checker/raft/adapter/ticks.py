@@ -10,18 +10,21 @@ for timers, a tick is a fraction of the time that a follower takes to stand:
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Iterator
+from contextlib import suppress
 from typing import Any, Final, cast
 
 from attrs import evolve, frozen
 
-from checker.model.system import ActorId, Event, Local, State, Step, Steps, as_steps
+from checker.model.system import ActorId, Event, Local, Send, State, Step, Steps, as_steps
 from checker.objects.steps.timed_event import TimedEvent
 from checker.objects.system import ObjectSystem
 from checker.raft.adapter.fault_free import first_leader, live_leader
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.timers import MOST_TICKS, sequences
 from checker.raft.adapter.views import AdaptedServer, AdapterError
+from checker.raft.features import FAIL_CALL, PARTIAL_EXPIRE
 from checker.raft.features import PASS_TIME as PASS_TIME
 from checker.raft.view import FOLLOWER
 
@@ -89,6 +92,30 @@ def find_tick(stepper: Stepper) -> tuple[str, float | None] | None:
     return None
 
 
+def measure_timers_to_forget(stepper: Stepper) -> int:
+    """Return the timers after which the follower of a first leader votes again, or else all before its campaign."""
+
+    def forgets_after(count: int) -> bool:
+        with live_leader(stepper._assuming(timers_to_forget=lambda: count)) as (cluster, live):
+            cluster.isolated, voter, candidate = stepper.names[:3]
+            before = cluster.server(voter).state
+            cluster.run.fire_event(1, Local(PARTIAL_EXPIRE))
+            sends = tuple(Send(candidate, packet.message) for packet in cluster.run.sent)
+            if live.campaigns(before, Step(cluster.server(voter).state, sends)):
+                too_many.add(count)
+                return True
+            for kind in "timeout", FAIL_CALL:  # it may ask the isolated server first
+                cluster.take(candidate, kind)
+                cluster.settle()
+            return cluster.view(voter).term > cluster.view(cluster.isolated).term
+
+    too_many: set[int] = set()
+    with suppress(Exception):  # a run will show it
+        count = bisect_left(range(2 * stepper.timers_to_campaign), True, lo=1, key=forgets_after)
+        return count - (count in too_many)
+    return 0
+
+
 def check_countdown(stepper: Stepper) -> bool:
     """Compare `ticks_left` with the ticks of a follower of a first leader. Raise AdapterError if they differ.
 
@@ -110,7 +137,7 @@ def check_countdown(stepper: Stepper) -> bool:
 def election_timeout_s(stepper: Stepper) -> float:
     """Return the seconds after which the follower of a first leader campaigns, or 0. Only objects have seconds."""
     name = stepper.names[:2][-1]
-    with live_leader(stepper) as (cluster, live):
+    with live_leader(stepper._assuming(most_silence_s=float)) as (cluster, live):
         return _time_to_stand(Ticker(live, live.events["timeout"]), live.actor_of(name), cluster.server(name).state)
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import cached_property, partial
 from itertools import product
 from random import Random
@@ -20,9 +21,18 @@ from checker.raft.adapter.rules import rules_at_risk
 from checker.raft.adapter.settings import required_settings
 from checker.raft.adapter.system import RaftAdapter
 from checker.raft.adapter.tick_lengths import why_untimed
+from checker.raft.adapter.timers import LEAST_TICKS
 from checker.raft.adapter.traits import AdapterTraits
 from checker.raft.adapter.views import Confirmation
-from checker.raft.features import ELAPSES, EXPIRE_LEADER, EXPIRE_TRANSFER, PARTIAL_EVENTS
+from checker.raft.features import (
+    ELAPSE,
+    ELAPSES,
+    EXPIRE_LEADER,
+    EXPIRE_TRANSFER,
+    PARTIAL_EVENTS,
+    PARTIAL_EXPIRE,
+    PASS_TIME,
+)
 from checker.raft.habits import HABITS
 from checker.raft.simulation.guide import RaftGuide
 from checker.raft.simulation.leader_terms import freshness
@@ -31,7 +41,7 @@ from checker.raft.simulation.split_votes import may_have_pinned_timeouts
 from checker.raft.simulation.strategy import CHANGES
 from checker.raft.simulation.timing import EXPERIMENTS, SPLIT_VOTES, TimeCheck, experiment_of, timed_seed
 from checker.raft.simulation.watch import TWINS, RaftWatch
-from checker.raft.view import LEADER, ServerView, configuration_with, has_majority, view_of
+from checker.raft.view import FOLLOWER, LEADER, ServerView, configuration_with, has_majority, view_of
 from checker.runs.checks import Watch
 from checker.runs.moves import LOCAL
 from checker.runs.run import Run
@@ -59,8 +69,15 @@ class AdapterGuide(RaftGuide):
         }
         if self._features >= {"forward_only", "clock"}:  # `elapse` fires the same timers
             self.redundant = self.costly - ({"expire"} if raft.stepper.countdown else set())
+        stepper = raft.stepper
+        has_partial_expire = stepper.is_forward_only and stepper.make_live and stepper.timer and not self._has_expire
+        self._replaced = ("expire", PASS_TIME) if has_partial_expire and not stepper.countdown else ()
+        # An exhaustive search takes a snapshot after each poll, and cannot stop within a timeout to keep to its share.
+        with suppress(Exception):  # a run will show it
+            self.has_exhaustive_part = not raft.has_threads or stepper.timers_to_campaign <= LEAST_TICKS
         self.view, self.has_strict_recovery = _view_of, "strict_recovery" in self._features
         self.has_lasting_faults = "lasting_faults" in edition_of(raft).opt_ins
+        self.has_brief_timers = "brief_timers" in edition_of(raft).opt_ins
         self.write_kinds = () if counts_writes(raft.system, raft.stepper.events) else write_kinds(self.background)
         # Only a timer can have further timers for other followers, and only a write can delay a campaign.
         is_joined = {"command": True, "heartbeat": raft.stepper.timer, "timeout": not raft.stepper.campaigns_at_once}
@@ -84,6 +101,14 @@ class AdapterGuide(RaftGuide):
             return cluster.view(first).role != LEADER or cluster.take(last, str(self._forgetting))
         except Exception:  # a run will show it
             return True
+
+    def forward_kind(self, name: str, state: State) -> str:
+        """Replace the events that find a follower's last tick by firing it. They matter only if followers stick."""
+        if name not in self._replaced or self.view(state).role != FOLLOWER:
+            return name
+        if not self._sticks:
+            return name if name == "expire" else ELAPSE
+        return PARTIAL_EXPIRE if self._raft.stepper.timers_to_forget() or self._raft.trial.sticks else name
 
     def own_properties(self) -> Sequence[Property]:
         """Return Raft's properties and the rules of figure 2, which read the servers of this size."""
@@ -204,6 +229,11 @@ class AdapterGuide(RaftGuide):
         keeps_faults = (number := number % (len(EXPERIMENTS) + 1)) == len(EXPERIMENTS)
         timed = ending._replace(gone=None, seed=timed_seed(ending.seed, number), keeps_faults=keeps_faults)
         return timed if "clock" in self._features else None
+
+    def timed_checks_after(self, count: int) -> Sequence[str]:
+        """Return the experiments that the first *count* timed checks do not reach."""
+        names = (str(experiment_of(timed_seed(0, number))) for number in range(len(EXPERIMENTS)))
+        return [name.replace("_", " ") for name in (*names, "lasting faults")][count:]
 
     def time_check(self, run: Run, seed: int) -> TimeCheck | None:
         """Return the time check that *seed* selects, if the clocks can advance."""

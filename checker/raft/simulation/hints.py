@@ -43,6 +43,7 @@ class RaftHints(Guide, ABC):
     spares: the servers that wait to be added, and that the size of the cluster does not count.
     has_strict_recovery: recovery also demands idle catch-up, a transfer, and that every voter can campaign.
     has_lasting_faults: a majority that makes no progress beside a faulty minority fails, and does not only warn.
+    has_brief_timers: a recovery check lets no event look ahead, unless the cluster has stalled.
     followers_answer_reads: a follower has been seen to answer a read, so every follower must.
     """
 
@@ -52,7 +53,7 @@ class RaftHints(Guide, ABC):
     demands: Sequence[str] = ("command",)
     turns = 6
     has_strict_recovery = True
-    has_lasting_faults = False
+    has_lasting_faults = has_brief_timers = False
     slow_disks_rate = 0.0  # such a run would hardly elect a leader
     spares = 0
     followers_answer_reads = False

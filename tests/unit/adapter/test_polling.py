@@ -6,13 +6,14 @@ from pathlib import Path
 
 import pytest
 
-from checker import RaftAdapter
+from checker import ObjectSystem, RaftAdapter
 from checker.model.preemption import PREEMPTION
 from checker.objects.steps.live import LiveNode
 from checker.raft.adapter.forward_only import ForwardStepper
 from checker.raft.adapter.live import _MomentSystem
 from checker.raft.adapter.timers import LEAST_TICKS
 from checker.raft.operations.scheduler import RunScheduler
+from checker.raft.simulation.adapted import AdapterGuide
 from checker.runs.replaying import repeat_move
 from checker.runs.run import Run
 from tests.unit.adapter.test_forward_only import walk
@@ -103,3 +104,33 @@ def test_saved_states_repeat_the_rows_of_live_servers():
     assert all(repeat_move(saved, move) for move in moves)
     assert [one.choice for one in saved.moves] == [one.choice for one in moves]
     assert [one.view for one in saved.states] == [view for view, _ in ends]
+
+
+def test_inference_takes_no_step_on_a_saved_state(monkeypatch):
+    saved_steps = count_calls(monkeypatch, ObjectSystem, "step")
+
+    assert adapt.__wrapped__("streams").network == "tcp"
+    assert not saved_steps
+
+
+def test_inference_on_saved_states_has_the_same_result(monkeypatch):
+    live = adapt("streams")._conventions.reasons
+    monkeypatch.setattr(ObjectSystem, "live", lambda _system: None)
+
+    assert adapt.__wrapped__("streams")._conventions.reasons == live
+
+
+def test_a_larger_cluster_counts_its_polls_on_a_live_node():
+    stepper = adapt("connections").with_servers(4).stepper
+
+    count = stepper.timers_to_campaign
+
+    assert "_first_elections" not in vars(stepper.original)
+    assert count == stepper._first_elections[0][0]
+
+
+def test_a_raft_with_many_polls_gets_no_exhaustive_search_beside_its_runs(monkeypatch):
+    polls = adapt("connections").stepper.timers_to_campaign
+    monkeypatch.setattr("checker.raft.simulation.adapted.LEAST_TICKS", polls - 1)
+
+    assert not AdapterGuide(adapt("connections")).has_exhaustive_part
