@@ -22,10 +22,11 @@ Every result of the checker relies on this contract of `System.step`:
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from typing import Any, Final, Protocol, TypeAlias, runtime_checkable
 
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 
 from checker.errors import UsageError
 from checker.model.abilities import Ability, hook
@@ -365,9 +366,15 @@ class Bounds:
 
 
 def scripted_kinds(system: System, texts: Iterable[str] = ()) -> tuple[EventKind, ...]:
-    """Return the events that a run takes only on request. Those of `environment.py` count if *texts* name them."""
-    named = ENVIRONMENT_EVENT.findall("\n".join(texts)) if hook(system, "_pending_timers") else ()
-    return (*hook(system, "scripted_kinds", ()), *map(EventKind, dict.fromkeys(named)))
+    """Return the events that a run takes only on request. Those that take any number count if *texts* name them."""
+    text = "\n".join(texts)
+    named = ENVIRONMENT_EVENT.findall(text) if hook(system, "_pending_timers") else ()
+    late: list[EventKind] = []
+    for name, fault in dict.fromkeys(re.findall(r"(((?:crash after|power_failure after|fail) write) \d+)", text)):
+        declared = {kind.name: kind for kind in system.local_kinds}
+        if name not in declared and (sibling := declared.get(f"{fault} 2")):  # `fail write` has no number 1
+            late.append(evolve(sibling, name=name))
+    return (*hook(system, "scripted_kinds", ()), *map(EventKind, dict.fromkeys(named)), *late)
 
 
 def replayable_kinds(system: System, texts: Iterable[str] = ()) -> tuple[EventKind, ...]:

@@ -12,7 +12,7 @@ from checker.model.abilities import Ability, hook
 from checker.model.editions import EDITIONS, NODES, OPT_INS, edition_of, missing_opt_ins
 from checker.model.network import DISCONNECTS, DROPS, DUPLICATES, rules_of
 from checker.model.system import System
-from checker.model.write_faults import armed_by
+from checker.model.write_faults import SWARM_BUDGETS, armed_by
 from checker.own_code import package_of
 
 KEEPS_UNSYNCED: Final = "keeps unsynced writes"
@@ -206,6 +206,7 @@ def has_faults_in_restarts(system: System) -> bool:
 def describe_edition(system: System, excluded: Collection[str] = ()) -> str:
     """Return the part of the fault model that names the edition of *system*, and the opt-ins that are off."""
     edition, off = edition_of(system), missing_opt_ins(system)
+    off = {**off, **dict.fromkeys(sorted(edition.opt_out & {*SWARM_BUDGETS, "late_writes"}), "")}
     faults = {*crash_effects_of(system), *(kind.name for kind in system.local_kinds if armed_by(kind.name))}
     if faults.issubset(excluded):  # the disk does not matter
         off = {name: need for name, need in off.items() if NODES not in OPT_INS[name].systems}

@@ -21,7 +21,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from checker.model.caveats import untried
-from checker.model.system import EventKind, FinalSend, Step, SupportsGaps, System
+from checker.model.system import EventKind, FinalSend, Local, Step, SupportsGaps, System
 
 SLOW_DISK: Final = "slow_disk"  # the setting that makes writes wait for FINISH_WRITE
 FINISH_WRITE: Final = "finish_write"
@@ -34,6 +34,8 @@ SHORTEN_WRITES: Final = EventKind("shorten failed writes", "partial_writes", is_
 SHUFFLE_LISTINGS: Final = EventKind("shuffle listings", "listing_order", is_expected=False)
 REPEAT_START: Final = EventKind("repeat first start", "faults_in_starts", is_expected=False)
 DISK_MODES: Final = (TEAR_WRITES, SHORTEN_WRITES, SHUFFLE_LISTINGS)
+START_AGAIN: Final = Local(REPEAT_START.name)
+"""No step rule sees this event, because the state before it has never existed in the run."""
 
 WIPE_DISK: Final = EventKind("wipe disk", "wiped_disks", is_expected=False)
 FLIP_BYTE: Final = EventKind("flip byte", "flipped_bytes", is_expected=False)
@@ -82,11 +84,14 @@ MARKS_OF_ERROR: Final = "_raftframe_marks"
 CRASH: Final = "crash"
 POWER_FAILURE: Final = "power_failure"
 FAIL: Final = "fail"
-_ARMING: Final = re.compile(r"(crash|power_failure) after write (\d+)|(fail) write(?: (\d+))?")
+FAIL_READ: Final = "fail file read"
+_ARMING: Final = re.compile(r"(crash|power_failure) after write (\d+)|(fail) write(?: (\d+))?|fail file read (\d+)")
 
 
 def arming_kind(fault: str, write: int) -> EventKind:
-    """Return the event that arms CRASH, POWER_FAILURE or FAIL for the one-based *write* from now."""
+    """Return the event that arms CRASH, POWER_FAILURE or FAIL for the one-based *write* from now, or FAIL_READ."""
+    if fault == FAIL_READ:
+        return EventKind(f"{fault} {write}", "failed_reads", is_expected=False)
     if fault != FAIL:
         return EventKind(f"{fault} after write {write}", "tears", is_expected=False)
     return EventKind(FAIL_WRITE if write == 1 else f"{FAIL_WRITE} {write}", "failed_writes", is_expected=False)
@@ -100,7 +105,7 @@ def loss_kind(number: int) -> EventKind:
 def armed_by(kind: str) -> tuple[str, int] | None:
     """Return the arguments with which `arming_kind` makes the event *kind*, or None for any other event."""
     match = _ARMING.fullmatch(kind)
-    return None if match is None else (match[1] or match[3], int(match[2] or match[4] or 1))
+    return None if match is None else (match[1] or match[3] or FAIL_READ, int(match[2] or match[4] or match[5] or 1))
 
 
 SEARCHED_FAULTS: Final = {
@@ -108,7 +113,14 @@ SEARCHED_FAULTS: Final = {
     POWER_FAILURE: tuple(arming_kind(POWER_FAILURE, write) for write in range(1, 13)),
     FAIL: tuple(arming_kind(FAIL, write) for write in range(1, 9)),
 }
-"""The events that searches use. They reach past two atomic file replacements in one step. A sweep has no limit."""
+"""The events that a system declares. They reach past two atomic file replacements in one step. A sweep has no limit,
+and neither has a random run with `late_writes`."""
+MEDIA_FAULTS: Final = (WIPE_DISK, FLIP_BYTE, *(arming_kind(FAIL_READ, read) for read in range(1, 5)))
+"""Few programs promise to survive these, so their budgets stay 0 unless the user names them."""
+MEDIA_BUDGETS: Final = frozenset({"wiped_disks", "flipped_bytes", "failed_reads"})
+SWARM_BUDGETS: Final = frozenset({"torn_writes", "partial_writes", "listing_order", "faults_in_starts"})
+"""A random run decides at its beginning which of these it spends."""
+DAMAGE_BUDGETS: Final = SWARM_BUDGETS | MEDIA_BUDGETS
 POWER_FAILURE_KINDS: Final = frozenset(SEARCHED_FAULTS[POWER_FAILURE])
 LATE_WRITE: Final = "the bug may have moved to a later write"
 LATE_CRASH_GAP: Final = untried(
@@ -134,6 +146,8 @@ def late_write_warning(system: System, kinds: Iterable[str]) -> str:
 
 def disk_budget_hint(budget: str) -> str:
     """Return how a system gets *budget* if only disk faults spend it, and else an empty string."""
+    if budget in DAMAGE_BUDGETS:
+        return 'it needs edition="0.8" and nodes that support it; see `raftframe help world`'
     if all(kinds[0].budget != budget for kinds in SEARCHED_FAULTS.values()):
         return ""
     return (

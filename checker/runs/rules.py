@@ -11,7 +11,8 @@ from checker.model.describing.message_text import describe_message, kind_of
 from checker.model.environment import Timeout, elapsed_ms, is_environment
 from checker.model.network import DROPS, DUPLICATES, rules_of
 from checker.model.state_space import GlobalState, StateSpace
-from checker.model.system import ActorId, Bounds, Disconnected, EventKind, State, System
+from checker.model.system import ActorId, Bounds, Disconnected, EventKind, State, System, scripted_kinds
+from checker.model.write_faults import armed_by
 from checker.runs import NO_BOUND
 from checker.runs.checks import Histories, PastSteps
 from checker.runs.moves import Move, Packet
@@ -95,6 +96,8 @@ class RunRules:
     def kind(self, name: str) -> EventKind | None:
         """Return the event *name*, which may be one that no search samples, or None."""
         kind = self.kinds.get(name) or self.scripted_kinds.get(name)
+        if kind is None and armed_by(name):
+            return next((late for late in scripted_kinds(self.system, [name]) if late.name == name), None)
         return EventKind(name) if kind is None and self._timers_of and is_environment(name) else kind
 
     @cached_property

@@ -12,7 +12,7 @@ from typing import Final
 
 from checker.model.caveats import CaveatKind, split_caveats
 from checker.model.determinism.second_process import SWITCHED_OFF
-from checker.model.write_faults import armed_by
+from checker.model.write_faults import MEDIA_BUDGETS, armed_by
 from checker.runs import RECOVERS
 from checker.search.counterexample import Counterexample
 from checker.search.facts import (
@@ -431,6 +431,8 @@ def _title(missed: Missed) -> str:
 
 def _brief_title(missed: Missed) -> str:
     """Return the name of *missed* in the line `not checked`. The events of one disk fault share a name."""
+    if missed.budget in MEDIA_BUDGETS:
+        return "media faults"
     if missed.sort == "event" and armed_by(missed.name):
         return missed.name.rstrip("0123456789 ")
     if missed.sort == "event" and missed.name == "time_jump":  # Its own name reads as if no time had passed.

@@ -119,9 +119,10 @@ def _stuck_run(space: StateSpace, finding: Finding) -> Counterexample:
     return Counterexample(RECOVERS, finding.reason, run.schedule, trace, space, None)
 
 
-def _space_of(space: StateSpace, actions: Iterable[Action]) -> StateSpace:
+def _space_of(space: StateSpace, actions: Sequence[Action]) -> StateSpace:
     """Return *space* with the smallest bounds that allow *actions*."""
-    budgets = {kind.name: kind.budget for kind in replayable_kinds(space.system)}
+    names = (action.kind for action in actions if isinstance(action, LocalEvent))
+    budgets = {kind.name: kind.budget for kind in replayable_kinds(space.system, names)}
     faults: dict[type, str] = {Drop: DROPS, Duplication: DUPLICATES, Disconnect: DISCONNECTS}
     spent = Counter(budgets.get(one.kind) if isinstance(one, LocalEvent) else faults.get(type(one)) for one in actions)
     return evolve(space, bounds=Bounds({name: count for name, count in spent.items() if name is not None}))

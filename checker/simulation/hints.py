@@ -8,7 +8,7 @@ from random import Random
 from checker.history import PossibleOrders
 from checker.model.abilities import hook
 from checker.model.system import EventKind, State, Step, System
-from checker.model.write_faults import FINISH_WRITE, REPAIR_DISK
+from checker.model.write_faults import DISK_MODES, FINISH_WRITE, REPAIR_DISK, REPEAT_START
 from checker.objects.runtimes.base import LOOP_TURN, TIMER
 from checker.objects.world.network.calls import DEADLINE
 from checker.runs.rules import RunGuide
@@ -39,8 +39,11 @@ class Hints(RunGuide):
 
     def __init__(self, system: System) -> None:
         self.budgets: dict[str, list[EventKind]] = {}  # a kind without a budget stands alone
+        self.start_faults: list[str] = []  # the events with which an SDK arms a fault for its next start
         for kind in system.local_kinds:
-            if kind != REPAIR_DISK:
+            if kind.budget == REPEAT_START.budget:
+                self.start_faults += [kind.name] * (kind.name != REPEAT_START.name)
+            elif kind not in (REPAIR_DISK, *DISK_MODES):
                 self.budgets.setdefault(kind.budget or kind.name, []).append(kind)
             if kind.name == FINISH_WRITE and kind.budget is None:
                 self.background = self.write_kinds = (FINISH_WRITE,)

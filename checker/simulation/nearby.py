@@ -39,6 +39,7 @@ from checker.model.state_space import DISCONNECTS, DROPS, DUPLICATES, Action, St
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT
 from checker.model.system import Bounds, Event, Local, replayable_kinds, scripted_kinds
 from checker.model.system_info import crash_effects_of
+from checker.model.write_faults import DAMAGE_BUDGETS
 from checker.objects.runtimes.base import LOOP_TURN, TIMER
 from checker.runs.checks import CoverageCounts
 from checker.runs.moves import LOCAL, Move
@@ -79,7 +80,9 @@ DETOUR_RATES: Final = (0.0, 0.0, 0.1, 0.3)  # one for each run: the chance to de
 HEARTBEAT: Final = "heartbeat"  # it is no fault, so it may happen although the counterexample has none
 _TIMER_NAME: Final = re.compile(r"tick(?!et)|timer|timeout|heartbeat|retry")
 _NETWORK_FAULTS: Final = {DROP: DROPS, DUPLICATE: DUPLICATES, DISCONNECT: DISCONNECTS}
-_NODE_FAULTS: Final = ("crashes", "restarts", "power_failures", "time_jumps", "wipes", "failed_writes", "tears")
+_NODE_FAULTS: Final = DAMAGE_BUDGETS.union(
+    ("crashes", "restarts", "power_failures", "time_jumps", "wipes", "failed_writes", "tears")
+)
 
 _Strategy: TypeAlias = Callable[[Run], object]  # it chooses the moves of one run
 
@@ -170,7 +173,9 @@ class NearbySearch:
             RandomStrategy(cast(Guide, run.rules.guide), run).take_phases(len(self.steps) - len(prefix) + 1)
 
         def simulate_anew(run: Run) -> None:
-            cast(Guide, run.rules.guide).strategy(run).take_phases(run.random.choice(SIMULATED_PHASES))
+            strategy = cast(Guide, run.rules.guide).strategy(run)
+            strategy.write_faults.begin_run()
+            strategy.take_phases(run.random.choice(SIMULATED_PHASES))
 
         def violates(choose: _Strategy, run: Run) -> bool:
             nonlocal other

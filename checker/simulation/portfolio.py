@@ -14,6 +14,7 @@ from checker.simulation.quorums import QuorumStrategy
 from checker.simulation.strategy import RandomStrategy
 from checker.simulation.timed import TimedStrategy
 from checker.simulation.variants import SimulationConfig, Variation
+from checker.simulation.write_faults import WriteFaults
 
 REUSE_RATE: Final = 0.8
 """A run samples one of the recent variants, which are still open. Making a new one takes as long as a short run."""
@@ -58,6 +59,12 @@ class Recipe(NamedTuple):
     def label(self) -> str:
         """The strategy with its subject."""
         return f"{self.strategy} ({self.subject})" if self.subject else self.strategy
+
+    def begin(self, guide: Guide, run: Run) -> RandomStrategy:
+        """Draw the disk faults of *run*, unless it repeats those of another run. Return its strategy."""
+        if not self.is_pursuit:
+            WriteFaults(guide, run).begin_run()
+        return self.make_strategy(guide, run)
 
 
 class RunPortfolio:

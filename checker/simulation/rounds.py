@@ -13,6 +13,7 @@ from checker.machine import peak_resident_bytes
 from checker.model.determinism.second_process import RecordedStep
 from checker.model.state_space import DROPS
 from checker.model.system import Bounds
+from checker.model.write_faults import SWARM_BUDGETS
 from checker.search.problem import SearchProblem
 from checker.search.report import Report
 from checker.simulation import NO_BOUND
@@ -53,7 +54,8 @@ class Rounds:
         followers = {name for names in self._companions.values() for name in names}
         # A message that never arrives is as good as lost, unless others wait behind it.
         idle = {DROPS} if space.network != "fifo" else set()
-        self._open = [name for name in space.budgets if name not in {*guide.sampled_only, *idle, *followers}]
+        self._left_out = {*guide.sampled_only, *SWARM_BUDGETS}  # each disk mode would multiply the states
+        self._open = [name for name in space.budgets if name not in {*self._left_out, *idle, *followers}]
 
     def _find_companions(self) -> Mapping[str, list[str]]:
         """Return the budgets that rise with another one: restarts with crashes, background events with all others."""
@@ -75,7 +77,7 @@ class Rounds:
     def is_whole(self) -> bool:
         """True if the last search has covered every run, because all budgets have bounds."""
         limit = self._problem.space.bounds.of
-        rest = {*self._guide.sampled_only, *(name for names in self._companions.values() for name in names)}
+        rest = {*self._left_out, *(name for names in self._companions.values() for name in names)}
         has_rest = any(self.bounds.get(name, 0) < limit(name) for name in rest)
         return self.report is not None and not self._raisable() and not has_rest
 

@@ -329,7 +329,7 @@ class Sampler:
                 may_look_ahead=number % LOOK_AHEAD_EVERY == 0 and not recipe.is_pursuit,
                 is_pursuit=recipe.is_pursuit,
             )
-            self._follow(blank, recipe.make_strategy(variant.guide, run))
+            self._follow(blank, recipe.begin(variant.guide, run))
         except Found as found:
             has_failed = True
             self._pending.append(evolve(blank, name=found.name, reason=found.reason, moves=tuple(found.run.moves)))

@@ -25,6 +25,8 @@ from checker.model.state_space import FAULTS, validate_system
 from checker.model.step_runner import DETERMINISTIC_STEP
 from checker.model.system import Bounds, SupportsGaps, SupportsNetworkValidation, System
 from checker.model.system_info import system_name
+from checker.model.write_faults import LATE_CRASH_GAP, LATE_FAILURE_GAP, MEDIA_FAULTS
+from checker.objects.world.listings import ORDER_GAP, SORTED_RUNS_GAP
 from checker.objects.world.randomness import FIXED_GAP
 from checker.objects.world.time_jumps import CLOCK_GAP
 from checker.runs import CLOCK_BUDGETS, NO_BOUND
@@ -56,6 +58,9 @@ TURN_S: Final = 0.1
 MOST_WRITING_SHARE: Final = 0.3  # of the time limit
 MEMORY_SLACK_BYTES: Final = 64 << 20  # beyond the limit on memory, for modules that are loaded on the way
 
+_CLOSED_GAPS: Final = {"late_writes": (LATE_CRASH_GAP, LATE_FAILURE_GAP), "listing_order": (ORDER_GAP, SORTED_RUNS_GAP)}
+"""The warnings that an opt-in makes needless in random runs."""
+
 
 def without_bounds(system: System, network: str, bounds: Bounds | None, *, has_temporal: bool) -> Bounds:
     """Return *bounds*, with no bound for each budget that they do not name."""
@@ -63,7 +68,8 @@ def without_bounds(system: System, network: str, bounds: Bounds | None, *, has_t
         raise UsageError("a temporal property needs an exhaustive search: give bounds, and leave Unbounded out")
     validate_system(system)
     expect("bounds", bounds or Bounds(), Bounds)
-    names = (*(kind.budget for kind in system.local_kinds if kind.budget is not None), *FAULTS.get(network, ()))
+    own = (kind.budget for kind in system.local_kinds if kind.budget is not None and kind not in MEDIA_FAULTS)
+    names = (*own, *FAULTS.get(network, ()))
     return Bounds({**{name: NO_BOUND for name in names if name not in CLOCK_BUDGETS}, **(bounds or Bounds()).budgets})
 
 
@@ -370,7 +376,8 @@ class _UnboundedSearch:
     def _not_explored(self, tally: Tally) -> str | None:
         own = self._system.not_explored() if isinstance(self._system, SupportsGaps) else None
         lines = [*split_caveats(own), *tally.not_explored]
-        lines = [line for line in lines if line not in self._guide.moot_gaps]
+        closed = [gap for name in edition_of(self._system).opt_ins for gap in _CLOSED_GAPS.get(name, ())]
+        lines = [line for line in lines if line not in (*self._guide.moot_gaps, *closed)]
         if not tally.findings:
             lines += self._guide.unreached(tally.reach)
         named = hook(self._system, "_named_environment", tuple)()

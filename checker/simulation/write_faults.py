@@ -4,13 +4,29 @@ from __future__ import annotations
 
 from typing import Final
 
+from checker.model.abilities import hook, innermost_system
+from checker.model.editions import edition_of
 from checker.model.searched_events import is_searched
-from checker.model.write_faults import CRASH, FAIL, FAIL_WRITE, POWER_FAILURE, REPAIR_DISK, SEARCHED_FAULTS
+from checker.model.write_faults import (
+    CRASH,
+    DISK_MODES,
+    FAIL,
+    FAIL_WRITE,
+    POWER_FAILURE,
+    REPAIR_DISK,
+    REPEAT_START,
+    SEARCHED_FAULTS,
+    armed_by,
+    arming_kind,
+)
 from checker.runs.run import Run
 from checker.simulation.hints import Hints
 
 DISTANCES: Final = (1, 1, 1, 2, 2, 2, 3, 3, 4, 6)
 """The pending writes until a fault. Few updates take more than three."""
+LONGEST_DISTANCE: Final = 64  # with `late_writes`
+SWARM_RATE: Final = 1 / 3  # a run has one of the `SWARM_BUDGETS`
+LATE_RATE: Final = 0.5  # with `late_writes`, a fault is aimed at any write of the longest step
 
 
 class WriteFaults:
@@ -19,6 +35,40 @@ class WriteFaults:
     def __init__(self, guide: Hints, run: Run) -> None:
         self._run, self._writes = run, guide.write_kinds
         self._aimed: dict[int, tuple[str, int, bool]] = {}  # by actor: the fault, its distance, and `restarts`
+        self._has_late_writes = "late_writes" in edition_of(run.rules.system).opt_ins
+        self._start_faults = guide.start_faults
+
+    def begin_run(self) -> None:
+        """Turn on a random subset of the disk modes, and perhaps interrupt the first start of a node."""
+        run = self._run
+        for kind in DISK_MODES:
+            for node in run.rules.nodes if self._draws(kind.budget) else ():
+                run.fire(node, kind.name)
+        if self._draws(REPEAT_START.budget):
+            node = run.random.choice(run.rules.nodes)
+            if self._start_faults:
+                run.fire(node, run.random.choice(self._start_faults))
+            elif REPAIR_DISK.name in run.rules.kinds:
+                self.aim(node, run.random.choice((CRASH, FAIL)))
+            if not run.fire(node, REPEAT_START.name):
+                self.cancel(node)
+
+    def _draws(self, budget: str | None) -> bool:
+        return self._run.may_spend(budget) and self._run.random.random() < SWARM_RATE
+
+    def _is_late(self) -> bool:
+        return self._has_late_writes and self._run.random.random() < LATE_RATE
+
+    def _fire(self, actor: int, kind: str) -> bool:
+        """Let the event *kind* happen. A fault may move to another write, and the restart of an SDK may get one."""
+        run = self._run
+        if self._start_faults and kind == "restart" and self._draws(REPEAT_START.budget):
+            run.fire(actor, run.random.choice(self._start_faults))
+        armed = self._has_late_writes and armed_by(kind)
+        most = armed and armed[0] in SEARCHED_FAULTS and hook(innermost_system(run.rules.system), "_most_writes")
+        if armed and most and self._is_late():
+            kind = arming_kind(armed[0], run.random.randint(1, most)).name
+        return run.fire(actor, kind)
 
     def aim(self, actor: int, fault: str, *, restarts: bool = True) -> None:
         """Let *fault* come at one of the next writes of *actor*. With *restarts*, a restart follows a crash at once."""
@@ -27,9 +77,11 @@ class WriteFaults:
             kinds, outage = SEARCHED_FAULTS[fault], SEARCHED_FAULTS[POWER_FAILURE][0]
             if fault == CRASH and outage.name in run.rules.kinds and is_searched(run.rules.space, outage):
                 kinds += SEARCHED_FAULTS[POWER_FAILURE]
-            run.fire(actor, run.random.choice(kinds).name)
+            self._fire(actor, run.random.choice(kinds).name)
         else:
-            self._aimed[actor] = fault, run.random.choice(DISTANCES), restarts
+            is_late = restarts and self._is_late()  # a plan crashes a server within the next few steps
+            distance = int(LONGEST_DISTANCE ** run.random.random()) if is_late else run.random.choice(DISTANCES)
+            self._aimed[actor] = fault, distance, restarts
 
     def aim_anywhere(self) -> None:
         """Aim a random fault at a random actor."""
@@ -46,7 +98,7 @@ class WriteFaults:
         """Let the background event *kind* happen at *actor*, with a fault if one is due. Return False if it cannot."""
         run = self._run
         if actor not in self._aimed or kind not in self._writes:
-            return run.fire(actor, kind)
+            return self._fire(actor, kind)
         fault, distance, restarts = self._aimed[actor]
         if fault == FAIL and distance <= 1 and run.fire(actor, FAIL_WRITE):
             del self._aimed[actor]
@@ -57,5 +109,5 @@ class WriteFaults:
         if fault == CRASH and distance == 1:
             del self._aimed[actor]
             if not run.fire(actor, "crash") or restarts:  # many systems have only a restart
-                run.fire(actor, "restart")
+                self._fire(actor, "restart")
         return True

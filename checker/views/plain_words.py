@@ -23,6 +23,7 @@ from checker.model.write_faults import (
     CRASH,
     CRASHED_IN_WRITE,
     FAIL,
+    NOT_ON_EXT4,
     POWER_FAILURE,
     WRITE_FAILED,
     armed_by,
@@ -39,9 +40,19 @@ _EVENTS: Final = {
     "timer": "a timer fires at {}",
     "time_jump": "the clock of {} jumps ahead",
     "fail_call": "an RPC fails at {}",
+    "tear writes": "from now on, a power failure can tear the writes of {}",
+    "shorten failed writes": "from now on, a failed write of {} can store a part",
+    "shuffle listings": "from now on, {} lists folders in any order",
+    "repeat first start": "{} starts for the first time",
+    "wipe disk": "{} loses its disk, and restarts",
+    "flip byte": "a bit flips on the disk of {}",
 }
 _DISK_FAULTS: Final = {CRASH: "crash after", POWER_FAILURE: "lose power after", FAIL: "get an I/O error at"}
-_MARKS: Final = {CRASHED_IN_WRITE: "crashed after {}, and restarted", WRITE_FAILED: "{} failed"}
+_MARKS: Final = {
+    CRASHED_IN_WRITE: "crashed after {}, and restarted",
+    WRITE_FAILED: "{} failed",
+    NOT_ON_EXT4: "not on ext4",
+}
 
 
 def plain_event(step: TraceStep, messages: Mapping[int, SentMessage], *, is_raft: bool = False) -> str:
@@ -60,7 +71,7 @@ def plain_event(step: TraceStep, messages: Mapping[int, SentMessage], *, is_raft
         text = _EVENTS[kind].format(actor)
     elif is_environment(kind):
         text = f"{plain_environment(kind)} at {actor}"
-    elif (armed := armed_by(kind)) and WRITE_FAILED not in step.marks:
+    elif (armed := armed_by(kind)) and armed[0] in _DISK_FAULTS and WRITE_FAILED not in step.marks:
         fault, count = armed
         operation = "its next file operation" if count == 1 else f"its file operation number {count} from now"
         text = f"{actor} will {_DISK_FAULTS[fault]} {operation} (such as write, fsync or rename)"

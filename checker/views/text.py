@@ -31,6 +31,7 @@ from checker.model.describing.description import MAX_TEXT
 from checker.model.describing.tracebacks import details_of
 from checker.model.environment import is_environment
 from checker.model.step_runner import NO_HANDLER_ERROR
+from checker.model.write_faults import NOT_ON_EXT4
 from checker.traces.blame import SHORT_RUN, blamed_step, explained_excerpts, is_hang, line_of_change, looping_steps
 from checker.traces.fitting import PRINTED_WIDTH, wrap_line
 from checker.traces.hangs import hang_lines, idle_ranges, stretches
@@ -456,6 +457,12 @@ def _cause(trace: Trace, width: int | None, *, quotes_rule: bool = False, names_
         yield from (_cut((_Span(one_line(f"  {line}")),), width) for line in excerpt.lines)
     if trace.violation is not None and is_hang(trace, trace.violation):
         yield from styled(hang_lines(trace, plain_event), "yellow")
+    yield from styled(
+        f"note: this run cannot happen on ext4, where a later fsync of a file stores the changes of folders that step "
+        f"{number} loses. POSIX allows the loss: fsync the folder too"
+        for number, step in enumerate(trace.steps, 1)
+        if trace.violations and NOT_ON_EXT4 in step.marks
+    )
 
 
 def _styled(width: int | None, texts: Iterable[str], style: str = "") -> Iterator[_Line]:

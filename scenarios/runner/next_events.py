@@ -15,6 +15,7 @@ from attrs import evolve, frozen
 from checker.model.state_space import FAULTS
 from checker.model.step_runner import StepOutcome
 from checker.model.system import Event, Step
+from checker.model.write_faults import MEDIA_FAULTS
 from checker.traces.departures import result_of
 from checker.traces.lines import contrast
 from checker.traces.recording import with_change
@@ -99,7 +100,10 @@ def next_events(cluster: Cluster, *, with_effects: bool = True, skipped: Collect
 
 def _own_events(cluster: Cluster, name: str, effect_of: _EffectOf, skipped: Collection[str]) -> Iterator[NextEvent]:
     """Yield the local events of *name*, then `flush` or `resume`, then its crash or restart."""
-    kinds, written = [kind for kind in cluster.setup.kinds if kind not in skipped], cluster.setup.name_in_line(name)
+    kinds = [
+        kind.name for kind in cluster.setup.kinds.values() if kind.name not in skipped and kind not in MEDIA_FAULTS
+    ]
+    written = cluster.setup.name_in_line(name)
     if name in cluster.pauses.paused:
         yield NextEvent("resume", name, f"resume {written}")
     elif cluster.is_up(name) or "crash" in cluster.setup.kinds:

@@ -22,7 +22,7 @@ from checker.objects.world.guard import refuse
 from checker.objects.world.pipes import PipeEnd, pipe2
 from checker.objects.world.randomness import unique_bytes
 from checker.objects.world.switches import system_call
-from checker.objects.world.write_faults import crash_point, failure_point, sync_point
+from checker.objects.world.write_faults import accepted_bytes, crash_point, failure_point, sync_point
 
 ACCESS: Final = os.O_RDONLY | os.O_WRONLY | os.O_RDWR
 STANDARD_STREAMS: Final = (0, 1, 2)
@@ -386,7 +386,7 @@ def write_to(target: OpenFile, data: Any) -> int:
         return target.write(written)
     if written and target.path != os.devnull:
         position = len(file.data) if flags & os.O_APPEND else target.position
-        failure_point("write", target.path)
+        written = written[: accepted_bytes(target, position, len(written), len(file.data))]
         file.write(position, written)
         target.position = position + len(written)
         if flags & _SYNCS:

@@ -2,6 +2,9 @@
 
 A step chooses once. Its first outcome has the names sorted. The others have them in reverse, and in every further order
 of up to three names, or in one further order of more. An order that changes nothing is no outcome.
+
+A random run cannot know that, so it chooses only after the event `shuffle listings`. From then on, the first outcome
+has the names in reverse, and every order is an outcome. Many names are in the order of a salted hash, as on ext4.
 """
 
 from __future__ import annotations
@@ -10,12 +13,14 @@ import errno
 import itertools
 import os
 from collections.abc import Iterator
+from hashlib import blake2b
 from random import Random
 from typing import Any, Final
 
 from checker.model.caveats import untried
 from checker.model.channels import ExactMessage
 from checker.model.system import Step, Steps
+from checker.model.write_faults import SHUFFLE_LISTINGS
 from checker.objects.ground.installation import is_installed
 from checker.objects.ground.redirects import RUNNING, StandIn, outside
 from checker.objects.world import disk
@@ -23,19 +28,20 @@ from checker.objects.world.callers import calling_module
 from checker.objects.world.file_status import Status
 
 MOST_NAMES_PERMUTED: Final = 3
-_ORDER_GAP: Final = (
+ORDER_GAP: Final = (
     "folders were listed sorted, in reverse and in a few other orders, but a real file system has any order: sort the "
     "names, if their order matters"
 )
-_START_GAP: Final = untried(
+SORTED_START_GAP: Final = untried(
     "make listed a folder in sorted order when its node began, but a real file system has any order: the budget "
     "restarts tries others"
 )
-_SAMPLED_GAP: Final = untried(
+SORTED_RUNS_GAP: Final = untried(
     "random runs listed folders in sorted order, but a real file system has any order: an exhaustive search tries "
     "others"
 )
 _CHOICES: Final = ("lists folders in reverse", *(f"lists folders in order {number}" for number in range(3, 7)))
+_SHUFFLES: Final = [f"shuffle {number}" for number in range(2, 6)]
 
 
 class FolderEntry(StandIn):
@@ -157,18 +163,22 @@ def _in_chosen_order(names: list[str]) -> list[str]:
     node = RUNNING.node
     if len(names) < 2 or calling_module() == "shutil":  # it copies or removes all of them
         return names
-    if not node.choices.is_open or isinstance(node.choices.chooser, Random):  # it cannot learn whether an order is idle
-        node.gaps.add(_SAMPLED_GAP if node.choices.is_open else _START_GAP)
+    shuffles = SHUFFLE_LISTINGS.name in node.memory.disk_modes
+    if not node.choices.is_open or (isinstance(node.choices.chooser, Random) and not shuffles):
+        node.gaps.add(SORTED_RUNS_GAP if node.choices.is_open else SORTED_START_GAP)
         return names
     orders = [names, names[::-1]]
     if len(names) <= MOST_NAMES_PERMUTED:
         orders += [list(order) for order in itertools.permutations(names) if list(order) not in orders]
+    elif shuffles:
+        orders += [sorted(names, key=lambda name: blake2b(os.fsencode(salt + name)).digest()) for salt in _SHUFFLES]
     else:
         orders.append(names[1::2] + names[::2])
+    orders, texts = (orders[1:], _SHUFFLES) if shuffles else (orders, _CHOICES)
     if node.choices.listing is None:
-        chosen = (number for number in range(1, len(orders)) if node.choices.decide(_CHOICES[number - 1]))
+        chosen = (number for number in range(1, len(orders)) if node.choices.decide(texts[number - 1]))
         node.choices.listing = names, next(chosen, 0)
     first_names, number = node.choices.listing
     if names != first_names or len(names) > MOST_NAMES_PERMUTED:
-        node.gaps.add(_ORDER_GAP)
+        node.gaps.add(ORDER_GAP)
     return list(orders[number % len(orders)])

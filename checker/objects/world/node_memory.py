@@ -14,7 +14,7 @@ from checker.objects.memory.variables import Changes, IgnoredChanges
 _OF_THE_PROCESS: Final = (
     *("open", "databases", "folder", "random", "context", "unsent", "is_new", "maps", "umask", "process", "streams"),
     *("armed_fault", "restart_fault", "has_failed_write", "has_failed_sync", "refuses_connect", "task_names"),
-    "has_main_exited",
+    *("has_main_exited", "can_repeat_start"),
 )
 
 
@@ -53,6 +53,9 @@ class NodeMemory:
     task_names = 0  # that the service has asked for
     armed_fault: tuple[str, int] | None = None  # a crash or a failure, and the number of writes until it fires
     restart_fault: tuple[str, int] | None = None  # a second one, which counts only the writes of the next restart
+    disk_modes: tuple[str, ...] = ()  # the names of those `DISK_MODES` that are on
+    journaled: tuple[str, ...] | None = None  # the paths when ext4 last stored its journal, until one is added
+    can_repeat_start = False  # it has files, and no code has run since its first start
     has_main_exited = False  # a node that runs no program has called `sys.exit`
     has_failed_write = False
     has_failed_sync = False  # whose data the disk has kept

@@ -9,7 +9,6 @@ the output so far instead. The step runs to its end, and the driver restarts the
 
 from __future__ import annotations
 
-import copy
 import errno
 import os
 from typing import Final
@@ -23,6 +22,7 @@ from checker.model.write_faults import (
     LATE_FAILURE_GAP,
     POWER_FAILURE,
     SEARCHED_FAULTS,
+    SHORTEN_WRITES,
     WRITE_FAILED,
     FaultMark,
 )
@@ -31,6 +31,7 @@ from checker.objects.world import disk
 from checker.objects.world.node import Node
 
 INJECTED: Final = " (injected by raftframe)"  # in the text of the error
+_REFUSALS: Final = 3  # after a short write; a text file tries the rest in `flush`, and twice more in `close`
 SYNC_GAP: Final = untried(
     "a sync succeeded after a failed sync and stored everything, but Linux may have dropped the data: "
     'edition="0.8" tries that, and so does an ObjectSystem with failed_sync_loses_data=True'
@@ -58,10 +59,7 @@ class CrashImage:
     def __init__(self, node: Node, write: str = "", *, loses_power: bool = False) -> None:
         disk.settle_maps()
         self.write, self.loses_power = write, loses_power
-        tables = {name: vars(node.memory)[name] for name in ("files", "synced") if node.memory.has(name)}
-        copies = {file: copy.copy(file) for table in tables.values() for file in table.values()}
-        self._tables = {name: {path: copies[file] for path, file in table.items()} for name, table in tables.items()}
-        self._copies, self._moved_folders = copies, node.memory.moved_folders
+        self._fields, self._copies = disk.copy_disk(node.memory)
         self.sends, self.replies, self.marks = [*node.sends], [*node.replies], [*node.marks]
 
     def restore_disk(self, node: Node) -> None:
@@ -69,16 +67,14 @@ class CrashImage:
         for file, saved in self._copies.items():
             if file is not None and not (file.has_only_own_sync or self.sends or self.replies):
                 disk.set_or_forget(saved, "has_only_own_sync", False)  # the step would have synced the folder in time
-        vars(node.memory).pop("synced", None)
-        vars(node.memory).update(self._tables)
-        disk.set_or_forget(node.memory, "moved_folders", self._moved_folders)
+        disk.put_back(node.memory, self._fields)
 
 
 def crash_point(kind: str, path: str) -> None:
     """Count a write of this *kind* that has happened at *path*."""
     node = RUNNING.node
     armed = node.memory.armed_fault
-    node.has_written = True
+    node.writes += 1
     if node.crash_image is not None:
         _count_write(node, CRASH)
     elif armed is not None and armed[0] != FAIL and _is_due(node):
@@ -104,6 +100,28 @@ def failure_point(kind: str, path: str) -> None:
     """Raise OSError if `write_fails`."""
     if write_fails(kind, path):
         disk.fail(errno.EIO, hint=INJECTED)
+
+
+def accepted_bytes(target: disk.OpenFile, start: int, count: int, file_size: int) -> int:
+    """Return how many of *count* bytes a write at *start* stores. Raise OSError if it fails without storing any.
+
+    As in write(2), a call that stores a part returns its length, and the error comes with the rest. A sector is
+    overwritten atomically, but a limit on the size of a file can end it anywhere.
+    """
+    node = RUNNING.node
+    if target in node.refused_writes:
+        node.refused_writes.remove(target)
+    elif not write_fails("write", target.path):
+        return count
+    elif SHORTEN_WRITES.name in node.memory.disk_modes:
+        ends = (start + part for part in (count // 2, 1, count - 1) if part < count)
+        aligned = dict.fromkeys(end if end > file_size else end - end % disk.SECTOR_BYTES for end in ends)
+        if parts := [end - start for end in aligned if end > start]:
+            node.refused_writes = [target] * _REFUSALS
+            return next(
+                (part for part in parts[1:] if node.choices.decide(f"stores {part} of {count} bytes")), parts[0]
+            )
+    return disk.fail(errno.EIO, hint=INJECTED)
 
 
 def sync_point(file: disk.File | None, path: str) -> None:

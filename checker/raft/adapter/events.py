@@ -107,9 +107,9 @@ def adapted_kinds(system: System, events: Mapping[str, str], meanings: Mapping[s
 
 
 def _outages_left_out(system: System, events: Mapping[str, str]) -> Iterator[str]:
-    """Yield the power failures at a write, if the adapted Raft has no power failures."""
-    if events.get("restart") != POWER_FAILURE:
-        yield from (kind.name for kind in system.local_kinds if kind in write_faults.POWER_FAILURE_KINDS)
+    """Yield the power failures at a write, if the adapted Raft has no power failures. No Raft survives a wipe."""
+    outages = () if events.get("restart") == POWER_FAILURE else write_faults.POWER_FAILURE_KINDS
+    yield from (kind.name for kind in system.local_kinds if kind in (*outages, write_faults.WIPE_DISK))
 
 
 def events_left_out(system: System, events: Mapping[str, str], kinds: Iterable[EventKind]) -> Iterator[Feature]:

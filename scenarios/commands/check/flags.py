@@ -119,6 +119,9 @@ class CheckOptions:
     without: tuple[str, ...] = _flag(
         (), "--without NAME", SIZE, "Random simulation: disable these events, such as drops.",
         searches=SearchKind.SAMPLED, is_common=True)
+    with_faults: tuple[str, ...] = _flag(
+        (), "--with NAME", SIZE, "Random simulation: add a media fault, such as wiped_disks.",
+        searches=SearchKind.SAMPLED)
     lost_disks: bool = _flag(
         False, "--lost-disks", SIZE, "Random simulation: wipe a follower's disk when all logs agree.",
         searches=SearchKind.SAMPLED, sources=Source.BUILT_IN)

@@ -28,7 +28,7 @@ from checker.model.state_space import FAULTS
 from checker.model.system import Bounds, expect_events
 from checker.model.temporal import AlwaysEventually, Eventually
 from checker.model.write_faults import disk_budget_hint
-from checker.runs import CLOCK_BUDGETS, RECOVERS
+from checker.runs import CLOCK_BUDGETS, NO_BOUND, RECOVERS
 from checker.search.facts import GapKind
 from checker.search.strategy import RandomWalks, Strategy
 from checker.simulation.search import time_limit_s
@@ -174,6 +174,12 @@ def bounds_and_limits(options: CheckOptions, subject: Subject) -> tuple[Bounds, 
             raise UsageError(f"--without takes one name: write {flags}, or list them as `without` in the settings")
         if name not in spent:
             raise UsageError(f"--without {name}: no event has this budget; {did_you_mean(name, spent)}")
+    for name in options.with_faults:
+        if name not in own:
+            raise UsageError(
+                f"--with {name}: no event has this budget; {disk_budget_hint(name) or did_you_mean(name, own)}"
+            )
+        budgets[name] = NO_BOUND
     ruled_out = (*options.ruled_out, *subject.ruled_out) if _kind_of(options, subject) is SearchKind.SAMPLED else ()
     for name in ruled_out:
         if name not in (*spent, *NETWORK_BUDGETS.values()):

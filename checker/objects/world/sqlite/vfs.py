@@ -67,6 +67,7 @@ def _read(handle: Handle, target: int, size: int, offset: int) -> int:
 
 def _sync(handle: Handle, _flags: int) -> int:
     store_copies()  # a later process reads the writes even if the sync fails
+    RUNNING.node.writes += 1
     return _IO_ERROR if write_fails("sync", handle.path) else handle.sync()
 
 

@@ -1,0 +1,351 @@
+"""The disk faults of edition 0.8: torn and partial writes, faults in starts and long steps, and listings."""
+
+import os
+import sqlite3
+import uuid
+from contextlib import closing, suppress
+from itertools import permutations
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from checker import Bounds, ObjectSystem, RaftAdapter, StepRule, check
+from checker.model.system import Local, as_steps
+from checker.model.system_info import describe_edition
+from checker.model.write_faults import DAMAGE_BUDGETS, DISK_MODES, NOT_ON_EXT4, SWARM_BUDGETS
+from checker.runs.run import Run
+from checker.simulation.hints import Hints
+from checker.simulation.write_faults import WriteFaults
+from checker.workloads import Service
+from examples import small_raft
+from scenarios.cli import raftframe
+from scenarios.runner import run_file
+
+pytestmark = pytest.mark.extended
+
+
+class Process:
+    def __init__(self, start):
+        self.found = start()
+
+
+def read_log():
+    return Path("log").read_bytes()
+
+
+def system_of(act=tuple, start=read_log, log=b"", edition="0.8", **named):
+    events = {"act": lambda _process: act()}
+    return ObjectSystem(["a"], lambda *_: Process(start), events=events, files={"log": log}, edition=edition, **named)
+
+
+def outcomes(system, *kinds):
+    states = [system.initial("a")]
+    for kind in kinds:
+        steps = [step for state in states for step in as_steps(system.step("a", state, Local(kind)))]
+        states = [step.state for step in steps]
+    return steps
+
+
+def found_after(system, *kinds):
+    return {step.state.found for step in outcomes(system, *kinds)}
+
+
+def write(data, mode="ab", name="log"):
+    with Path(name).open(mode) as file:
+        file.write(data)
+        file.flush()
+
+
+def sync(name="log"):
+    os.fsync(descriptor := os.open(name, os.O_RDONLY))
+    os.close(descriptor)
+
+
+@pytest.mark.parametrize(("count", "kept"), [(1100, {0, 412, 924, 1100}), (412, {0, 412})])
+def test_a_power_failure_tears_an_append_only_at_sectors(count, kept):
+    system = system_of(lambda: write(b"n" * count), log=b"o" * 100)
+
+    assert found_after(system, "tear writes", "act", "power_failure") == {b"o" * 100 + b"n" * size for size in kept}
+
+
+def test_a_torn_overwrite_keeps_the_old_sectors_behind_the_tear():
+    system = system_of(lambda: write(b"n" * 600, "r+b"), log=b"o" * 2000)
+
+    found = found_after(system, "tear writes", "restart", "power_failure after write 1", "act")
+
+    assert found == {(b"n" * size).ljust(2000, b"o") for size in (0, 512, 600)}
+
+
+@pytest.mark.parametrize(("finish", "crash"), [(sync, "power_failure"), (tuple, "restart")])
+def test_only_unsynced_data_tears_and_only_in_a_power_failure(finish, crash):
+    system = system_of(lambda: (write(b"n" * 600), finish()))
+
+    assert found_after(system, "tear writes", "act", crash) == {b"n" * 600}
+
+
+def test_tears_never_give_a_step_too_many_outcomes():
+    system = system_of(lambda: [write(b"n" * 9000, name=name) for name in "abc"])
+
+    assert outcomes(system, "tear writes", "act", "power_failure")
+    assert "too many unsynced files" in system.not_explored()
+
+
+class Table:
+    def __init__(self, mode):
+        self.db = sqlite3.connect("db", isolation_level=None)
+        self.db.executescript(f"pragma journal_mode={mode}; pragma synchronous=off; create table if not exists t(x)")
+
+    def act(self):
+        self.db.execute("insert into t values (?)", ["x" * 2000])
+
+
+@pytest.mark.parametrize("mode", ["wal", "persist"])
+def test_the_files_of_sqlite_do_not_tear(mode):
+    system = ObjectSystem(["a"], lambda *_: Table(mode), events={"act": Table.act}, edition="0.8")
+
+    choices = " ".join(step.choice for step in outcomes(system, "tear writes", "act", "power_failure"))
+
+    assert "loses writes" in choices and "tears" not in choices
+
+
+@pytest.mark.parametrize(
+    "act",
+    [
+        lambda: write(b"abcdef"),
+        lambda: write("abcdef", "a"),
+        lambda: write("abcdef", "a+"),
+        lambda: Path("log").write_text("abcdef"),
+        lambda: os.write(os.open("log", os.O_WRONLY), b"abcdef"),
+    ],
+)
+def test_a_failed_write_stores_a_part(act):
+    assert found_after(system_of(act), "shorten failed writes", "fail write", "act", "restart") == {
+        b"a",
+        b"abc",
+        b"abcde",
+    }
+
+
+def write_with_retries():
+    rest, descriptor = b"abcdef", os.open("log", os.O_WRONLY)
+    while rest:
+        with suppress(OSError):
+            rest = rest[os.write(descriptor, rest) :]
+
+
+def test_code_that_writes_the_rest_again_stores_each_byte_once():
+    system = system_of(write_with_retries)
+
+    assert found_after(system, "shorten failed writes", "fail write", "act", "restart") == {b"abcdef"}
+
+
+@pytest.mark.parametrize(("count", "kept"), [(8, 0), (600, 512)])
+def test_a_failed_overwrite_never_splits_a_sector(count, kept):
+    system = system_of(lambda: os.write(os.open("log", os.O_WRONLY), b"n" * count), log=b"o" * count)
+
+    assert found_after(system, "shorten failed writes", "fail write", "act", "restart") == {
+        (b"n" * kept).ljust(count, b"o")
+    }
+
+
+def write_twice():
+    with Path("log").open("ab", buffering=0) as file:
+        file.write(b"1")
+        file.write(b"2")
+    return read_log()
+
+
+@pytest.mark.parametrize("fault", ["crash after write 1", "fail write 2"])
+def test_a_fault_interrupts_the_first_start(fault):
+    assert found_after(system_of(start=write_twice), fault, "repeat first start") == {b"112"}
+
+
+@pytest.mark.parametrize("live", [False, True])
+@pytest.mark.parametrize(("earlier", "is_possible"), [("tear writes", True), ("act", False), ("restart", False)])
+def test_the_first_start_is_repeated_only_before_any_code_has_run(earlier, is_possible, live):
+    run = Run.of(system_of(start=write_twice), live=live)
+
+    with closing(run.nodes):
+        assert run.fire(0, earlier) and run.fire(0, "crash after write 1")
+        assert run.fire(0, "repeat first start") == is_possible
+
+
+def stored_id():
+    if not read_log():
+        write(uuid.uuid4().bytes)
+    return read_log()
+
+
+def test_no_step_rule_compares_with_the_start_that_was_taken_back():
+    rule = StepRule("same_id", lambda _, before, _event, step: None if before.found == step.state.found else "changed")
+
+    report = check(
+        system_of(start=stored_id), properties=[rule], bounds=Bounds({"faults_in_starts": 1, "failed_writes": 1})
+    )
+
+    assert (report.verdict, "repeat first start" in report.happened) == ("pass", True)
+
+
+def listing():
+    return tuple(path.name for path in Path().iterdir())
+
+
+def test_a_shuffled_listing_has_every_unsorted_order_of_three_names():
+    system = system_of(lambda: [Path(name).touch() for name in "ab"], listing)
+
+    assert found_after(system, "shuffle listings", "act", "restart") == {*[*permutations(["a", "b", "log"])][1:]}
+
+
+def test_a_shuffled_listing_of_many_names_has_each_once():
+    system = system_of(lambda: [Path(name).touch() for name in "abcdef"], listing)
+
+    assert [*map(sorted, found_after(system, "shuffle listings", "act", "restart"))] == [[*"abcdef", "log"]] * 5
+
+
+def replace_log():
+    write(b"new", name="next")
+    sync("next")
+    Path("next").replace("log")
+
+
+@pytest.mark.parametrize(
+    ("act", "is_marked"),
+    [
+        (replace_log, False),
+        (lambda: (replace_log(), sync()), True),
+        (lambda: (replace_log(), sync(), replace_log()), False),
+        (lambda: (Path("log").unlink(), write(b"x", name="other"), sync("other")), True),
+        (lambda: (replace_log(), sync(), Path("log").unlink()), False),
+    ],
+)
+def test_a_loss_is_marked_only_if_ext4_would_have_kept_all_of_it(act, is_marked):
+    steps = outcomes(system_of(act, tuple), "act", "power_failure")
+
+    assert [step.choice for step in steps if NOT_ON_EXT4 in step.marks] == ["loses changes of folders"] * is_marked
+
+
+def read_or_default():
+    try:
+        return Path("log").read_text()
+    except OSError:
+        return "default"
+
+
+def whole_records():
+    assert len(read_log()) % 600 == 0
+
+
+def both_writes():
+    assert (read_log() or write_twice()) == b"12"
+
+
+def sorted_names():
+    assert list(listing()) == sorted(listing())
+
+
+def intact_log():
+    assert read_or_default() == "o"
+
+
+def long_step():
+    for _ in range(12):
+        write(b"x", name="table")
+    Path("log").write_text("o")
+    sync()
+
+
+def no_leftover():
+    assert not (Path("next").exists() and Path("done").exists())
+
+
+torn = system_of(lambda: write(b"n" * 600), whole_records, opt_out=["partial_writes"])
+partial = system_of(lambda: write(b"n" * 600), whole_records, opt_out=["torn_writes"])
+started = system_of(start=both_writes)
+listed = system_of(lambda: Path("a").touch(), sorted_names)
+late = system_of(long_step, intact_log, b"o")
+intact = system_of(start=intact_log, log=b"o")
+renamed = system_of(lambda: (replace_log(), write(b"x", name="done"), sync("done")), no_leftover)
+
+
+@pytest.fixture
+def search(tmp_path):
+    words = ["check", f"--write={tmp_path}/found.scenario"]
+    return lambda name, *flags: CliRunner().invoke(raftframe, [*words, f"--system={__name__}:{name}", *flags])
+
+
+@pytest.mark.parametrize(
+    ("name", "flags", "line"),
+    [
+        ("torn", [], "tear writes"),
+        ("partial", [], "shorten failed writes"),
+        ("started", [], "repeat first start"),
+        ("listed", [], "restart|power_failure|crash"),
+        ("late", [], "write 13|write 14"),
+    ],
+)
+def test_random_runs_find_the_bug_and_its_scenario_repeats_it(name, flags, line, search, tmp_path):
+    result = search(name, "--runs=500", *flags)
+
+    assert result.exit_code == 1, result.output
+    assert any(text in (tmp_path / "found.scenario").read_text() for text in line.split("|"))
+    assert [one.ok for one in run_file(tmp_path / "found.scenario").instances] == [False]
+
+
+@pytest.mark.parametrize(
+    ("name", "flags", "said"),
+    [("torn", ["--without=torn_writes"], "tear writes")],
+)
+def test_a_pass_names_the_fault_that_was_off(name, flags, said, search):
+    result = search(name, "--runs=40", *flags)
+
+    assert (result.exit_code, said in result.output.partition("not checked:")[2]) == (0, True), result.output
+
+
+def test_with_refuses_an_unknown_budget(search):
+    assert "no event has this budget" in str(search("intact", "--with=flipped_byte").exception)
+
+
+def test_a_report_says_that_a_run_cannot_happen_on_ext4(search):
+    assert "cannot happen on ext4" in search("renamed", "--bound=act=1", "--bound=power_failures=1").output
+
+
+@pytest.mark.parametrize(("first", "is_ok"), [("", True), ("tear writes at a", False)])
+def test_a_sweep_tears_after_the_event(first, is_ok, tmp_path):
+    path = tmp_path / "a.scenario"
+    path.write_text(f"scenario: s\nsystem: {__name__}:torn\n\n{first}\nsweep power_failure a\n  act a\n")
+
+    assert min(one.ok for one in run_file(path).instances) == is_ok
+
+
+def test_runs_have_every_subset_of_the_modes():
+    subsets, system = set(), system_of(opt_out=["faults_in_starts"])
+    for seed in range(200):
+        run = Run.of(system, live=False)
+        run.random.seed(seed)
+        WriteFaults(Hints(system), run).begin_run()
+        subsets.add(tuple(move.kind for move in run.moves))
+
+    assert len(subsets) == 2 ** len(DISK_MODES)
+
+
+def budgets_of(system):
+    return DAMAGE_BUDGETS & {kind.budget for kind in system.local_kinds}
+
+
+def test_the_faults_need_the_edition_and_a_report_names_an_opt_out():
+    assert (budgets_of(system_of(edition="0.7")), budgets_of(torn)) == (set(), SWARM_BUDGETS - {"partial_writes"})
+    assert "partial_writes (opted out)" in describe_edition(torn)
+
+
+def test_a_raft_has_the_faults_of_the_edition():
+    raft = RaftAdapter(small_raft.cluster, server=small_raft.server, edition="0.8")
+
+    assert budgets_of(raft) == SWARM_BUDGETS
+
+
+@pytest.mark.parametrize("kind", ["tear writes", "crash after write 30"])
+def test_a_service_takes_these_events_for_faults(kind):
+    service = Service(system_of(), faults_at=[])
+
+    assert (outcomes(service, kind), [*service.timers]) == ([], ["act"])
