@@ -32,3 +32,5 @@ class ForwardRun:
 FORWARD: Final = ForwardRun()
 EXACT_TIMES: Final = ForwardRun()
 """In this context, a step never ends in a state with another time, even if a periodic timer makes endless states."""
+LAZY_LOOKUPS: Final = ForwardRun()
+"""In this context, the result of `running_objects` is used at once, so it may search only as far as it is read."""

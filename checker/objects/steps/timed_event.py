@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from attrs import frozen
 
+from checker.model.forward import LAZY_LOOKUPS
 from checker.model.system import Local
 from checker.objects.world.node import Node
 
@@ -75,7 +76,8 @@ class TimerRow(TimedEvent):
 
 def _read(node: Node, shown: Callable[[Any], object]) -> object:
     try:
-        return node.ask(shown)
+        with LAZY_LOOKUPS:
+            return node.ask(shown)
     except Exception:  # the adapter reads the node after the step, and reports that
         return object()
 

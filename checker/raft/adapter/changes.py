@@ -8,6 +8,7 @@ from __future__ import annotations
 import marshal
 from typing import Any, Final
 
+from checker.model.forward import LAZY_LOOKUPS
 from checker.objects.memory.messages import pack
 from checker.raft.adapter.commands import equal_after_json
 from checker.raft.adapter.spellings import word_of
@@ -50,7 +51,8 @@ class ChangeReader:
         """Return the result of the adapter's `server` function as a new dict of plain data, or None if it has none."""
         assert self._translate is not None
         try:
-            fields = self._translate(server)
+            with LAZY_LOOKUPS:
+                fields = self._translate(server)
             if type(fields) is dict:
                 fields = {**fields, "role": word_of(fields["role"]), "log": as_pairs(fields["log"])}
                 return self._fields if fields == self._fields else marshal.loads(marshal.dumps(fields))

@@ -6,8 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from checker import ObjectSystem, RaftAdapter
+from checker import ObjectSystem, RaftAdapter, running_objects
+from checker.model.forward import LAZY_LOOKUPS
 from checker.model.preemption import PREEMPTION
+from checker.objects.runtimes.programs import inspecting
 from checker.objects.steps.live import LiveNode
 from checker.raft.adapter.forward_only import ForwardStepper
 from checker.raft.adapter.live import _MomentSystem
@@ -134,3 +136,16 @@ def test_a_raft_with_many_polls_gets_no_exhaustive_search_beside_its_runs(monkey
     monkeypatch.setattr("checker.raft.simulation.adapted.LEAST_TICKS", polls - 1)
 
     assert not AdapterGuide(adapt("connections")).has_exhaustive_part
+
+
+def test_a_lazy_search_for_a_running_object_stops_early_and_has_the_same_result(run, monkeypatch):
+    def compare(program):
+        whole, total = running_objects(program), len(tested)
+        with LAZY_LOOKUPS:
+            lazy = running_objects(program)
+        name = next(iter(whole))
+        return lazy[name] is whole[name], len(tested) - total < total, dict(lazy) == whole, lazy.get("Missing")
+
+    tested = count_calls(monkeypatch, inspecting, "is_copy")
+
+    assert adapt("connections").system.read(run.states[0].state._state(), compare) == (True, True, True, None)

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import sys
 import types
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from typing import Any
+from typing import Any, Self, cast
 
 from checker.errors import UsageError
+from checker.model.forward import LAZY_LOOKUPS
 from checker.objects.ground.sources import is_copy
 from checker.objects.memory.awaitables import frames_of_task
 from checker.objects.memory.namespaces import Namespace, locals_of, parts_of_namespace, source_of
@@ -28,16 +29,41 @@ def running_objects(program: Any) -> dict[str, Any]:
     process = getattr(parts_of_namespace(program)[1], "__self__", None) if type(program) is Namespace else None
     if not isinstance(process, RunningProgram):
         raise UsageError(f"running_objects got a {type(program).__name__}; give it the result of node.run_program")
-    return process.look_up(_find_objects)
+    return process.look_up(cast(Any, _LazyObjects) if LAZY_LOOKUPS.is_on else _find_objects)
+
+
+class _LazyObjects(Mapping[str, Any]):
+    """Ends the search at the class that is asked for. An adapter reads its server after each poll."""
+
+    def __init__(self, process: RunningProgram) -> None:
+        self._found: dict[str, Any] = {}
+        self._unsearched = _own_objects(process)
+
+    def __getitem__(self, name: str) -> Any:
+        while name not in self._found and (pair := next(self._unsearched, None)):
+            self._found.setdefault(*pair)
+        return self._found[name]
+
+    def __iter__(self) -> Iterator[str]:
+        self.get("")  # no class has this name
+        return iter(self._found)
+
+    def __len__(self) -> int:
+        return sum(1 for _ in self)
+
+    def copy(self) -> Self:
+        return self
 
 
 def _find_objects(process: RunningProgram) -> dict[str, Any]:
-    found: dict[str, Any] = {}
+    return dict(_LazyObjects(process))
+
+
+def _own_objects(process: RunningProgram) -> Iterator[tuple[str, Any]]:
     for value in _held_by(process._scheduler):
         thing = value.__self__ if type(value) is types.MethodType else value
         if is_copy(type(thing)):
-            found.setdefault(type(thing).__name__, thing)
-    return found
+            yield type(thing).__name__, thing
 
 
 def _held_by(scheduler: Scheduler) -> Iterator[Any]:
