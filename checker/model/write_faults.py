@@ -39,6 +39,8 @@ START_AGAIN: Final = Local(REPEAT_START.name)
 
 WIPE_DISK: Final = EventKind("wipe disk", "wiped_disks", is_expected=False)
 FLIP_BYTE: Final = EventKind("flip byte", "flipped_bytes", is_expected=False)
+FLIP_LOG_BYTE: Final = EventKind("flip log byte", "flipped_log_bytes", is_expected=False)
+"""Many programs have checksums only in the files that they append to."""
 
 NOT_ON_EXT4: Final = "impossible_on_ext4"
 """The mark of a power failure that undoes only such changes of folders as ext4 would have kept."""
@@ -115,9 +117,9 @@ SEARCHED_FAULTS: Final = {
 }
 """The events that a system declares. They reach past two atomic file replacements in one step. A sweep has no limit,
 and neither has a random run with `late_writes`."""
-MEDIA_FAULTS: Final = (WIPE_DISK, FLIP_BYTE, *(arming_kind(FAIL_READ, read) for read in range(1, 5)))
+MEDIA_FAULTS: Final = (WIPE_DISK, FLIP_BYTE, FLIP_LOG_BYTE, *(arming_kind(FAIL_READ, read) for read in range(1, 5)))
 """Few programs promise to survive these, so their budgets stay 0 unless the user names them."""
-MEDIA_BUDGETS: Final = frozenset({"wiped_disks", "flipped_bytes", "failed_reads"})
+MEDIA_BUDGETS: Final = frozenset({"wiped_disks", "flipped_bytes", "flipped_log_bytes", "failed_reads"})
 SWARM_BUDGETS: Final = frozenset({"torn_writes", "partial_writes", "listing_order", "faults_in_starts"})
 """A random run decides at its beginning which of these it spends."""
 DAMAGE_BUDGETS: Final = SWARM_BUDGETS | MEDIA_BUDGETS
@@ -147,7 +149,7 @@ def late_write_warning(system: System, kinds: Iterable[str]) -> str:
 def disk_budget_hint(budget: str) -> str:
     """Return how a system gets *budget* if only disk faults spend it, and else an empty string."""
     if budget in DAMAGE_BUDGETS:
-        return 'it needs edition="0.8" and nodes that support it; see `raftframe help world`'
+        return 'it needs edition="0.8" and a simulated disk, and an adapted Raft has no wiped_disks'
     if all(kinds[0].budget != budget for kinds in SEARCHED_FAULTS.values()):
         return ""
     return (

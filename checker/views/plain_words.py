@@ -46,6 +46,7 @@ _EVENTS: Final = {
     "repeat first start": "{} starts for the first time",
     "wipe disk": "{} loses its disk, and restarts",
     "flip byte": "a bit flips on the disk of {}",
+    "flip log byte": "a bit flips in a log of {}",
 }
 _DISK_FAULTS: Final = {CRASH: "crash after", POWER_FAILURE: "lose power after", FAIL: "get an I/O error at"}
 _MARKS: Final = {

@@ -6,12 +6,13 @@ from collections.abc import Collection
 from typing import NamedTuple
 
 from checker.errors import UsageError
-from checker.model.editions import Edition
+from checker.model.editions import EDITIONS, Edition
 from checker.model.system import EventKind
 from checker.model.write_faults import (
     CRASH,
     DISK_MODES,
     FAIL,
+    MEDIA_FAULTS,
     POWER_FAILURE,
     REPAIR_DISK,
     REPEAT_START,
@@ -22,7 +23,9 @@ from checker.objects.steps.driver import RESTART
 
 def damage_kinds(edition: Edition, events: Collection[str]) -> list[EventKind]:
     """Return the events that damage a disk from edition 0.8 on, except for those that the user's *events* replace."""
-    kinds = [kind for kind in (*DISK_MODES, REPEAT_START) if kind.budget in edition.opt_ins and RESTART not in events]
+    if RESTART in events or edition.name not in EDITIONS[EDITIONS.index("0.8") :]:
+        return []
+    kinds = *(kind for kind in (*DISK_MODES, REPEAT_START) if kind.budget in edition.opt_ins), *MEDIA_FAULTS
     return [kind for kind in kinds if kind.name not in events and kind.budget not in events]
 
 

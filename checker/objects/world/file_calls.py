@@ -13,6 +13,7 @@ import stat as modes
 from functools import partial
 from typing import Any, Final
 
+from checker.model.write_faults import FAIL_READ
 from checker.objects.ground.installation import is_installed
 from checker.objects.ground.redirects import RUNNING, original, outside, redirect
 from checker.objects.world import disk, listings
@@ -335,7 +336,10 @@ def pread(fd: int, length: int, offset: int) -> bytes:
     """Return up to *length* bytes at *offset*."""
     if min(length, offset) < 0:
         fail(errno.EINVAL)
-    return _file_of(fd, os.O_WRONLY).data[offset : offset + length]
+    data = _file_of(fd, os.O_WRONLY).data[offset : offset + length]
+    if data and RUNNING.node.memory.armed_fault and opened(fd).file in names().values():  # not a device or a library
+        failure_point("read", opened(fd).path, FAIL_READ)
+    return data
 
 
 def read(fd: int, length: int) -> bytes:
@@ -389,6 +393,8 @@ def write_to(target: OpenFile, data: Any) -> int:
         written = written[: accepted_bytes(target, position, len(written), len(file.data))]
         file.write(position, written)
         target.position = position + len(written)
+        if flags & os.O_APPEND and RUNNING.node.has_damage_events:
+            file.is_log = True
         if flags & _SYNCS:
             disk.sync_file(file)
         crash_point("write", target.path)

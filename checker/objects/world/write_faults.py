@@ -18,6 +18,7 @@ from checker.model.describing.source_lines import note_disk_fault
 from checker.model.write_faults import (
     CRASH,
     FAIL,
+    FAIL_READ,
     LATE_CRASH_GAP,
     LATE_FAILURE_GAP,
     POWER_FAILURE,
@@ -77,17 +78,17 @@ def crash_point(kind: str, path: str) -> None:
     node.writes += 1
     if node.crash_image is not None:
         _count_write(node, CRASH)
-    elif armed is not None and armed[0] != FAIL and _is_due(node):
+    elif armed is not None and armed[0] in (CRASH, POWER_FAILURE) and _is_due(node):
         node.crash_image = CrashImage(node, _name_of(kind, path), loses_power=armed[0] == POWER_FAILURE)
 
 
-def write_fails(kind: str, path: str) -> bool:
-    """Count a write that is about to happen, and check whether it must fail."""
+def write_fails(kind: str, path: str, fault: str = FAIL) -> bool:
+    """Count a write, or with FAIL_READ a read, that is about to happen, and check whether it must fail."""
     node = RUNNING.node
     armed = node.memory.armed_fault
-    if node.memory.has_failed_write and WRITE_FAILED in node.marks:
+    if node.memory.has_failed_write and fault == FAIL and WRITE_FAILED in node.marks:
         node.gaps.add(SECOND_FAILURE_GAP)
-    if armed is None or armed[0] != FAIL or not _is_due(node):
+    if armed is None or armed[0] != fault or not _is_due(node):
         return False
     node.mark(FaultMark.at(WRITE_FAILED, _name_of(kind, path)))
     node.memory.has_failed_write = True
@@ -96,9 +97,9 @@ def write_fails(kind: str, path: str) -> bool:
     return True
 
 
-def failure_point(kind: str, path: str) -> None:
+def failure_point(kind: str, path: str, fault: str = FAIL) -> None:
     """Raise OSError if `write_fails`."""
-    if write_fails(kind, path):
+    if write_fails(kind, path, fault):
         disk.fail(errno.EIO, hint=INJECTED)
 
 
@@ -168,5 +169,5 @@ def _count_write(node: Node, fault: str) -> None:
     node.armed_writes += 1
     if fault == FAIL and node.armed_writes >= len(SEARCHED_FAULTS[FAIL]):
         node.gaps.add(LATE_FAILURE_GAP)
-    elif fault != FAIL and node.armed_writes > len(SEARCHED_FAULTS[fault]):
+    elif fault not in (FAIL, FAIL_READ) and node.armed_writes > len(SEARCHED_FAULTS[fault]):
         node.gaps.add(LATE_CRASH_GAP)

@@ -1,4 +1,4 @@
-"""The disk faults of edition 0.8: torn and partial writes, faults in starts and long steps, and listings."""
+"""The disk faults of edition 0.8: torn and partial writes, faults in starts and long steps, listings, media faults."""
 
 import os
 import sqlite3
@@ -13,7 +13,7 @@ from click.testing import CliRunner
 from checker import Bounds, ObjectSystem, RaftAdapter, StepRule, check
 from checker.model.system import Local, as_steps
 from checker.model.system_info import describe_edition
-from checker.model.write_faults import DAMAGE_BUDGETS, DISK_MODES, NOT_ON_EXT4, SWARM_BUDGETS
+from checker.model.write_faults import DAMAGE_BUDGETS, DISK_MODES, NOT_ON_EXT4
 from checker.runs.run import Run
 from checker.simulation.hints import Hints
 from checker.simulation.write_faults import WriteFaults
@@ -225,11 +225,32 @@ def test_a_loss_is_marked_only_if_ext4_would_have_kept_all_of_it(act, is_marked)
     assert [step.choice for step in steps if NOT_ON_EXT4 in step.marks] == ["loses changes of folders"] * is_marked
 
 
+def test_a_wiped_disk_has_only_the_given_files():
+    system = system_of(lambda: (write(b"n"), sync()), log=b"o")
+
+    assert found_after(system, "act", "wipe disk", "power_failure") == {b"o"}
+
+
+def test_a_flipped_byte_is_on_the_disk():
+    assert found_after(system_of(log=b"00"), "flip byte", "power_failure") == {b"10", b"01"}
+
+
+def test_only_a_file_that_was_appended_to_is_a_log():
+    system = system_of(lambda: (write(b"0"), write(b"0", "wb", "meta")))
+
+    assert [step.choice for step in outcomes(system, "act", "flip log byte")] == ["byte 0 of log"]
+
+
 def read_or_default():
     try:
         return Path("log").read_text()
     except OSError:
         return "default"
+
+
+@pytest.mark.parametrize(("start", "found"), [(read_or_default, "default"), (read_log, b"o")])
+def test_a_read_fails_in_a_restart_which_may_stop_at_it(start, found):
+    assert found_after(system_of(start=start, log=b"o"), "fail file read 1", "restart") == {found}
 
 
 def whole_records():
@@ -282,6 +303,8 @@ def search(tmp_path):
         ("started", [], "repeat first start"),
         ("listed", [], "restart|power_failure|crash"),
         ("late", [], "write 13|write 14"),
+        ("intact", ["--with=flipped_bytes"], "flip byte"),
+        ("intact", ["--with=failed_reads"], "fail file read 1"),
     ],
 )
 def test_random_runs_find_the_bug_and_its_scenario_repeats_it(name, flags, line, search, tmp_path):
@@ -294,7 +317,7 @@ def test_random_runs_find_the_bug_and_its_scenario_repeats_it(name, flags, line,
 
 @pytest.mark.parametrize(
     ("name", "flags", "said"),
-    [("torn", ["--without=torn_writes"], "tear writes")],
+    [("intact", [], "media faults"), ("torn", ["--without=torn_writes"], "tear writes")],
 )
 def test_a_pass_names_the_fault_that_was_off(name, flags, said, search):
     result = search(name, "--runs=40", *flags)
@@ -303,7 +326,7 @@ def test_a_pass_names_the_fault_that_was_off(name, flags, said, search):
 
 
 def test_with_refuses_an_unknown_budget(search):
-    assert "no event has this budget" in str(search("intact", "--with=flipped_byte").exception)
+    assert "flipped_bytes" in str(search("intact", "--with=flipped_byte").exception)
 
 
 def test_a_report_says_that_a_run_cannot_happen_on_ext4(search):
@@ -334,17 +357,17 @@ def budgets_of(system):
 
 
 def test_the_faults_need_the_edition_and_a_report_names_an_opt_out():
-    assert (budgets_of(system_of(edition="0.7")), budgets_of(torn)) == (set(), SWARM_BUDGETS - {"partial_writes"})
+    assert (budgets_of(system_of(edition="0.7")), budgets_of(torn)) == (set(), DAMAGE_BUDGETS - {"partial_writes"})
     assert "partial_writes (opted out)" in describe_edition(torn)
 
 
-def test_a_raft_has_the_faults_of_the_edition():
+def test_a_raft_has_all_faults_but_the_wipe():
     raft = RaftAdapter(small_raft.cluster, server=small_raft.server, edition="0.8")
 
-    assert budgets_of(raft) == SWARM_BUDGETS
+    assert budgets_of(raft) == DAMAGE_BUDGETS - {"wiped_disks"}
 
 
-@pytest.mark.parametrize("kind", ["tear writes", "crash after write 30"])
+@pytest.mark.parametrize("kind", ["tear writes", "wipe disk", "crash after write 30"])
 def test_a_service_takes_these_events_for_faults(kind):
     service = Service(system_of(), faults_at=[])
 
