@@ -59,6 +59,7 @@ OPT_INS: Final[Mapping[str, OptIn]] = {
     "split_votes": OptIn("0.7", (RAFT,), "the election timeouts of the servers differ", is_feature=False),
     "stable_recovery": OptIn("0.7", (SERVICE,), "after faults, a condition must not keep becoming false"),
     "answered_calls": OptIn("0.8", (SERVICE,), "after faults, a waiting call must end if the model accepts it"),
+    "preemptions": OptIn("0.8", _ALL, "threads, pools and timers are preempted at any line", is_feature=False),
     "brief_timers": OptIn("0.8", (RAFT,), "heartbeats and recovery checks fire fewer idle timers", is_feature=False),
     "torn_writes": OptIn("0.8", _ALL, "a power failure can keep some sectors of a write", is_feature=False),
     "partial_writes": OptIn("0.8", _ALL, "a failed write can store a part of its data", is_feature=False),
@@ -121,4 +122,5 @@ def edition_of(system: object) -> Edition:
 def missing_opt_ins(system: object) -> Mapping[str, str]:
     """Return the opt-ins that concern *system* and are off. Each maps to the thing that it needs, if anything."""
     missing = hook(system, "_missing_opt_ins", dict)()
-    return missing if isinstance(missing, Mapping) else {}
+    opted_out = dict.fromkeys(edition_of(system).opt_out & {"preemptions"}, "")  # Otherwise a warning names the gap.
+    return {**missing, **opted_out} if isinstance(missing, Mapping) else {}

@@ -7,11 +7,37 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from enum import Enum
 from typing import Final
+
+from checker.model.caveats import untried
+from checker.model.system import EventKind
 
 LOOP_TURN: Final = "loop_turn"  # the event that continues what such an outcome has left
 HELD: Final = " is held "  # in the `choice` of such an outcome, behind the name of the thread
 HELD_DATA: Final = f"the data{HELD}back"  # as a hold, it costs a scenario no replay for each message
+BEFORE_LINE: Final = "before the line"  # follows `HELD`
+
+PREEMPTIONS: Final = "preemptions"  # the opt-in, and its budget
+PREEMPT: Final = EventKind("preempt", PREEMPTIONS, is_expected=False)
+"""After this event, each line of the user's code can hold a thread of the node, until one is held."""
+JOB_THREADS: Final = "job_threads"
+"""The setting that gives threads to the jobs of pools and timers. The runs without it keep their faster runtime."""
+LOCK_GAP: Final = untried(
+    "threads were switched only where a blocking call returns, before your code takes a lock and after it releases "
+    "one, and around its calls of files, SQLite, sockets, queues, events and the like: "
+    'the argument interleave="lines" also tries each line'
+)
+ADAPTER_GAP: Final = untried(
+    "threads were switched only where a blocking call returns, before your code takes a lock, around I/O outside of "
+    'locks, and at its calls of queues, events and the like: the argument interleave="lines" also tries each line'
+)
+
+
+class HiddenView(Enum):
+    """Takes the place of the view of a node that no invariant or predicate may read."""
+
+    INTERRUPTED = "interrupted"
 
 
 class Preemption:
@@ -53,6 +79,12 @@ CRASH_RULES: Final = Preemption()
 """While this is off, a `departure` may leave out the `rules_about_crashes`, which restart the node."""
 MERGING: Final = Preemption()
 """While this is off, equal nodes with threads may be different states. The caller must not search for a cycle then."""
+
+
+def is_interrupted(state: object) -> bool:
+    """Check whether the opt-in has stopped the code of a node where even a correct update may be half finished."""
+    method = getattr(type(state), "_is_interrupted", None)
+    return method is not None and method(state)
 
 
 def holds_thread(choice: str | None) -> bool:

@@ -7,6 +7,7 @@ from random import Random
 
 from checker.history import PossibleOrders
 from checker.model.abilities import hook
+from checker.model.preemption import PREEMPT
 from checker.model.system import EventKind, State, Step, System
 from checker.model.write_faults import DISK_MODES, FINISH_WRITE, REPAIR_DISK, REPEAT_START
 from checker.objects.runtimes.base import LOOP_TURN, TIMER
@@ -41,6 +42,8 @@ class Hints(RunGuide):
         self.budgets: dict[str, list[EventKind]] = {}  # a kind without a budget stands alone
         self.start_faults: list[str] = []  # the events with which an SDK arms a fault for its next start
         for kind in system.local_kinds:
+            if kind == PREEMPT:  # The run fires it.
+                continue
             if kind.budget == REPEAT_START.budget:
                 self.start_faults += [kind.name] * (kind.name != REPEAT_START.name)
             elif kind not in (REPAIR_DISK, *DISK_MODES):

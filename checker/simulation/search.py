@@ -20,14 +20,18 @@ from checker.model.caveats import join_caveats, split_caveats, untried
 from checker.model.determinism.second_process import SWITCH, SWITCHED_OFF, CannotCompare
 from checker.model.editions import edition_of
 from checker.model.live import TimeIsUp
+from checker.model.preemption import ADAPTER_GAP, JOB_THREADS, LOCK_GAP, PREEMPT
 from checker.model.properties import StepRule
 from checker.model.state_space import FAULTS, validate_system
 from checker.model.step_runner import DETERMINISTIC_STEP
 from checker.model.system import Bounds, SupportsGaps, SupportsNetworkValidation, System
 from checker.model.system_info import system_name
 from checker.model.write_faults import LATE_CRASH_GAP, LATE_FAILURE_GAP, MEDIA_FAULTS
+from checker.objects.runtimes.aio.executors import THREAD_GAP
+from checker.objects.world.boundary import SUBMIT_GAP
 from checker.objects.world.listings import ORDER_GAP, SORTED_RUNS_GAP
 from checker.objects.world.randomness import FIXED_GAP
+from checker.objects.world.replacements import TIMER_GAP
 from checker.objects.world.time_jumps import CLOCK_GAP
 from checker.runs import CLOCK_BUDGETS, NO_BOUND
 from checker.search.counterexample import distinct
@@ -383,6 +387,9 @@ class _UnboundedSearch:
         named = hook(self._system, "_named_environment", tuple)()
         if "random" in named and tally.runs > 1:  # those had seeds
             lines = [line for line in lines if line != FIXED_GAP]
+        if tally.events[PREEMPT.name] and PREEMPT in self._system.local_kinds:
+            jobs = (SUBMIT_GAP, TIMER_GAP, THREAD_GAP) if tally.values[JOB_THREADS, 1] else ()
+            lines = [line for line in lines if line not in (LOCK_GAP, ADAPTER_GAP, *jobs)]
         if "clock" in named and "clock" in edition_of(self._system).opt_ins and tally.runs:
             lines = [line for line in lines if line != CLOCK_GAP]
         elif tally.recoveries or tally.inconclusive:

@@ -15,7 +15,7 @@ from typing import Any, Final, TypeAlias, TypeVar
 
 from checker.model.editions import edition_of
 from checker.model.environment import elapse_kind
-from checker.model.preemption import holds_thread
+from checker.model.preemption import BEFORE_LINE, HELD, LOOP_TURN, PREEMPT, holds_thread
 from checker.model.searched_events import is_searched
 from checker.model.state_space import DISCONNECTS, DUPLICATES
 from checker.model.system import EventKind
@@ -37,6 +37,10 @@ TRIES: Final = 12  # of events, until one is possible
 BACKLOG: Final = 8  # background events of one kind in a row; it ends work that never ceases
 COSTLY_RATE: Final = 1 / 32  # of the attempts at a costly event; each takes as long as fifty moves
 OVERTAKING_RATE: Final = 0.5  # of the steps that hold a thread
+# Most races need one or two preemptions, so a run gets few, at random steps (Burckhardt and others, PCT, 2010).
+PREEMPTION_COUNTS: Final = (0, 3, 6)
+PREEMPTION_HORIZON: Final = 512  # They lie among so many steps, on a logarithmic scale: a run's length is unknown.
+STALLS: Final = (0, 0, 4, 16)  # steps for which a node does no background work after a preemption at a line
 _RESTARTS: Final = ("restart", "power_failure")
 _HANDSHAKES: Final = ("connect", "accept", "end")  # the segments that open and close a connection
 PACE_MS: Final = (100, 100_000)  # of a run: the longest time before a request or a tick, on a logarithmic scale
@@ -109,6 +113,10 @@ class RandomStrategy:
         self.write_faults = WriteFaults(guide, run)
         self.aim_rate = choice((0.0, 0.0, 0.1, 0.4)) if guide.write_kinds else 0.0
         self.hanging: set[tuple[int, str]] = set()
+        self._stalled_until: dict[int, float] = {}
+        if run.rules.kinds.get(PREEMPT.name) == PREEMPT and run.may_spend(PREEMPT.budget):
+            steps = (int(PREEMPTION_HORIZON ** self.random.random()) - 1 for _ in range(choice(PREEMPTION_COUNTS)))
+            run.preemption_steps = sorted(steps)
 
     def chance(self, rate: float) -> bool:
         """Return True with the probability *rate*."""
@@ -280,8 +288,13 @@ class RandomStrategy:
         # Many systems have only a restart, which includes the crash.
         if self.chance(self.crash_rate) and ("crash" not in run.rules.kinds or run.fire(actor, "crash")):
             run.fire(actor, "restart")
-        if run.moves and holds_thread(run.moves[-1].choice) and self.random.random() < OVERTAKING_RATE:
-            self._overtake(actor)
+        if run.moves and holds_thread((last := run.moves[-1]).choice):
+            if last.actor == actor and f"{HELD}{BEFORE_LINE}" in str(last.choice):
+                self._stall(actor)
+            elif self.chance(OVERTAKING_RATE):
+                self._overtake(actor)
+        if run.step_count < self._stalled_until.get(actor, 0):
+            return
         names = [
             name for name in guide.background if (actor, name) not in self.slow and (actor, name) not in self.hanging
         ]
@@ -292,6 +305,20 @@ class RandomStrategy:
                     has_worked |= self.write_faults.work(actor, name)
             if not has_worked:
                 return
+
+    def _stall(self, actor: int) -> None:
+        """Let a rival overtake the thread that is preempted at a line. It continues after that, or some steps later."""
+        self._stalled_until[actor] = math.inf
+        if not self.begin_rival(actor):
+            self._overtake(actor)
+        stall = self.random.choice(STALLS)
+        self._stalled_until[actor] = self.run.step_count + stall
+        if not stall:
+            self.run.fire(actor, LOOP_TURN)  # even at a slow node, whose next crash would hide the race
+
+    def begin_rival(self, actor: int) -> bool:
+        """Sometimes repeat the last event at *actor*, because code often races with itself. Return False otherwise."""
+        return self.chance(OVERTAKING_RATE) and self.run.fire(actor, self.run.moves[-1].kind)
 
     def _overtake(self, actor: int) -> None:
         """Let a message or a local event come to *actor*, whose thread is held. Without one, the hold shows no race."""

@@ -13,6 +13,7 @@ from checker.errors import UsageError
 from checker.model.abilities import hook
 from checker.model.lanes import shared_nodes
 from checker.model.live import LiveNodes, SteppedNodes, SupportsSettings, SupportsSizes
+from checker.model.preemption import JOB_THREADS, PREEMPTIONS
 from checker.model.properties import Property
 from checker.model.state_space import EventFilter, StateSpace
 from checker.runs.checks import Checklist, CoverageCounts
@@ -91,6 +92,8 @@ class SimulationConfig:
         own = {id(one) for one in guide_of(system).own_properties()}
         is_plain = not self.predicates.all and all(id(one) in own for one in every_property(self.properties))
         settings = system.settings if isinstance(system, SupportsSettings) else {}
+        if PREEMPTIONS in space.budgets and not space.bounds.of(PREEMPTIONS):
+            settings = {name: values for name, values in settings.items() if name != JOB_THREADS}
         return VariationChoices(tuple(one for one in sizes if is_plain or one >= sizes[0]), settings)
 
     def why_not_live(self) -> str | None:

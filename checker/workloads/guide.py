@@ -205,6 +205,12 @@ class ServiceStrategy(RandomStrategy):
             return super().request(timers)
         return self.call(self._service.client_events[self.random.choice(self.budgets[CALLS]).name][0])
 
+    def begin_rival(self, actor: int) -> bool:
+        """Mostly call an operation at *actor*."""
+        if CALLS not in self.names or not self.chance(CALL_RATE):
+            return super().begin_rival(actor)
+        return self.call(self._service.client_events[self.random.choice(self.budgets[CALLS]).name][0], actor)
+
     def call(self, template: Operation, first_node: int | None = None) -> bool:
         """Call *template* at one node after the other while they refuse it at once, as a client would."""
         run, events = self.run, self._service.client_events

@@ -62,6 +62,7 @@ from checker.engine.tables.zobrist import WORD, zobrist_key
 from checker.errors import ProgramInterrupt, StaleCheckpointError, UsageError
 from checker.model.determinism.copies import copy_of
 from checker.model.identity import MUTABLE, Interner, is_same
+from checker.model.preemption import HiddenView, is_interrupted
 from checker.model.sample import Sample
 from checker.model.searched_events import is_searched_at, searched_event
 from checker.model.state_space import (
@@ -188,7 +189,7 @@ class Tables(ChannelTables):
     def _view_id(self, group: int, view: View, actor: ActorId, state: State) -> int:
         new = len(self.view_values[group])
         try:
-            value = view(actor, state)
+            value = HiddenView.INTERRUPTED if is_interrupted(state) else view(actor, state)
             known = self._view_ids[group].setdefault(self.interner.number(value), new)
         except (Exception, SystemExit) as error:
             value = ViewRaised(describe_error(error))

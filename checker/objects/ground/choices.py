@@ -22,6 +22,8 @@ from checker.model.system import Event
 MAX_CHOICES: Final = 100  # in one step: a loop that chooses until it is content would never end
 MAX_TEXT: Final = 40  # characters of an option in a trace
 MAX_POINTS: Final = 16  # at which one step can hold a thread; the step that continues it has the next ones
+MAX_ARMED_POINTS: Final = 64  # the same after the event `preempt`
+ARMED_SCALE: Final = 8  # half of those steps hold a thread within so many points
 HOLD_RATE: Final = 1 / 8  # of a live node, at each point
 _HOLD_OR_GO: Final = -2  # in place of the number of options: there are two, if threads are to be held
 
@@ -144,16 +146,26 @@ class Choices:
         """Check whether it is known that this step takes the first option of each choice."""
         return self.chooser is None and not self._planned
 
-    def holds(self, text_of: Callable[[], str], is_allowed: Callable[[], bool], *, is_extra: bool = False) -> bool:
+    def holds(
+        self,
+        text_of: Callable[[], str],
+        is_allowed: Callable[[], bool],
+        *,
+        is_extra: bool = False,
+        is_armed: bool = False,
+    ) -> bool:
         """Return False, and True in another outcome of the step, whose choice is text_of(): a thread is held here.
 
         Unless it *is_allowed*, that outcome repeats the one without a hold, and the caller of the step has to drop it.
         Extra points are limited separately, so that they displace no point that a saved trace names.
+        If the node *is_armed*, all points are extra ones. The chance of a hold then falls with each point: the length
+        of the step is unknown, and a constant chance would hardly ever reach its late lines.
         """
+        is_extra, most = is_extra or is_armed, MAX_ARMED_POINTS if is_armed else MAX_POINTS
         points, place, chooser = self._points, len(self.taken), self.chooser
         count = self._counts[is_extra]
         rivals = len(points) if is_extra else count
-        if not self.is_open or count >= MAX_POINTS or (rivals and place > len(points) and self._is_crowded(rivals)):
+        if not self.is_open or count >= most or (rivals and place > len(points) and self._is_crowded(rivals)):
             return False
         self._counts[is_extra] += 1
         if chooser is None and place >= len(self._planned):  # no later point is chosen, so no text is needed
@@ -164,13 +176,13 @@ class Choices:
         earlier = points.count(points[-1]) - 1
         text = f"{points[-1]} #{earlier + 1}" if earlier else points[-1]
         if isinstance(chooser, random.Random):
-            is_held = PREEMPTION.is_on and _draw(chooser) < HOLD_RATE
+            is_held = PREEMPTION.is_on and _draw(chooser) < (1 / (ARMED_SCALE + count) if is_armed else HOLD_RATE)
         else:
             is_held = self._select((None, text)) == 1
         self.taken += ((int(is_held), _HOLD_OR_GO),)
         if is_held and not is_allowed():
             if chooser is None:
-                self._counts = [MAX_POINTS, MAX_POINTS]
+                self._counts = [most, most]
             return False
         self.texts += (text,) if is_held else ()
         return is_held

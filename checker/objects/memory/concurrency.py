@@ -31,6 +31,7 @@ _BLOCKING: Final = {
     "urllib3": {"PoolManager", "request"},
     "xmlrpc": {"ServerProxy"},
 }
+JOB_NAMES: Final = frozenset({"Timer", "ThreadPoolExecutor", "to_thread", "run_in_executor"})
 _SHARED: Final = ("grpc", "socket")
 _OF_RUNNING_LOOP: Final = frozenset({"create_task", "ensure_future", "get_running_loop", "get_event_loop"})
 _OF_INTEREST: Final = frozenset({"Thread"}).union(*_BLOCKING.values())

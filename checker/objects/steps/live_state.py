@@ -89,6 +89,9 @@ class LiveState(ObjectState):
     def __class__(self) -> Any:
         return public_class(self.__kind)
 
+    def _is_interrupted(self) -> bool:
+        return getattr(self.__node.node.memory.runtime, "is_interrupted", False)
+
     def __reduce__(self) -> Any:
         raise TypeError("the state of a live node cannot be pickled: replay its events with System.step")
 

@@ -197,6 +197,9 @@ class NodeState(ObjectState):
         exact_steps = [history.exact_steps] if history.clock_key.branch else []
         return restore_state, (record.system, record.actor, history.events, fingerprint, *exact_steps)
 
+    def _is_interrupted(self) -> bool:
+        return self.__record.histories[0].is_interrupted
+
     def _without_clock(self) -> Hashable:
         return self.__record.key
 

@@ -54,7 +54,7 @@ _HARMLESS_IN_OS: Final = (
     *("getuid", "geteuid", "getgid", "getegid", "getgroups", "isatty", "get_terminal_size", "device_encoding"),
     *("major", "minor", "makedev", "waitstatus_to_exitcode", "_is_inputhook_installed", "_create_environ"),
 )
-_SUBMIT_GAP: Final = (
+SUBMIT_GAP: Final = (
     "each function that was submitted to a thread pool ran immediately and atomically, so no other event was "
     'interleaved: the argument interleave="locks" gives it a thread'
 )
@@ -129,7 +129,7 @@ def _submit(pool: ThreadPoolExecutor, function: Function, /, *given: Any, **name
     """Run a function of a thread pool at once."""
     if pool._shutdown:
         raise RuntimeError("cannot schedule new futures after shutdown")
-    RUNNING.node.gaps.add(_SUBMIT_GAP)
+    RUNNING.node.gaps.add(SUBMIT_GAP)
     future: Future[Any] = Future()
     future.set_running_or_notify_cancel()
     advice, GUARD.overdue_advice = GUARD.overdue_advice, _SUBMIT_ADVICE

@@ -102,7 +102,8 @@ class ThreadLoop(VirtualLoop):
 
     def postpone_timers(self) -> None:
         """Keep overdue timers from firing in the turn of an impossible event. A live node cannot take that back."""
-        if self._ready:
+        # Other work may have come while the handler was held. Its event has then been possible.
+        if self._ready and all(isinstance(handle, asyncio.TimerHandle) for handle in self._ready):
             self.timers[:0] = cast("deque[asyncio.TimerHandle]", self._ready)
             self._ready, self._has_postponed = deque(asyncio.Handle(int, (), self) for _ in self._ready), True
 

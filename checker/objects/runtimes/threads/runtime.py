@@ -15,6 +15,7 @@ from greenlet import getcurrent
 from checker.errors import UsageError
 from checker.model.caveats import untried
 from checker.model.exclusive import owns_process, without_logs
+from checker.model.preemption import ADAPTER_GAP, LOCK_GAP
 from checker.objects.ground.choices import Unfinished
 from checker.objects.ground.clock import LateInstant
 from checker.objects.ground.redirects import RUNNING
@@ -38,15 +39,6 @@ from checker.objects.world.node import Node, RunGap
 
 MAX_TIMERS_OF_MAKE: Final = 1_000  # no event can come before the object exists, so only time can end a wait of `make`
 MAX_OVERTAKERS: Final = 2  # events without a budget while threads are held: a queue could grow for ever meanwhile
-_LOCK_GAP: Final = untried(
-    "threads were switched only where a blocking call returns, before your code takes a lock and after it releases "
-    "one, and around its calls of files, SQLite, sockets, queues, events and the like: "
-    'the argument interleave="lines" also tries each line'
-)
-_ADAPTER_GAP: Final = untried(
-    "threads were switched only where a blocking call returns, before your code takes a lock, around I/O outside of "
-    'locks, and at its calls of queues, events and the like: the argument interleave="lines" also tries each line'
-)
 _SWITCH_GAPS: Final = {
     "lines": "threads were switched at locks, blocking calls and before each line of your code, but not within a line",
     "none": (
@@ -54,7 +46,7 @@ _SWITCH_GAPS: Final = {
         'the argument interleave="awaits" does that'
     ),
 }
-GRANULARITY_GAPS: Final = (_LOCK_GAP, _ADAPTER_GAP, *_SWITCH_GAPS.values())  # They say where threads were switched.
+GRANULARITY_GAPS: Final = (LOCK_GAP, ADAPTER_GAP, *_SWITCH_GAPS.values())  # They say where threads were switched.
 _OVERTAKING_GAP: Final = untried(
     f"at most {MAX_OVERTAKERS} timers or other events without a budget occurred while threads were preempted: a "
     "budget, such as timer_budget=, lifts that limit"
@@ -93,12 +85,15 @@ class ThreadRuntime:
         timers_in_order: bool,
         free_kinds: frozenset[str],
         shown: Callable[[Any], object] | None,
+        has_serial_handlers: bool,
     ) -> None:
         self._finder, self._timers_in_order, self._free_kinds = finder, timers_in_order, free_kinds
         follower = Follower(finder.is_tracked)
-        gap = _SWITCH_GAPS.get(interleave, _LOCK_GAP if shown is None else _ADAPTER_GAP)
+        gap = _SWITCH_GAPS.get(interleave, LOCK_GAP if shown is None else ADAPTER_GAP)
         usage = ThreadUsage(finder.code.initial)
-        self._settings = SchedulerSettings(gap, fingerprint, follower, shown, usage, finder.statics)
+        self._settings = SchedulerSettings(
+            gap, fingerprint, follower, shown, usage, finder.statics, has_serial_handlers
+        )
         self.is_threaded = interleave == "lines"
         self.with_loop: set[Hashable] = set()
         self.loan = primitives.install()
@@ -176,10 +171,10 @@ class ThreadRuntime:
                 return False
         else:
             handler = self._add_handler(scheduler, act)
-            if sender is not None and scheduler.queue_behind(handler, sender):
-                scheduler.node.gaps.add(_SENDER_GAP)
-            else:
+            if not scheduler.queue_behind(handler, sender):
                 scheduler.switch_to(handler)
+            elif sender is not None:
+                scheduler.node.gaps.add(_SENDER_GAP)
             if handler.result is False:
                 return False
             if not scheduler.is_threaded and scheduler.node.interleave == "locks":  # the user expects races

@@ -11,6 +11,7 @@ import itertools
 import sys
 import threading
 import types
+from collections import Counter
 from collections.abc import Callable, Container, Hashable
 from contextlib import suppress
 from functools import partial
@@ -19,7 +20,7 @@ from typing import Any, Final, NamedTuple
 from greenlet import getcurrent
 
 from checker.model.caveats import untried
-from checker.model.preemption import HELD
+from checker.model.preemption import BEFORE_LINE, HELD
 from checker.objects.ground.clock import NEVER_S
 from checker.objects.ground.redirects import RUNNING, real_thread
 from checker.objects.memory.paths import identity
@@ -36,6 +37,7 @@ from checker.objects.world.node import Node
 
 DOZE_S: Final = 0.01  # so that a loop which polls the clock sees it move
 MAX_ROUNDS: Final = 1_000  # of one step; threads that keep waking each other are left for `loop_turn` then
+MOST_LINE_VISITS: Final = 2  # that are points in one step, or a loop would use up the points of the lines after it
 ENDED: Final = -1  # in place of the number of a lock's owner
 _FILE_LOCK: Final = "file lock"  # in place of the lock that a thread awaits
 _BUSY_GAP: Final = untried("no thread was preempted for as long as the busy timeout of SQLite")
@@ -63,6 +65,7 @@ class SchedulerSettings(NamedTuple):
     shown: Callable[[Any], object] | None  # no thread is held while it has half changed shown(object)
     usage: ThreadUsage
     statics: Container[int]  # the addresses of the user's objects that exist before the search
+    has_serial_handlers: bool  # the node has threads only for its jobs, so each handler waits for the last one
 
 
 class _Step:
@@ -73,6 +76,8 @@ class _Step:
     def __init__(self, settings: SchedulerSettings) -> None:
         self.fingerprint, self.follower, self.gap = settings.fingerprint, settings.follower, settings.gap
         self.usage, self.statics = settings.usage, settings.statics
+        self.has_serial_handlers = settings.has_serial_handlers
+        self.line_visits = Counter[Hashable]()
         self.is_open = False  # else the node is read, or its process is over
         self.is_over = self.is_stopped = False
         self.could_race = False  # a thread has come to a point beside another one, as behind a call of `start`
@@ -96,6 +101,7 @@ class Scheduler:
     next_hash = 0  # see `hashes.py`
     failed_tasks: tuple[Any, ...] = ()  # of loops that have stopped; a thread may still read their exceptions
     has_started_thread = False  # only noted for a `line_chooser`, since it tells states apart
+    is_armed = False  # by the event `preempt`
 
     def __init__(self, node: Node, settings: SchedulerSettings) -> None:
         self.node, self.step, self.sockets = node, _Step(settings), node.memory.sockets
@@ -117,7 +123,8 @@ class Scheduler:
         step.may_hold = node.interleave != "none" and node.choices.can_hold
         step.watches_shown = step.shown is not None and step.may_hold and not node.choices.is_plain
         step.chooses_line = None if node.line_chooser is None else node.line_chooser(node)
-        step.traces_lines = node.interleave == "lines" or step.chooses_line is not None
+        step.traces_lines = node.interleave == "lines" or step.chooses_line is not None or self.is_armed
+        step.line_visits.clear()
         for thread in self.threads:
             thread.polls, thread.poll_watch = 0, None
             if thread.is_held:  # chosen preemptions must not add up to a timeout
@@ -157,9 +164,30 @@ class Scheduler:
         taken = {thread.number for thread in self.threads}
         return next(number for number in itertools.count(least) if number not in taken)
 
+    def arm(self) -> bool:
+        """Take the event `preempt`. Return False if the last one has yet to hold a thread."""
+        was_armed, self.is_armed = self.is_armed, True
+        return not was_armed
+
+    @property
+    def is_interrupted(self) -> bool:
+        """True if code has stopped at a place at which only the opt-in `preemptions` stops it."""
+        if self.step.has_serial_handlers and not self.node.memory.has_exited:
+            return bool(self._handlers()) or any(thread.is_held for thread in self.threads)
+        return any(thread.is_at_line and thread.is_held for thread in self.threads)
+
+    def _handlers(self) -> list[NodeThread]:
+        return [] if self.main_loop else [one for one in self.threads if one.thread is None and not one.is_main]
+
     def queue_behind(self, handler: NodeThread, sender: Hashable) -> bool:
-        """Keep the *handler* of a message from overtaking earlier ones of its *sender*. Return whether it waits."""
-        earlier = [one for one in self.threads if one.sender == sender]
+        """Keep *handler* from overtaking earlier ones of its *sender*, if it has one. Return whether it waits.
+
+        No handler overtakes one that `preempt` holds at a line, because the real server may run them all on one thread.
+        """
+        earlier = [one for one in self.threads if sender is not None and one.sender == sender]
+        earlier += [one for one in self._handlers() if one.is_at_line]
+        if self.step.has_serial_handlers:
+            earlier = [one for one in self._handlers() if one is not handler]
         handler.sender = sender
         if earlier:
             handler.is_ready = partial(self._are_waiting, earlier)
@@ -172,7 +200,7 @@ class Scheduler:
             for _ in self.threads:
                 if thread is None or thread.stack.dead:
                     break
-                if thread.can_run() or not thread.stack:
+                if thread.can_run() or not thread.stack or self.step.has_serial_handlers:
                     return False
                 thread = self.owner_of(thread.awaited)
         return True
@@ -204,7 +232,7 @@ class Scheduler:
     def _holds_at_wake(self, thread: NodeThread) -> bool:
         step = self.step
         is_skipped, step.skips_library = step.skips_library, False
-        if not step.may_hold:
+        if not step.may_hold or self.is_armed:  # `preempt` must not be spent before the user's code runs
             return False
         if is_skipped and not thread.own_frames():
             thread.is_marked = False
@@ -219,8 +247,9 @@ class Scheduler:
             return False
         is_allowed = always if innermost is None else self._is_whole
         text_of = partial(_text_of_extra_hold if is_extra else _text_of_hold, thread, innermost, word)
-        if not self.node.choices.holds(text_of, is_allowed, is_extra=is_extra):
+        if not self.node.choices.holds(text_of, is_allowed, is_extra=is_extra, is_armed=self.is_armed):
             return False
+        vars(self).pop("is_armed", None)
         thread.is_held, self.step.may_hold = True, False
         self.step.is_stopped = self.step.maker is None or self.step.maker.stack.dead
         return True
@@ -255,10 +284,10 @@ class Scheduler:
 
     def switch_to(self, thread: NodeThread) -> None:
         """Run *thread* until it waits or ends."""
-        thread.is_held = False
+        thread.is_held = thread.is_at_line = False
         if self.step.watches_shown and self.step.may_hold:
             self.step.whole, self.step.was_whole = self._shown(), True
-        if self.step.chooses_line is not None:
+        if self.step.chooses_line is not None or self.is_armed:
             self.step.follower.adopt(thread.own_frames())
         self._enter(thread, thread.stack.switch)
         if thread.stack.dead:
@@ -441,8 +470,10 @@ class Scheduler:
     def is_held_before_line(self, frame: types.FrameType) -> bool:
         """Do the same before the next line of *frame*. If the node chooses its lines, the other threads go on."""
         thread, step = self.current, self.step
+        if self.is_armed:
+            return step.may_hold and thread is not None and self._preempts(thread, frame)
         if step.chooses_line is None:
-            return step.may_hold and self.is_held_here()
+            return step.may_hold and self.node.interleave == "lines" and self.is_held_here()
         if thread is None or thread.inner_locks or not step.is_open:
             return False
         if step.chooses_line(frame) and is_preemptible(frame, is_direct=True):
@@ -450,6 +481,17 @@ class Scheduler:
             self.node.choices.texts += (_text_of_hold(thread, frame, "at"),)
             return True
         return False
+
+    def _preempts(self, thread: NodeThread, frame: types.FrameType) -> bool:
+        """Do the same after `preempt`. As in PCT, the thread gets the lowest priority, so the others go on."""
+        step, line = self.step, (thread.number, frame.f_code.co_filename, frame.f_lineno)
+        if len(self.threads) == 1 and (thread.thread is None or thread.is_main):
+            return False
+        step.line_visits[line] += 1
+        if step.line_visits[line] > MOST_LINE_VISITS or not self.is_held_at_extra(BEFORE_LINE, frame, is_direct=True):
+            return False
+        thread.is_at_line, step.is_stopped = True, False
+        return True
 
     def is_held_before_lock(self) -> bool:
         """Do the same before the service takes a lock, unless the last point is as good."""

@@ -47,6 +47,7 @@ class NodeThread:
     `thread` is the user's object, or None for the handler of an event. The main thread has the `number` 0.
     """
 
+    is_at_line = False  # the event `preempt` holds it there
     is_main = False  # of a program
     pending_exit: SystemExit | None = None  # it raises this when it wakes
 

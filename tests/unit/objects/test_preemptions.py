@@ -1,0 +1,189 @@
+"""Edition 0.8 preempts threads at lines, and gives threads to the jobs of pools and timers."""
+
+import asyncio
+import pickle
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import nullcontext
+
+import pytest
+
+from checker import Bounds, Invariant, ObjectSystem, Unbounded, check
+from checker.model.editions import missing_opt_ins
+from checker.simulation.strategy import PREEMPTION_COUNTS
+from checker.workloads import Service, UniqueIds
+
+pytestmark = pytest.mark.extended
+NO_CRASHES = {"restarts": 0, "power_failures": 0, "tears": 0, "failed_writes": 0}
+
+
+class Shop:
+    def __init__(self, has_lock):
+        self.stock, self.sold, self.lock = 1, 0, threading.Lock() if has_lock else nullcontext()
+
+    def sell(self):
+        with self.lock:
+            if self.stock > 0:
+                self.sold += 1
+                self.stock -= 1
+
+
+class OnThreads(Shop):
+    def order(self):
+        threading.Thread(target=self.sell).start()
+
+
+class OnPool(Shop):
+    pool = None
+
+    def order(self):
+        self.pool = self.pool or ThreadPoolExecutor(2)
+        self.pool.submit(self.sell)
+
+
+class OnTimers(Shop):
+    def order(self):
+        for _ in range(2):
+            threading.Timer(1, self.sell).start()
+
+
+class BesideLoop(Shop):
+    async def order(self):
+        await asyncio.to_thread(self.sell)
+
+
+class AfterLongLoop(OnThreads):
+    def sell(self):
+        for _ in range(70):
+            pass
+        super().sell()
+
+
+class InHandler(Shop):
+    def __init__(self, has_lock):
+        super().__init__(has_lock)
+        threading.Thread(target=threading.Event().wait, daemon=True).start()
+
+    def order(self):
+        self.sell()
+
+
+class AwaitingPool(Shop):
+    def order(self):
+        if self.stock > 0:
+            self.sold += 1
+            self.pool = ThreadPoolExecutor(1)
+            self.stock -= self.pool.submit(int, 1).result()
+
+
+class Declining(InHandler):
+    async def open(self):
+        return self
+
+    def order(self):
+        return False
+
+
+class Ids:
+    last = 0
+
+    def generate(self):
+        number = self.last + 1
+        self.last = number
+        return number
+
+    async def start(self, request):
+        request.ok(await asyncio.to_thread(self.generate))
+
+
+def shop(kind, *, has_lock=False, edition="0.8", **options):
+    return ObjectSystem(["a"], lambda *_: kind(has_lock), events={"order": kind.order}, edition=edition, **options)
+
+
+def adds_up(nodes):
+    return (nodes["a"].stock, nodes["a"].sold) in ((1, 0), (0, 1))
+
+
+def sample(system, runs, **bounds):
+    strategy = Unbounded(runs=runs, workers=1, shrink_time_s=1)
+    return check(system, properties=[adds_up], bounds=Bounds(NO_CRASHES | bounds), strategy=strategy)
+
+
+def search(system, invariant=adds_up):
+    return check(system, properties=[invariant], bounds=Bounds({"order": 2, "preemptions": 1}))
+
+
+pooled = shop(OnPool)
+
+
+@pytest.mark.parametrize("kind", [OnThreads, OnPool, OnTimers, BesideLoop])
+def test_random_runs_find_a_missing_lock_and_shrink_to_one_preemption(kind):
+    schedule = sample(shop(kind), 2_000, restarts=99).violations[0].trace.schedule
+
+    assert schedule.count("preempt a") == 1
+    assert sum("is held before the line" in line for line in schedule) == 1
+
+
+@pytest.mark.parametrize("kind", [OnThreads, OnPool, OnTimers, BesideLoop])
+def test_with_the_lock_few_preemptions_happen_and_no_warning_asks_for_them(kind):
+    report = sample(shop(kind, has_lock=True), 24)
+
+    assert report.verdict == "pass"
+    assert 0 < report.events["preempt"] < 24 * max(PREEMPTION_COUNTS)
+    assert not [words for words in ("each line", "atomically") if words in (report.not_explored or "")]
+
+
+@pytest.mark.parametrize(("kind", "warning"), [(OnThreads, "each line"), (OnPool, "atomically")])
+def test_without_the_budget_the_warning_stays(kind, warning):
+    report = sample(shop(kind), 10, preemptions=0)
+
+    assert (report.verdict, warning in report.not_explored) == ("pass", True)
+
+
+def test_the_calls_of_a_service_race_in_their_jobs():
+    service = Service(ObjectSystem(["a"], lambda *_: Ids()), UniqueIds(), start=Ids.start, faults_at=[], edition="0.8")
+
+    report = check(service, strategy=Unbounded(runs=500, workers=1, shrink_time_s=1))
+
+    assert [violation.property for violation in report.violations] == ["unique_ids"]
+
+
+def test_a_loop_does_not_use_up_the_points_of_its_step():
+    assert search(shop(AfterLongLoop)).verdict == "fail"
+
+
+def test_the_view_of_an_invariant_sees_no_half_finished_update():
+    total = Invariant("total", lambda views, _: None if views["a"] == 1 else "wrong", lambda _, a: a.stock + a.sold)
+
+    assert search(shop(OnThreads, has_lock=True), total).verdict == "pass"
+
+
+def test_no_handler_overtakes_one_that_is_preempted_at_a_line():
+    assert search(shop(InHandler)).verdict == "pass"
+
+
+def test_a_preempted_handler_in_a_loop_may_return_false_after_another_event():
+    system = ObjectSystem(["a"], lambda *_: Declining(False).open(), events={"order": Declining.order}, edition="0.8")
+
+    assert search(system).verdict == "pass"
+
+
+def test_handlers_stay_serial_when_only_jobs_have_threads():
+    system = shop(AwaitingPool).with_settings({"job_threads": True})
+
+    assert check(system, properties=[adds_up], bounds=Bounds({"order": 2})).verdict == "pass"
+
+
+@pytest.mark.parametrize("options", [{"edition": "0.7"}, {"opt_out": ["preemptions"]}, {"interleave": "none"}])
+def test_without_the_opt_in_there_is_no_event_and_no_setting(options):
+    system = shop(OnPool, **options)
+
+    assert "preempt" not in [kind.name for kind in system.local_kinds]
+    assert not hasattr(system, "settings")
+    assert ("preemptions" in missing_opt_ins(system)) == ("opt_out" in options)
+
+
+def test_the_system_with_job_threads_travels_to_other_processes():
+    variant = pooled.with_settings({"job_threads": True})
+
+    assert pickle.loads(pickle.dumps(variant)) is variant
