@@ -66,7 +66,13 @@ OPT_INS: Final[Mapping[str, OptIn]] = {
     "faults_in_starts": OptIn("0.8", _ALL, "disk faults also reach the first start of a node", is_feature=False),
     "late_writes": OptIn("0.8", _ALL, "random runs aim disk faults at every write of a long step", is_feature=False),
     "listing_order": OptIn("0.8", _ALL, "random runs list folders in any order", is_feature=False),
+    "graceful_stops": OptIn("0.8", _ALL, "a Python node that handles SIGTERM gets it", is_feature=False),
+    "stream_ends": OptIn("0.8", _ALL, "the peers of a dead process can read the end of the stream", is_feature=False),
+    "silent_peers": OptIn("0.8", _ALL, "a power failure can leave connections half-open", is_feature=False),
+    "short_reads": OptIn("0.8", _ALL, "a read from a stream can return a part of a write", is_feature=False),
+    "backpressure": OptIn("0.8", _ALL, "a writer waits for a peer that does not read", is_feature=False),
 }
+PROCESS_FAULTS: Final = frozenset({"graceful_stops", "stream_ends", "silent_peers", "short_reads", "backpressure"})
 
 
 class Edition(NamedTuple):

@@ -21,6 +21,9 @@ In a crash, some messages of the crashed actor stay ahead of the notice:
   rule, since the search also tries the order in which the messages arrive before that crash.
 * Messages that have outlasted an earlier crash stay. Its notice is behind them.
 
+A crash with the mark `CHANNELS_KEPT` loses no message and sends no notice. The simulated sockets then tell the peers
+what a real kernel would.
+
 The kernels compute the same faster, and `tests/differential` compares them.
 """
 
@@ -33,7 +36,7 @@ from attrs import frozen
 
 from checker.errors import UsageError, did_you_mean
 from checker.model.channels import Bag, Content, EverSent, Fifo
-from checker.model.system import ActorId, Disconnected, FinalSend, Message, Step
+from checker.model.system import ActorId, Disconnected, EventKind, FinalSend, Message, Step
 
 T = TypeVar("T")
 Network: TypeAlias = Literal["unordered", "fifo", "ever-sent", "tcp"]
@@ -41,6 +44,22 @@ DROPS: Final = "drops"
 DUPLICATES: Final = "duplicates"
 DISCONNECTS: Final = "disconnects"
 FAULT_EVENTS: Final = {DROPS: "drop", DUPLICATES: "duplicate", DISCONNECTS: "disconnect"}
+SHORT_READ: Final = EventKind("short_read", "short_reads", is_expected=False)
+SIGTERM: Final = EventKind("sigterm", "graceful_stops", is_expected=False)
+STREAMS_END: Final = "its streams end"  # the choice of a crash in which the kernel closes the sockets
+PEERS_HEAR_NOTHING: Final = "its peers hear nothing"  # the choice of a power failure that leaves them half-open
+CHANNELS_KEPT: Final = "messages_kept"
+BUFFER_FULL: Final = "a buffer of 64 KiB is full"  # the mark of a step after which a writer has to wait
+
+
+def resets_channels(step: Step) -> bool:
+    """Check whether *step* is a crash that loses the messages in flight, and sends notices."""
+    return step.disconnects and CHANNELS_KEPT not in step.marks
+
+
+def avoids_reset(choice: str) -> bool:
+    """Check whether *choice* names an outcome of a crash that keeps the channels."""
+    return STREAMS_END in choice or PEERS_HEAR_NOTHING in choice
 
 
 def segment_kind(message: Message) -> str | None:
@@ -113,7 +132,7 @@ class NetworkRules:
 
         awaits_notice(peer) says whether a `Disconnected` from *peer* was on its way to *actor* before the step.
         """
-        breaks = self.has_connections and step.disconnects
+        breaks = self.has_connections and resets_channels(step)
         peers = [peer for peer in actors if peer != actor] if breaks else []
         early = [one for one in step.sends if type(one) is FinalSend] if breaks else step.sends
         postings = [

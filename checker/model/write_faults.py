@@ -45,7 +45,7 @@ FLIP_LOG_BYTE: Final = EventKind("flip log byte", "flipped_log_bytes", is_expect
 NOT_ON_EXT4: Final = "impossible_on_ext4"
 """The mark of a power failure that undoes only such changes of folders as ext4 would have kept."""
 CRASHED_IN_WRITE: Final = "crashed_in_write"
-"""The mark of a step in which the node crashed at a write, or stopped after a failed one, and then restarted."""
+"""The mark of a step in which the node crashed at a write, or stopped after a failed one or SIGTERM, and restarted."""
 WRITE_FAILED: Final = "write_failed"
 """The mark of a step in which an armed failure fired. In a trace, the failure of a pending write has it too."""
 FAULT_MARKS: Final = frozenset({CRASHED_IN_WRITE, WRITE_FAILED})

@@ -15,6 +15,7 @@ from typing import Any, Final, TypeAlias, TypeVar
 
 from checker.model.editions import edition_of
 from checker.model.environment import elapse_kind
+from checker.model.network import PEERS_HEAR_NOTHING, SHORT_READ, SIGTERM, STREAMS_END
 from checker.model.preemption import BEFORE_LINE, HELD, LOOP_TURN, PREEMPT, holds_thread
 from checker.model.searched_events import is_searched
 from checker.model.state_space import DISCONNECTS, DUPLICATES
@@ -41,7 +42,7 @@ OVERTAKING_RATE: Final = 0.5  # of the steps that hold a thread
 PREEMPTION_COUNTS: Final = (0, 3, 6)
 PREEMPTION_HORIZON: Final = 512  # They lie among so many steps, on a logarithmic scale: a run's length is unknown.
 STALLS: Final = (0, 0, 4, 16)  # steps for which a node does no background work after a preemption at a line
-_RESTARTS: Final = ("restart", "power_failure")
+_RESTARTS: Final = {"restart": STREAMS_END, "power_failure": PEERS_HEAR_NOTHING}  # with their outcomes without a reset
 _HANDSHAKES: Final = ("connect", "accept", "end")  # the segments that open and close a connection
 PACE_MS: Final = (100, 100_000)  # of a run: the longest time before a request or a tick, on a logarithmic scale
 MOST_IDLE: Final = 3  # phases in a row without a move; the run has then come to its end
@@ -61,6 +62,7 @@ ONE_SOURCE_RATE: Final = 0.5  # old messages have the same sender
 EARLIER_LIFE_FACTOR: Final = 0.5  # of `old_rate`, for the messages from before a restart
 HANG_RATE: Final = 0.15  # a background event hangs between two recovery checks
 QUEUE_LOSS_RATE: Final = 0.5  # the messages ahead of one in its queue are lost
+PROCESS_FAULT_RATE: Final = 1 / 3  # a run has short reads, or graceful stops, or only crashes without a reset
 PROMPT_HANDSHAKES_RATE: Final = 0.75  # a run opens and closes each connection in one go
 
 
@@ -95,6 +97,11 @@ class RandomStrategy:
         if self._left_out:
             self.budgets["tears"] = [kind for kind in self.budgets["tears"] if kind.name not in self._left_out]
         self.names = [name for name, kinds in self.budgets.items() if run.may_spend(kinds[0].budget if kinds else name)]
+        for name in SHORT_READ.budget, SIGTERM.budget:
+            if name in self.names and not self.chance(PROCESS_FAULT_RATE):
+                self.names.remove(name)
+        # Only nodes with streams have that event. Any later reset would end a half-open connection.
+        self._avoids_resets = SHORT_READ.name in run.rules.kinds and self.chance(PROCESS_FAULT_RATE)
         self.weights = list(accumulate(self._draw_weights()))
         self.old_rate = choice((0.05, 0.2, 0.4))
         self.complete_rate = choice((0.3, 0.7, 0.95))
@@ -272,6 +279,8 @@ class RandomStrategy:
                     if other != actor:
                         run.fire(other, name)
             run.take_sent(waiting)
+        if self._avoids_resets and kind.name in _RESTARTS:
+            return run.fire_outcome(actor, kind.name, _RESTARTS[kind.name])
         if (actor, kind.name) in self.hanging or not self.write_faults.work(actor, kind.name):
             return False
         follow_up = self.guide.follow_up(kind)

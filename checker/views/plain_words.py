@@ -19,6 +19,7 @@ from attrs import evolve
 
 from checker.model.describing.description import MAX_TEXT, ValueText, excerpts
 from checker.model.environment import elapsed_ms, is_environment
+from checker.model.network import SIGTERM
 from checker.model.write_faults import (
     CRASH,
     CRASHED_IN_WRITE,
@@ -90,6 +91,8 @@ def plain_environment(kind: str) -> str:
 def plain_mark(mark: str) -> str:
     """Return *mark*, or for a disk fault the operation that it has hit."""
     write = faulty_write([mark])
+    if write == SIGTERM.name:
+        return "exited, and restarted"
     return _MARKS[mark].format(f"a {write or 'file operation'}") if mark in _MARKS else mark
 
 

@@ -62,6 +62,7 @@ from checker.engine.tables.zobrist import WORD, zobrist_key
 from checker.errors import ProgramInterrupt, StaleCheckpointError, UsageError
 from checker.model.determinism.copies import copy_of
 from checker.model.identity import MUTABLE, Interner, is_same
+from checker.model.network import resets_channels
 from checker.model.preemption import HiddenView, is_interrupted
 from checker.model.sample import Sample
 from checker.model.searched_events import is_searched_at, searched_event
@@ -315,7 +316,7 @@ class Tables(ChannelTables):
             sends.append(self.message_id(actor, self._actor_index[send.target], send.message, copied=copied))
         drained = [send.target for send in step.sends if type(send) is FinalSend] if step.disconnects else []
         final = len(drained)
-        if step.disconnects:
+        if resets_channels(step):
             sends[final:final] = self.disconnecting(actor, drained)
         self.transitions.append(
             InternedStep(

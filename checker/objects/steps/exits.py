@@ -6,11 +6,11 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from checker.objects.runtimes.programs.finalizing import flush_files
-from checker.objects.world.lifecycle import is_clean_exit
+from checker.objects.world.lifecycle import is_clean_exit, run_exit_hooks, stop
 from checker.objects.world.node import Node
 
 EXIT_GAP: Final = (
-    "a node called sys.exit and stayed down, without running atexit functions or finalizers, and without waiting for "
+    "a node called sys.exit and stayed down, without running {}finalizers, and without waiting for "
     "tasks that delay their cancellation: if your shutdown needs those, start the node with node.run_program"
 )
 
@@ -24,10 +24,14 @@ def run_or_exit(node: Node, handle: Callable[..., Any], *given: Any) -> Any:
             raise
     memory = node.memory
     memory.has_main_exited = True
+    run_exit_hooks(node)
     flush_files()
+    if memory.is_stopping:
+        stop(node)
+        return None
     if memory.runtime is not None:
         memory.sockets = memory.runtime.sockets = memory.sockets.after_exit()
         memory.runtime.halt()
     node.mark("exited")
-    node._note_run_gap(EXIT_GAP)
+    node._note_run_gap(EXIT_GAP.format("" if "graceful_stops" in node.opt_ins else "atexit functions or "))
     return None

@@ -124,7 +124,7 @@ def live_clock_s(state: LiveState) -> float:
 
 def live_has_exited(state: LiveState) -> bool:
     """Check whether the program of the node of *state* has ended."""
-    return _node_of(state).node.memory.has_exited
+    return _node_of(state).node.memory.needs_restart
 
 
 def live_timeouts(state: LiveState) -> tuple[Timeout, ...]:

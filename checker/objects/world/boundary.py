@@ -6,7 +6,6 @@ and refusals have modules of their own.
 
 from __future__ import annotations
 
-import atexit
 import importlib
 import logging
 import os
@@ -45,6 +44,7 @@ from checker.objects.world import (
     refusals,
     replacements,
     shown_step,
+    signals,
 )
 from checker.objects.world.guard import GUARD, refuse
 from checker.objects.world.refusals import close_module
@@ -68,7 +68,7 @@ def install() -> None:
     """Redirect everything that Python itself has. Libraries follow when they are imported."""
     require_known_layout()
     with outside():
-        for part in (clocks, files, identities, randomness, replacements, shown_step, refusals):
+        for part in (clocks, files, identities, randomness, replacements, shown_step, signals, refusals):
             part.install()
         _install_process()
         _install_logging()
@@ -77,7 +77,7 @@ def install() -> None:
         close_module(system, (*_HARMLESS_IN_OS, *paths))
         close_module(time, ("mktime", "strptime", "get_clock_info", "clock_getres"))
         close_module(select, ("poll",))
-        close_module(sys.modules["_signal"], ("getsignal", "strsignal", "valid_signals", "default_int_handler"))
+        close_module(sys.modules["_signal"], ("strsignal", "valid_signals", "default_int_handler"))
         LIBRARY_HOOKS.run()
         rehash_tables()
 
@@ -86,12 +86,9 @@ def install() -> None:
 
 
 def _install_process() -> None:
-    signals = sys.modules["_signal"]
     redirect(os.getpid, lambda: 1000 + zlib.crc32(repr(RUNNING.node.name).encode(errors="replace")) % 4_000_000)
     redirect(os.getppid, lambda: 1)
     redirect(socket.gethostname, lambda: str(RUNNING.node.name))
-    redirect(signals.signal, lambda _number, _handler: signals.SIG_DFL)  # no signal comes
-    redirect(atexit.register, lambda function, *_given, **_named: function)  # only a program runs them
     if hasattr(os, "register_at_fork"):
         redirect(os.register_at_fork, lambda **_hooks: None)
     for change in (os.putenv, os.unsetenv):

@@ -9,6 +9,8 @@
 4. Messages that were sent before a crash may still arrive. `checker/model/network.py` puts them ahead of the reset.
 5. A process that exits with 0, or a program whose exit `on_exit` accepts, stays down. A recovery check starts it again.
    Any other exit is a violation.
+6. After SIGTERM, a process takes events until it exits or is killed. Any exit code is fine then, and its node restarts
+   in the same step. A recovery check kills a process that is still stopping, as a supervisor would.
 
 The runtimes only tell the main thread from the background. `steps/driver.py` carries out crashes and restarts.
 """
@@ -18,10 +20,12 @@ from __future__ import annotations
 import dis
 import errno
 from collections.abc import Callable
-from typing import Any, Final, NoReturn
+from typing import Any, Final, NoReturn, cast
+
+from attrs import evolve
 
 from checker.errors import CheckerError
-from checker.model.network import is_acceptance
+from checker.model.network import PEERS_HEAR_NOTHING, SIGTERM, STREAMS_END, is_acceptance, segment_kind
 from checker.model.system import FinalSend, Send
 from checker.model.write_faults import MESSAGES_ARRIVE, faulty_write
 from checker.objects.ground.redirects import RUNNING
@@ -55,9 +59,10 @@ FailedExit.__name__ = "SystemExit"  # reports and baselines name what the user's
 
 
 def is_clean_exit(node: Node, end: BaseException) -> bool:
-    """Check whether *end* is an exit with the code 0, and follows no disk fault, after which the node would restart."""
+    """Check whether *end* is an exit with the code 0 or after SIGTERM, and follows no disk fault."""
     is_zero = isinstance(end, SystemExit) and (end.code is None or (isinstance(end.code, int) and not end.code % 256))
-    return is_zero and not (node.memory.has_failed_write or node.crash_image)
+    is_expected = is_zero or (isinstance(end, SystemExit) and node.memory.is_stopping)
+    return is_expected and not (node.memory.has_failed_write or node.crash_image)
 
 
 def is_injected(node: Node, error: BaseException | None, depth: int = 0) -> bool:
@@ -87,7 +92,7 @@ def _has_raise_statement(error: BaseException) -> bool:
 
 
 def run_main(node: Node, act: Callable[[], bool | None]) -> bool | None:
-    """Return act(), a step with a disk fault. If the process stops deliberately, set the `crash_image` of *node*.
+    """Return act(), a step after a disk fault or SIGTERM. If the process stops deliberately, call `stop`.
 
     A step runs on after its crash point. An exception from there is ignored, since no real process gets that far.
     """
@@ -97,20 +102,29 @@ def run_main(node: Node, act: Callable[[], bool | None]) -> bool | None:
         is_exit = isinstance(error, SystemExit | ProgramExitError) and node.memory.has_failed_write
         if isinstance(error, CheckerError) or not (node.crash_image or is_exit or is_injected(node, error)):
             raise
-        _stop(node)
+        stop(node)
         return None
 
 
-def _stop(node: Node) -> None:
-    node.crash_image = node.crash_image or CrashImage(node, faulty_write(node.marks))
+def stop(node: Node) -> None:
+    """End the process at this moment. The driver restarts it from its `crash_image`."""
+    cause = faulty_write(node.marks) or SIGTERM.name * node.memory.is_stopping
+    node.crash_image = node.crash_image or CrashImage(node, cause)
+
+
+def run_exit_hooks(node: Node) -> None:
+    """Call the `atexit` functions of a node that runs no program."""
+    while hooks := node.memory.exit_hooks:
+        node.memory.exit_hooks = hooks[:-1]
+        hooks[-1]()
 
 
 def exit_at_once(call: str, *_given: Any, **_named: Any) -> NoReturn:
     """Do what `os._exit` and `os.abort` do. The *call* is a violation, unless it is a deliberate stop."""
     node = RUNNING.node
-    if not (node.memory.has_failed_write or node.crash_image):
+    if not (node.memory.has_failed_write or node.crash_image or node.memory.is_stopping):
         raise StepAborted(f"ends the process ({call}): raise an exception instead")
-    _stop(node)  # first, so that the `finally` blocks and the other threads leave nothing behind
+    stop(node)  # first, so that the `finally` blocks and the other threads leave nothing behind
     raise SystemExit
 
 
@@ -134,3 +148,21 @@ def final_sends(node: Node, image: CrashImage, *, has_on_disconnect: bool) -> li
     sure = [send for send in image.sends if type(send) is FinalSend or is_acceptance(send.message)]
     others = [send for send in image.sends if type(send) is Send and type(send.message) is not Segment]
     return sure if has_on_disconnect else sure + others
+
+
+def sends_without_reset(node: Node, image: CrashImage | None, *, loses_power: bool) -> list[Send] | None:
+    """Choose whether the peers of a dying process get only what its kernel sends. If so, return all that it sends.
+
+    Return None for the plain outcome, in which the network resets the connections. *image* is that of a crash within
+    a step. The calls of gRPC always need that reset: one that ends after the crash point would stay open at its peer.
+    """
+    sockets, early = node.memory.sockets, image.sends if image else []
+    last = sockets.last_segments(loses_power=loses_power) if sockets else []
+    for send in node.sends[len(early) :]:  # The step has run on after its crash point, and closed these.
+        if segment_kind(message := cast(Segment, send.message)) in ("end", "reset"):
+            last.append(Send(send.target, evolve(message, kind="silence")) if loses_power else send)
+    opt_in, choice = ("silent_peers", PEERS_HEAR_NOTHING) if loses_power else ("stream_ends", STREAMS_END)
+    is_graceful = image is not None and image.write == SIGTERM.name
+    if is_graceful or (last and opt_in in node.opt_ins and not sockets.has_grpc and node.choices.decide(choice)):
+        return [*early, *last]
+    return None

@@ -14,7 +14,7 @@ from checker.objects.memory.variables import Changes, IgnoredChanges
 _OF_THE_PROCESS: Final = (
     *("open", "databases", "folder", "random", "context", "unsent", "is_new", "maps", "umask", "process", "streams"),
     *("armed_fault", "restart_fault", "has_failed_write", "has_failed_sync", "refuses_connect", "task_names"),
-    *("has_main_exited", "can_repeat_start"),
+    *("has_main_exited", "can_repeat_start", "on_sigterm", "exit_hooks", "is_stopping", "has_kept_channels"),
 )
 
 
@@ -57,6 +57,10 @@ class NodeMemory:
     journaled: tuple[str, ...] | None = None  # the paths when ext4 last stored its journal, until one is added
     can_repeat_start = False  # it has files, and no code has run since its first start
     has_main_exited = False  # a node that runs no program has called `sys.exit`
+    on_sigterm: Any = 0  # the handler, or the number of SIG_DFL or SIG_IGN
+    exit_hooks: tuple[Any, ...] = ()  # of `atexit`, in a node that runs no program
+    is_stopping = False  # the process has got SIGTERM
+    has_kept_channels = False  # segments for the previous process may still arrive
     has_failed_write = False
     has_failed_sync = False  # whose data the disk has kept
     refuses_connect = False  # the next blocking `connect` without a timeout
@@ -88,6 +92,16 @@ class NodeMemory:
     def has_exited(self) -> bool:
         """Check whether the node's process has ended, and stays down until a restart."""
         return self.has_main_exited or (self.process is not None and self.process.has_exited)
+
+    @property
+    def needs_restart(self) -> bool:
+        """Check whether the process has ended, or is on its way there."""
+        return self.has_exited or self.is_stopping
+
+    @property
+    def may_end_in_step(self) -> bool:
+        """Check whether the process can end and restart within its next step."""
+        return self.armed_fault is not None or self.has_failed_write or self.is_stopping
 
     def disarm(self) -> bool:
         """Forget the faults that wait for a write. Return False if there are none."""

@@ -46,9 +46,9 @@ class HoldingStepper(Stepper):
         super().__init__(system, reader, *given, **named)
         system.begin_connected(lambda message: reader.message(message).type == OTHER)
 
-    def _recovered(self, name: str, server: AdaptedServer) -> Steps:
+    def _recovered(self, name: str, server: AdaptedServer, *, stays_down: bool = True) -> Steps:
         with PREEMPTION.only_if(False):
-            return super()._recovered(name, server)
+            return super()._recovered(name, server, stays_down=stays_down)
 
     def step(self, name: str, server: AdaptedServer, event: Event) -> Steps:
         """Return the outcomes of *event* at the server *name*."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import Final
 
-from checker.model.editions import RAFT, Edition, edition_of, missing_opt_ins
+from checker.model.editions import PROCESS_FAULTS, RAFT, Edition, edition_of, missing_opt_ins
 from checker.model.system import System
 from checker.model.system_info import KEEPS_UNSYNCED, crash_effects_of
 from checker.model.write_faults import POWER_FAILURE
@@ -85,7 +85,10 @@ def missing_faults(
 ) -> dict[str, str]:
     """Return the opt-ins that are no features, concern a Raft and are off, each with the thing that it needs."""
     missing, inner = (
-        dict.fromkeys(sorted(edition.opt_out & {"lasting_faults", "file_faults", "split_votes", "brief_timers"}), ""),
+        dict.fromkeys(
+            sorted(edition.opt_out & {"lasting_faults", "file_faults", "split_votes", "brief_timers", *PROCESS_FAULTS}),
+            "",
+        ),
         missing_opt_ins(system),
     )
     if events.get("restart", POWER_FAILURE) != POWER_FAILURE and _can_lose_power(system):

@@ -24,7 +24,7 @@ from typing import Any, ClassVar, Final, TypeAlias, cast
 from attrs import frozen
 
 from checker.model.describing.tracebacks import failure_kind
-from checker.model.network import segment_kind
+from checker.model.network import avoids_reset, segment_kind
 from checker.model.preemption import LOOP_TURN, holds_thread
 from checker.model.properties import Property
 from checker.model.state_space import initial_state
@@ -238,14 +238,17 @@ class Cluster:
     def outcomes(self, name: str, event: Event) -> Outcomes:
         """Return the steps that *name* can take on *event*, without taking one.
 
-        None of them holds a thread or has a `FinalSend`. The seed selects among these, so one more would change runs.
+        None of them holds a thread, has a `FinalSend` or avoids a reset. The seed selects among these, so one more
+        would change runs.
         """
         outcomes = self.run.peek(self.indexes[name], event)
-        return outcomes if len(outcomes) < 2 else tuple(one for one in outcomes if not has_final_sends(one.step))
+        if len(outcomes) < 2:
+            return outcomes
+        return tuple(one for one in outcomes if not (has_final_sends(one.step) or avoids_reset(one.step.choice)))
 
     def outcomes_for(self, name: str, event: Event, choice: str | None) -> Outcomes:
         """Return the steps among which *choice* selects. Only a line that asks for it gets more than `outcomes`."""
-        if not holds_thread(choice) and MESSAGES_ARRIVE not in (choice or ""):
+        if not choice or not (holds_thread(choice) or MESSAGES_ARRIVE in choice or avoids_reset(choice)):
             return self.outcomes(name, event)
         return self.run.peek(self.indexes[name], event, may_hold=holds_thread(choice))
 

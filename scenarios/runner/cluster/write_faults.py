@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Final
 
+from checker.model.network import SIGTERM, avoids_reset
 from checker.model.step_runner import HandlerError, Outcomes, StepViolation
 from checker.model.system import Step
 from checker.model.system_info import has_faults_in_restarts
@@ -59,7 +60,7 @@ class WriteFault:
     def choice_among(self, outcomes: Outcomes, choice: str | None) -> str | None:
         """Return *choice*. If the server crashes in this step, add what the disk and the network lose in this run."""
         steps = [outcome.step for outcome in outcomes if CRASHED_IN_WRITE in outcome.step.marks]
-        steps = [step for step in steps if step.choice.startswith(choice or "")]
+        steps = [step for step in steps if step.choice.startswith(choice or "") and not avoids_reset(step.choice)]
         if self._loss is None and any(self.fault == POWER_FAILURE or has_final_sends(step) for step in steps):
             if not self.cluster.setup.network_rules.has_connections:  # only a reset tells the same messages apart
                 plain = [_messages_of(step) for step in steps if not has_final_sends(step)]
@@ -103,7 +104,7 @@ class ArmedFault(WriteFault):
         self.cluster.local(self.server, kind.name)
 
     def after_step(self, kind: str | None, marks: Sequence[str]) -> None:
-        if not FAULT_MARKS.isdisjoint(marks):
+        if not FAULT_MARKS.isdisjoint(marks) and faulty_write(marks) != SIGTERM.name:
             self.fire()
         elif self._disarmed_by is not None and (self._disarmed_by, kind) != ("crash", "restart"):
             raise ActionError(f"the restart of {self.server} has disarmed the sweep; move this line out of its block")

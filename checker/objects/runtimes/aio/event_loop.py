@@ -46,6 +46,7 @@ from checker.objects.world.lifecycle import is_clean_exit, is_injected, survives
 from checker.objects.world.network.sockets import SPLIT_GAP, Sockets
 from checker.objects.world.node import Node
 from checker.objects.world.replacements import LoopTimer
+from checker.objects.world.signals import set_handler
 from checker.own_code import package_of
 
 _SAID_BY_GARBAGE: Final = ("was never retrieved", "was destroyed but it is pending!")  # when it is collected: any time
@@ -596,14 +597,29 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
     def set_debug(self, _enabled: bool) -> None:
         """Do nothing: the debug mode measures real time."""
 
-    def add_signal_handler(self, *_given: Any) -> None:
-        """Do nothing: no signal comes."""
+    def add_signal_handler(self, sig: int, callback: Any, *args: Any) -> None:
+        """Call *callback* in this loop when the signal comes."""
+        set_handler(sig, partial(self._on_signal, callback, args))
 
-    def remove_signal_handler(self, _signal: int) -> bool:
-        """Return False: there was no handler."""
+    def _on_signal(self, callback: Any, args: tuple[Any, ...], *_signal: object) -> None:
+        if not self.is_closed():
+            self.call_soon_threadsafe(callback, *args)
+
+    def remove_signal_handler(self, sig: int) -> bool:
+        """Restore the default action. Return False if there was no handler."""
+        return callable(set_handler(sig, 0))
+
+    def stop(self) -> None:
+        """End the process of a node that has got SIGTERM. Its real loop would return to the main function."""
+        if not self.node.memory.is_stopping:
+            _refuse("loop.stop()")()
+        self.call_soon(sys.exit)
+
+    def remove_reader(self, _file: Any) -> bool:
+        """Return False: there was none. anyio removes a reader when it cancels `sock_accept`."""
         return False
 
-    remove_reader = remove_writer = remove_signal_handler  # anyio removes a reader when it cancels `sock_accept`
+    remove_writer = remove_reader
 
 
 def _refuse(name: str) -> Any:

@@ -106,6 +106,8 @@ class LoopNetwork:
     async def sock_sendall(self, sock: Any, data: Any) -> None:
         """Send *data*. Raise BrokenPipeError if the connection is no more."""
         _reader_of(sock)
+        if sock.connection.is_full and not sock.connection.was_closed:
+            await sock.connection.protocol._drain_helper()
         sock.connection.write(data)
         if sock.connection.was_closed:
             raise BrokenPipeError(f"the {sock.connection!r} is closed")

@@ -16,6 +16,7 @@ from checker.model.system import ActorId
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.runtimes.aio.turns import STEP, ProtocolOwner, pause, waits_for_any_bytes
 from checker.objects.world.network.addresses import Address
+from checker.objects.world.network.buffers import os_error
 from checker.objects.world.network.packets import Datagram, Segment
 from checker.objects.world.network.raw_sockets import VirtualSocket
 from checker.objects.world.network.sockets import (
@@ -59,6 +60,7 @@ class TransportBase(ProtocolOwner, _FlowControl):  # type: ignore[misc]  # a bas
     """The members that streams and datagrams have in common. Whatever is written is sent at once."""
 
     LATER_FIELDS = "_high_water _low_water _protocol_paused"
+    _overflow = 0  # the bytes for which a real socket would have had no room
 
     def get_protocol(self) -> Any:
         """Return the protocol that gets the data."""
@@ -69,8 +71,8 @@ class TransportBase(ProtocolOwner, _FlowControl):  # type: ignore[misc]  # a bas
         self.protocol = protocol
 
     def get_write_buffer_size(self) -> int:
-        """Return 0."""
-        return 0
+        """Return the number of bytes that a real transport would still hold."""
+        return self._overflow
 
     def _report(self, error: Exception, method: str) -> None:
         """Hand an exception of the protocol to the handler of the loop."""
@@ -136,6 +138,7 @@ class StreamConnection(StreamEnd, TransportBase):
     """A connection that hands its data to a protocol. Without a *server* that has accepted it, it is a client's."""
 
     is_paused = False
+    _protocol = property(TransportBase.get_protocol)  # for asyncio's flow control
     _is_read_due = False  # in the loop of a thread that has not run since
 
     def __init__(
@@ -176,13 +179,27 @@ class StreamConnection(StreamEnd, TransportBase):
             raise RuntimeError("Cannot call write() after write_eof()")
         if not data or self.was_closed:
             return
-        if len(data) > HIGH_WATER and not self.is_broken:
+        if len(data) > HIGH_WATER and not (self.is_broken or self.sockets.has_flow_control):
             self.sockets.node._note_run_gap(FLOW_GAP)
+        excess = len(data) - self.room
         self.send(data)
+        if excess > 0 and self.is_full:
+            self._overflow += excess
+            self._maybe_pause_protocol()
+
+    def tell_room(self) -> None:
+        """Let the protocol write again."""
+        super().tell_room()
+        if self.__dict__.pop("_overflow", 0):
+            self._loop.call_soon(self._resume_writing)
+
+    def _resume_writing(self) -> None:
+        if not self.was_closed:
+            self._maybe_resume_protocol()
 
     def abort(self) -> None:
         """Close the socket at once. As on Linux, that resets the peer only if data is unread, or with `SO_LINGER`."""
-        if self.socket.resets_at_close or any(segment.data for segment in self.backlog):
+        if self.socket.resets_at_close or self.unread:
             super().abort()
         self.close()
 
@@ -215,6 +232,13 @@ class StreamConnection(StreamEnd, TransportBase):
         """Check whether a segment of the backlog can be read now."""
         return bool(self.backlog) and self.protocol is not None and self.is_reading() and not self._is_read_due
 
+    def receive(self, segment: Segment) -> None:
+        """Also fail a pending write at a reset, even if the protocol does not read."""
+        super().receive(segment)
+        if self._overflow and segment.kind in ("reset", "refuse") and not self.was_closed:
+            self.write_eof()
+            self.lose(os_error(errno.ECONNRESET))
+
     def read_or_delay(self, *, may_delay: bool) -> None:
         """Let the search decide whether the protocol reads its backlog in this step."""
         node, is_data, is_sure = self.sockets.node, self.backlog[-1].kind == "data", None
@@ -244,10 +268,11 @@ class StreamConnection(StreamEnd, TransportBase):
         """Hand the first segment of the backlog to the protocol."""
         if not self.can_read:
             return
-        segment = self.backlog.pop(0)
+        segment = self.next_segment()
         try:
             if segment.kind == "data":
                 self._feed(segment)
+                self.offer_room()
             elif segment.kind == "end":
                 self.has_got_end = True
                 if not self.protocol.eof_received():
@@ -344,6 +369,8 @@ class StreamServer(asyncio.AbstractServer):
                 new = StreamConnection(self._sockets, old.peer, old.number, old.local, old.remote, self)
                 read = [("data", bytes(old.data))] * bool(old.data) + [("end", b"")] * old.has_got_end
                 new.backlog = [Segment(kind, old.number, True, data) for kind, data in read] + old.backlog
+                if old.owes_room:
+                    new.owes_room = True
                 self._sockets.add(new)
                 self.take(new)
 

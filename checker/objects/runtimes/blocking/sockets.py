@@ -327,10 +327,19 @@ class BlockingSocket(StandIn, VirtualSocket):
         if size > 1 and isinstance(buffer, TcpConnection) and not buffer.is_framed and not flags & socket.MSG_WAITALL:
             self._sockets.node.gaps.add(SPLIT_GAP)
         waits_for_all = flags & socket.MSG_WAITALL and self.timeout is None
+        if waits_for_all and size > HIGH_WATER and self._sockets.has_flow_control and not peeks:
+            return self._receive_all(size, flags), None
         self._wait(partial(_has_bytes, buffer, size if waits_for_all else min(size, 1)), "recv", flags)
         data = buffer.take(size, peeks=peeks)
         io_point(AFTER_IO, is_direct=True)
         return data, None
+
+    def _receive_all(self, size: int, flags: int) -> bytes:
+        """Wait for more bytes than the buffer holds."""
+        data = b""
+        while len(data) < size and (piece := self.recv(min(size - len(data), HIGH_WATER), flags)):
+            data += piece
+        return data
 
     def recv(self, size: int, flags: int = 0) -> bytes:
         """Return up to *size* bytes, or none at the end of the data."""
@@ -361,12 +370,14 @@ class BlockingSocket(StandIn, VirtualSocket):
         return sum(map(io.BytesIO(data).readinto, views)), *others
 
     def send(self, data: Any, flags: int = 0) -> int:
-        """Send all of *data*, and return its length. What one step writes arrives together."""
+        """Send *data*, and return how much was taken. What one step writes arrives together."""
         return self._send(_as_bytes(data), flags, None)
 
     def sendall(self, data: Any, flags: int = 0) -> None:
         """Send all of *data*."""
-        self._send(_as_bytes(data), flags, None)
+        data = _as_bytes(data)
+        while data := data[self._send(data, flags, None) :]:
+            pass
 
     def sendto(self, data: Any, *flags_and_address: Any) -> int:
         """Send a datagram, and return its length."""
@@ -383,7 +394,8 @@ class BlockingSocket(StandIn, VirtualSocket):
         """Send the contents of a file, and return their length."""
         if offset:
             file.seek(offset)
-        return self._send(file.read(-1 if count is None else count), 0, None)
+        self.sendall(data := file.read(-1 if count is None else count))
+        return len(data)
 
     def _send(self, data: bytes, flags: int, target: Any) -> int:
         io_point(BEFORE_IO, is_direct=True)
@@ -395,6 +407,8 @@ class BlockingSocket(StandIn, VirtualSocket):
                 raise os_error(errno.EMSGSIZE if len(data) > MAX_DATAGRAM else errno.EDESTADDRREQ)
             buffer.send(data, target or self.remote)
             self._note_addresses()
+        elif isinstance(buffer, TcpConnection) and self._sockets.has_flow_control:
+            data = data[: self._send_with_room(buffer, data, flags)]
         elif isinstance(buffer, StreamBuffer):
             buffer.put(data)
             if len(data) > HIGH_WATER:
@@ -404,6 +418,19 @@ class BlockingSocket(StandIn, VirtualSocket):
         if is_called_by_service():  # the answer can come before the sender's next line
             wait(always)
         return len(data)
+
+    def _send_with_room(self, stream: TcpConnection, data: bytes, flags: int) -> int:
+        """Return the end of the part that was sent. As on Linux, only a socket without a timeout waits to send all."""
+        can_wait, sent = not self._sockets.node.memory.is_in_make, 0
+        # A Raft's adapter reads each segment as a message, so it must get whole writes.
+        size = HIGH_WATER if can_wait and need_scheduler().step.shown is None else len(data)
+        while True:
+            if can_wait and not stream.can_send():
+                self._wait(stream.can_send, "send", flags)
+            stream.put(data[sent : sent + size])
+            sent += size
+            if sent >= len(data) or self.timeout is not None or flags & socket.MSG_DONTWAIT:
+                return sent
 
     def makefile(self, mode: str = "r", buffering: int | None = None, **text: Any) -> Any:
         """Return a file for the socket. The encoding of the locale is UTF-8."""
@@ -420,7 +447,7 @@ class BlockingSocket(StandIn, VirtualSocket):
         self.timeout = checked_timeout(timeout)
 
     def setsockopt(self, level: int, option: int, value: Any) -> None:
-        """Remember an option. Only `SO_LINGER` has an effect."""
+        """Remember an option, unless it needs a timer of the kernel."""
         self._expect_open()
         if (level, option) in _KERNEL_TIMEOUTS:
             refuse("sets SO_RCVTIMEO, which is not modelled: use settimeout()")

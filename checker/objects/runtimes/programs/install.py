@@ -29,6 +29,7 @@ from checker.objects.ground.redirects import (
     rehash_tables,
     replacement_of,
 )
+from checker.objects.runtimes.aio.event_loop import VirtualLoop
 from checker.objects.runtimes.blocking.waiting import need_scheduler
 from checker.objects.runtimes.programs import settings
 from checker.objects.runtimes.programs.enums import NEW_ENUM, new_enum
@@ -37,8 +38,10 @@ from checker.objects.runtimes.programs.running import RunningProgram
 from checker.objects.runtimes.programs.streams import InputPipe, PipeTransport, open_pipe
 from checker.objects.runtimes.threads.loop import ThreadLoop
 from checker.objects.runtimes.threads.stacks import passes_on
+from checker.objects.runtimes.threads.thread import never
 from checker.objects.world.boundary import LIBRARY_HOOKS
 from checker.objects.world.disk import fail, resolve
+from checker.objects.world.signals import set_handler
 
 _NUMBERS: Final = {0: 0, 1: 1, 2: 2, "/dev/stdin": 0, "/dev/stdout": 1, "/dev/stderr": 2}
 _LOCAL_MAC_PREFIX: Final = 0x0242 << 32
@@ -53,7 +56,7 @@ def install() -> None:
     _in_programs(atexit.register, _register)
     _in_programs(atexit.unregister, _unregister)
     _in_programs(os._exit, RunningProgram.exit)
-    _in_programs(signal.pause, lambda _program: need_scheduler().wait())
+    _in_programs(signal.pause, _pause)
     _in_programs(sys.modules["_signal"].signal, _set_signal_handler)
     _in_programs(os.uname, _uname)
     _in_programs(platform.uname, _platform_uname)
@@ -143,8 +146,14 @@ def _unregister(program: RunningProgram, function: Function) -> None:
     program.exit_hooks = [hook for hook in program.exit_hooks if hook[0] != function]
 
 
-def _set_signal_handler(_program: RunningProgram, number: int, handler: object) -> int:
-    """Raise what `signal.signal` raises. No signal comes, so the handler is not kept."""
+def _pause(_program: RunningProgram) -> None:
+    """Wait for SIGTERM, which comes at most once."""
+    node = RUNNING.node
+    need_scheduler().wait(never if node.memory.is_stopping else lambda: node.memory.is_stopping)
+
+
+def _set_signal_handler(_program: RunningProgram, number: int, handler: object) -> object:
+    """Also raise what `signal.signal` raises."""
     if threading.current_thread() is not threading.main_thread():
         raise ValueError("signal only works in main thread of the main interpreter")
     if not 0 < number < signal.NSIG:
@@ -153,7 +162,7 @@ def _set_signal_handler(_program: RunningProgram, number: int, handler: object) 
         raise TypeError("signal handler must be signal.SIG_IGN, signal.SIG_DFL, or a callable object")
     if number in (signal.SIGKILL, signal.SIGSTOP):
         fail(errno.EINVAL)
-    return signal.SIG_DFL
+    return set_handler(number, handler)
 
 
 def _uname(_program: RunningProgram) -> os.uname_result:
@@ -232,10 +241,14 @@ async def _connect_pipe(loop: ThreadLoop, connect_other: Function, protocol_fact
     return transport, protocol
 
 
-def _add_signal_handler(loop: ThreadLoop, sig: int, callback: Function, *_given: Any) -> None:
-    """Raise in a program what asyncio raises."""
-    if RUNNING.node.memory.process is None:
-        return
+def _add_signal_handler(loop: ThreadLoop, sig: int, callback: Function, *given: Any) -> None:
+    if RUNNING.node.memory.process is not None:
+        _validate_signal_handler(loop, sig, callback)
+    VirtualLoop.add_signal_handler(loop, sig, callback, *given)
+
+
+def _validate_signal_handler(loop: ThreadLoop, sig: int, callback: Function) -> None:
+    """Raise what asyncio raises."""
     loop._expect_open()
     if inspect.iscoroutine(callback) or inspect.iscoroutinefunction(callback):
         raise TypeError("coroutines cannot be used with add_signal_handler()")

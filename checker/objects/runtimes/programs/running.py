@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import asyncio
 import inspect
 import logging
 import multiprocessing.context
 import os
+import signal
 import sys
 import tempfile
 import traceback
 import types
 from collections.abc import Callable
+from contextlib import suppress
 from itertools import islice
 from typing import Any, Final
 
@@ -29,7 +32,7 @@ from checker.objects.runtimes.threads.scheduler import Scheduler
 from checker.objects.runtimes.threads.stacks import frames_from, passes_on
 from checker.objects.runtimes.threads.thread import place_of
 from checker.objects.world import disk
-from checker.objects.world.lifecycle import ProgramExitError
+from checker.objects.world.lifecycle import ProgramExitError, stop
 from checker.objects.world.node import ProgramLaunch
 from checker.objects.world.process import HIDDEN, NodeProcess
 
@@ -182,11 +185,15 @@ class RunningProgram(NodeProcess):
                 self._importer.run_script(self._main, self._script)
         except SystemExit as end:
             code, cause = self._code_of(end), end
+        except (KeyboardInterrupt, asyncio.CancelledError):  # Many handlers of SIGTERM end the main function so.
+            if not self._scheduler.node.memory.is_stopping:
+                raise
         self._keep_last_locals(cause)
         self._flush_output()
         self.has_main_ended = True
         if not self._has_only_daemons():
-            self._scheduler.block(self._has_only_daemons, None)
+            with suppress(SystemExit):  # from the handler of SIGTERM
+                self._scheduler.block(self._has_only_daemons, None)
         self._objects().finalize_locals([*map(locals_of, (*self._kept_frames, *_left_by(cause)))], self.exit_hooks)
         while self.exit_hooks:
             function, given, named = self.exit_hooks.pop()
@@ -195,6 +202,21 @@ class RunningProgram(NodeProcess):
         self._flush_output()
         flush_files()
         self.exit(code, cause)
+
+    def _handle_sigterm(self) -> None:
+        """Call the handler on the running thread. The main thread stands still meanwhile, and gets its exception."""
+        main = self.main_thread
+        try:
+            self._scheduler.node.memory.on_sigterm(signal.SIGTERM.value, None)
+        except (Exception, SystemExit, KeyboardInterrupt) as error:
+            is_late = self.has_main_ended and isinstance(error, KeyboardInterrupt)
+            main.pending_exit, main.is_due = SystemExit() if is_late else error, True
+        del main.awaits_handler
+
+    def interrupt(self) -> None:
+        """Deliver SIGTERM."""
+        self.main_thread.awaits_handler = True
+        self._scheduler.add(self._handle_sigterm)
 
     def _keep_last_locals(self, cause: SystemExit | None) -> None:
         frames = _left_by(cause)[:_MAIN_FUNCTIONS]
@@ -226,7 +248,9 @@ class RunningProgram(NodeProcess):
     def exit(self, code: int, cause: SystemExit | None = None) -> None:
         """End the process. The calling thread never goes on."""
         scheduler, node = self._scheduler, self._scheduler.node
-        if scheduler.step.is_open:
+        if scheduler.step.is_open and node.memory.is_stopping:
+            stop(node)
+        elif scheduler.step.is_open:
             self.has_exited = True
             try:
                 self._report_exit(code, cause)

@@ -25,6 +25,7 @@ class DeadlockError(RuntimeError):
 def raise_for_deadlock(scheduler: Scheduler) -> None:
     """Raise DeadlockError if threads wait in a circle, or for a lock whose thread has ended."""
     stuck = [one for one in scheduler.threads if one.awaited is not None and one.deadline is None and not one.is_held]
+    stuck = [one for one in stuck if not (one.awaits_handler and one.is_ready())]
     for first in stuck:
         way, is_sure = [first], True
         while True:

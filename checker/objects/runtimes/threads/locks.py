@@ -261,20 +261,23 @@ def wait(scheduler: Scheduler, condition: Any, timeout: float | None = None) -> 
     inner_locks, thread.inner_locks = thread.inner_locks, 0
     thread.ticket = sum([other.condition is condition for other in scheduler.threads])
     thread.condition = condition
-    if timeout is not None and timeout <= 0:
-        scheduler.give_way()
-        is_notified = thread.condition is None
-    else:
-        is_notified = scheduler.block(never, scheduler.deadline_in(timeout))
-    if claim is None:
-        condition._acquire_restore(saved)
-    else:
-        while lock in scheduler.claims:
-            scheduler.block(partial(_is_free, scheduler, lock), None, lock)
-        scheduler.claims[lock] = claim
-    thread.inner_locks = inner_locks
-    if thread.condition is not None:  # until here it could still use up a `notify`, as in Python
-        _dismiss(scheduler, thread)
+    try:
+        if timeout is not None and timeout <= 0:
+            scheduler.give_way()
+            is_notified = thread.condition is None
+        else:
+            is_notified = scheduler.block(never, scheduler.deadline_in(timeout))
+    finally:
+        if scheduler.step.is_open:  # The handler of a signal may have raised. A crash takes no lock.
+            if claim is None:
+                condition._acquire_restore(saved)
+            else:
+                while lock in scheduler.claims:
+                    scheduler.block(partial(_is_free, scheduler, lock), None, lock)
+                scheduler.claims[lock] = claim
+            thread.inner_locks = inner_locks
+            if thread.condition is not None:  # until here it could still use up a `notify`, as in Python
+                _dismiss(scheduler, thread)
     return is_notified
 
 

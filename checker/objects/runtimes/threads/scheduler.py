@@ -32,7 +32,7 @@ from checker.objects.runtimes.threads.tracing import Follower
 from checker.objects.runtimes.threads.usage import ThreadUsage
 from checker.objects.world.clocks import SERIAL_GAP
 from checker.objects.world.guard import GUARD, refuse
-from checker.objects.world.lifecycle import is_clean_exit, survives
+from checker.objects.world.lifecycle import is_clean_exit, run_exit_hooks, survives
 from checker.objects.world.node import Node
 
 DOZE_S: Final = 0.01  # so that a loop which polls the clock sees it move
@@ -218,7 +218,7 @@ class Scheduler:
             for thread in self.threads[:]:
                 if step.is_stopped:
                     return
-                if (thread.is_due or thread.is_ready()) and not thread.is_held:
+                if (thread.is_due or thread.is_ready()) and not (thread.is_held or thread.awaits_handler):
                     has_run = True
                     if not self._holds_at_wake(thread):
                         self.switch_to(thread)
@@ -445,9 +445,11 @@ class Scheduler:
         if memory.process is not None and not memory.process.has_main_ended:
             memory.process.main_thread.pending_exit, memory.process.main_thread.is_due = end, True
             return True
-        if memory.process is None and is_clean_exit(self.node, end) and not self.has_only_daemons():
+        if memory.process is None and is_clean_exit(self.node, end):
             memory.has_main_exited = True
-            self.block(self.has_only_daemons, None)
+            if not self.has_only_daemons():
+                self.block(self.has_only_daemons, None)
+            run_exit_hooks(self.node)  # here, where they can wait for threads
         return False
 
     def halt(self) -> None:

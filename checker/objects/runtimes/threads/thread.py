@@ -49,7 +49,8 @@ class NodeThread:
 
     is_at_line = False  # the event `preempt` holds it there
     is_main = False  # of a program
-    pending_exit: SystemExit | None = None  # it raises this when it wakes
+    awaits_handler = False  # it stands still while the handler of SIGTERM runs
+    pending_exit: BaseException | None = None  # it raises this when it wakes
 
     def __init__(self, function: Callable[[], Any], number: int, thread: threading.Thread | None) -> None:
         self.function, self.number, self.thread = function, number, thread
@@ -114,7 +115,7 @@ class NodeThread:
 
     def can_run(self) -> bool:
         """Check whether its wait is over."""
-        return bool(self.is_due or self.is_ready())
+        return bool(self.is_due or self.is_ready()) and not self.awaits_handler
 
     def delays_exit(self) -> bool:
         """Check whether Python would wait for this thread before it exits. It ends the idle workers of pools."""

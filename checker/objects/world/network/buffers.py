@@ -169,7 +169,22 @@ class TcpConnection(StreamBuffer, StreamEnd):
 
     def events(self) -> int:
         """Return the mask that `poll` would report."""
-        return 0 if self.is_pending else super().events()
+        return 0 if self.is_pending else super().events() & ~(0 if self.can_send() else WRITABLE)
+
+    def can_send(self) -> bool:
+        """Check whether `send` would return at once."""
+        return not self.is_full or self.is_dead or self.is_shut
+
+    @property
+    def unread(self) -> int:
+        """The number of bytes that wait for the user's code."""
+        return super().unread + len(self.data)
+
+    def take(self, size: int, *, peeks: bool) -> bytes:
+        """Also make room for the peer."""
+        data = super().take(size, peeks=peeks)
+        self.offer_room()
+        return data
 
     def _transmit(self, data: bytes) -> None:
         self.send(data)
@@ -202,9 +217,9 @@ class TcpConnection(StreamBuffer, StreamEnd):
 
     def read_delayed(self) -> None:
         """Move the first segment of the backlog into the buffer."""
-        segment = self.backlog.pop(0)
+        segment = self.next_segment()
         if segment.kind == "data":
-            if len(self.data) > _MOST_UNREAD:
+            if len(self.data) > _MOST_UNREAD and not self.sockets.has_flow_control:
                 refuse(_NO_FLOW_CONTROL)
             self.data += segment.data
         elif segment.kind == "end":

@@ -8,6 +8,7 @@ import struct
 import sys
 from typing import Any, Final, NoReturn
 
+from checker.objects.ground.redirects import RUNNING
 from checker.objects.world.network.addresses import OWN_PORTS
 
 FILE_NUMBER: Final = 1_000_000  # no real file has it
@@ -91,7 +92,9 @@ class VirtualSocket:
         return self.remote
 
     def setsockopt(self, level: int, option: int, value: Any) -> None:
-        """Remember an option. None has an effect."""
+        """Remember an option. Only `SO_LINGER` and `SO_KEEPALIVE` have an effect."""
+        if (level, option) == (socket.SOL_SOCKET, socket.SO_KEEPALIVE) and value and RUNNING.node.memory.sockets:
+            RUNNING.node.memory.sockets.keep_alive()
         self.options[int(level), int(option)] = int(value) if isinstance(value, int) else value
 
     def getsockopt(self, level: int, option: int) -> Any:

@@ -1,0 +1,84 @@
+"""SIGTERM and the exit functions of a node, with the opt-in `graceful_stops`. No other signal ever comes.
+
+`lifecycle.py` has the rules of a graceful stop.
+"""
+
+from __future__ import annotations
+
+import atexit
+import os
+import signal
+import sys
+from functools import partial
+from typing import Any, Final
+
+from checker.model.caveats import untried
+from checker.objects.ground.redirects import RUNNING, Function, original, redirect
+from checker.objects.world.callers import is_called_by_service
+from checker.objects.world.node import Node
+from checker.objects.world.refusals import REPLACE, refusal
+
+SIGTERM_GAP: Final = untried(
+    'a handler of SIGTERM never ran: edition="0.8" runs it, if a node sets it while that node starts'
+)
+_SIGNALS: Final = sys.modules["_signal"]
+
+
+def install() -> None:
+    """Lead the functions of `signal` and `atexit` to the running node."""
+    redirect(_SIGNALS.signal, set_handler)
+    redirect(_SIGNALS.getsignal, _get_handler)
+    redirect(signal.raise_signal, lambda number: _kill(os.getpid(), number, "signal.raise_signal"))
+    redirect(os.kill, _kill)
+    redirect(atexit.register, _register)
+    redirect(atexit.unregister, _unregister)
+
+
+def _is_simulated(number: int = signal.SIGTERM) -> bool:
+    return number == signal.SIGTERM and "graceful_stops" in RUNNING.node.opt_ins
+
+
+def set_handler(number: int, handler: object) -> object:
+    """Do what `signal.signal` does."""
+    node = RUNNING.node
+    if number == signal.SIGTERM and callable(handler):
+        node.gaps.add(SIGTERM_GAP)  # A system that has the event leaves this out of its report.
+    if not _is_simulated(number):
+        return _SIGNALS.SIG_DFL
+    previous, node.memory.on_sigterm = node.memory.on_sigterm, handler
+    return previous
+
+
+def _get_handler(number: int) -> object:
+    return RUNNING.node.memory.on_sigterm if _is_simulated(number) else original(_SIGNALS.getsignal)(number)
+
+
+def _kill(pid: int, number: int, call: str = "os.kill") -> None:
+    """End a process that has cleaned up, restored the default action, and now repeats its signal, as uvicorn does."""
+    memory = RUNNING.node.memory
+    if not memory.is_stopping or (pid, number) != (os.getpid(), signal.SIGTERM):
+        refusal(f"calls {call}, which would reach the real machine: {REPLACE}")()
+    if callable(memory.on_sigterm):
+        memory.on_sigterm(number, None)
+    elif not memory.on_sigterm:
+        os._exit(-number)
+
+
+def _register(function: Function, /, *given: Any, **named: Any) -> Function:
+    if _is_simulated() and is_called_by_service():  # A library registers only once for all nodes.
+        RUNNING.node.memory.exit_hooks += (partial(function, *given, **named),)
+    return function
+
+
+def _unregister(function: Function) -> None:
+    memory = RUNNING.node.memory
+    if memory.exit_hooks:
+        memory.exit_hooks = tuple(hook for hook in memory.exit_hooks if hook.func != function)
+
+
+def handle_sigterm(node: Node) -> None:
+    """Call the handler of a node that runs no program, like that of any other event."""
+    try:
+        node.memory.on_sigterm(signal.SIGTERM.value, None)
+    except KeyboardInterrupt:
+        raise SystemExit from None

@@ -1,0 +1,191 @@
+"""The event `sigterm` runs a node's handler and its exit functions, and the node restarts when it has exited."""
+
+import asyncio
+import atexit
+import signal
+import sys
+import threading
+from pathlib import Path
+
+import aiohttp.web  # noqa: F401  # If a program is the first to import it, later searches misread asyncio streams.
+import pytest
+
+from checker import Bounds, ObjectSystem, Unbounded, check
+from checker.objects.world.signals import SIGTERM_GAP
+from checker.runs.run import Run
+from checker.workloads import Service
+
+pytestmark = pytest.mark.extended
+
+START = """
+import asyncio, atexit, os, signal, sys, threading, time
+from signal import SIGTERM
+earlier = open("log").read() if os.path.exists("log") else ""
+def note(text): os.write(os.open("log", os.O_WRONLY | os.O_CREAT | os.O_APPEND), f"{text} ".encode())
+def on(act): signal.signal(SIGTERM, lambda *_: (note("handler"), act()))
+atexit.register(note, "atexit")
+done = threading.Event()
+"""
+WAIT = "\ntry: done.wait()\nfinally: note('finally')"
+LOOP = """async def main():
+ stop = asyncio.Event(); asyncio.get_running_loop().add_signal_handler(SIGTERM, {})
+ try: await stop.wait()
+ finally: await asyncio.sleep(0.01); note('drained')
+asyncio.run(main())"""
+PROGRAMS = {
+    "exit code": "on(lambda: sys.exit(143))" + WAIT,
+    "main stands still": "on(lambda: (done.set(), time.sleep(0.01), note('late')))" + WAIT,
+    "interrupt": "signal.signal(SIGTERM, signal.default_int_handler)" + WAIT,
+    "own exception": "on(lambda: 1 / 0)\ntry: time.sleep(99)\nexcept ZeroDivisionError: note('caught')",
+    "os._exit": "on(lambda: os._exit(1))" + WAIT,
+    "default action": "on(lambda: (signal.signal(SIGTERM, signal.SIG_DFL), os.kill(os.getpid(), SIGTERM)))" + WAIT,
+    "chain": "on(sys.exit); first = signal.getsignal(SIGTERM); on(first)" + WAIT,
+    "main has ended": "on(done.set); threading.Thread(target=lambda: (done.wait(), note('thread'))).start()",
+    "loop": LOOP.format("stop.set"),
+    "cancelled main": LOOP.format("asyncio.current_task().cancel"),
+}
+SERVERS = {
+    "pause": "on(bool); signal.pause(); note('cleanup')",
+    "aiohttp": """from aiohttp import web
+async def cleanup(_app): note('cleanup')
+app = web.Application(); app.on_cleanup.append(cleanup); web.run_app(app, port=8000)""",
+    "uvicorn": """import uvicorn
+async def app(_scope, receive, send):
+ await receive(); await send({'type': 'lifespan.startup.complete'})
+ await receive(); note('cleanup'); await send({'type': 'lifespan.shutdown.complete'})
+uvicorn.run(app, port=8000, http='h11')""",
+}
+
+
+@pytest.fixture(autouse=True)
+def _in_empty_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def simulated_log(text):
+    """Return the log that the next process finds after a graceful stop."""
+    Path("main.py").write_text(START + text)
+    run = Run.of(ObjectSystem(["a"], lambda _name, node: node.run_program("main.py"), edition="0.8"), network="tcp")
+    try:
+        assert run.fire(0, "sigterm")
+        run.settle(20, work=lambda: run.fire(0, "timer"), until=lambda: bool(run.states[0].earlier))
+        return run.states[0].earlier
+    finally:
+        run.nodes.close()
+
+
+@pytest.mark.parametrize(
+    ("name", "real_log"),
+    [
+        ("exit code", "handler finally atexit"),
+        ("main stands still", "handler late finally atexit"),
+        ("interrupt", "finally atexit"),
+        ("own exception", "handler caught atexit"),
+        ("os._exit", "handler"),
+        ("default action", "handler"),
+        ("chain", "handler handler finally atexit"),
+        ("main has ended", "handler thread atexit"),
+        ("loop", "drained atexit"),
+        ("cancelled main", "drained atexit"),
+    ],
+)
+def test_a_program_stops_as_cpython_does_on_linux(name, real_log):
+    assert simulated_log(PROGRAMS[name]).strip() == real_log
+
+
+@pytest.mark.parametrize("name", SERVERS)
+def test_a_server_runs_its_cleanup(name):
+    assert "cleanup" in simulated_log(SERVERS[name])
+
+
+class Cache:
+    """Saves its count only at the exit. The file `truth` shows what it has promised."""
+
+    def __init__(self):
+        self.count, truth = (int(Path(name).read_text()) for name in ("saved", "truth"))
+        assert self.count == truth
+        self.install()
+
+    def install(self):
+        signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+        atexit.register(self.save)
+
+    def add(self):
+        self.count += 1
+        Path("truth").write_text(str(self.count))
+
+    def save(self):
+        Path("saved").write_text(str(self.count))
+
+
+class Forgetful(Cache):
+    def install(self):
+        super().install()
+        atexit.unregister(self.save)
+
+
+class Threaded(Cache):
+    def install(self):
+        signal.signal(signal.SIGTERM, signal.default_int_handler)
+        done = threading.Event()
+        saver = threading.Thread(target=lambda: done.wait() and self.save(), daemon=True)
+        saver.start()
+        atexit.register(saver.join)
+        atexit.register(done.set)
+
+    def add(self):
+        pass
+
+
+class Draining(Cache):
+    def install(self):
+        loop = asyncio.get_running_loop()
+        loop.add_signal_handler(signal.SIGTERM, loop.call_later, 1, loop.stop)
+        atexit.register(self.save)
+
+
+class SavesTooEarly(Cache):
+    def install(self):
+        loop = asyncio.get_running_loop()
+        loop.add_signal_handler(signal.SIGTERM, lambda: (self.save(), loop.call_later(1, loop.stop)))
+
+
+class NeverExits(Cache):
+    def install(self):
+        signal.signal(signal.SIGTERM, lambda *_: setattr(self, "count", -1))
+
+    def add(self):
+        pass
+
+
+def caches(kind, edition="0.8", **named):
+    files = {"saved": "0", "truth": "0"}
+    return ObjectSystem(["a"], lambda *_: kind(), events={"add": kind.add}, files=files, edition=edition, **named)
+
+
+@pytest.mark.parametrize(
+    ("kind", "verdict"),
+    [(Cache, "pass"), (Threaded, "pass"), (Draining, "pass"), (Forgetful, "fail"), (SavesTooEarly, "fail")],
+)
+def test_a_search_stops_a_node_among_its_other_events(kind, verdict):
+    assert check(caches(kind), bounds=Bounds({"add": 1, "graceful_stops": 1})).verdict == verdict
+
+
+def test_a_kill_can_cut_an_exit_function_short():
+    assert check(caches(Cache), bounds=Bounds({"graceful_stops": 1, "tears": 1})).verdict == "fail"
+
+
+def test_a_recovery_check_kills_a_process_that_does_not_exit():
+    service = Service(caches(NeverExits), recovered=lambda nodes: nodes["a"].count == 0)
+
+    assert check(service, strategy=Unbounded(runs=30)).verdict == "pass"
+    assert check(service, strategy=Unbounded(runs=30), bounds=Bounds({"restarts": 0})).verdict != "fail"
+
+
+@pytest.mark.parametrize("named", [{}, {"edition": "0.7"}, {"opt_out": ["graceful_stops"]}])
+def test_a_report_warns_of_a_handler_that_no_event_can_run(named):
+    system = caches(Cache, **named)
+
+    has_event = any(kind.name == "sigterm" for kind in system.local_kinds)
+
+    assert (has_event, SIGTERM_GAP in (system.not_explored() or "")) == (not named, bool(named))
