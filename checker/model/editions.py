@@ -71,6 +71,7 @@ OPT_INS: Final[Mapping[str, OptIn]] = {
     "silent_peers": OptIn("0.8", _ALL, "a power failure can leave connections half-open", is_feature=False),
     "short_reads": OptIn("0.8", _ALL, "a read from a stream can return a part of a write", is_feature=False),
     "backpressure": OptIn("0.8", _ALL, "a writer waits for a peer that does not read", is_feature=False),
+    "frozen_readers": OptIn("0.8", (SERVICE,), "calls that survive a dead peer survive one that stops reading"),
 }
 PROCESS_FAULTS: Final = frozenset({"graceful_stops", "stream_ends", "silent_peers", "short_reads", "backpressure"})
 

@@ -13,6 +13,7 @@ from checker import Bounds, ObjectSystem, Unbounded, check
 from checker.model.network import PEERS_HEAR_NOTHING, STREAMS_END
 from checker.objects.world.network.sockets import HIGH_WATER, SPLIT_GAP
 from checker.runs.run import Run
+from checker.workloads import KeyValue, Service
 from scenarios.runner import run_file
 
 pytestmark = pytest.mark.extended
@@ -264,3 +265,47 @@ expect a.heard {relation} none
 """)
 
     assert all(run_file(path, seed=seed).instances[0].failures == () for seed in range(4))
+
+
+class Primary:
+    """Sends each write to its replica. *patience* limits the wait for room, and a *strict* one needs the replica."""
+
+    async def start(self, patience, is_strict):
+        self.data, self.writers, self.patience, self.is_strict = {}, [], patience, is_strict
+        self.listener = await asyncio.start_server(lambda _, writer: self.writers.append(writer), "0.0.0.0", 7000)
+        return self
+
+    async def serve(self, request):
+        try:
+            self.writers[-1].write(b"x" * LARGE)
+            await asyncio.wait_for(self.writers[-1].drain(), self.patience)
+        except OSError:
+            if self.is_strict:
+                return request.fail("no replica")
+        return request.ok(self.data.get(*request.args) if request.name == "get" else self.data.update([request.args]))
+
+
+class Replica(asyncio.Protocol):
+    def __init__(self):
+        self.task = asyncio.create_task(asyncio.get_running_loop().create_connection(lambda: self, "a", 7000))
+
+
+def replicated(patience, is_strict, **named):
+    nodes = ObjectSystem(["a", "b"], lambda name, _: Primary().start(patience, is_strict) if name == "a" else Replica())
+    return Service(
+        nodes, KeyValue(["get", "put"]), start=Primary.serve, nodes=["a"], recovery_rounds=4, edition="0.8", **named
+    )
+
+
+blocked, impatient, strict = replicated(None, False), replicated(1, False), replicated(None, True)
+excused = replicated(None, False, opt_out=["frozen_readers"])
+
+
+@pytest.mark.parametrize("name", ["blocked", "impatient", "strict", "excused"])
+def test_a_service_must_not_wait_for_a_reader_that_it_can_do_without(tmp_path, name):
+    path = tmp_path / "a.scenario"
+    path.write_text(f"scenario: frozen\nsystem: {__name__}:{name}\nformat: 3\nnetwork: tcp\nrecovers\n")
+
+    failures = run_file(path).instances[0].failures
+
+    assert ["while b reads nothing" in str(failure) for failure in failures] == [True] * (name == "blocked")
