@@ -241,12 +241,15 @@ def _fingerprint(state: NodeState) -> bytes:
     """Return a hash of the object's contents that is the same in every process."""
     record = record_of(state)
     if not record.fingerprint:
-        record.fingerprint = _hash_contents(state, ignore=record.system.runner.driver.program.ignore, opens=is_compared)
+        record.fingerprint = _hash_contents(
+            state, sorted, ignore=record.system.runner.driver.program.ignore, opens=is_compared
+        )
     return record.fingerprint
 
 
-def _hash_contents(state: NodeState, **selection: Any) -> bytes:
-    text = repr(record_of(state).system.read(state, partial(contents, **selection)))
+def _hash_contents(state: NodeState, arrange: Callable[[Any], object] = dict, **selection: Any) -> bytes:
+    """Return a hash. The order of the paths below a set depends on addresses, unless *arrange* sorts them."""
+    text = repr(arrange(record_of(state).system.read(state, partial(contents, **selection)).items()))
     return hashlib.blake2b(text.encode(errors="surrogatepass"), digest_size=16).digest()
 
 

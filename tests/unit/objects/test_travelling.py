@@ -17,7 +17,7 @@ from checker.engine.store.checkpoints import Checkpoint
 from checker.model.determinism.second_process import SWITCH
 from checker.objects import Node, ObjectSystem
 from checker.objects.memory.paths import contents
-from checker.objects.steps.state import restore_state
+from checker.objects.steps.state import _fingerprint, restore_state
 from checker.traces.replay import replay
 from examples.mutex import mutexes, one_holder
 
@@ -282,3 +282,25 @@ def test_a_cache_that_only_this_process_has_filled_is_no_finding(tmp_path, monke
 
     assert [report.violations for report in reports] == [(), ()]
     assert all("depend on a global" in report.not_compared for report in reports)
+
+
+class Member:
+    """Its place in a set varies between processes, and its text does not show its contents."""
+
+    def __init__(self, name, hashes):
+        setattr(self, name, 1)
+        self.hash = hashes[name]
+
+    def __hash__(self):
+        return self.hash
+
+    def __repr__(self):
+        return "member"
+
+
+def test_a_fingerprint_does_not_depend_on_the_order_of_a_set():
+    def fingerprint(**hashes):
+        system = ObjectSystem(["a"], lambda *_: [{Member(name, hashes) for name in "xy"}], ignore=["hash"])
+        return _fingerprint(system.initial("a"))
+
+    assert fingerprint(x=0, y=1) == fingerprint(x=1, y=0)
