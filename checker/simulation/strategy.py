@@ -100,7 +100,7 @@ class RandomStrategy:
         for name in SHORT_READ.budget, SIGTERM.budget:
             if name in self.names and not self.chance(PROCESS_FAULT_RATE):
                 self.names.remove(name)
-        # Only nodes with streams have that event. Any later reset would end a half-open connection.
+        # Only nodes with streams have that event.
         self._avoids_resets = SHORT_READ.name in run.rules.kinds and self.chance(PROCESS_FAULT_RATE)
         self.weights = list(accumulate(self._draw_weights()))
         self.old_rate = choice((0.05, 0.2, 0.4))
@@ -176,11 +176,15 @@ class RandomStrategy:
                 self.slow = self._draw_slow()
             if self.aim_rate and self.chance(self.aim_rate):
                 self.write_faults.aim_anywhere()
+            if SHORT_READ.budget in self.names:
+                self.run.fire(self.random.choice(self.actors), SHORT_READ.name)
             self.phase()
             self._deliver_from_before_restart()
             idle = 0 if len(moves) > before else idle + 1
             if (idle >= MOST_IDLE and not self._anything()) or self.seems_stuck():
                 return
+        if self._avoids_resets:  # Any later fault could end a half-open connection.
+            self.run.fire_outcome(self.random.choice(self.actors), "power_failure", PEERS_HEAR_NOTHING)
 
     def adjust_ending(self, ending: Any) -> Any:
         """Return the guide's random *ending* of the faults, or one that suits this run better."""

@@ -199,6 +199,8 @@ def test_a_fault_needs_its_opt_in(opt_in, events, expected):
 
 
 class Greeter:
+    open_calls = 0
+
     async def start(self):
         self.heard, self.listener = None, await asyncio.start_server(self.greet, "0.0.0.0", 7000)
         return self
@@ -209,12 +211,14 @@ class Greeter:
         writer.close()
 
     async def call(self):
+        self.open_calls += 1
         try:
             reader, writer = await asyncio.open_connection("b", 7000)
             self.heard = await reader.read(2)
             writer.close()
         except OSError:
             pass
+        self.open_calls -= 1
 
 
 make_greeters = partial(ObjectSystem, ["a", "b"], lambda *_: Greeter().start(), events={"call": Greeter.call})
@@ -239,6 +243,15 @@ def test_random_runs_have_short_reads():
     bounds, strategy = Bounds({"restarts": 0}), Unbounded(runs=100)
 
     assert check(greeters, properties=[hears_all], bounds=bounds, network="tcp", strategy=strategy).verdict == "fail"
+
+
+def test_random_runs_leave_connections_half_open():
+    service = Service(greeters, recovered=lambda nodes: not nodes["a"].open_calls, timers=[], recovery_rounds=4)
+
+    report = check(service, network="tcp", strategy=Unbounded(runs=300))
+
+    assert report.verdict == "fail"
+    assert PEERS_HEAR_NOTHING in str(report)
 
 
 @pytest.mark.parametrize("opt_out", [[], ["short_reads"]])
