@@ -278,6 +278,10 @@ def live_outcomes(system):
     return outcomes, system.not_explored()
 
 
+def echoes_beside_threads():
+    return ObjectSystem(["a", "b"], lambda _name, _node: Echo().start(), events={"ask": Echo.ask}, interleave="locks")
+
+
 def echoes():
     return ObjectSystem(["a", "b"], lambda _name, _node: Echo().start(), events={"ask": Echo.ask})
 
@@ -286,6 +290,7 @@ def echoes():
     ("make", "owner", "name", "twin"),
     [
         (echoes, LiveNode, "_take_last_segment", lambda *_: False),
+        (echoes_beside_threads, LiveNode, "_take_last_segment", lambda *_: False),
         (echoes, VirtualLoop, "_runs_through", lambda _: False),
         (lambda: example("small_raft:raft"), LiveNode, "_call_handler", lambda node, event: node._step(event, event)),
         (lambda: example("small_raft:raft"), Variables, "is_untouched", lambda _: False),
