@@ -81,7 +81,17 @@ HEARTBEAT: Final = "heartbeat"  # it is no fault, so it may happen although the 
 _TIMER_NAME: Final = re.compile(r"tick(?!et)|timer|timeout|heartbeat|retry")
 _NETWORK_FAULTS: Final = {DROP: DROPS, DUPLICATE: DUPLICATES, DISCONNECT: DISCONNECTS}
 _NODE_FAULTS: Final = DAMAGE_BUDGETS.union(
-    ("crashes", "restarts", "power_failures", "time_jumps", "wipes", "failed_writes", "tears", "graceful_stops")
+    (
+        "crashes",
+        "restarts",
+        "power_failures",
+        "time_jumps",
+        "wipes",
+        "failed_writes",
+        "tears",
+        "late_writes",
+        "graceful_stops",
+    )
 )
 
 _Strategy: TypeAlias = Callable[[Run], object]  # it chooses the moves of one run

@@ -73,7 +73,7 @@ class WriteFaults:
     def aim(self, actor: int, fault: str, *, restarts: bool = True) -> None:
         """Let *fault* come at one of the next writes of *actor*. With *restarts*, a restart follows a crash at once."""
         run = self._run
-        if REPAIR_DISK.name in run.rules.kinds:  # the system counts its writes itself
+        if any(kinds[-1].name in run.rules.kinds for kinds in SEARCHED_FAULTS.values()):  # the system counts its writes
             kinds, outage = SEARCHED_FAULTS[fault], SEARCHED_FAULTS[POWER_FAILURE][0]
             if fault == CRASH and outage.name in run.rules.kinds and is_searched(run.rules.space, outage):
                 kinds += SEARCHED_FAULTS[POWER_FAILURE]

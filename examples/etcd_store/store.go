@@ -61,8 +61,9 @@ func Open(id uint64, voters []uint64, wal WAL, send func(raftpb.Message)) *Store
 	s.load(record{State: raftpb.HardState{Term: 1, Commit: 1}})
 	for line := range bytes.Lines(wal.ReadAll()) {
 		var stored record
-		must(json.Unmarshal(line, &stored))
-		s.load(stored)
+		if json.Unmarshal(line, &stored) == nil { // a power failure can tear a record that was not synced
+			s.load(stored)
+		}
 	}
 	s.node = raft.RestartNode(&raft.Config{
 		ID: id, Storage: s.storage, ElectionTick: electionTicks, HeartbeatTick: 1, MaxInflightMsgs: 16, MaxSizePerMsg: 1 << 20,
@@ -99,7 +100,7 @@ func (s *Store) persist(ready raft.Ready) {
 		return
 	}
 	stored := record{ready.HardState, ready.Entries}
-	s.wal.Append(append(encode(stored), '\n'))
+	s.wal.Append(append([]byte{'\n'}, encode(stored)...)) // the last line may be torn
 	mustSync := ready.MustSync
 	if seededBug == "unsynced_entries" {
 		mustSync = mustSync && !raft.IsEmptyHardState(ready.HardState)

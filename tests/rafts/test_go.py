@@ -14,28 +14,14 @@ from checker.model.system import MESSAGE_DISCARDED, Bounds, Deliver, Local
 from checker.pipes import ProgramError
 from checker.traces.blame import waiting_lines
 from tests.contract.pipes import TRANSCRIPTS, first_difference
+from tests.rafts.tools import PROBE, last, steps
 
 SDK = Path(__file__).parents[2] / "sdk" / "go"
-PROBE = Path(__file__).with_name("probe")
 
 
 @pytest.fixture(scope="module")
 def probe():
     return PipeSystem([build_program(PROBE)])
-
-
-def steps(system, *events, actor="a", **settings):
-    """Return the steps of a new node. An impossible one is None."""
-    system = system.with_settings(settings)
-    state, taken = system.initial(actor), []
-    for event in events:
-        taken.append(system.step(actor, state, Local(event) if isinstance(event, str) else event))
-        state = taken[-1].state if taken[-1] else state
-    return taken
-
-
-def last(system, *events, **settings):
-    return [step for step in steps(system, *events, **settings) if step][-1].state
 
 
 def response_to(system, step):

@@ -12,7 +12,7 @@ from checker.model.system import ClientCommand
 from checker.model.system_info import describe_edition
 from checker.pipes import ProgramError
 from scenarios import check_scenario
-from tests.rafts.test_go import PROBE, last, steps
+from tests.rafts.tools import PROBE, last, steps
 
 STORED = "create a; write a old; sync a; sync ."
 FINISH, FAIL = "finish_write", "fail write"

@@ -11,8 +11,7 @@ import pytest
 from checker import PipeSystem, build_program
 from checker.model.system import Deliver, Local
 from checker.pipes import ProgramError
-from tests.rafts.test_go import PROBE, steps
-from tests.rafts.tools import BIN, run
+from tests.rafts.tools import BIN, PROBE, run, steps
 from tests.tidy.repository import ROOT
 
 SOURCE = PROBE / "library" / "main.go"

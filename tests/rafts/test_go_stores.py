@@ -8,7 +8,7 @@ import pytest
 
 from checker import PipeSystem, Unbounded, build_program, check
 from scenarios import check_scenario, gotest
-from tests.rafts.test_go import PROBE, last
+from tests.rafts.tools import PROBE, last
 
 STORES = Path(__file__).with_name("stores")
 
@@ -39,6 +39,7 @@ def play(test, body):
         "table-rewrite_in_place",
         "journal-no_sync",
         "journal-truncate_before_checkpoint",
+        "journal-partial_record",
         "bolt-no_sync",
         "wal-no_sync",
     ],
@@ -47,6 +48,10 @@ def test_a_search_finds_a_seeded_bug(store):
     report = search(f"TestStore/{store}", 20_000)  # it ends at the first violation
 
     assert report.verdict == "fail" and "linearizable violated" in str(report)
+
+
+def test_a_search_finds_a_torn_log_that_is_not_repaired():
+    assert "panic: unexpected EOF" in " ".join(str(search("TestStore/wal-no_repair", 20_000)).split())
 
 
 def test_a_sweep_finds_a_sync_that_is_retried():

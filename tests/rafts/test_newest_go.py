@@ -6,9 +6,8 @@ import shutil
 import pytest
 
 from checker import PipeSystem, build_program, lab_adapter
-from tests.rafts.test_go import PROBE, steps
 from tests.rafts.test_lab import COPIER, write
-from tests.rafts.tools import BIN, run
+from tests.rafts.tools import BIN, PROBE, run, steps
 from tests.tidy.repository import ROOT
 
 NEWEST_GO = os.environ.get("RAFTFRAME_NEWEST_GO")

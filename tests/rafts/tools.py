@@ -1,4 +1,4 @@
-"""Runs commands, and the checks that the toolchain of a folder has."""
+"""Runs commands, the steps of a node, and the checks that the toolchain of a folder has."""
 
 import os
 import subprocess
@@ -6,10 +6,26 @@ import sys
 from contextlib import nullcontext
 from pathlib import Path
 
+from checker.model.system import Local
 from checker.pipes.build import go_overlay, missing_tool, work_folder
 
 BIN = Path(sys.executable).parent
+PROBE = Path(__file__).with_name("probe")
 MANIFESTS = ("go.mod", "Cargo.toml", "pom.xml")
+
+
+def steps(system, *events, actor="a", **settings):
+    """Return the steps of a new node. An impossible one is None."""
+    system = system.with_settings(settings)
+    state, taken = system.initial(actor), []
+    for event in events:
+        taken.append(system.step(actor, state, Local(event) if isinstance(event, str) else event))
+        state = taken[-1].state if taken[-1] else state
+    return taken
+
+
+def last(system, *events, **settings):
+    return [step for step in steps(system, *events, **settings) if step][-1].state
 
 
 def run(folder, *command, code=0):

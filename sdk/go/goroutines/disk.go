@@ -20,8 +20,9 @@ const syncedAfterFailure = "a sync succeeded after a failed sync and stored ever
 // changed in place, so versions may share memory.
 type file struct {
 	versions [][]byte
-	synced   int // the number of changes before versions[0]
-	failed   int // the number of changes when the last failed sync began
+	synced   int          // the number of changes before versions[0]
+	failed   int          // the number of changes when the last failed sync began
+	appends  map[int]bool // the numbers of the changes that a crash can tear
 }
 
 // pendingWrite is a write whose goroutine waits for the disk.
@@ -36,14 +37,22 @@ type pendingWrite struct {
 // changes [Node.Disk]. If the node crashes before, the setting unsynced_writes decides whether commit is called.
 //
 // The disk takes no time with slow_disk=false, at the start of the service, and in Handle.
-func (n *Node) Write(commit func()) { _ = n.write(commit, false, "") }
+func (n *Node) Write(commit func()) { _ = n.writeSimulated(commit, false, "write") }
 
 // TryWrite is a [Node.Write] that the event "fail write" can end while it waits. It then returns [ErrWriteFailed], and
 // commit is never called. See [raftframe.EnableDiskFaults].
-func (n *Node) TryWrite(commit func()) error { return n.write(commit, true, "") }
+func (n *Node) TryWrite(commit func()) error { return n.writeSimulated(commit, true, "write") }
+
+func (n *Node) writeSimulated(commit func(), canFail bool, operation string) error {
+	if err := n.faultPoint(canFail, operation); err != nil {
+		return err
+	}
+	return n.write(func() { n.withoutFaults(commit) }, canFail, "")
+}
 
 func (n *Node) write(commit func(), canFail bool, operation string) error {
-	if n.settings.SlowDisk && !scheduler.IsMain() {
+	isInArmedStart := n.service == nil && n.startEnded != nil
+	if n.settings.SlowDisk && !scheduler.IsMain() && !isInArmedStart {
 		pending := &pendingWrite{commit, canFail, operation, make(chan error, 1)}
 		n.writes = append(n.writes, pending)
 		n.Wake()
@@ -64,14 +73,22 @@ func (n *Node) failWrite() bool {
 	}
 	failed := takeOne(n, &fallible)
 	n.writes = slices.DeleteFunc(n.writes, func(w *pendingWrite) bool { return w == failed })
-	n.failedWriteAt = n.steps
-	n.failedWrites++
-	n.markFiles(failed.operation)
+	n.noteFailedWrite(failed.operation)
 	failed.result <- ErrWriteFailed
 	return true
 }
 
-// isFailStop reports whether a panic is the deliberate reaction to a failed write.
+func (n *Node) noteFailedWrite(operation string) {
+	n.failedWrites++
+	n.noteDiskError(operation)
+}
+
+func (n *Node) noteDiskError(mark string) {
+	n.diskErrors, n.diskErrorAt = n.diskErrors+1, n.steps
+	n.markFiles(mark)
+}
+
+// isFailStop reports whether a panic is the deliberate reaction to an error of the disk.
 func (n *Node) isFailStop(value any) bool {
 	switch value.(type) {
 	case runtime.Error, *shared.Panic:
@@ -81,10 +98,10 @@ func (n *Node) isFailStop(value any) bool {
 	if hasFileFaults { // a system call fails with the bare number
 		cause = syscall.EIO
 	}
-	return n.failedWriteAt > 0 && (n.failedWriteAt == n.steps || strings.Contains(fmt.Sprint(value), cause.Error()))
+	return n.diskErrors > 0 && (n.diskErrorAt == n.steps || strings.Contains(fmt.Sprint(value), cause.Error()))
 }
 
-// FailedWrites returns the number of writes that the event "fail write" has ended in this life.
+// FailedWrites returns the number of writes that have failed in this life.
 func (n *Node) FailedWrites() int { return n.failedWrites }
 
 func crashEffect() string {
@@ -104,33 +121,44 @@ func (n *Node) IsWriting() bool { return len(n.writes) > 0 }
 func (n *Node) ReadFile(name string) []byte { return slices.Clone(n.file(name).current()) }
 
 // WriteFile replaces the content of a file. A crash can undo that, unless [Node.Sync] has returned.
-func (n *Node) WriteFile(name string, data []byte) { n.file(name).set(append([]byte{}, data...)) }
+func (n *Node) WriteFile(name string, data []byte) {
+	_ = n.faultPoint(false, "write to "+name)
+	n.file(name).set(append([]byte{}, data...))
+}
 
-// AppendFile is like [Node.WriteFile], but adds to the end of the file.
+// AppendFile is like [Node.WriteFile], but adds to the end of the file. From edition 0.8 on, a crash can keep a part
+// of the data.
 func (n *Node) AppendFile(name string, data []byte) {
-	if f := n.file(name); f.current() != nil {
+	_ = n.faultPoint(false, "write to "+name)
+	f := n.file(name)
+	if f.current() != nil {
 		f.set(append(f.current(), data...))
 	} else {
-		n.WriteFile(name, data)
+		f.set(append([]byte{}, data...))
 	}
+	f.appends[f.changes()] = n.faults.hasStarted
 }
 
 // RemoveFile is like [Node.WriteFile], but removes the file.
-func (n *Node) RemoveFile(name string) { n.file(name).set(nil) }
+func (n *Node) RemoveFile(name string) {
+	_ = n.faultPoint(false, "removal of "+name)
+	n.file(name).set(nil)
+}
 
 // Sync makes a file durable as it is now. It takes the time of a [Node.Write].
-func (n *Node) Sync(name string) { _ = n.sync(n.file(name), false) }
+func (n *Node) Sync(name string) { _ = n.sync(name, false) }
 
 // TrySync is a [Node.Sync] that can fail like [Node.TryWrite]. The changes of the file then stay unsynced. With
 // [raftframe.FailedSyncLosesData], no later sync stores them until the file is written again.
-func (n *Node) TrySync(name string) error { return n.sync(n.file(name), true) }
+func (n *Node) TrySync(name string) error { return n.sync(name, true) }
 
-func (n *Node) sync(f *file, canFail bool) error {
+func (n *Node) sync(name string, canFail bool) error {
+	f := n.file(name)
 	changes, finish := f.changes(), f.beginSync()
 	if shared.FailedSyncLosesData && f.failed == changes {
 		finish = func() {} // Linux takes the pages of a failed sync for clean
 	}
-	err := n.write(finish, canFail, "")
+	err := n.writeSimulated(finish, canFail, "sync of "+name)
 	if err != nil {
 		f.failed = max(f.failed, changes)
 	} else if f.failed > 0 && !shared.FailedSyncLosesData {
@@ -142,7 +170,7 @@ func (n *Node) sync(f *file, canFail bool) error {
 
 func (n *Node) file(name string) *file {
 	if n.files[name] == nil {
-		n.files[name] = &file{versions: [][]byte{nil}}
+		n.files[name] = &file{versions: [][]byte{nil}, appends: map[int]bool{}}
 	}
 	return n.files[name]
 }
@@ -152,6 +180,21 @@ func (f *file) current() []byte { return f.versions[len(f.versions)-1] }
 func (f *file) set(content []byte) { f.versions = append(f.versions, content) }
 
 func (f *file) changes() int { return f.synced + len(f.versions) - 1 }
+
+func (f *file) tears(part string) (tears []tear) {
+	for kept, content := range f.versions[1:] {
+		if f.appends[f.synced+kept+1] {
+			tears = append(tears, tearsOf(part, kept, int64(len(f.versions[kept])), int64(len(content)))...)
+		}
+	}
+	return tears
+}
+
+func (f *file) flip(offset int64, mask byte) {
+	for at, content := range f.versions {
+		f.versions[at] = flipped(content, offset, mask)
+	}
+}
 
 // beginSync returns the function that makes the current content durable. A late call brings nothing older back.
 func (f *file) beginSync() (finish func()) {
@@ -180,8 +223,13 @@ func (n *Node) inherit(crashed *Node) {
 	}
 	n.Disk, n.now = crashed.Disk, crashed.now
 	for _, name := range slices.Sorted(maps.Keys(crashed.files)) {
-		versions := crashed.files[name].versions
-		if mode == "drawn" && len(versions) > 1 { // Show may have read further files, which must not draw
+		old := crashed.files[name]
+		versions := old.versions
+		n.files[name] = &file{appends: map[int]bool{}}
+		if torn, isTorn := crashed.tearAmong(old.tears(writesTo(name)), mode, random); isTorn {
+			versions = [][]byte{versions[torn.kept+1][:torn.end]}
+			n.markFiles(torn.mark())
+		} else if mode == "drawn" && len(versions) > 1 { // Show may have read further files, which must not draw
 			versions = versions[random.IntN(len(versions)):]
 		} else if mode == "chosen" && !crashed.chosenLoss["loses "+writesTo(name)] {
 			versions = versions[len(versions)-1:]
@@ -189,12 +237,13 @@ func (n *Node) inherit(crashed *Node) {
 		if mode != "kept" { // otherwise only the process has died, and a later crash can still lose the changes
 			versions = versions[:1]
 		}
-		n.files[name] = &file{}
-		for _, content := range versions {
+		for at, content := range versions {
+			n.files[name].appends[at] = old.appends[old.synced+at]
 			n.files[name].set(slices.Clip(content))
 		}
 	}
-	for _, loss := range n.folder.crash(len(crashed.writes) == 0 && crashed.failedWrites == 0, crashed.keeper(mode, random)) {
+	wasIdle := len(crashed.writes) == 0 && crashed.diskErrors == 0 && !crashed.hasStopped
+	for _, loss := range n.folder.crash(wasIdle, crashed.keeper(mode, random)) {
 		n.markFiles(loss)
 	}
 }

@@ -9,6 +9,8 @@ type fileTree struct{}
 
 func (*fileTree) crash(bool, keeper) []string     { return nil }
 func (*fileTree) unsyncedParts() []string         { return nil }
+func (*fileTree) tears() []tear                   { return nil }
+func (*fileTree) storedFiles() []storedFile       { return nil }
 func (*fileTree) close()                          {}
 func (*realFolder) track(string)                  {}
 func (*Node) onSystemCall(any) (uintptr, uintptr) { return 0, 0 }

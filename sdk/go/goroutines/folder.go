@@ -154,9 +154,9 @@ func (n *Node) onRealUse(kind, path string, calls []uintptr) {
 	}
 }
 
-// onExit stops the node in place of the program, if a write has failed.
+// onExit stops the node in place of the program, if a read or a write has failed.
 func (n *Node) onExit() {
-	if hasFileFaults && (n.failedWrites > 0 || n.folder.isOver) {
+	if hasFileFaults && (n.diskErrors > 0 || n.folder.isOver) {
 		if n.onPanic(ErrWriteFailed); !scheduler.IsMain() {
 			<-n.over // os.Exit runs no deferred call, and one may write
 		}

@@ -31,6 +31,20 @@
 // From edition 0.7 on, these faults also reach the files in [Node.Folder], whichever package writes them. That needs
 // Linux on amd64 or arm64. The opt-in is called file_faults.
 //
+// # Damaged disks
+//
+// Edition 0.8 adds these events. The first three turn a fault on for the rest of the run.
+//
+//	tear writes                     a crash can keep a write up to a boundary of 512 bytes
+//	shorten failed writes           a failed write to a real file can store a part
+//	shuffle listings                the seed selects the order in which a folder is listed
+//	crash after write N of start    the next start is interrupted, and begins again; also "fail write N of start"
+//	repeat first start              that fault reaches the first start
+//	crash after write N of handler  the same for the writes of Handle itself; also "fail write N of handler"
+//	repair disk                     no armed fault fires
+//
+// A search takes "wipe disk", "flip byte" and "fail file read N" only if it is given their budgets.
+//
 // # The standard library in a node
 //
 // The seed selects the results of math/rand, crypto/rand, hash/maphash and uuid, so a generated key is no secret.
@@ -154,7 +168,11 @@ func Main(program raftframe.Program, start func(*Node) Service) {
 	defer os.RemoveAll(folders.root)
 
 	settings := withOwnSettings(program.Settings)
+	faults, faultByName := faultEventsOf(program), map[string]faultEvent{}
 	program.Settings, program.Events = settings, slices.Concat(program.Events, ownEvents(settings))
+	for _, fault := range faults {
+		program.Events, faultByName[fault.Name] = append(program.Events, fault.EventKind), fault
+	}
 	if program.Seeds == 0 {
 		program.Seeds = 1 << 16
 	}
@@ -162,8 +180,11 @@ func Main(program raftframe.Program, start func(*Node) Service) {
 	shared.Races = "no races at plain or atomic memory accesses, or at global mutexes"
 	shared.ChoosesLosses = hasFileFaults
 	shared.Waits = func(node any) []string { return node.(*machine).waits() }
+	shared.WithoutFaults = func(node any, f func()) { node.(*Node).withoutFaults(f) }
 	program.Partial = true // no state shows where the goroutines wait
-	program.New = func(first raftframe.Start) raftframe.Node { return &machine{first: first, start: start} }
+	program.New = func(first raftframe.Start) raftframe.Node {
+		return &machine{first: first, start: start, folder: &realFolder{}, faultEvents: faultByName}
+	}
 	program.Main()
 }
 
@@ -172,50 +193,90 @@ type machine struct {
 	first  raftframe.Start
 	start  func(*Node) Service
 	lives  []*Node
-	folder realFolder
+	folder *realFolder
+
+	faultEvents    map[string]faultEvent
+	faults         diskFaults
+	flips          int
+	mayRepeatStart bool // the first start has written, and nothing depends on it yet
 }
+
+const sendInFirstStart = "a node both writes and sends in its first start, and no fault reaches those writes; " +
+	"to try that, send at the first timer event"
+
+func (m *machine) current() *Node { return m.lives[len(m.lives)-1] }
 
 func (m *machine) Handle(event raftframe.Event, step *raftframe.Step) bool {
 	collectGarbage()
 	shared.Folder = m.folder.alias
-	if event.Name == "start" || event.Name == "restart" {
-		m.boot(event, step)
+	if event.Name == "start" {
+		node := m.newLife(0)
+		m.boot(node, "start", step)
+		if m.mayRepeatStart = node.hasWrittenInStart && !node.hasSent; interrupts.starts && node.hasWrittenInStart && node.hasSent {
+			warn(sendInFirstStart)
+		}
 		return true
+	} else if fault, isFault := m.faultEvents[event.Name]; isFault {
+		return fault.happen(m, step)
 	}
-	node := m.lives[len(m.lives)-1]
-	if number, isLoss := lossNumber(event); isLoss {
+	possible := m.react(event, step)
+	m.mayRepeatStart = m.mayRepeatStart && !possible
+	return possible
+}
+
+func (m *machine) react(event raftframe.Event, step *raftframe.Step) bool {
+	node := m.current()
+	if event.Name == "restart" {
+		m.restart(step)
+		return true
+	} else if number, isLoss := lossNumber(event); isLoss {
 		return node.chooseLoss(number, step)
 	}
 	possible := node.step(event, step, func() bool { return node.handle(event) })
-	if node.hasStopped {
-		step.Mark("crashed_in_write")
-		m.boot(raftframe.Event{Name: "restart"}, step)
-	}
+	m.restartIfStopped(step)
 	return possible || node.hasStopped
 }
 
-// boot begins the next life.
-func (m *machine) boot(event raftframe.Event, step *raftframe.Step) {
-	node := &Node{Start: m.first, life: len(m.lives), files: map[string]*file{}, folder: &m.folder}
-	if event.Name == "restart" {
-		node.inherit(m.lives[node.life-1])
-		step.Disconnect()
+func (m *machine) newLife(life int) *Node {
+	return &Node{Start: m.first, life: life, files: map[string]*file{}, folder: m.folder, faults: &m.faults}
+}
+
+func (m *machine) restart(step *raftframe.Step) {
+	if m.faults.inStart.isArmed() && !shared.HasOptIn("faults_in_restarts") {
+		m.faults.inStart = armedFault{}
 	}
+	node := m.newLife(m.current().life + 1)
+	node.inherit(m.current())
+	step.Disconnect()
+	m.boot(node, "restart", step)
+}
+
+func (m *machine) restartIfStopped(step *raftframe.Step) {
+	if m.current().hasStopped {
+		step.Mark("crashed_in_write")
+		m.restart(step)
+	}
+}
+
+// boot begins a life.
+func (m *machine) boot(node *Node, event string, step *raftframe.Step) {
 	m.lives = append(m.lives, node)
 	node.begin()
-	node.step(event, step, func() bool { node.service = m.start(node); return true })
+	node.step(raftframe.Event{Name: event}, step, func() bool { node.startService(m.start); return true })
+	m.restartIfStopped(step)
+	m.faults.hasStarted = true
 }
 
 func (m *machine) Show(state *raftframe.State) {
-	node := m.lives[len(m.lives)-1]
-	node.run(func() { scheduler.EndStep(); node.service.Show(state) })
+	node := m.current()
+	node.run(func() { scheduler.EndStep(); node.withoutFaults(func() { node.service.Show(state) }) })
 	state.Set("open_calls", len(node.calls))
 	state.Set("pending_writes", len(node.writes))
 	state.Set("paused_tasks", len(node.paused))
 }
 
 func (m *machine) waits() (stacks []string) {
-	m.lives[len(m.lives)-1].run(func() { stacks = shared.BubbleStacks() })
+	m.current().run(func() { stacks = shared.BubbleStacks() })
 	return stacks
 }
 
@@ -223,7 +284,7 @@ func (m *machine) waits() (stacks []string) {
 func (m *machine) Close() {
 	defer m.folder.remove()
 	m.folder.isOver = true
-	m.lives[len(m.lives)-1].settings.SlowDisk = false // the disk may lead an earlier life to this one's Write
+	m.current().settings.SlowDisk = false // the disk may lead an earlier life to this one's Write
 	for _, node := range m.lives {
 		node.settings.SlowDisk = false
 		node.end()

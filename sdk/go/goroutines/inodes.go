@@ -21,7 +21,10 @@ type inode struct {
 	descriptor int   // of this package; only regular files have one
 	size       int64 // after the last change that was seen
 	undoLog    []undo
-	synced     int // the number of changes before undoLog[0]
+	synced     int   // the number of changes before undoLog[0]
+	dataEnd    int64 // of all writes; a preallocated file is much longer
+	failsAt    int64 // the end of a shortened write, where the write of the rest fails; or 0
+	changedAt  int   // the value of fileTree.version at the last change of its size, its names or its entries
 
 	// A failed sync drops pages. As on Linux, reads still see them, but no later sync stores them unless they are written
 	// again. This has what the disk holds in their place.
@@ -35,8 +38,9 @@ type inode struct {
 
 // undo has the size of a file before a change, and the pages that the change has touched. A page ends where the file did.
 type undo struct {
-	size  int64
-	pages map[int64][]byte
+	size       int64
+	pages      map[int64][]byte
+	start, end int64 // of a write that a crash can tear
 }
 
 func (i *inode) isFile() bool   { return i.mode&syscall.S_IFMT == syscall.S_IFREG }
@@ -60,7 +64,7 @@ func (i *inode) checkSize() {
 // without data, of which a preallocated log has thousands.
 func (i *inode) save(start, end int64, skipsHoles bool) undo {
 	i.checkSize()
-	saved := undo{i.size, map[int64][]byte{}}
+	saved := undo{size: i.size, pages: map[int64][]byte{}}
 	for page := start / pageBytes; start < end && page*pageBytes < end; page++ {
 		if skipsHoles {
 			next, err := syscall.Seek(i.descriptor, page*pageBytes, seekData)
@@ -121,15 +125,20 @@ func (i *inode) failSync() {
 // crash undoes the changes that keep does not choose. The dropped pages count as the oldest change. It returns
 // the words for the loss, if there is one.
 func (i *inode) crash(part string, keep keeper) (loss string) {
-	if i.checkSize(); len(i.dropped) > 0 {
-		i.undoLog = slices.Insert(i.undoLog, 0, undo{i.sizeWithoutDropped(), maps.Clone(i.dropped)})
+	i.checkSize()
+	torn, isTorn := keep.tear(i.tears(part))
+	if len(i.dropped) > 0 {
+		i.undoLog = slices.Insert(i.undoLog, 0, undo{size: i.sizeWithoutDropped(), pages: maps.Clone(i.dropped)})
 		clear(i.dropped)
+		torn.kept++
 	}
-	if i.hasFailedSync = false; i.isUnseen || len(i.undoLog) == 0 {
+	if i.hasFailedSync, i.failsAt = false, 0; i.isUnseen || len(i.undoLog) == 0 {
 		return ""
 	}
-	kept := keep(part, len(i.undoLog))
+	kept := keep.count(part, len(i.undoLog))
 	switch {
+	case isTorn:
+		kept, loss = torn.kept+1, torn.mark()
 	case kept == allUnsynced:
 		return ""
 	case kept == 0:
@@ -138,15 +147,49 @@ func (i *inode) crash(part string, keep keeper) (loss string) {
 		loss = "loses the last " + part
 	}
 	for _, saved := range slices.Backward(i.undoLog[kept:]) {
-		for page, content := range saved.pages {
-			_, err := syscall.Pwrite(i.descriptor, append(content, make([]byte, pageBytes-len(content))...), page*pageBytes)
-			check(err)
-		}
-		check(syscall.Ftruncate(i.descriptor, saved.size))
-		i.size = saved.size
+		i.undoFrom(0, saved)
+	}
+	if isTorn {
+		i.undoFrom(torn.end, i.undoLog[torn.kept])
 	}
 	i.undoLog = nil
 	return loss
+}
+
+// undoFrom takes the latest change back, except for the bytes before an offset.
+func (i *inode) undoFrom(offset int64, saved undo) {
+	for page, content := range saved.pages {
+		if kept := max(0, offset-page*pageBytes); kept < pageBytes {
+			whole := append(content, make([]byte, pageBytes-len(content))...)
+			_, err := syscall.Pwrite(i.descriptor, whole[kept:], page*pageBytes+kept)
+			check(err)
+		}
+	}
+	i.size = max(saved.size, offset)
+	check(syscall.Ftruncate(i.descriptor, i.size))
+}
+
+func (i *inode) tears(part string) (tears []tear) {
+	if i.isUnseen {
+		return nil
+	}
+	for kept, saved := range i.undoLog {
+		tears = append(tears, tearsOf(part, kept, saved.start, saved.end)...)
+	}
+	return tears
+}
+
+func (i *inode) flip(offset int64, mask byte) {
+	value := []byte{0}
+	_, err := syscall.Pread(i.descriptor, value, offset)
+	check(err)
+	_, err = syscall.Pwrite(i.descriptor, flipped(value, 0, mask), offset)
+	check(err)
+	for _, saved := range append([]undo{{pages: i.dropped}}, i.undoLog...) {
+		if content, isSaved := saved.pages[offset/pageBytes]; isSaved {
+			saved.pages[offset/pageBytes] = flipped(content, offset%pageBytes, mask)
+		}
+	}
 }
 
 // sizeWithoutDropped returns the size on the disk. A dropped page at the end has not made the file longer.

@@ -23,11 +23,17 @@ type Node struct {
 	}
 	unsyncedWrites string          // the setting; empty without disk faults
 	chosenLoss     map[string]bool // see chooseLoss; it replaces the setting
-	now            time.Time       // at the end of the last step
+	chosenTear     tear
+	now            time.Time // at the end of the last step
 
-	failedWriteAt int // the step of the last failed write, or 0
-	failedWrites  int
-	hasStopped    bool // see isFailStop
+	diskErrors, failedWrites int  // the errors include those of reads
+	diskErrorAt              int  // the step of the last one
+	hasStopped               bool // by an armed crash, or see isFailStop
+
+	faults                                 *diskFaults
+	faultBans                              int           // see withoutFaults
+	startEnded                             chan struct{} // nil unless the start has a goroutine of its own
+	isHandling, hasWrittenInStart, hasSent bool
 
 	life, steps int
 	service     Service
@@ -64,6 +70,9 @@ type occasion struct{ name, from string }
 // A pause is shorter than any timer, so paused goroutines go on first. Time also stops when a goroutine is paused or
 // begins to wait for the disk: other events may come at that moment.
 func (n *Node) Pass(duration time.Duration, enough func() bool) {
+	if n.hasStopped && n.service == nil { // a start that polls would spin, since no more time passes
+		n.freeze()
+	}
 	end, writes := time.NewTimer(duration), len(n.writes)
 	defer end.Stop()
 	n.resume()
@@ -83,7 +92,7 @@ func (n *Node) Pass(duration time.Duration, enough func() bool) {
 // Elapse lets exactly the duration pass. Unlike [Node.Pass], it stops for no pause or write, so the clocks of several
 // nodes stay in step.
 func (n *Node) Elapse(duration time.Duration) {
-	for end := time.Now().Add(duration); time.Now().Before(end) && n.panic == nil; {
+	for end := time.Now().Add(duration); time.Now().Before(end) && n.panic == nil && !n.hasStopped; {
 		n.Pass(time.Until(end), nil)
 	}
 }
@@ -167,7 +176,7 @@ func (n *Node) handle(event raftframe.Event) bool {
 	case "resume":
 		return n.resume()
 	default:
-		return n.service.Handle(event)
+		return n.callHandle(event)
 	}
 	return true
 }
@@ -216,6 +225,7 @@ func (n *Node) onPanic(value any) {
 		if n.hasStopped = n.isFailStop(value); !n.hasStopped {
 			n.panic = shared.Catch(value)
 		}
+		n.endStart()
 		n.Wake()
 	}
 }
@@ -259,6 +269,7 @@ func (n *Node) step(event raftframe.Event, step *raftframe.Step, react func() bo
 	for _, output := range n.outputs {
 		step.Output(output)
 	}
+	n.hasSent = n.hasSent || len(n.sends)+len(n.outputs) > 0
 	n.sends, n.outputs = nil, nil
 	return possible
 }
@@ -286,13 +297,22 @@ func (n *Node) begin() {
 				scheduler.WatchSystemCalls(n.onSystemCall)
 			}
 			n.news, n.over = make(chan struct{}, 1), make(chan struct{})
-			for f := range n.work {
-				n.recovering(f)
-				scheduler.WaitUntilBlocked()
-				n.done <- struct{}{}
-			}
+			n.serveWork()
 		})
 	}()
+}
+
+// serveWork is the loop of the main goroutine.
+func (n *Node) serveWork() {
+	for f := range n.work {
+		n.recovering(f)
+		n.finishWork()
+	}
+}
+
+func (n *Node) finishWork() {
+	scheduler.WaitUntilBlocked()
+	n.done <- struct{}{}
 }
 
 // recovering keeps the main goroutine alive, so that it can end the others after a panic.

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"io"
+	"maps"
 	"math"
 	"path/filepath"
 	"raftframe/internal/shared"
@@ -22,7 +23,7 @@ var initialCgoCalls = runtime.NumCgoCall()
 const (
 	writableMapping = "a node maps a file for writing, and writes through a mapping are not seen: a crash loses no write to that file"
 	writeInStart    = "a node writes files while it starts (%s), and no crash or failure comes between those writes; " +
-		"to try that, let the test open its store at the first request"
+		"to try that, use edition 0.8 with its faults_in_starts, or open the store at the first request"
 	writeInHandle = "a node writes files in Handle, and no crash or failure comes between those writes; write in a goroutine"
 
 	workingFolder, keepSize         = -100, 1 // AT_FDCWD and FALLOC_FL_KEEP_SIZE
@@ -34,6 +35,7 @@ type systemCall interface {
 	Number() uintptr
 	Argument(place int) uintptr
 	ByteAt(place, offset int) byte // behind an argument that is an address
+	SetByteAt(place, offset int, value byte)
 	Run() (result uintptr, err syscall.Errno)
 }
 
@@ -70,6 +72,12 @@ func (c fileCall) handle() (uintptr, syscall.Errno) {
 	case syscall.SYS_WRITE, syscall.SYS_PWRITE64, syscall.SYS_WRITEV, syscall.SYS_PWRITEV, sysPwritev2:
 		if file := c.file(0); file != nil {
 			return c.write(file)
+		}
+	case syscall.SYS_READ, syscall.SYS_PREAD64, syscall.SYS_READV, syscall.SYS_PREADV, sysPreadv2:
+		return c.read()
+	case syscall.SYS_GETDENTS64:
+		if folder := c.inodeOf(c.integer(0)); hasDiskDamage && folder != nil && folder.isFolder() && !c.node.folder.isOver {
+			return c.list()
 		}
 	case syscall.SYS_FSYNC, syscall.SYS_FDATASYNC:
 		if file := c.inodeOf(c.integer(0)); file != nil {
@@ -168,18 +176,21 @@ func (c fileCall) fileAt(path string) *inode {
 
 // await waits for the disk, and returns EIO if the write fails. Other goroutines may change the folder meanwhile.
 func (c fileCall) await(canFail bool, operation string) syscall.Errno {
-	n := c.node
-	switch {
+	defer c.leave()()
+	switch n := c.node; {
 	case n.folder.isOver:
+	case n.faultPoint(canFail, operation) != nil:
+		return syscall.EIO
 	case n.service == nil: // the start may wait for a goroutine that writes
-		warnOfFile(writeInStart, operation)
-	case scheduler.IsMain():
-		warnOnce(scheduler.ServiceCalls(), writeInHandle)
-	default:
-		defer c.leave()()
-		if n.write(func() {}, canFail, operation) != nil {
-			return syscall.EIO
+		if !interrupts.starts {
+			warnOfFile(writeInStart, operation)
 		}
+	case scheduler.IsMain():
+		if !interrupts.handlers || !n.isHandling {
+			warnOnce(scheduler.ServiceCalls(), writeInHandle)
+		}
+	case n.write(func() {}, canFail, operation) != nil:
+		return syscall.EIO
 	}
 	return 0
 }
@@ -230,27 +241,93 @@ func (c fileCall) awaitUnlock() {
 func (c fileCall) change(file *inode, saved undo) (uintptr, syscall.Errno) {
 	result, err := c.Run()
 	if err == 0 {
-		file.log(saved)
+		c.log(file, saved)
 	}
 	return result, err
 }
 
+func (c fileCall) read() (uintptr, syscall.Errno) {
+	if c.node.faults.untilFailedRead > 0 {
+		if file := c.file(0); file != nil && c.node.readFails() {
+			c.node.noteDiskError("a read of " + c.shown(file.path) + " failed")
+			return 0, syscall.EIO
+		}
+	}
+	return c.Run()
+}
+
 func (c fileCall) write(file *inode) (uintptr, syscall.Errno) {
-	if err := c.await(true, "write to "+c.shown(file.path)); err != 0 {
-		return 0, err
-	}
 	flags, _, _ := syscall.Syscall(syscall.SYS_FCNTL, c.Argument(0), syscall.F_GETFL, 0)
-	start := int64(c.Argument(3))
+	isRest := file.failsAt > 0 && file.failsAt == c.offset(file, flags)
+	if file.failsAt = 0; isRest {
+		return 0, syscall.EIO
+	}
+	failure := c.await(true, "write to "+c.shown(file.path))
+	start := c.offset(file, flags)
+	end := start + c.length()
+	if failure != 0 {
+		if end = c.drawShortEnd(file, start, end); end == start {
+			return 0, failure
+		}
+	}
+	saved := file.save(start, start+c.length(), false)
+	written, err := c.Run()
+	if err != 0 {
+		return 0, err
+	} else if excess := start + int64(written) - end; excess > 0 {
+		c.shorten(file, saved, end, excess)
+		written -= uintptr(excess)
+	}
+	if file.dataEnd = max(file.dataEnd, end); c.node.faults.hasStarted {
+		saved.start, saved.end = start, start+int64(written)
+	}
+	if c.log(file, saved); flags&syscall.O_DSYNC != 0 { // O_SYNC includes this bit
+		changes := file.changes()
+		if c.node.faults.tearsWrites && failure == 0 { // the power can fail before such a write returns
+			c.await(false, "sync of "+c.shown(file.path))
+		}
+		c.sync(file, changes)
+	}
+	return written, 0
+}
+
+// usesPosition reports whether a write moves the position of its descriptor.
+func (c fileCall) usesPosition() bool {
+	return c.Number() == syscall.SYS_WRITE || c.Number() == syscall.SYS_WRITEV || int64(c.Argument(3)) < 0
+}
+
+// offset returns the place at which a write begins.
+func (c fileCall) offset(file *inode, flags uintptr) int64 {
 	if flags&syscall.O_APPEND != 0 {
-		start = file.realSize()
-	} else if start < 0 || c.Number() == syscall.SYS_WRITE || c.Number() == syscall.SYS_WRITEV {
-		start, _ = syscall.Seek(c.integer(0), 0, io.SeekCurrent) // after an error, the write fails too
+		return file.realSize()
+	} else if !c.usesPosition() {
+		return int64(c.Argument(3))
 	}
-	result, err := c.change(file, file.save(start, start+c.length(), false))
-	if err == 0 && flags&syscall.O_DSYNC != 0 { // O_SYNC includes this bit
-		c.sync(file, file.changes())
+	position, _ := syscall.Seek(c.integer(0), 0, io.SeekCurrent) // after an error, the write fails too
+	return position
+}
+
+// drawShortEnd returns the offset up to which a failed write stores its data. A file can stop growing at any byte, as
+// at a limit of its size. But old data is replaced in whole sectors, on which etcd's wal relies.
+func (c fileCall) drawShortEnd(file *inode, start, end int64) int64 {
+	if faults := c.node.faults; !faults.shortensWrites || !faults.hasStarted || end-start < 2 {
+		return start
 	}
-	return result, err
+	if end = start + 1 + int64(scheduler.Draw(int(end-start-1))); end < file.realSize() {
+		end -= end % sectorBytes
+	}
+	return max(start, end)
+}
+
+// shorten takes the last bytes of a write back. As on Linux, only the attempt to write them again gets the error.
+func (c fileCall) shorten(file *inode, saved undo, end, excess int64) {
+	file.undoFrom(end, saved)
+	maps.DeleteFunc(saved.pages, func(page int64, _ []byte) bool { return page*pageBytes >= end })
+	if file.failsAt = end; c.usesPosition() {
+		_, err := syscall.Seek(c.integer(0), -excess, io.SeekCurrent)
+		check(err)
+	}
+	c.node.Mark("stores a part")
 }
 
 // length returns the number of bytes that a write is given.
@@ -310,7 +387,7 @@ func (c fileCall) allocate(file *inode) (uintptr, syscall.Errno) {
 	c.await(false, "allocation of "+c.shown(file.path))
 	saved := file.save(0, 0, false)
 	check(syscall.Ftruncate(file.descriptor, max(file.realSize(), start+length)))
-	file.log(saved)
+	c.log(file, saved)
 	return 0, 0
 }
 
@@ -364,7 +441,7 @@ func (c fileCall) runAndScan() (uintptr, syscall.Errno) {
 	if c.node.folder.hasStartedProcess || runtime.NumCgoCall() > initialCgoCalls { // a scan takes much of a run's time
 		c.scanForUnseen()
 	}
-	defer c.scan()
+	defer c.scanAfterCall()
 	return c.Run()
 }
 

@@ -2,7 +2,7 @@ package goroutines
 
 import "syscall"
 
-const sysRenameat2, sysSyncfs, sysCopyFileRange, sysPwritev2 = 316, 306, 326, 328
+const sysRenameat2, sysSyncfs, sysCopyFileRange, sysPreadv2, sysPwritev2 = 316, 306, 326, 327, 328
 
 // oldCalls has the calls without a descriptor of a folder. Go avoids them, but C that was translated to Go does not.
 var oldCalls = map[uintptr]uintptr{

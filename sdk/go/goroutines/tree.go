@@ -37,9 +37,14 @@ type fileTree struct {
 	byIdentity      map[identity]*inode
 	present, synced map[entry]*inode
 
+	// The journal of ext4 stores the changes of all folders in order, and a sync commits it up to the last change of its
+	// inode. These count the changes, and those of them that ext4 would have committed.
+	version, committedOnExt4 int
+
 	descriptors map[int]bool // that the service has had for the files; some are closed
 	mappings    []mapping
-	unlocked    chan struct{} // it is closed when a lock may have become free; nil if nobody waits
+	listings    map[int][][]byte // by descriptor, the records that the service has yet to read
+	unlocked    chan struct{}    // it is closed when a lock may have become free; nil if nobody waits
 }
 
 type identity struct{ device, number uint64 }
@@ -62,6 +67,7 @@ func (f *realFolder) track(name string) {
 	if f.tree == nil {
 		root := filepath.Clean(f.path)
 		f.tree = &fileTree{links: root + ".links", byIdentity: map[identity]*inode{}, synced: map[entry]*inode{}, descriptors: map[int]bool{}}
+		f.tree.listings = map[int][][]byte{}
 		check(os.Mkdir(f.tree.links, 0o700))
 		f.tree.root = f.tree.inodeAt(root)
 	}
@@ -125,6 +131,24 @@ func (t *fileTree) scan() {
 	maps.DeleteFunc(t.byIdentity, func(_ identity, one *inode) bool { return one.isFolder() && !slices.Contains(folders, one) })
 }
 
+// scanAfterCall notes the names that a system call has changed.
+func (t *fileTree) scanAfterCall() {
+	before := t.present
+	t.scan()
+	changed := differences(before, t.present)
+	t.version += min(1, len(changed))
+	for _, name := range changed {
+		name.folder.changedAt, cmp.Or(t.present[name], before[name]).changedAt = t.version, t.version
+	}
+}
+
+// log notes a change of a file that has happened.
+func (t *fileTree) log(file *inode, saved undo) {
+	if file.log(saved); file.size != saved.size {
+		file.changedAt = t.version
+	}
+}
+
 // scanForUnseen makes the changes of names durable that no system call of Go has made. Their syncs are unseen too.
 func (t *fileTree) scanForUnseen() {
 	before := t.present
@@ -183,6 +207,7 @@ func (t *fileTree) hasSyncedNames(file *inode) bool {
 
 // sync makes the names in a folder durable, or the first changes of a file.
 func (t *fileTree) sync(synced *inode, changes int) {
+	t.committedOnExt4 = max(t.committedOnExt4, synced.changedAt)
 	if synced.isFile() {
 		synced.sync(changes)
 		isFree := func(name entry) bool { return t.synced[name] == nil }
@@ -239,6 +264,32 @@ func (t *fileTree) unsyncedParts() (parts []string) {
 	return parts
 }
 
+// tears leaves out the files without a name.
+func (t *fileTree) tears() (tears []tear) {
+	for _, file := range t.inodes {
+		if namesOf(file, t.present) != nil {
+			tears = append(tears, file.tears(t.partOf(file))...)
+		}
+	}
+	return tears
+}
+
+func (t *fileTree) storedFiles() (files []storedFile) {
+	for _, file := range t.inodes {
+		if !file.isFile() || namesOf(file, t.present) == nil {
+			continue
+		}
+		bytes := file.realSize()
+		if !file.isUnseen {
+			bytes = min(bytes, file.dataEnd)
+		}
+		if bytes > 0 {
+			files = append(files, storedFile{t.shown(file.path), bytes, file.flip})
+		}
+	}
+	return files
+}
+
 // crash leaves the real folder as the next life finds it, and describes what is lost.
 func (t *fileTree) crash(wasIdle bool, keep keeper) (losses []string) {
 	t.release()
@@ -266,12 +317,15 @@ func (t *fileTree) crashFolders(keep keeper) (undone []string) {
 	if maps.Equal(t.present, t.synced) {
 		return nil
 	}
-	kept := keep(allFolders, 1)
+	kept := keep.count(allFolders, 1)
 	if kept == 0 {
 		for _, name := range differences(t.synced, t.present) {
 			if change := t.changeOf(name); change != "" {
 				undone = append(undone, "undoes the "+change)
 			}
+		}
+		if hasDiskDamage && t.committedOnExt4 == t.version {
+			undone = append(undone, "impossible_on_ext4")
 		}
 		for name := range t.present {
 			if name.folder == t.root {

@@ -35,7 +35,7 @@ type disk struct {
 	records     records
 
 	own            ownStores
-	lives          int
+	isBootstrapped bool // the own stores
 	hasOwnTornVote bool // like isVoting, but from the start of the first write, and in later lives too
 }
 
@@ -48,7 +48,6 @@ func openDisk(node *adapter.Node) *disk {
 	d.life, d.hasTornVote = node, d.isVoting
 	d.writing, d.term, d.isVoting, d.isTruncated = nil, 0, false, false
 	d.records.machine, d.own = nil, ownStores{}
-	d.lives++
 	return d
 }
 

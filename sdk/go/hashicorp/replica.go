@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"raftframe/goroutines/adapter"
+	"raftframe/internal/shared"
 	"slices"
 	"strconv"
 
@@ -35,7 +36,9 @@ func (s *replica) open(config *raft.Config) {
 		for _, name := range s.node.Founders() {
 			members.Servers = append(members.Servers, raft.Server{ID: raft.ServerID(name), Address: raft.ServerAddress(name)})
 		}
-		must(0, raft.BootstrapCluster(config, s.disk, s.disk, s.disk, s.transport, members))
+		shared.WithoutFaults(s.node.Node, func() { // the library cannot finish an interrupted bootstrap
+			must(0, raft.BootstrapCluster(config, s.disk, s.disk, s.disk, s.transport, members))
+		})
 	}
 }
 

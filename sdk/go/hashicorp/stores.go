@@ -29,9 +29,14 @@ func (n Node) UseStores(logs raft.LogStore, stable raft.StableStore, snapshots r
 	if n.service.onHeartbeat != nil {
 		panic(shared.Unmodelled("this call of Node.UseStores; make it before raft.NewRaft"))
 	}
-	d := n.service.disk
-	if d.own = (ownStores{logs, stable, snapshots}); d.lives == 1 {
+	shared.WithoutFaults(n.service.node.Node, func() { n.service.disk.adopt(logs, stable, snapshots) })
+}
+
+// adopt makes the stores and their copy agree. That is the work of the test, so no fault may interrupt it.
+func (d *disk) adopt(logs raft.LogStore, stable raft.StableStore, snapshots raft.SnapshotStore) {
+	if d.own = (ownStores{logs, stable, snapshots}); !d.isBootstrapped {
 		d.bootstrapOwn()
+		d.isBootstrapped = true
 	}
 	if logs != nil {
 		monotonic, ok := logs.(raft.MonotonicLogStore)

@@ -1,6 +1,8 @@
 package stores
 
 import (
+	"errors"
+	"io"
 	"path/filepath"
 	"strings"
 
@@ -26,6 +28,9 @@ func openBolt(folder, bug string) store {
 	}}
 }
 
+// padding lets a record span sectors.
+var padding = 700
+
 func openWAL(folder, bug string) store {
 	folder = filepath.Join(folder, "wal")
 	values, index := map[string]string{}, uint64(0)
@@ -33,19 +38,26 @@ func openWAL(folder, bug string) store {
 	if wal.Exist(folder) {
 		log = must(wal.Open(zap.NewNop(), folder, walpb.Snapshot{}))
 		_, _, entries, err := log.ReadAll()
+		if errors.Is(err, io.ErrUnexpectedEOF) && bug != "no_repair" {
+			if must(0, log.Close()); !wal.Repair(zap.NewNop(), folder) {
+				panic("the repair has failed")
+			}
+			return openWAL(filepath.Dir(folder), bug)
+		}
 		for _, entry := range must(entries, err) {
-			key, value, _ := strings.Cut(string(entry.Data), "=")
+			key, value, _ := strings.Cut(strings.TrimSpace(string(entry.Data)), "=")
 			values[key], index = value, entry.Index
 		}
-		must(0, log.Sync())
-	} else {
-		log = must(wal.Create(zap.NewNop(), folder, nil))
+		must(0, errors.Join(log.Sync(), syncFolder(filepath.Dir(folder)))) // a crash may have come before Create synced its rename
+	} else if log = must(wal.Create(zap.NewNop(), folder, nil)); log == nil {
+		panic("no log") // a bug of etcd 3.6.4: if the sync of the parent folder fails, Create returns nil and no error
 	}
 	if bug == "no_sync" {
 		log.SetUnsafeNoFsync()
 	}
 	return store{values, func(key, value string) error {
 		index++
+		value += strings.Repeat(" ", padding)
 		return log.Save(raftpb.HardState{}, []raftpb.Entry{{Term: 1, Index: index, Data: []byte(key + "=" + value)}})
 	}}
 }

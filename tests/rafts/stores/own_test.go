@@ -80,7 +80,12 @@ func openJournal(folder, bug string) store {
 	checkpoint, path := filepath.Join(folder, "checkpoint"), filepath.Join(folder, "journal")
 	values, records := load(checkpoint), 0
 	journal := must(os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600))
-	for line := range bytes.Lines(must(os.ReadFile(path))) {
+	data := must(os.ReadFile(path))
+	if end := bytes.LastIndexByte(data, '\n') + 1; end < len(data) && bug != "partial_record" {
+		data = data[:end]
+		must(0, journal.Truncate(int64(end)))
+	}
+	for line := range bytes.Lines(data) {
 		key, value, _ := bytes.Cut(bytes.TrimSpace(line), []byte("="))
 		values[string(key)] = string(value)
 		records++

@@ -61,7 +61,7 @@ func check(t *testing.T, runs int, systemOf func(kind, bug string) raftframetest
 	}
 	kind, bug, _ := strings.Cut(name, "-")
 	system := systemOf(kind, bug)
-	system.Edition = "0.7"
+	system.Edition = "0.8"
 	t.Run(name, func(t *testing.T) { raftframetest.Check(t, system, raftframetest.Search{Runs: runs}) })
 }
 
@@ -70,7 +70,7 @@ var workload = raftframetest.Workload{Name: "key-value", Operations: []string{"g
 func TestStore(t *testing.T) {
 	check(t, 1000, func(kind, bug string) raftframetest.System {
 		if kind == "short_wal" { // so that a run has several segments
-			wal.SegmentSizeBytes = 96
+			wal.SegmentSizeBytes, padding = 96, 0
 		}
 		program := raftframe.Program{Nodes: []string{"db"}, Events: []raftframe.EventKind{{Name: "restart"}}}
 		return raftframetest.System{Workload: &workload, Main: func() {

@@ -150,6 +150,7 @@ func Main[S Server](program Program, start func(*Node) S) {
 		settings["slow_apply"] = []any{false, true}
 	}
 	maps.Copy(settings, program.Settings)
+	shared.HasOwnHandle = true
 	goroutines.Main(
 		raftframe.Program{Nodes: []string{"s1", "s2", "s3"}, Events: events, Settings: settings},
 		func(life *goroutines.Node) goroutines.Service {

@@ -22,6 +22,12 @@ var Races string
 // Waits returns the stacks of the blocked goroutines of a node. It is nil for plain state machines.
 var Waits func(node any) []string
 
+// WithoutFaults calls f, whose reads and writes get no armed fault of the *goroutines.Node.
+var WithoutFaults func(node any, f func())
+
+// HasOwnHandle says that a package of raftframe handles the events, and leaves all writes to goroutines.
+var HasOwnHandle bool
+
 // Warnings go out with the next answer.
 var Warnings []Problem
 

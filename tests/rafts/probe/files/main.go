@@ -1,6 +1,6 @@
 // Command files runs scripts of file operations in the folder of a node, such as "create a; write a x; sync a".
 // test_go_files.py gives them as the commands of a client. A restart runs the script in the file on_start, which has
-// commas for blanks.
+// commas for blanks. Each argument of the program is a script for every start.
 package main
 
 import (
@@ -80,6 +80,31 @@ func (p *probe) do(verb, name, argument string) (err error) {
 		}
 	case "write_simulated":
 		p.WriteFile(name, []byte(argument))
+	case "append_simulated":
+		p.AppendFile(name, []byte(argument))
+	case "sync_simulated":
+		return p.TrySync(name)
+	case "open":
+		return p.open(name, os.O_RDWR|os.O_CREATE|os.O_APPEND)
+	case "read":
+		return failure(p.file(name).ReadAt([]byte{0}, 0))
+	case "read_or_panic":
+		must(os.ReadFile(p.path(name)))
+	case "list":
+		p.results = append(p.results, strings.Join(must(must(os.Open(p.path(name))).Readdirnames(0)), " "))
+	case "write_counted":
+		count, err := p.file(name).WriteString(argument)
+		p.results = append(p.results, strconv.Itoa(count))
+		return err
+	case "write_in_goroutine":
+		done := make(chan error)
+		go func() { done <- p.do("write_or_exit", name, argument) }()
+		return <-done
+	case "write_and_defer":
+		defer p.do("write", name, "!")
+		return p.do("write", name, argument)
+	case "send":
+		p.Send("a", "hello", nil)
 	case "copy":
 		return failure(io.Copy(must(os.OpenFile(p.path(argument), os.O_WRONLY, 0)), must(os.Open(p.path(name)))))
 	case "truncate":
@@ -167,6 +192,9 @@ func main() {
 		p := &probe{Node: node, files: map[string]*os.File{}, results: []string{}}
 		if script, err := os.ReadFile(p.path("on_start")); err == nil {
 			p.run(strings.ReplaceAll(string(script), ",", " "))
+		}
+		for _, script := range os.Args[1:] {
+			p.run(script)
 		}
 		return p
 	})
