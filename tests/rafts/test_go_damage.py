@@ -6,10 +6,10 @@ from itertools import permutations
 
 import pytest
 
-from checker import PipeSystem, build_program
+from checker import PipeSystem, Unbounded, build_program, check
 from checker.model.system import ClientCommand
 from checker.model.write_faults import CRASHED_IN_WRITE, NOT_ON_EXT4, WRITE_FAILED
-from checker.pipes import ProgramError
+from checker.workloads import Service
 from tests.rafts.tools import PROBE, last, steps
 
 STORED = "create a; write a old; sync a; sync ."
@@ -46,6 +46,10 @@ def test_a_fault_needs_its_opt_in(name, probe, new_probe):
     systems = probe, new_probe(edition="0.7"), new_probe(opt_out=[name])
 
     assert [any(kind.budget == name for kind in system.local_kinds) for system in systems] == [True, False, False]
+
+
+def test_a_recovery_check_takes_no_fault_for_a_timer(probe):
+    assert set(Service(probe).timers) == {"fail_call", "resume"}
 
 
 # --- torn and partial writes ------------------------------------------------------------------------------------------
@@ -144,11 +148,13 @@ def test_a_start_may_go_on_or_stop_after_a_failed_write(verb, content, restarts,
     assert WRITE_FAILED in step.marks
 
 
-def test_a_panic_in_the_start_after_an_interrupted_one_is_a_finding(new_probe):
-    system = new_probe("mkdir d; create d/a; remove d")
+@pytest.mark.parametrize(("edition", "is_found"), [("0.8", True), ("0.7", False)])
+def test_a_search_finds_a_start_that_cannot_follow_an_interrupted_one(edition, is_found, new_probe):
+    system = new_probe("mkdir d; create d/a; remove d", edition=edition).with_settings({"unsynced_writes": "kept"})
 
-    with pytest.raises(ProgramError, match="file exists"):
-        steps(system, "crash after write 1 of start", REPEAT, unsynced_writes="kept")
+    report = check(system, strategy=Unbounded(seed=0, runs=500 if is_found else 10, workers=1))
+
+    assert ("file exists" in " ".join(str(report).split())) == is_found
 
 
 def test_faults_reach_the_simulated_files_of_a_start(new_probe):
