@@ -39,7 +39,7 @@ def play(test, body):
         "table-rewrite_in_place",
         "journal-no_sync",
         "journal-truncate_before_checkpoint",
-        "journal-partial_record",
+        pytest.param("journal-partial_record", marks=pytest.mark.slow),
         "bolt-no_sync",
         "wal-no_sync",
     ],
