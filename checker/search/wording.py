@@ -12,7 +12,7 @@ from typing import Final
 
 from checker.model.caveats import CaveatKind, split_caveats
 from checker.model.determinism.second_process import SWITCHED_OFF
-from checker.model.write_faults import MEDIA_BUDGETS, armed_by
+from checker.model.write_faults import MEDIA_BUDGETS, REPEAT_START, armed_by
 from checker.runs import RECOVERS
 from checker.search.counterexample import Counterexample
 from checker.search.facts import (
@@ -433,6 +433,8 @@ def _brief_title(missed: Missed) -> str:
     """Return the name of *missed* in the line `not checked`. The events of one disk fault share a name."""
     if missed.budget in MEDIA_BUDGETS:
         return "media faults"
+    if missed.budget in ("faults_in_starts", "late_writes") and missed.name != REPEAT_START.name:
+        return missed.budget  # A Go node has an event for each write.
     if missed.sort == "event" and armed_by(missed.name):
         return missed.name.rstrip("0123456789 ")
     if missed.sort == "event" and missed.name == "time_jump":  # Its own name reads as if no time had passed.

@@ -6,7 +6,7 @@ from itertools import permutations
 
 import pytest
 
-from checker import PipeSystem, Unbounded, build_program, check
+from checker import Bounds, PipeSystem, Unbounded, build_program, check
 from checker.model.system import ClientCommand
 from checker.model.write_faults import CRASHED_IN_WRITE, NOT_ON_EXT4, WRITE_FAILED
 from checker.workloads import Service
@@ -50,6 +50,12 @@ def test_a_fault_needs_its_opt_in(name, probe, new_probe):
 
 def test_a_recovery_check_takes_no_fault_for_a_timer(probe):
     assert set(Service(probe).timers) == {"fail_call", "resume"}
+
+
+def test_a_report_lists_the_unchecked_faults_of_starts_once(probe):
+    text = " ".join(str(check(probe, bounds=Bounds({"restart": 1}))).split())
+
+    assert "faults_in_starts, late_writes" in text and "of start" not in text
 
 
 # --- torn and partial writes ------------------------------------------------------------------------------------------
