@@ -8,7 +8,7 @@ from typing import Any, Final, cast
 
 from checker.errors import CannotCheckError, CheckerError, UsageError
 from checker.model.describing.tracebacks import explanation_of
-from checker.model.live import Chooser, History, LiveNodes
+from checker.model.live import Chooser, LiveNodes
 from checker.model.network import segment_kind
 from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, Event, Local, Message, State, Step
@@ -25,7 +25,6 @@ from checker.runs.run import Run
 
 MOST_TICKS: Final = 1_000  # timer events in one wait
 _MOST_MESSAGES: Final = 500  # until the cluster is quiet
-_SPARE_RUN: Final = 1
 _MOST_POLLS: Final = 3  # timers of a server that has not answered
 
 
@@ -64,7 +63,7 @@ class UnknownServers:
         self, system: ObjectSystem, read: Callable[[Any], Values] = values_of, live: LiveNodes | None = None
     ) -> None:
         self._read = system.runner.question = read  # each step answers it, which saves a replay
-        self.system, self.first, self.live = system, system.actors[0], live
+        self.system, self.first = system, system.actors[0]
         self._run = Run.on(_DraftNodes(system, live), RunRules(system))
         self._run.on_step = self._observe
         self._values: dict[tuple[ActorId, State], Values] = {}  # heartbeats lead back to states that need a replay
@@ -102,13 +101,12 @@ class UnknownServers:
 
     def values_after(self, position: int, event: Local) -> Values:
         """Return the values that a server would have after *event*. Raise UsageError if that raises."""
-        actor = self.system.actors[position]
-        state = self._state(actor)
-        if self.live is not None:
-            history = [(move.event, move.choice or "") for move in self._run.moves if move.actor == position]
-            state = self.live.replay(_SPARE_RUN, actor, cast(History, history))
-        step = self._run.nodes.step(_SPARE_RUN, actor, state, event, "")
-        return cast(Values, self.system.read(step.state if step else state, self._read))
+        run = self._run.fork() if self._run.can_fork else self._run.sibling()
+        run.on_step = None
+        past = () if run.can_fork else [move.event for move in self._run.moves if move.actor == position]
+        for taken in (*past, event):
+            run.fire_event(position, cast(Event, taken))
+        return cast(Values, self.system.read(run.states[position], self._read))
 
     def read(self, position: int, question: Callable[[Any], Any]) -> Any:
         """Return question(server)."""
