@@ -47,11 +47,12 @@ class LiveState(ObjectState):
     remain. It equals no other state of its node.
     """
 
-    __slots__ = ("__kind", "__node", "__viewer")
+    __slots__ = ("__is_interrupted", "__kind", "__node", "__viewer")
 
     def __init__(self, node: LiveReader, kind: Any) -> None:
         self.__node, self.__kind = node, kind
         self.__viewer: LiveViewer | None = None
+        self.__is_interrupted: bool = getattr(node.node.memory.runtime, "is_interrupted", False)
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("__") and name.endswith("__"):
@@ -90,7 +91,7 @@ class LiveState(ObjectState):
         return public_class(self.__kind)
 
     def _is_interrupted(self) -> bool:
-        return getattr(self.__node.node.memory.runtime, "is_interrupted", False)
+        return self.__is_interrupted
 
     def __reduce__(self) -> Any:
         raise TypeError("the state of a live node cannot be pickled: replay its events with System.step")

@@ -8,7 +8,7 @@ from contextlib import nullcontext
 
 import pytest
 
-from checker import Bounds, Invariant, ObjectSystem, Unbounded, check
+from checker import Bounds, Invariant, ObjectSystem, StepRule, Unbounded, check
 from checker.model.editions import missing_opt_ins
 from checker.simulation.strategy import PREEMPTION_COUNTS
 from checker.workloads import Service, UniqueIds
@@ -156,6 +156,13 @@ def test_the_view_of_an_invariant_sees_no_half_finished_update():
     total = Invariant("total", lambda views, _: None if views["a"] == 1 else "wrong", lambda _, a: a.stock + a.sold)
 
     assert search(shop(OnThreads, has_lock=True), total).verdict == "pass"
+
+
+def test_a_step_rule_sees_no_half_finished_update():
+    def keeps_total(_actor, before, _event, step):
+        return None if before.stock + before.sold == step.state.stock + step.state.sold else "changed"
+
+    assert search(shop(OnThreads, has_lock=True), StepRule("total", keeps_total)).verdict == "pass"
 
 
 def test_no_handler_overtakes_one_that_is_preempted_at_a_line():
