@@ -14,14 +14,13 @@ import tempfile
 from collections import Counter
 from collections.abc import Sequence
 from pathlib import Path
-from statistics import median
 from typing import Final
 
 from attrs import evolve
 
 from benchmarks.corpus.catalog import NAMES, PROGRAMS, CorpusProgram
-from benchmarks.corpus.profiler import FAULTS, PARTS, PHASES, QUOTING, RECOVERY, START_UP
-from benchmarks.corpus.trials import QUOTES, SAVED, SearchTrial, scenario_problem, search
+from benchmarks.corpus.profiler import FAULTS, PARTS, PHASES, RECOVERY, START_UP
+from benchmarks.corpus.trials import SAVED, SearchTrial, scenario_problem, search
 from benchmarks.running import machine
 
 CORRECT: Final = "correct"
@@ -66,7 +65,7 @@ def measure(program: CorpusProgram, bug: str | None, scratch: Path, seed: int, l
     ):
         trial = evolve(trial, result="unconfirmed", remark=f"{trial.remark}; its scenario {problem}")
     figures = f"{trial.search_end_s:10.1f}{trial.total_s:9.1f}{trial.runs:7}"
-    print(f"{name:48}{seed:4} {trial.result:12}{figures}  {trial.quoted:15}{trial.remark}".rstrip(), flush=True)
+    print(f"{name:48}{seed:4} {trial.result:12}{figures}  {trial.remark}".rstrip(), flush=True)
     return trial
 
 
@@ -82,11 +81,6 @@ def summary(trials: Sequence[SearchTrial]) -> str:
         f"\nfound in {results['found']} of {with_bug} searches with a bug; unconfirmed: {results['unconfirmed']}",
         f"false alarms in {results['alarm']} of {len(trials) - with_bug} without; errors: {results['error']}",
     ]
-    if reports := [trial for trial in trials if trial.quoted]:
-        counts, seconds = Counter(one.quoted for one in reports), [one.seconds[QUOTING] for one in reports]
-        shares = (f"{kind}: {counts[kind]} ({counts[kind] / len(reports):.0%})" for kind in QUOTES)
-        rows.append(f"quoted in {len(reports)} reports: {', '.join(shares)}")
-        rows.append(f"CPU seconds for quoting: {median(seconds):.2f} in the median, {max(seconds):.2f} at most")
     return "\n".join(rows)
 
 
@@ -138,7 +132,7 @@ def main() -> None:
             sys.exit(not verify(versions, scratch))
         # The first search after a change compiles raftframe's modules, which would count as start-up.
         search(versions[0][0], None, scratch / "warm-up", seed=0, runs=1)
-        print(f"{machine()}\n\n{'version':48}seed {'result':12}{'searched s':>10}{'total s':>9}{'runs':>7}  quoted")
+        print(f"{machine()}\n\n{'version':48}seed {'result':12}{'searched s':>10}{'total s':>9}{'runs':>7}")
         trials = [
             measure(*version, scratch, seed, given.seconds) for version in versions for seed in range(given.seeds)
         ]

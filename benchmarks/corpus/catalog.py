@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ast
 import shutil
 import tomllib
 from collections.abc import Mapping, Sequence
@@ -52,18 +51,6 @@ class CorpusProgram:
                 raise ValueError(f"{self.folder.name}/{bug}: {file} has {old!r} {text.count(old)} times, not once")
             texts[file] = text.replace(old, edit["new"])
         return texts
-
-    def faulty_place(self, bug: str) -> tuple[str, int, range]:
-        """Return the file name and the number of the faulty line of *bug*, and the line numbers of its function."""
-        file, wanted = self.bugs[bug].faulty_line["file"], self.bugs[bug].faulty_line["text"]
-        text = self.edited_files(bug).get(file) or (self.folder / file).read_text(encoding="utf-8")
-        number = text[: text.index(wanted)].count("\n") + 1
-        functions = (
-            one for one in ast.walk(ast.parse(text)) if isinstance(one, ast.FunctionDef | ast.AsyncFunctionDef)
-        )
-        spans = [range(one.lineno, (one.end_lineno or 0) + 1) for one in functions]
-        innermost = min((span for span in spans if number in span), key=len, default=range(number, number + 1))
-        return Path(file).name, number, innermost
 
     def copy_to(self, folder: Path, bug: str | None) -> Path:
         """Copy the program into the new *folder*, with *bug* unless that is None. Return the folder."""

@@ -21,16 +21,14 @@ from pkgutil import resolve_name
 from types import FrameType
 from typing import Any, Final
 
-PHASES: Final = ("start-up", "faults", "recovery", "side search", "shrinking", "quoting", "other")
+PHASES: Final = ("start-up", "faults", "recovery", "side search", "shrinking", "other")
 PARTS: Final = ("properties", "user's code")
-START_UP, FAULTS, RECOVERY, SIDE_SEARCH, SHRINKING, QUOTING, OTHER = PHASES
+START_UP, FAULTS, RECOVERY, SIDE_SEARCH, SHRINKING, OTHER = PHASES
 PROPERTIES, USER_CODE = PARTS
 SAMPLE_EVERY_S: Final = 0.005
 
 # These tables are all that the corpus knows of the search's internals. A name that no longer exists raises an error.
 PHASE_OF_METHOD: Final = {
-    "checker.traces.blame.explained_excerpts": QUOTING,  # It comes first, because other modules copy the name.
-    "checker.model.describing.source_lines:LazySource.__call__": QUOTING,
     "checker.simulation.sampler:Sampler.sample": FAULTS,
     "checker.simulation.sampler:Sampler._test_recovery": RECOVERY,
     "checker.simulation.sampler:Sampler._audit": OTHER,

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import math
-import re
 import shutil
 import subprocess
 import sys
@@ -24,9 +23,6 @@ SHRINKING_S: Final = 20  # The limit leaves so much time after the last run, so 
 BROKEN_SCENARIO: Final = ("action", "setup", "hold", "pause", "vacuous")  # Such a failure shows no bug.
 
 TrialResult = Literal["found", "missed", "unconfirmed", "quiet", "alarm", "error"]
-QUOTES: Final = ("faulty line", "same function", "unrelated", "nothing")  # the best that a report has quoted
-_EXCERPT: Final = re.compile(r"^In step .*\n(?:  .*\n)*", re.MULTILINE)
-_QUOTED_PLACE: Final = re.compile(r"^  (\S+):(\d+) in ", re.MULTILINE)
 
 
 @frozen
@@ -36,7 +32,6 @@ class SearchTrial:
     search_end_s: the CPU time, with start-up, at the first failing run or else at the end of the search.
     total_s: the CPU time of the whole command.
     seconds, events, steps: by the phases and parts of `profiler`. The nodes execute steps, and a run counts events.
-    quoted: one of `QUOTES`, if a bug has a report.
     """
 
     program: str
@@ -50,7 +45,6 @@ class SearchTrial:
     seconds: Mapping[str, float] = Factory(dict)
     events: Counter[str] = Factory(Counter)
     steps: Counter[str] = Factory(Counter)
-    quoted: str = ""
 
 
 class NoReportError(Exception):
@@ -86,17 +80,7 @@ def search(
     else:
         result = "found" if violated and times["search_end_s"] <= limit_s else "missed"
     times |= {name: Counter(times[name]) for name in ("events", "steps")}
-    quoted = judge_quotes(program, bug, report["violations"][0]["report"]) if bug and violated else ""
-    return SearchTrial(name, bug, seed, result, violated, report["sampling"]["runs"], **times, quoted=quoted)
-
-
-def judge_quotes(program: CorpusProgram, bug: str, report: str) -> str:
-    """Return the one of `QUOTES` that describes the suspect lines in the text of a *report*."""
-    file, faulty, function = program.faulty_place(bug)
-    # A traceback has such lines too, but it is no choice of the report.
-    places = _QUOTED_PLACE.findall("".join(_EXCERPT.findall(report)))
-    numbers = {int(number) for name, number in places if name == file}
-    return QUOTES[0 if faulty in numbers else 1 if numbers.intersection(function) else 2 if places else 3]
+    return SearchTrial(name, bug, seed, result, violated, report["sampling"]["runs"], **times)
 
 
 def scenario_problem(program: CorpusProgram, bug: str, scenario: Path, folder: Path) -> str | None:

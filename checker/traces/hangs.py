@@ -15,8 +15,8 @@ from attrs import evolve
 
 from checker.model.describing.message_text import kind_of
 from checker.model.describing.source_lines import PythonLine
-from checker.traces.blame import looping_steps, source_excerpts, waiting_lines
 from checker.traces.lines import event_line, message_line, messages_of, one_line
+from checker.traces.quotes import is_hang, quoted_steps
 from checker.traces.trace import SCRIPT, SentMessage, StepKind, Trace, TraceStep
 
 MOST_FAULTS: Final = 4
@@ -26,12 +26,50 @@ _MOST_DISTINCT: Final = 8  # steps before the loop, or in a long one
 _FAULT_KINDS: Final = (StepKind.CRASH, StepKind.RESTART, StepKind.DROP, StepKind.DUPLICATE, StepKind.NETWORK)
 _FAULT_NAME: Final = re.compile(r"(?:crash|power_failure|fail write|fail_call|time_jump|wipe)\b")
 _TIMER_NAME: Final = re.compile(r"(?:heartbeat|timeout|timer|tick|elapse|expire|loop_turn)\b")
+_IDLE: Final = re.compile(r"\b(?:sleep|serve_forever|run_forever|accept|wait_for_termination)\(")
 EventText: TypeAlias = Callable[[TraceStep, Mapping[int, SentMessage]], str]
 
 
 def is_fault(step: TraceStep) -> bool:
     """Check whether *step* is a fault of a node or of the network."""
     return step.kind in _FAULT_KINDS or bool(step.lost) or _FAULT_NAME.match(step.name) is not None
+
+
+def looping_steps(trace: Trace) -> range:
+    """Return the numbers of the steps in the loop of a hang.
+
+    A service's trace has no proven loop. There, these are the last steps that repeat earlier ones and change nothing.
+    """
+    end = len(trace.steps) + 1
+    if trace.loop is not None:
+        return range(trace.loop + 1, end)
+    if SCRIPT in trace.about:  # it ends with the final reads, or is cut short
+        return range(end, end)
+    if trace.logs or trace.faults_end is None or trace.violation is None or not is_hang(trace, trace.violation):
+        return range(end, end)
+    texts = {sent.number: (sent.source, sent.text) for step in trace.steps for sent in step.sent}
+    start = max([trace.faults_end, *(number for number, step in enumerate(trace.steps, 1) if step.changes)])
+    steps = trace.steps[start:]
+    events = [(step.actor, step.name, texts.get(step.message or 0)) for step in steps]
+    at = len(steps) - 1
+    while at > 0 and events[at] in events[:at] and events[at] not in events[at + 1 :]:
+        at -= 1
+    return range(start + at + 2, end)
+
+
+def waiting_lines(trace: Trace) -> dict[PythonLine, list[str]]:
+    """Return the lines at which tasks and threads wait at the end of *trace*, each with its nodes.
+
+    A task that only sleeps or accepts connections is left out.
+    """
+    latest = {step.actor: step for step in trace.steps if step.actor is not None and step.after}
+    nodes: dict[PythonLine, list[str]] = {}
+    for actor in trace.actors:
+        if actor in latest:
+            for line in dict.fromkeys(latest[actor].source.waits()):
+                if not _IDLE.search(line.text):
+                    nodes.setdefault(line, []).append(actor)
+    return nodes
 
 
 def hang_lines(trace: Trace, event_text: EventText = event_line) -> list[str]:
@@ -128,7 +166,7 @@ def idle_ranges(trace: Trace) -> list[range]:
     last, messages = len(trace.steps), messages_of(trace)
     loop = looping_steps(trace)
     notable = [number for number in range(trace.faults_end + 1, loop.start) if _is_notable(trace, number)]
-    shown = {*_distinct(trace, notable, messages), *list(trace.departures)[:1], *source_excerpts(trace), last}
+    shown = {*_distinct(trace, notable, messages), *list(trace.departures)[:1], *quoted_steps(trace), last}
     shown.update(loop if len(loop) <= _LONGEST_WHOLE_LOOP else _distinct(trace, loop, messages))
     return stretches(number for number in range(trace.faults_end + 1, last) if number not in shown)
 

@@ -18,9 +18,9 @@ from typing import Final
 from attrs import evolve, frozen
 
 from checker.model.properties import ReturnedFalse
-from checker.traces.blame import explained_excerpts, is_hang, looping_steps
-from checker.traces.hangs import hang_lines
+from checker.traces.hangs import hang_lines, looping_steps
 from checker.traces.lines import contrast, loop_text, one_line
+from checker.traces.quotes import is_hang, source_quotes
 from checker.traces.signature import FIGURE_2
 from checker.traces.trace import Departure, Trace, Violation
 from checker.views.diagram import Diagram, build_diagram
@@ -72,7 +72,7 @@ def render_html(trace: Trace) -> str:
         "title": escaped(trace.title),
         "style": style,
         "style_hash": hash_for_policy(style),
-        "header": "\n".join(_header(diagram, title)),
+        "header": "\n".join(_header(trace, diagram, title)),
         "text": "\n".join(_lines(diagram)),
         "data": _embedded(page_data(diagram, opening_step(trace), title, sourced_steps(trace))),
         "script": script,
@@ -105,9 +105,8 @@ def landmarks(trace: Trace) -> tuple[Landmark, ...]:
     return tuple(sorted(merged[:MOST_LANDMARKS], key=lambda mark: mark.step))
 
 
-def _header(diagram: Diagram, title: str) -> Iterator[str]:
+def _header(trace: Trace, diagram: Diagram, title: str) -> Iterator[str]:
     """Yield what broke, where, and the steps to look at first."""
-    trace = diagram.trace
     count = f"{len(trace.steps):,} step{'' if len(trace.steps) == 1 else 's'}"
     if trace.violation is None:
         yield f'<h1 class="fine"><span>✓</span> {escaped(title)}</h1>'
@@ -123,9 +122,9 @@ def _header(diagram: Diagram, title: str) -> Iterator[str]:
         yield f"<p>violates <b>{escaped(trace.violation.property)}</b>{how}</p>"
         if (trace.blamed and blamed.loop is not None) or is_hang(trace, trace.violation):
             yield from (f"<p><code>{escaped(line)}</code></p>" for line in hang_lines(blamed, plain_event))
-        for excerpt in explained_excerpts(blamed):
-            yield f"<p>{_with_code(excerpt.heading)}:</p>"
-            yield from (f"<p><code>{escaped(str(line))}</code></p>" for line in excerpt.lines)
+        for quote in source_quotes(blamed):
+            yield f"<p>{_with_code(quote.heading)}:</p>"
+            yield from (f"<p><code>{escaped(str(line))}</code></p>" for line in quote.lines)
     waiting = "".join(f"<li>{escaped(line.replace(' -> ', ' → '))}</li>" for line in what_waits(diagram))
     if waiting:
         yield f'<div id="waiting"><b>forever</b><ul>{waiting}</ul></div>'

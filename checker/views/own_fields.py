@@ -28,6 +28,8 @@ def with_own_fields(trace: Trace) -> Trace:
             continue
         actor = str(step.actor)
         was, now = latest.get(actor) or step.own[0].description(), step.own[1].description()
+        if not (now.text or now.parts):  # These were skipped, so the fields of other steps would show wrong changes.
+            return trace
         latest[actor] = now
         first.setdefault(actor, field_texts(was))
         after = {**step.after, actor: {**step.after[actor], **field_texts(now)}}

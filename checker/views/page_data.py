@@ -48,10 +48,10 @@ from attrs import define, field
 from checker.model.describing.message_text import kind_of
 from checker.model.describing.pickled import describe_pickled
 from checker.model.describing.tracebacks import details_of
-from checker.traces.blame import SHORT_RUN, looping_steps, source_excerpts
-from checker.traces.hangs import idle_ranges
+from checker.traces.hangs import idle_ranges, looping_steps
 from checker.traces.lines import message_line, messages_of, one_line
 from checker.traces.log_changes import LogChange
+from checker.traces.quotes import SHORT_RUN, source_quotes
 from checker.traces.trace import ActorLog, AppliedCommand, Departure, LogEntry, SentMessage, StepKind, Trace, TraceStep
 from checker.views.calls import CallBar, call_bars
 from checker.views.columns import Fields
@@ -73,22 +73,19 @@ def page_data(
 def sourced_steps(trace: Trace) -> dict[int, list[tuple[str, str]]]:
     """Return places and texts of the user's lines: for each step of a short failing run, or a few of a long one.
 
-    Each of these steps is taken again, which can cost a replay of its node. The page opens at the violation, so if
-    the report quotes earlier steps, that step has the lines of the report.
+    Each of these steps is taken again, which can cost a replay of its node.
     """
     if trace.violation is None:
         return {}
-    excerpts, last, lines = source_excerpts(trace.blamed or trace), trace.violation.step, {}
+    quoted, lines = {quote.step: quote.lines for quote in source_quotes(trace.blamed or trace)}, {}
     for number, step in enumerate(trace.steps, 1):
-        if number in (*excerpts, last) or len(trace.steps) <= SHORT_RUN:
+        if number in (*quoted, trace.violation.step) or len(trace.steps) <= SHORT_RUN:
             source = step.source()
             chosen = [part for line in source.effects or source.returns[-1:] for part in (line.caller, line) if part]
             parts = (part for line in chosen[:_MOST_SOURCE_LINES] for part in (line.condition(), line) if part)
             order = {line.place: at for at, line in enumerate(source.executed)}
-            texts = {part.place: part.text for part in (*parts, *excerpts.get(number, ()))}
+            texts = {part.place: part.text for part in (*parts, *quoted.get(number, ()))}
             lines[number] = sorted(texts.items(), key=lambda pair: order.get(pair[0], -1))
-    if excerpts.keys() - {last}:
-        lines[last] = [(f"step {number}, {line.place}", line.text) for number in excerpts for line in excerpts[number]]
     return lines
 
 

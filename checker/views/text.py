@@ -32,10 +32,10 @@ from checker.model.describing.tracebacks import details_of
 from checker.model.environment import is_environment
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.write_faults import NOT_ON_EXT4
-from checker.traces.blame import SHORT_RUN, blamed_step, explained_excerpts, is_hang, line_of_change, looping_steps
 from checker.traces.fitting import PRINTED_WIDTH, wrap_line
-from checker.traces.hangs import hang_lines, idle_ranges, stretches
+from checker.traces.hangs import hang_lines, idle_ranges, looping_steps, stretches
 from checker.traces.lines import first_departure, fold_text, loop_text, message_line, messages_of, one_line
+from checker.traces.quotes import SHORT_RUN, blamed_step, is_hang, line_of_change, source_quotes
 from checker.traces.signature import FIGURE_2
 from checker.traces.trace import SCRIPT, Departure, FieldChange, SentMessage, StepKind, Trace, TraceStep, Violation
 from checker.views.calls import call_bars
@@ -102,7 +102,7 @@ def _joined(lines: Iterable[_Line], *, has_colour: bool) -> str:
 
 
 def cause_lines(trace: Trace, width: int | None) -> list[str]:
-    """Return the part of a report that names the cause of the violation, and its source lines."""
+    """Return the part of a report that names the first broken rule, and quotes source lines."""
     return [*map(_plain, _cause(trace, width, quotes_rule=True))]
 
 
@@ -426,7 +426,7 @@ def _field_text(diagram: Diagram, state: Fields, name: str) -> str:
 
 
 def _opening(trace: Trace, blamed: Trace, width: int | None, *, is_brief: bool) -> Iterator[_Line]:
-    """Yield the violations in the order of the run, the suspect source lines, and the labels of the trace."""
+    """Yield the violations in the order of the run, the quoted source lines, and the labels of the trace."""
     styled = partial(_styled, width)
     if not (trace.violations and is_generated_title(trace.title, (one.property for one in trace.violations))):
         yield from styled([trace.title], "bold")
@@ -451,10 +451,10 @@ def _opening(trace: Trace, blamed: Trace, width: int | None, *, is_brief: bool) 
 def _cause(trace: Trace, width: int | None, *, quotes_rule: bool = False, names_rule: bool = True) -> Iterator[_Line]:
     styled = partial(_styled, width)
     yield from styled(cause := first_departure(trace, quotes_rule=quotes_rule, names_rule=names_rule), "yellow")
-    for excerpt in explained_excerpts(trace):
-        if not cause or excerpt.step not in trace.departures:
-            yield from styled([f"{excerpt.heading}:"], "yellow")
-        yield from (_cut((_Span(one_line(f"  {line}")),), width) for line in excerpt.lines)
+    for quote in source_quotes(trace):
+        if not cause or quote.step not in trace.departures:
+            yield from styled([f"{quote.heading}:"], "yellow")
+        yield from (_cut((_Span(one_line(f"  {line}")),), width) for line in quote.lines)
     if trace.violation is not None and is_hang(trace, trace.violation):
         yield from styled(hang_lines(trace, plain_event), "yellow")
     yield from styled(

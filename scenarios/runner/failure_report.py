@@ -14,10 +14,10 @@ from typing import Final
 from attrs import evolve
 
 from checker.model.describing.tracebacks import details_of
-from checker.traces.blame import blamed_step, source_excerpts
 from checker.traces.fitting import PRINTED_WIDTH, wrap_line
 from checker.traces.hangs import is_fault, stretches
 from checker.traces.lines import event_line, messages_of, one_line
+from checker.traces.quotes import blamed_step, quoted_steps
 from checker.traces.trace import SentMessage, StepKind, Trace
 from scenarios.language.diagnostics import Diagnostic, render
 from scenarios.runner.failures import Failure, cause_of
@@ -55,7 +55,7 @@ def print_run(failures: Sequence[Failure], trace: Trace, width: int) -> list[str
     if cause is not None and not cause.is_property and not cause.is_mistake and _is_in(cause, trace):
         blamed = _to_blame(cause, trace)
         if repeated := repeated_steps(cause, trace):
-            shown = {*_of_stuck_nodes(repeated, cause, trace), *source_excerpts(blamed), *trace.departures}
+            shown = {*_of_stuck_nodes(repeated, cause, trace), *quoted_steps(blamed), *trace.departures}
             shown.update(violation.step for violation in trace.violations)
             shown.update(number for number, step in enumerate(trace.steps, 1) if step.printed)
             others = (number for number in range(1, cause.step) if number not in shown)
@@ -132,7 +132,7 @@ def steps_to(failure: Failure, trace: Trace, width: int) -> list[str]:
         first = 0 if last <= SHORT_RUN else min(last - LAST_STEPS, last if trace.loop is None else trace.loop)
         shown = {*range(first + 1, last + 1)}
     milestones = [number for number in range(1, min(shown, default=last + 1)) if _is_milestone(trace, number)]
-    shown.update(milestones[-MOST_MILESTONES:], [blamed_step(blamed)], source_excerpts(blamed))
+    shown.update(milestones[-MOST_MILESTONES:], [blamed_step(blamed)], quoted_steps(blamed))
     if not failure.is_property:  # no step violates a line such as `expect`
         trace = evolve(trace, violation=None)
     if not repeated:
@@ -234,7 +234,7 @@ def _up_to(failure: Failure, trace: Trace) -> Trace:
 
 
 def _to_blame(failure: Failure, trace: Trace) -> Trace:
-    """Return the run as `checker.traces.blame` expects it: a wait is a loop, and a check fails at the wrong change."""
+    """Return the run as `checker.traces.quotes` expects it: a wait is a loop, and a check fails at the wrong change."""
     trace = _up_to(failure, trace)
     if failure.is_property or trace.loop is not None:
         return trace

@@ -18,6 +18,7 @@ from attrs import asdict, evolve, field, frozen
 from checker.model.system_info import SystemInfo
 from checker.traces.fitting import PRINTED_WIDTH
 from checker.traces.json_format import to_json as trace_to_json
+from checker.traces.quotes import blamed_step
 from checker.traces.signature import Signature
 from checker.traces.trace import Trace, TraceStep, Violation
 from scenarios.language.diagnostics import Diagnostic, render
@@ -212,8 +213,13 @@ class InstanceResult:
 
     def skip_replays(self, *, keeps_sources: bool = False) -> None:
         """Leave out the user's own fields and source lines that were not read yet, since those repeat the run."""
-        for step in () if self.trace is None else (*self.trace.steps, *self.log_steps):
-            step.skip_own_fields()
+        if (trace := self.trace) is None:
+            return
+        blamed = blamed_step(trace.blamed or trace) if keeps_sources and self.failures else 0
+        kept = trace.steps[blamed - 1].own if blamed else None  # A report finds the line of a write by these fields.
+        for step in (*trace.steps, *self.log_steps):
+            if step.own is None or step.own is not kept:
+                step.skip_own_fields()
             if not keeps_sources:
                 step.source.skip()
 

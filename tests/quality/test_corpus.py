@@ -12,9 +12,9 @@ from attrs import evolve
 from benchmarks.corpus import strategies
 from benchmarks.corpus.__main__ import measure, select, summary, verify
 from benchmarks.corpus.catalog import NAMES, PROGRAMS, CorpusProgram
-from benchmarks.corpus.profiler import FAULTS, PHASES, QUOTING, RECOVERY
+from benchmarks.corpus.profiler import FAULTS, PHASES, RECOVERY
 from benchmarks.corpus.strategies import StrategyCounts
-from benchmarks.corpus.trials import SearchTrial, judge_quotes, scenario_problem, search
+from benchmarks.corpus.trials import SearchTrial, scenario_problem, search
 
 TAGS = {"raft", "class", "asyncio", "threads", "command line", "ticks", "timers", "polled clock"}
 TAGS |= {"files", "sqlite", "sockets"}
@@ -78,31 +78,6 @@ def test_a_find_does_not_count_if_its_scenario_blames_the_correct_program(tmp_pa
     trial = measure(read("lease"), "token_in_memory", tmp_path, 0, 10)
 
     assert "found in 0 of 1 searches with a bug; unconfirmed: 1" in summary([trial])
-
-
-@pytest.mark.parametrize(
-    ("places", "expected"),
-    [
-        (["lease.py:3", "lease.py:20"], "faulty line"),
-        (["lease.py:19", "glue.py:20"], "same function"),
-        (["lease.py:60", "glue.py:20"], "unrelated"),
-        ([], "nothing"),
-    ],
-)
-def test_a_report_is_judged_by_its_best_suspect_line(places, expected):
-    excerpts = "".join(f"In step 1, a did it:\n  {place} in f: pass\n" for place in places)
-    report = f"p violated: a traceback\n  lease.py:20 in f: pass\n{excerpts}\n  1  token: 0 -> 1 (lease.py:20)\n"
-
-    assert judge_quotes(read("lease"), "token_in_memory", report) == expected
-
-
-@pytest.mark.extended
-@pytest.mark.parametrize(("name", "bug"), [("parcel_relay", "forgets_last"), ("berth_pool", "any_leave_frees")])
-def test_the_report_quotes_the_faulty_line(name, bug, tmp_path):
-    trial = search(read(name), bug, tmp_path / "search", seed=0, runs=300)
-
-    assert trial.seconds[QUOTING] > 0
-    assert "quoted in 1 reports: faulty line: 1 (100%), same function: 0 (0%)" in summary([trial])
 
 
 @pytest.mark.extended

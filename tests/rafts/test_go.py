@@ -12,7 +12,7 @@ from checker.errors import UsageError
 from checker.model.describing.tracebacks import explain
 from checker.model.system import MESSAGE_DISCARDED, Bounds, Deliver, Local
 from checker.pipes import ProgramError
-from checker.traces.blame import waiting_lines
+from checker.traces.hangs import waiting_lines
 from tests.contract.pipes import TRANSCRIPTS, first_difference
 from tests.rafts.tools import PROBE, last, steps
 

@@ -8,7 +8,7 @@ from checker import Bounds, PipeSystem, build_program, check
 from checker.model.describing.tracebacks import explain
 from checker.model.system import Local
 from checker.pipes import ProgramError
-from checker.traces.blame import waiting_lines
+from checker.traces.hangs import waiting_lines
 from tests.contract.pipes import TRANSCRIPTS, first_difference
 from tests.tidy.repository import ROOT
 

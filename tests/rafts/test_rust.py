@@ -5,7 +5,7 @@ import re
 import pytest
 
 from checker import Bounds, PipeSystem, Unbounded, build_program, check
-from checker.traces.blame import waiting_lines
+from checker.traces.hangs import waiting_lines
 from checker.workloads import Service
 from tests.contract.pipes import TRANSCRIPTS, first_difference
 from tests.tidy.repository import ROOT

@@ -81,7 +81,7 @@ def _of_instance(instance: InstanceResult) -> Iterator[Annotation]:
         annotation = _of_diagnostic(failure.diagnostic, failure.check, instance.id, trace)
         # A failed line of the user's own scenario is the best place. A conformance scenario is not in the repository.
         if whole is not None and failure is instance.cause and (failure.is_property or is_in_suite(instance.id)):
-            annotation = evolve(annotation, place=_suspect_line(whole.blamed or whole) or annotation.place)
+            annotation = evolve(annotation, place=_quoted_line(whole.blamed or whole) or annotation.place)
         yield annotation
         trace = None  # one picture has all failures of a run
     if instance.unmet_premise is not None:
@@ -97,11 +97,12 @@ def _of_instance(instance: InstanceResult) -> Iterator[Annotation]:
         )
 
 
-def _suspect_line(trace: Trace) -> Span | None:
-    """Return the line of the repository that raises, that guards or makes the wrong write, or that hangs."""
+def _quoted_line(trace: Trace) -> Span | None:
+    """Return the line of the repository that raises, that waits, or that is quoted first for the failing step."""
     from checker.model.describing.tracebacks import raising_place
     from checker.model.step_runner import NO_HANDLER_ERROR
-    from checker.traces.blame import blamed_step, explained_excerpts, waiting_lines
+    from checker.traces.hangs import waiting_lines
+    from checker.traces.quotes import blamed_step, source_quotes
 
     root, step, violation = repository_root(), blamed_step(trace), trace.violation
     # A step that raises is not repeated, so its file has only a name.
@@ -109,8 +110,8 @@ def _suspect_line(trace: Trace) -> Span | None:
         raising = raising_place(violation.reason)
         places = [(path, raising[1]) for path in root.rglob(raising[0])] if raising else []
     else:
-        suspects = [one.suspect.condition() or one.suspect for one in explained_excerpts(trace)]
-        quoted = suspects if step else waiting_lines(trace)
+        lines = [line for quote in source_quotes(trace) if quote.step == step for line in quote.lines]
+        quoted = lines if step else waiting_lines(trace)
         places = [(Path(line.path).resolve(), line.number) for line in quoted]
     own = [
         Span(str(path), line, 1, 0)
@@ -171,7 +172,7 @@ def _of_counterexample(failure: Counterexample, place: Span | None, options: Che
         subject=command,
         headline=failure.reason,
         notes=(which, *shown, f"reproduce: {command}"),
-        place=_suspect_line(trace) or place,
+        place=_quoted_line(trace) or place,
         trace=trace,
         signature=str(failure.signature()),
         count=failure.count,

@@ -167,7 +167,7 @@ def test_a_client_that_is_answered_too_early_violates_linearizability():
     [
         ("ignores_candidate_log", "leader_completeness", "voted for a candidate with an older log (§5.4.1)"),
         ("commits_alone", "commit_on_majority", "which no follower has acknowledged in term 1 (§5.3)"),
-        ("forgets_vote_on_restart", "one_vote_per_term", "before persisting that vote (Raft figure 2)"),
+        ("forgets_vote_on_restart", "one_vote_per_term", "a restart would lose that vote (Raft figure 2)"),
     ],
 )
 def test_a_counterexample_marks_the_step_that_departs_from_figure_2(name, violated, departure):

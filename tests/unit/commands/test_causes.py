@@ -121,7 +121,21 @@ def test_a_failed_check_comes_before_a_later_violation_and_names_the_line_of_its
     assert "in advance_commit: self.commit" in output and max(map(len, output.splitlines())) <= 120
 
 
-def test_a_stuck_line_shows_its_fault_its_loop_and_the_handler(call, source):
+def test_a_broken_rule_quotes_only_the_write_of_its_field(call, source):
+    output = call("run", LOSERS[1])[1]
+
+    assert re.findall(r"my_raft.py:\d+ in (.*)", output) == ["on_request_vote: self.vote, self.ticks = sender, 0"]
+
+
+def test_a_vote_that_the_start_erases_is_not_called_unpersisted(call, source):
+    Path("my_raft.py").write_text("\n".join(source).replace("self.rank = ", "self.vote, self.rank = None, "))
+
+    output = call("run", "portable/persistence/vote_survives")[1]
+
+    assert "but a restart would lose that vote" in output and "my_raft.py:" not in output
+
+
+def test_a_stuck_line_shows_its_fault_and_its_loop(call, source):
     line = "self.next[sender] = max(self.match[sender], index) + 1"
     Path("my_raft.py").write_text("\n".join(source).replace(line, f"{line} if grant else self.next[sender]"))
     lines = "isolate s1\nelect s2\nclient c1 write to s2 as x => ok\nexchange\nelect s3\nheal\neventually s1 has x"
@@ -129,10 +143,10 @@ def test_a_stuck_line_shows_its_fault_its_loop_and_the_handler(call, source):
 
     output = call("run", "a.scenario")[1]
 
-    assert "Faults: isolate s1" in output and "in on_append_reply" in output
+    assert "Faults: isolate s1" in output and "in on_append_reply" not in output
     assert re.search(r"(?s)s1 -> s3[^\n]* reject.* repeated until line 9", output)
     page = Path("reports/a.html").read_text()
-    assert re.search(r'"loop":\[\d+,\d+\]', page) and "Faults: isolate s1" in page and "max(self.match[sender]" in page
+    assert re.search(r'"loop":\[\d+,\d+\]', page) and "Faults: isolate s1" in page
 
     suite = call("run", "portable/commit/figure_8", "portable/elections/uncommitted_entry_may_win")[1]
 
@@ -142,24 +156,24 @@ def test_a_stuck_line_shows_its_fault_its_loop_and_the_handler(call, source):
 @pytest.mark.parametrize(
     "ending", ["heartbeat s3\nexchange\n" * 20 + "expect s1 has x", "recovers"], ids=["expect", "recovers"]
 )
-def test_the_replay_of_a_rejection_loop_is_short_and_quotes_the_rejection(call, source, ending):
+def test_the_replay_of_a_rejection_loop_is_short_and_shows_the_rejection(call, source, ending):
     Path("my_raft.py").write_text("\n".join(source).replace("min(index - 1, len(self.log))", "index"))
     lines = "isolate s1\nelect s2\nclient c1 write to s2 as x => ok\nexchange\nelect s3\nheal"
     Path("a.scenario").write_text(f"scenario: a\n\n{lines}\n{ending}\n")
 
     output = call("replay", "a.scenario")[1]
 
-    assert re.search(r"in on_append: .*grant=False", output) and not re.search(r"In step \d+, s2 ", output)
+    assert re.search(r"s1 -> s3.* reject", output) and "In step" not in output
     assert len(re.findall("s1 lacks|s1 never", output)) == 1
     assert output.count("\n") < 120 and max(map(len, output.splitlines())) <= 120
 
 
-def test_a_second_vote_is_shown_with_its_guard(call, source):
+def test_a_second_vote_is_shown_with_its_write(call, source):
     Path("my_raft.py").write_text("\n".join(source).replace("self.term + 1, self.name", "self.term + 1, None"))
 
     output = call("run", "portable/elections/candidates_refuse_each_other")[1]
 
-    assert "in on_request_vote: if self.vote in (None, sender)" in output and "self.saved" not in output
+    assert "in on_request_vote: self.vote, self.ticks = sender, 0" in output and "self.saved" not in output
 
 
 @pytest.mark.parametrize("workers", ["1", "2"])

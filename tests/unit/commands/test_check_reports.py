@@ -52,12 +52,11 @@ def test_a_failure_names_its_source_line_and_can_be_replayed(check, call):
     code, output, _ = check()
 
     assert (code, output.count("is_empty is set")) == (1, 1)
-    assert output.splitlines()[:1] + output.partition("\n\n")[0].splitlines()[-5:] == [
+    assert output.splitlines()[:1] + output.partition("\n\n")[0].splitlines()[-4:] == [
         "stocked violated after step 4: is_empty is set",
-        "In step 4, b made the check fail. Suspect lines:",
+        "In step 4, b changed `sales`, `STOCK`, `is_empty`:",
         "  tea_shop.py:19 in receive: sales += 1",
         '  tea_shop.py:20 in receive: STOCK["tea"] -= 1',
-        '  tea_shop.py:21 in receive: if not STOCK["tea"]:',
         "  tea_shop.py:22 in receive: self.is_empty = True",
     ]
     assert all(part in output for part in ("buy a -> b item=tea", "STOCK['tea']: 2 -> 1", "sales: 0 -> 1"))

@@ -230,13 +230,13 @@ def test_two_formats_are_refused(call: Call) -> None:
 )
 def test_a_bug_of_a_raft_is_annotated_at_its_line(call: Call, command: str, form: str) -> None:
     call("init", "--for", "raft")
-    code, guard = Path("my_raft.py"), "        if self.vote in (None, sender):"
+    code, write = Path("my_raft.py"), "            self.vote, self.ticks = sender, 0"
     code.write_text(code.read_text().replace(" and self.is_up_to_date(index, log_term):", ":"))
 
     words = [Path(sys.executable).with_name("raftframe"), *command.split(), "--format", form]
     output = subprocess.run(words, capture_output=True, text=True, check=False).stdout
 
-    assert first_place(output, form) == ("my_raft.py", code.read_text().splitlines().index(guard) + 1)
+    assert first_place(output, form) == ("my_raft.py", code.read_text().splitlines().index(write) + 1)
 
 
 @pytest.mark.extended

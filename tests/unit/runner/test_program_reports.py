@@ -70,8 +70,8 @@ def test_only_a_step_that_changed_the_checked_field_is_blamed(run, lines, step):
     result = run(COUNTER, lines)
     write_page(Path("a.html"), result.trace_with_sources)
 
-    blamed = [line for line in result.report().splitlines() if "made the check fail" in line]
-    assert blamed == ([f"In step {step}, a made the check fail. Suspect lines:"] if step else [])
+    blamed = [line for line in result.report().splitlines() if line.startswith("In step")]
+    assert blamed == ([f"In step {step}, a changed `count`, `both`:"] if step else [])
     assert "<code>main.py:8" not in Path("a.html").read_text()
 
 

@@ -17,8 +17,9 @@ from checker.model.caveats import join_caveats
 from checker.model.describing.source_lines import LineTracer
 from checker.objects.world.write_faults import FIRST_START_GAP, SECOND_FAILURE_GAP
 from checker.pipes.program import failure_text
-from checker.traces.blame import MOST_LINES, blamed_step, explained_excerpts, source_excerpts, waiting_lines
 from checker.traces.fitting import cut_line, wrap_line
+from checker.traces.hangs import waiting_lines
+from checker.traces.quotes import blamed_step, source_quotes
 from checker.views import render_text
 from checker.views.page_data import sourced_steps
 from checker.views.pages import add_pages
@@ -57,7 +58,7 @@ class ThreadedShop:
 
 
 def blamed_lines(trace):
-    return [excerpt.suspect for excerpt in explained_excerpts(trace) if excerpt.step == blamed_step(trace)]
+    return [line for quote in source_quotes(trace) if quote.step == blamed_step(trace) for line in quote.lines]
 
 
 def has_stock(nodes):
@@ -76,15 +77,16 @@ def sold_out(shop, **options):
 def test_the_line_that_changed_the_variable_is_blamed(shop, options):
     lines = blamed_lines(sold_out(shop, **options))
 
-    assert [(line.text, line.sets) for line in lines] == [('self.stock["tea"].pop()', ("stock",))]
+    visits = [("self.visits += 1", ("visits",))] if issubclass(shop, Shop) else []
+    assert [(line.text, line.sets) for line in lines] == [('self.stock["tea"].pop()', ("stock",)), *visits]
 
 
 def test_a_pickled_trace_keeps_the_lines_that_were_found():
     trace = sold_out(Shop)
-    (line,) = blamed_lines(trace)
+    lines = blamed_lines(trace)
 
-    assert blamed_lines(pickle.loads(pickle.dumps(trace))) == [line]
-    assert line.condition().text == "if self.visits > 1:"
+    assert blamed_lines(pickle.loads(pickle.dumps(trace))) == lines
+    assert lines[0].condition().text == "if self.visits > 1:"
 
 
 class Forgetful:
@@ -104,7 +106,10 @@ def test_a_restart_is_blamed_on_the_constructor_and_leaves_no_trace_function():
     system, before = ObjectSystem(["a"], Forgetful, events={"work": Forgetful.work}), sys.gettrace()
     report = check(system, bounds=Bounds({"work": 1, "restarts": 1}), properties=[remembers])
 
-    assert [line.text for line in blamed_lines(report.violations[0].trace)] == ["self.__last_applied = 0"]
+    assert [line.text for line in blamed_lines(report.violations[0].trace)] == [
+        "self.__last_applied = 0",
+        'self.has_run = Path("started").exists()',
+    ]
     assert sys.gettrace() is before
 
 
@@ -173,10 +178,10 @@ def test_a_wrong_result_is_blamed_on_the_line_that_sent_it():
     assert [line.text for line in blamed_lines(trace)] == ["request.ok(7)"]
 
 
-def test_a_wrong_result_shows_where_its_value_came_from_and_claims_no_cause():
+def test_a_wrong_result_quotes_only_its_sender_and_claims_no_cause():
     text = str(ids_report(Ids.stall))
 
-    assert "in current: return self.last" in text and "in stall: request.ok(self.current())" in text
+    assert "in current: return self.last" not in text and "in stall: request.ok(self.current())" in text
     assert "cause" not in text.lower()
 
 
@@ -206,13 +211,13 @@ class Deaf:
             return
 
 
-def test_a_stuck_service_shows_its_loop_and_the_handler():
+def test_a_stuck_service_shows_its_loop_and_no_handler():
     nodes = ObjectSystem(["a", "b"], Deaf, on_message=Deaf.receive, events={"tick": Deaf.tick})
     service = Service(nodes, recovered=lambda nodes: False, timers=["tick"], faults_at=[], recovery_rounds=4)
 
     text = str(check(service, strategy=Unbounded(runs=10, workers=1)))
 
-    assert 'in receive: if message == "ping":' in text and "repeat earlier ones and change nothing" in text
+    assert "in receive:" not in text and "repeat earlier ones and change nothing" in text
 
 
 def test_a_hang_names_the_line_at_which_the_handler_waits():
@@ -228,7 +233,7 @@ def test_wrapping_keeps_words_whole_and_cutting_marks_the_loss():
 
 
 def quoted(trace):
-    return [line.text for lines in source_excerpts(trace).values() for line in lines]
+    return [line.text for quote in source_quotes(trace) for line in quote.lines]
 
 
 class MislabellingShop(Shop):
@@ -238,7 +243,7 @@ class MislabellingShop(Shop):
         self.stock = {label: [1]}
 
 
-def test_an_exception_has_no_suspect_beside_its_traceback():
+def test_an_exception_has_no_quote_beside_its_traceback():
     system = ObjectSystem(["a"], MislabellingShop, events={"sell": MislabellingShop.sell})
 
     trace = check(system, bounds=Bounds({"sell": 2})).violations[0].trace
@@ -255,15 +260,16 @@ class Diary:
         self.text = "written"
 
 
-def test_a_loss_at_a_restart_shows_the_write_before_it():
+def test_a_loss_at_a_restart_quotes_the_write_of_the_restart():
     def has_text(nodes):
         return bool(nodes["a"].text)
 
     system = ObjectSystem(["a"], Diary, events={"write": Diary.write})
     report = check(system, bounds=Bounds({"write": 1, "restarts": 1}), properties=[has_text])
 
-    assert quoted(report.violations[0].trace)[0] == 'Path("diary").write_text("")'
-    assert sourced_steps(report.violations[0].trace)[2][0][1] == 'Path("diary").write_text("")'
+    (line,) = quoted(report.violations[0].trace)
+    assert line.startswith('self.text = Path("diary").read_text()')
+    assert [text for _, text in sourced_steps(report.violations[0].trace)[2]] == [line]
 
 
 def test_the_values_of_an_assert_under_pytest_have_their_own_lines():
@@ -287,27 +293,13 @@ def test_a_panic_in_a_library_names_the_users_call_first(library, tmp_path):
 
 
 def lines_under(words, report):
-    excerpts = explained_excerpts(report.violations[0].trace)
-    return [line.text for excerpt in excerpts if words in excerpt.heading for line in excerpt.lines]
+    quotes = source_quotes(report.violations[0].trace)
+    return [line.text for quote in quotes if words in quote.heading for line in quote.lines]
 
 
 class Tickets:
     def __init__(self, name, node):
         self.disk = {"last": 0, "calls": 0}
-
-    def count(self, request):
-        self.disk["last"] += 1
-        self.disk["calls"] = 1
-        request.ok(int(self.disk["last"]))
-
-
-def tickets_report(start):
-    service = Service(ObjectSystem(["a"], Tickets), UniqueIds(), start=start)
-    return check(service, strategy=Unbounded(runs=30, workers=1))
-
-
-def test_a_wrong_result_shows_the_line_whose_change_a_restart_has_lost():
-    assert 'self.disk["last"] += 1' in lines_under("set `disk`, which its restart", tickets_report(Tickets.count))
 
 
 def test_each_change_in_a_report_names_its_line():
@@ -329,28 +321,6 @@ def test_two_changed_items_of_one_variable_name_no_wrong_line():
     report = check(system, bounds=Bounds({"count": 1}), properties=[lambda nodes: not nodes["a"].disk["last"]])
 
     assert "disk['last']: 0 -> 1, disk['calls']: 0 -> 1  <- violation" in str(report)
-
-
-class AnswersOnce(Deaf):
-    has_seen = is_done = False
-
-    def receive(self, sender, message):
-        if message == "pong":
-            self.is_done = True
-        elif not self.has_seen:
-            self.has_seen = True
-            self.node.send(sender, "pong")
-
-
-def test_a_hang_shows_the_branch_that_ignores_a_retry():
-    nodes = ObjectSystem(["a", "b"], AnswersOnce, on_message=AnswersOnce.receive, events={"tick": Deaf.tick})
-    service = Service(
-        nodes, recovered=lambda nodes: nodes["a"].is_done or nodes["b"].is_done, timers=["tick"], faults_at=[]
-    )
-
-    report = check(service, strategy=Unbounded(runs=100, workers=1))
-
-    assert lines_under("a message again", report) == ['if message == "pong":', "elif not self.has_seen:"]
 
 
 def test_a_disk_fault_names_its_file_operation():
@@ -450,50 +420,29 @@ class Gate:
         self.rounds += 1
 
 
-def test_a_routine_write_is_passed_over_for_the_rare_one_with_its_guards():
-    trace = sold_out(Gate)
-
-    assert [line.text for line in blamed_lines(trace)] == ['self.stock["tea"].pop()']
-    assert quoted(trace) == [
-        "return self.asked > 1",
-        "self.asked += 1",
-        "if not self.stock:",
-        "if self.is_due():",
-        'self.stock["tea"].pop()',
-    ]
+def test_only_writes_are_quoted_and_no_guard():
+    assert quoted(sold_out(Gate)) == ["self.asked += 1", 'self.stock["tea"].pop()', "self.rounds += 1"]
 
 
-def test_several_suspects_share_the_limit_and_repeat_no_line():
-    trace = tickets_report(Tickets.count).violations[0].trace
-    lines = quoted(trace)
-
-    assert len(explained_excerpts(trace)) == 3
-    assert len({*lines}) == len(lines) <= MOST_LINES
+class BusyGate(Gate):
+    def sell(self):
+        super().sell()
+        self.last = self.rounds
 
 
-class Relay:
-    def __init__(self, name, node):
-        self.send, self.requests = node.send, []
-
-    def start(self, request):
-        self.requests.append(request)
-        self.send("store", "next")
-
-    def receive(self, sender, message):
-        if message == "next":
-            self.send(sender, 7)
-        elif self.requests:
-            self.requests.pop(0).ok(message)
+def test_no_write_is_chosen_among_many():
+    assert quoted(sold_out(BusyGate)) == []
 
 
-def test_a_node_that_passes_on_a_wrong_result_is_no_suspect():
-    nodes = ObjectSystem(["front", "store"], Relay, Relay.receive)
-    service = Service(nodes, UniqueIds(), start=Relay.start, nodes=["front"], faults_at=[])
+@pytest.mark.extended
+def test_no_line_is_said_to_send_the_result_if_two_lines_send():
+    def start(own, request):
+        request.ok(7)
+        own.node.send("b", "ping")
 
-    trace = check(service, bounds=Bounds({"duplicates": 0}), strategy=Unbounded(runs=10, workers=1)).violations[0].trace
+    service = Service(ObjectSystem(["a", "b"], Deaf, Deaf.receive), UniqueIds(), start=start, nodes=["a"], faults_at=[])
 
-    assert trace.violation.property == "unique_ids"
-    assert quoted(trace) == []
+    assert quoted(check(service, strategy=Unbounded(runs=10, workers=1)).violations[0].trace) == []
 
 
 class RacingShop(Shop):
@@ -507,11 +456,11 @@ class RacingShop(Shop):
             self.stock["tea"].clear()
 
 
-def test_a_race_shows_the_preempted_line_with_its_guard():
-    (first, *_) = explained_excerpts(sold_out(RacingShop, interleave="lines"))
+def test_a_race_shows_the_preempted_line():
+    (first, *_) = source_quotes(sold_out(RacingShop, interleave="lines"))
 
-    assert f"had a thread preempted at {first.suspect.place}" in first.heading
-    assert [line.text for line in first.lines] == ["if not self.visits:", "self.visits += 1"]
+    assert "had a thread preempted" in first.heading
+    assert [line.text for line in first.lines] == ["self.visits += 1"]
 
 
 def test_code_without_a_module_is_not_the_users():
@@ -529,7 +478,7 @@ def supported_libraries():
     return [*names.split(", "), "starlette"]  # FastAPI is built on it
 
 
-def test_no_line_of_a_supported_library_is_a_suspect():
+def test_no_line_of_a_supported_library_is_traced():
     middleware = "def serve(handle, response):\n    handle()\n    response.has_started = True"
     tracer, shop = LineTracer(), Shop("a", None)
 

@@ -1,0 +1,171 @@
+"""Finds the source lines that a report quotes.
+
+Each quote is a fact about the run: the line met a fault, raised, wrote a field in the step that failed, or sent the
+wrong result. No line is called a cause. The faulty line of a protocol usually runs in an earlier step, and in the
+passing runs too, so neither slicing nor a comparison of runs finds it.
+
+`TraceStep.source` repeats a step, so these functions need the system that made the trace. Call them once before a trace
+is pickled, and the copy gives the same answers. A trace from a file has no source lines.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+
+from checker.model.describing.description import differences
+from checker.model.describing.source_lines import SURVIVED_ERROR, PythonLine
+from checker.model.preemption import HELD, preempts_thread
+from checker.model.write_faults import FAULT_MARKS, WRITE_FAILED
+from checker.traces.trace import FieldChange, StepKind, Trace, TraceStep, Violation
+
+SHORT_RUN: Final = 40  # steps; reports and pages repeat each step of such a run, to name its lines
+_MOST_QUOTED: Final = 3  # faults of a run, and writes of a step
+_FIELD_OF_RULE: Final = {
+    **dict.fromkeys(("current_term", "consistency_check", "persistence"), ""),  # A message breaks these, not a write.
+    "one_vote": "voted_for",
+    "election_restriction": "voted_for",
+    "majority_of_votes": "role",
+    "truncation": "log",
+    "follower_commit": "commit",
+    "leader_commit": "commit",
+    "applying": "applied",
+}
+
+
+class SourceQuote(NamedTuple):
+    """Source lines that ran in one step. The `heading` says what they did."""
+
+    step: int
+    heading: str
+    lines: Sequence[PythonLine]
+
+
+def blamed_step(trace: Trace, violation: Violation | None = None) -> int:
+    """Return the number of the step to look at first, or 0 if there is none.
+
+    That is the first step that breaks a rule, or else the one that violates the property. If a client has only received
+    a wrong result there, it is the step that sent the result. In a hang, no step violates the property.
+    """
+    violation = violation or trace.violation
+    last = len(trace.steps) if violation is None else violation.step
+    if first := next((number for number in trace.departures if number <= last), 0):
+        return first
+    if violation is None or not last or is_hang(trace, violation):
+        return 0
+    step = trace.steps[last - 1]
+    if step.kind is StepKind.DELIVER and {"client_ok", "client_failed"} & {*step.marks}:
+        senders = {sent.number: number for number, earlier in enumerate(trace.steps, 1) for sent in earlier.sent}
+        return senders.get(step.message or 0, last)
+    return last
+
+
+def is_hang(trace: Trace, violation: Violation) -> bool:
+    """Check whether *violation* is about something that never happens."""
+    return violation.property == "recovers" or (trace.loop is not None and violation.step == len(trace.steps))
+
+
+def quoted_steps(trace: Trace) -> list[int]:
+    """Return the numbers of the steps that have `source_quotes`."""
+    return [quote.step for quote in source_quotes(trace)]
+
+
+def source_quotes(trace: Trace) -> list[SourceQuote]:
+    """Return the source lines of a report, in the order of the run."""
+    blamed, violation = blamed_step(trace), trace.violation
+    if blamed in trace.departures:
+        return _quote_writes(trace, blamed)
+    if violation is None:
+        return []
+    faults = [number for number, step in enumerate(trace.steps[: violation.step], 1) if _has_met_fault(step)]
+    quotes = [quote for number in faults[-_MOST_QUOTED:] for quote in _quote_fault(trace, number)]
+    if blamed:
+        quotes += _quote_writes(trace, blamed) if blamed == violation.step else _quote_result(trace, blamed)
+    return sorted(quotes, key=lambda quote: quote.step)
+
+
+def _quote(trace: Trace, number: int, action: str, lines: Sequence[PythonLine]) -> list[SourceQuote]:
+    heading = f"In step {number}, {trace.steps[number - 1].actor} {action}"
+    return [SourceQuote(number, heading, lines)] if lines else []
+
+
+def _has_met_fault(step: TraceStep) -> bool:
+    return preempts_thread(step.name) or any(mark.startswith((*FAULT_MARKS, SURVIVED_ERROR)) for mark in step.marks)
+
+
+def _quote_fault(trace: Trace, number: int) -> list[SourceQuote]:
+    step = trace.steps[number - 1]
+    source = step.source()
+    if operation := source.disk_fault:
+        fault = "got an I/O error from" if WRITE_FAILED in step.marks else "crashed right after"
+        action, lines = f"{fault} a file operation at {operation.place}", [*operation.callers()[:1], operation]
+    elif errors := [mark for mark in step.marks if mark.startswith(SURVIVED_ERROR)]:
+        action = f"went on after {errors[0]}"
+        lines = [line for line in source.executed if errors[0].endswith(line.place)][:1]
+    else:
+        # Other threads wait too. The choice in the step's name has the place of the held one.
+        places = re.findall(r"\S+:\d+", step.name.partition(HELD)[2])
+        action, lines = "had a thread preempted", [line for line in source.waits if line.place in places][:1]
+    return _quote(trace, number, action, lines)
+
+
+def _quote_result(trace: Trace, number: int) -> list[SourceQuote]:
+    """Quote the line that sent a wrong result, after its caller. If several lines sent something, it is unknown."""
+    senders = [line for line in trace.steps[number - 1].source().effects if line.sends]
+    lines = [*senders[0].callers()[:1], *senders] if len(senders) == 1 else []
+    return _quote(trace, number, "sent the result that fails the check", lines)
+
+
+def _quote_writes(trace: Trace, number: int) -> list[SourceQuote]:
+    """Quote the lines that made the failing changes of a step. Choosing among many would be a guess, so quote none."""
+    step = trace.steps[number - 1]
+    paths = [path for change in _failing_changes(step, trace.violation) for path in _paths_of(step, change)]
+    names = {name for path in paths for name in _variables_in(path)}
+    lines = _writes(step, names) if names else []
+    written = ", ".join(f"`{name}`" for line in lines for name in line.sets if name in names)
+    return _quote(trace, number, f"changed {written}", lines if len(lines) <= _MOST_QUOTED else [])
+
+
+def _failing_changes(step: TraceStep, violation: Violation | None) -> Sequence[FieldChange]:
+    """Return the changes with which *step* breaks a rule of Raft. Any other property may read them all."""
+    if step.departure and step.departure.differences:
+        rule = step.departure.differences[0].name
+    elif step.own and violation and violation.property in _FIELD_OF_RULE:
+        rule = violation.property
+    else:
+        return step.changes
+    if rule == "election_restriction" and step.message is None:  # A candidate's request is wrong, and not its vote.
+        return ()
+    return [change for change in step.changes if change.name == _FIELD_OF_RULE.get(rule, rule)]
+
+
+def _paths_of(step: TraceStep, change: FieldChange) -> list[str]:
+    """Return the user's fields behind *change*.
+
+    An adapter renames fields. There, the user's field has the same name, or is the only one that got the same value.
+    """
+    if step.own is None or not step.source().effects:
+        return [change.field]
+    own = [*differences(step.own[0].description(), step.own[1].description())]
+    named = [path for path, _, _ in own if change.name in _variables_in(path)]
+    equal = [path for path, _, after in own if after.rpartition(".")[2].lower() == change.after]  # as `Role.LEADER`
+    return named or (equal if len(equal) == 1 else [])
+
+
+def _writes(step: TraceStep, names: set[str]) -> list[PythonLine]:
+    return [line for line in step.source().effects if names & {*line.sets}]
+
+
+def line_of_change(step: TraceStep, change: FieldChange) -> PythonLine | None:
+    """Return the line of *step* that made *change*, if that is certain.
+
+    The tracer knows only the last writer of a whole variable, and not which line changed one of several items.
+    """
+    variable = _variables_in(change.field)[-1]
+    is_alone = sum(_variables_in(other.field)[-1] == variable for other in step.changes) == 1
+    return next(iter(_writes(step, {variable})), None) if is_alone else None
+
+
+def _variables_in(path: str) -> list[str]:
+    return re.sub(r"\[.*\]", "", path).split(".")
