@@ -1,10 +1,15 @@
 """The random simulation of an adapter blames a server only for its own faults."""
 
+import json
+import os
 from functools import partial
+from pathlib import Path
 
 import pytest
 
 from checker import RaftAdapter, Unbounded, check
+from checker.model.system import Local, as_steps
+from checker.model.write_faults import NOT_ON_EXT4
 from examples import small_raft
 
 pytestmark = pytest.mark.extended
@@ -30,3 +35,20 @@ def test_the_rules_of_figure_2_can_be_the_properties_of_a_random_simulation():
     report = check(raft, properties=raft.rules, strategy=Unbounded(runs=5, workers=1))
 
     assert report.verdict == "pass"
+
+
+class SyncsOnlyTheFile(small_raft.Server):
+    def save(self):
+        Path("new").write_text(json.dumps([self.term, self.vote, self.log]))
+        with Path("new").replace(self.file).open() as file:
+            os.fsync(file)
+
+
+def test_a_crash_of_an_adapted_server_keeps_the_note_about_ext4():
+    cluster = partial(small_raft.cluster, program=SyncsOnlyTheFile)
+    raft = RaftAdapter(cluster, server=small_raft.server, edition="0.8")
+    candidate = raft.step("s1", raft.initial("s1"), Local("timeout")).state
+
+    crashes = as_steps(raft.step("s1", candidate, Local("crash")))
+
+    assert {crash.state.term for crash in crashes if NOT_ON_EXT4 in crash.marks} == {0}
