@@ -593,7 +593,7 @@ def _check_fields(fields: Mapping[str, Any]) -> None:
 def _missing_guard(cluster: UnknownServers, kind: str, log: str) -> str:
     """Return what a follower does instead of refusing the command *kind*, or nothing."""
     try:
-        if cluster.values_after(1, Local(kind, 2)).get(log) != cluster.everybody()[1].get(log):
+        if log in grown_lists(cluster.everybody()[1], cluster.values_after(1, Local(kind, 2)), 1):
             return "a follower appended a command"
     except AdapterError:
         raise
