@@ -9,6 +9,7 @@ from typing import Any
 from checker.model.abilities import hook
 from checker.model.describing.message_text import describe_message, kind_of
 from checker.model.environment import Timeout, elapsed_ms, is_environment
+from checker.model.live import LiveNodes
 from checker.model.network import DROPS, DUPLICATES, rules_of
 from checker.model.state_space import GlobalState, StateSpace
 from checker.model.system import ActorId, Bounds, Disconnected, EventKind, State, System, scripted_kinds
@@ -29,8 +30,8 @@ class RunGuide(Histories):
     background: Sequence[str] = ()
     sampled_only: Collection[str] = ()
 
-    def forward_kind(self, name: str, state: State) -> str:
-        """Return *name*, or a similar event if a live node in *state* would have to look ahead and go back for it."""
+    def forward_kind(self, name: str, state: State, nodes: LiveNodes) -> str:
+        """Return *name*. If a live node in *state* would have to go back for it, return a similar event or none."""
         return name
 
     def permits(self, states: Sequence[State], kind: EventKind, actor: int) -> bool:

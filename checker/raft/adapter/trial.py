@@ -34,6 +34,7 @@ from checker.model.system import Deliver, Event, Local, State, Step
 from checker.objects.world.network.packets import Segment
 from checker.raft.adapter.commands import describe_difference
 from checker.raft.adapter.fault_free import MOST_MESSAGES, FaultFreeRun, first_leader
+from checker.raft.adapter.live import timer_names
 from checker.raft.adapter.properties import server_of
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.views import AdapterError, Confirmation, ImpossibleValueError
@@ -61,6 +62,7 @@ class TrialResult:
     """The facts that a run without faults has shown of a Raft.
 
     worked: the events without a budget that did something.
+    working_timers: the names of the timers that have fired when the event `timer` did something.
     shown: the fields that had a value, such as `vote` and `message.term`.
     types: the types of the messages.
     greetings: the types of those that were sent before any timer.
@@ -83,6 +85,7 @@ class TrialResult:
     doubts: Mapping[str, str]
     is_whole: bool
     error: AdapterError | None
+    working_timers: frozenset[str] = frozenset()
 
 
 def run_trial(
@@ -144,6 +147,7 @@ class _Trial(FaultFreeRun):
         self.sent: list[tuple[MessageView, ServerView, ServerView]] = []
         self.answers: list[Confirmation] = []
         self.worked: set[str] = set()
+        self.working_timers: set[str] = set()
         self.shown: set[str] = set()
         self.doubts: dict[str, str] = {}
         self.has_elected = self.was_joint = self.sticks = self.sticks_after_start = False
@@ -169,7 +173,8 @@ class _Trial(FaultFreeRun):
             _show_progress("")
         types = frozenset(view.type for view, _, _ in self.sent)
         behaviour = self.greetings, self.sticks_after_start, self.sticks, self.forgets, self.has_lease, self.doubts
-        return TrialResult(frozenset(self.worked), frozenset(self.shown), types, *behaviour, is_whole, error)
+        timers = frozenset(self.working_timers)
+        return TrialResult(frozenset(self.worked), frozenset(self.shown), types, *behaviour, is_whole, error, timers)
 
     def checks(self) -> Iterator[tuple[str, Callable[[], None]]]:
         yield "start", self.check_start
@@ -221,8 +226,10 @@ class _Trial(FaultFreeRun):
     def try_work(self, server: int, kind: str) -> bool:
         if kind == "timer" and not self.is_timer_due(server):
             return False
+        timers = timer_names(self.stepper, self.run.nodes, self.run.states[server]) if kind == "timer" else ()
         if not super().try_work(server, kind):
             return False
+        self.working_timers.update(name for name in timers if name in (self.run.moves[-1].choice or name))
         self.worked.add(kind)
         self.unseen_work[server] += 1
         if self.unseen_work[server] > MOST_UNSEEN_WORK and not self.run.can_fork:

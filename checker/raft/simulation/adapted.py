@@ -11,12 +11,13 @@ from typing import Any
 
 from checker.model.abilities import hook
 from checker.model.editions import edition_of
+from checker.model.live import LiveNodes
 from checker.model.properties import Monitor, Property
 from checker.model.state_space import StateSpace
 from checker.model.system import Event, EventKind, State, Step
 from checker.raft.adapter.fault_free import FaultFreeRun, first_leader
 from checker.raft.adapter.faults import MISDIRECTED, counts_writes, write_kinds
-from checker.raft.adapter.live import Moment
+from checker.raft.adapter.live import Moment, timer_names
 from checker.raft.adapter.rules import rules_at_risk
 from checker.raft.adapter.settings import required_settings
 from checker.raft.adapter.system import RaftAdapter
@@ -102,13 +103,18 @@ class AdapterGuide(RaftGuide):
         except Exception:  # a run will show it
             return True
 
-    def forward_kind(self, name: str, state: State) -> str:
-        """Replace the events that find a follower's last tick by firing it. They matter only if followers stick."""
+    def forward_kind(self, name: str, state: State, nodes: LiveNodes) -> str:
+        """Leave out a background `timer` unless a pending one is known to have work at times.
+
+        Replace the events that find a follower's last tick by firing it. They matter only if followers stick.
+        """
+        if name == "timer" and self.has_brief_timers and (working := self._raft.trial.working_timers):
+            return "" if working.isdisjoint(timer_names(self._raft.stepper, nodes, state)) else name
         if name not in self._replaced or self.view(state).role != FOLLOWER:
             return name
         if not self._sticks:
             return name if name == "expire" else ELAPSE
-        return PARTIAL_EXPIRE if self._raft.stepper.timers_to_forget() or self._raft.trial.sticks else name
+        return PARTIAL_EXPIRE
 
     def own_properties(self) -> Sequence[Property]:
         """Return Raft's properties and the rules of figure 2, which read the servers of this size."""

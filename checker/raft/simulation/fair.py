@@ -142,11 +142,8 @@ class FairScheduler(RunScheduler):
             silent = [server for server in silent if self.view(server).term != self.view(latest).term]
         for leader in leaders:
             self.hints.let_time_pass(run, leader, idle_rounds)
-        outer = run.goes_forward
-        run.goes_forward |= self.hints.has_brief_timers and not idle_rounds
         for server in silent:
             self.hints.forget_leader(run, server)
-        run.goes_forward = outer
         terms = {server: self.view(server).term for server in self.servers}
         candidate = self._campaign(sorted(silent, key=lambda server: (server - self._turn) % len(run.states)))
         if candidate is None:

@@ -48,6 +48,7 @@ LEADER_OUTSIDE_RATE: Final = 0.6  # the faults that last are those of a leader
 HEALING_RATE: Final = 0.25  # a server heals although the majority could do without it
 MOST_MOVES: Final = 6_000  # of one test, whose cluster keeps changing and never gets anywhere
 MOST_IDLE_MOVES: Final = 200  # for each turn; messages that never cease make rounds long
+EXACT_TURNS: Final = range(1, 4)  # of each server without progress; with `brief_timers`, only these look ahead
 HASTY_TURNS: Final = 2  # of each server without progress; few clusters recover after that
 TERM_COUNTS: Final = 2  # for each server and demand; after so many, no follower deposes a leader
 READS: Final = 3  # at the same time; a queue of reads can be wrong about its first, its last, or one in between
@@ -199,6 +200,12 @@ class RaftRecoveryCheck(Recovery):
 
     def _achieve(self, lacking: Callable[[int], UnmetCondition | None]) -> None:
         """Take rounds until a leader lacks nothing. Raise NotRecovered if they achieve nothing."""
+        try:
+            self._take_rounds(lacking)
+        finally:
+            self._run.goes_forward = False
+
+    def _take_rounds(self, lacking: Callable[[int], UnmetCondition | None]) -> None:
         run, count = self._run, len(self._servers)
         rounds, progress, turns, may_retry = [len(run.moves)], self._progress(), 0, True
         may_wake = True  # only once, since each election appends an entry, which looks like progress
@@ -206,6 +213,8 @@ class RaftRecoveryCheck(Recovery):
         while self._unmet(lacking) is not None:
             if (leader := self._fair.leader()) is not None:
                 self._terms.add(self._view(leader).log.last_term)
+            # The forward events rest on a probe. So no cluster counts as stuck before it has had the exact ones.
+            run.goes_forward = self._guide.has_brief_timers and turns // count not in EXACT_TURNS
             is_quiet = self._fair.beat()
             if (unmet := self._unmet(lacking)) is None:
                 return
