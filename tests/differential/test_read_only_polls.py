@@ -15,7 +15,7 @@ import pytest
 
 from checker import Local, ObjectSystem
 from checker.objects.runtimes.threads import polling
-from checker.objects.runtimes.threads.read_only import _runs_for_signal
+from checker.objects.runtimes.threads.stacks import runs_for_signal
 from checker.objects.steps.driver import NodeDriver
 
 pytestmark = pytest.mark.skipif(sys.gettrace() is not None, reason="polls are not traced beside another trace function")
@@ -129,7 +129,7 @@ def test_a_function_that_gets_its_caller_counts_as_the_handler_of_a_signal():
         return ask()
 
     def ask():
-        return _runs_for_signal(sys._getframe())
+        return runs_for_signal(sys._getframe())
 
     assert (handle(0, sys._getframe()), handle(0, None)) == (True, False)
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import pickle
+import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import nullcontext
@@ -10,6 +11,7 @@ import pytest
 
 from checker import Bounds, Invariant, ObjectSystem, StepRule, Unbounded, check
 from checker.model.editions import missing_opt_ins
+from checker.model.system import Local
 from checker.simulation.strategy import PREEMPTION_COUNTS
 from checker.workloads import Service, UniqueIds
 
@@ -194,3 +196,21 @@ def test_the_system_with_job_threads_travels_to_other_processes():
     variant = pooled.with_settings({"job_threads": True})
 
     assert pickle.loads(pickle.dumps(variant)) is variant
+
+
+def on_signal(_number, _frame):
+    return "a sampling profiler runs here"
+
+
+class Interrupted(OnThreads):
+    def sell(self):
+        on_signal(0, sys._getframe())  # Python calls a handler with the frame that it interrupts
+
+
+def test_the_handler_of_a_real_signal_is_not_preempted():
+    system = shop(Interrupted)
+    armed = system.step("a", system.initial("a"), Local("preempt")).state
+
+    choices = [step.choice for step in system.step("a", armed, Local("order"))]
+
+    assert sum("before the line" in choice for choice in choices) == 1, choices

@@ -16,7 +16,13 @@ from checker.objects.ground.clock import INSTANTS
 from checker.objects.ground.redirects import replacement_of
 from checker.objects.ground.values import ATOMS
 from checker.objects.runtimes.threads.call_sites import is_own_frame
-from checker.objects.runtimes.threads.stacks import arguments_of, frames_from, is_passing_on, next_instruction, operands
+from checker.objects.runtimes.threads.stacks import (
+    frames_from,
+    is_passing_on,
+    next_instruction,
+    operands,
+    runs_for_signal,
+)
 
 MOST_INSTRUCTIONS: Final = 5_000  # a traced one takes some fifty times as long
 
@@ -66,7 +72,7 @@ class ReadOnlyTrace:
         frame.f_trace, frame.f_trace_lines, frame.f_trace_opcodes = self._on_event, False, frame is not self._own_call
 
     def _on_call(self, frame: types.FrameType, _event: str, _argument: Any) -> None:
-        if self._is_look or _runs_for_signal(frame):
+        if self._is_look or runs_for_signal(frame):
             return
         if self._own_call is not None or is_own_frame(frame):
             self._enter_own(frame)
@@ -98,18 +104,6 @@ class ReadOnlyTrace:
         self._may_leave = event != "return"
         if not (is_read and self._left):
             self.stop()
-
-
-def _runs_for_signal(frame: types.FrameType | None) -> bool:
-    """Check whether *frame* is within the handler of a signal, which gets the frame that it has interrupted.
-
-    A signal comes at any time, so it must not decide where a thread dozes.
-    """
-    while frame is not None and frame.f_trace is None:
-        if any(one is frame.f_back for one in arguments_of(frame)):
-            return True
-        frame = frame.f_back
-    return False
 
 
 def _only_reads(frame: types.FrameType) -> bool:

@@ -130,6 +130,18 @@ def arguments_of(frame: types.FrameType) -> list[Any]:
     return FrameSlots(frame, count).values(0, count, EMPTY) if CAN_READ_FRAMES else []
 
 
+def runs_for_signal(frame: types.FrameType | None) -> bool:
+    """Check whether *frame* is within the handler of a signal, which gets the frame that it has interrupted.
+
+    A signal comes at any time, so it must not decide where a thread dozes or is preempted.
+    """
+    while frame is not None and frame.f_trace is None:
+        if frame.f_back and any(one is frame.f_back for one in arguments_of(frame)):
+            return True
+        frame = frame.f_back
+    return False
+
+
 def _read_frame(frame: Any, code: types.CodeType, inner: Any, is_at_line: bool, parts: list[Any]) -> bool:
     """Add the contents of *frame*, which has called *inner*, to *parts*. Return whether they say all."""
     variables, positions = _layout_of(code)

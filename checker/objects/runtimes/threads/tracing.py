@@ -15,7 +15,7 @@ from greenlet import getcurrent
 
 from checker.model.describing.source_lines import LineTracer
 from checker.objects.ground.redirects import RUNNING
-from checker.objects.runtimes.threads.stacks import frames_from
+from checker.objects.runtimes.threads.stacks import frames_from, runs_for_signal
 from checker.objects.world.guard import GUARD
 
 
@@ -59,6 +59,8 @@ class Follower:
         module = str(frame.f_globals.get("__name__"))
         if module.startswith("namedtuple_") or not self._is_own(module, frame.f_code.co_filename):
             return None  # the generated code of a named tuple has no file, and the scheduler's own ones run it too
+        if runs_for_signal(frame):
+            return None
         if self._coverage is not None:
             self._coverage(frame, event, argument)
             sys.settrace(self._on_call)  # it has taken the place again
