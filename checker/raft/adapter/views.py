@@ -115,7 +115,6 @@ class AdaptedServer:
         comes with the last index that it has acknowledged.
     waiting: number, index and term of the commands that the adapter answers itself, when they are applied.
     greetings: the messages that a server which is down will send when it starts.
-    has_expired: this follower has had a `partial expire`, and since then no request of a leader.
     """
 
     state: State
@@ -124,7 +123,6 @@ class AdaptedServer:
     support: tuple[tuple[str, float], ...] = ()
     waiting: Waiting = ()
     greetings: tuple[Send, ...] = ()
-    has_expired: bool = field(default=False, repr=False)
 
     @property
     def role(self) -> str:
@@ -138,6 +136,15 @@ class AdaptedServer:
         if name.startswith("__") or name in ("state", "view") or name.startswith("_attrs"):
             raise AttributeError(name)
         return getattr(self.view if name in _VIEW_FIELDS else self.state, name)
+
+
+class ExpiredServer(AdaptedServer):
+    """A server that has had a `partial expire`, and since then no request of a leader.
+
+    A field for that would be missing in the checkpoints of earlier releases.
+    """
+
+    __slots__ = ()
 
     def __getitem__(self, name: Any) -> Any:
         own: Any = self.state
