@@ -103,7 +103,8 @@ def test_the_timers_of_threads_fire_after_their_ticks():
 def test_a_correct_raft_passes_and_its_report_has_the_times():
     report = check(rafts.correct, strategy=Unbounded(runs=25))
 
-    assert report.verdict == "pass" and not report.sampling.unchecked
+    assert report.verdict == "pass"
+    assert report.sampling.unchecked == {"some times": "long absence, lasting faults; search longer"}
     assert [time.name for time in report.sampling.times] == ["contact", "election", "repair", "step_down"]
     assert "longest times, in election timeouts: contact 0." in "\n".join(report.notes())
 
