@@ -191,6 +191,7 @@ OPTIONS: Mapping[str, str | None] = {
     "linearizable_reads": None,
     "lease_reads": None,
     "batch": None,
+    "batch_bytes": None,
     "announce_commit": None,
     "prevote": "prevote",
     "check_quorum": "check_quorum",
@@ -209,6 +210,8 @@ OPTIONS: Mapping[str, str | None] = {
     "reads": None,
     "membership": "membership",
     "catch_up": "membership",
+    "removed_leader_stays": "membership",
+    "disable_conf_change_validation": "membership",
     "snapshots": "snapshots",
     "snapshot_every": "snapshots",
     "snapshot_keeps": "snapshots",
@@ -224,7 +227,7 @@ _SWITCH_FOR_SOME = (f"on|off|{_SERVERS}", "on or off, or on at some servers: s1 
 
 _COUNT = ("[1-9][0-9]{0,8}", "a number of 1 or more")
 
-_COUNTS = ("snapshot_every", "snapshot_keeps", "most_sessions", "batch", "inflight")
+_COUNTS = ("snapshot_every", "snapshot_keeps", "most_sessions", "batch", "batch_bytes", "inflight")
 
 OPTION_VALUES: Mapping[str, tuple[str, str]] = {
     **dict.fromkeys(OPTIONS, _SWITCH),

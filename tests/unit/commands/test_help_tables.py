@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 
 import attrs
 import pytest
@@ -11,6 +12,7 @@ from click.testing import CliRunner
 from checker.raft.mutants import MUTANTS
 from raftframe import Options
 from scenarios.commands.help import command
+from scenarios.raft.words import OPTION_VALUES
 
 
 def printed(*words):
@@ -53,3 +55,8 @@ def test_each_option_has_its_meaning_and_both_defaults():
 )
 def test_the_text_has_one_block_for_each_row(topic, line):
     assert line in printed(topic).splitlines()
+
+
+def test_a_scenario_takes_each_listed_option():
+    for row in rows("options"):
+        assert re.fullmatch(OPTION_VALUES[row["option"]][0], "on" if isinstance(row["default"], bool) else "100")
