@@ -26,8 +26,8 @@ def command(paths: tuple[Path, ...], only_check: bool, upgrade: bool, skip_other
     from scenarios.language.diagnostics import render
     from scenarios.language.editing import with_headers
     from scenarios.language.files import read_text, reading_problem
+    from scenarios.language.formats import NEWEST_FORMAT
     from scenarios.language.formatter import format_text
-    from scenarios.language.header import NEWEST_FORMAT
     from scenarios.language.loader import load
     from scenarios.language.project import is_of_another_tool
 

@@ -10,6 +10,7 @@ from attrs import evolve, frozen
 
 from scenarios.dialects import NAMED_SYSTEMS, STANDARD_SYSTEM
 from scenarios.language.diagnostics import Diagnostic, Severity, did_you_mean, suggest
+from scenarios.language.formats import NEWEST_FORMAT
 from scenarios.language.hints import suggest_word
 from scenarios.language.layout import HEADER_LINE, SourceLine, variables
 from scenarios.language.loaded import Binding, Header, KnownBug
@@ -18,7 +19,6 @@ from scenarios.language.reader import LineContext
 from scenarios.language.text import name_in_line, split_at, unquoted
 from scenarios.language.vocabulary import BUILTIN_PARAMETERS, MODES, Vocabulary
 
-NEWEST_FORMAT = 3  # 2 has `system:`; in 3, each word means the same on every system
 MOST_SERVERS = 15
 NETWORKS = ("unordered", "fifo", "ever-sent", "tcp")
 

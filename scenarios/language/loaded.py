@@ -9,6 +9,7 @@ from attrs import field, frozen
 
 from scenarios.dialects import STANDARD_SYSTEM
 from scenarios.language.diagnostics import Diagnostic, Severity
+from scenarios.language.formats import BEHAVIOURS, NEWEST_FORMAT, FormatBehaviours
 from scenarios.language.layout import SourceLine
 from scenarios.language.terms import Span
 from scenarios.language.tree import Statement
@@ -51,7 +52,7 @@ class Header:
 
     title: str = ""
     summary: str = ""
-    format: int = 1
+    format: int = 2
     servers: tuple[str, ...] = ()
     server_count: int | None = None  # if the header has `servers:`
     system: str | None = None
@@ -90,9 +91,9 @@ class Header:
         return self.state_map is not None or (self.system is not None and "system" in self.texts)
 
     @property
-    def has_open_searches(self) -> bool:
-        """True if every event may happen in an `explore` without `vary`. With the line `format: 1`, none may."""
-        return self.format > 1 or "format" not in self.texts
+    def behaviours(self) -> FormatBehaviours:
+        """The behaviours of the file's format."""
+        return BEHAVIOURS[min(max(self.format, 1), NEWEST_FORMAT)]  # a parameter may give any number
 
     @property
     def system_flag(self) -> str | None:

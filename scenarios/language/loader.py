@@ -30,7 +30,6 @@ from scenarios.language.checks import check, needed_features
 from scenarios.language.diagnostics import Diagnostic, Severity, suggest
 from scenarios.language.files import read_text, reading_problem
 from scenarios.language.header import (
-    NEWEST_FORMAT,
     builtin_parameters,
     check_keys,
     header_text,
@@ -302,7 +301,7 @@ class _Loader:
         check_keys(headers, own)
         header = self._with_system(read_header(headers, own, choice.binding, self._shared_invariants(headers)))
         is_adapted = header.system and "app" in own.headers and not own.is_open
-        if is_adapted and header.app and (header.format < 3 or header.invariants):
+        if is_adapted and header.app and (not header.behaviours.has_store or header.invariants):
             line = header.lines.get("app") or header.lines["invariant"]
             self._error(
                 line, "header `app` has no meaning here", "on a RaftAdapter, it needs `format: 3` and no `invariant:`"
@@ -343,7 +342,7 @@ class _Loader:
         # which has no grammar of its own, has changed its meaning.
         may_surprise = "format" not in header.texts or (not header.app and _GET.search(self._text))
         is_users = not header.generated and LIBRARY not in path.resolve().parents
-        if header.format < NEWEST_FORMAT and may_surprise and is_users and self._last_vocabulary.grammar:
+        if not header.behaviours.is_portable and may_surprise and is_users and self._last_vocabulary.grammar:
             yield _OLDER_FORMAT
         is_chosen = self._path == _NO_PATH or STANDARD_SYSTEM in (self._system, header.texts.get("system"))
         if not is_chosen and (text := unused_settings(header, path)):
@@ -375,7 +374,7 @@ class _Loader:
         if self._path != _NO_PATH:
             header = with_settings(header, Path(self._path), self._has_named_words)
         # Older files keep their steps in `sim`, where a bare name has always meant an adapter.
-        is_direct = header.system in NAMED_SYSTEMS and (header.format >= 3 or self._mode != "sim")
+        is_direct = header.system in NAMED_SYSTEMS and (header.behaviours.is_portable or self._mode != "sim")
         return evolve(header, system=None) if is_direct or header.system == STANDARD_SYSTEM else header
 
     def _has_named_words(self, header: Header) -> bool:

@@ -175,7 +175,9 @@ def with_settings(header: Header, path: Path, is_fit: Callable[[Header], bool] =
         own = evolve(header, system=settings.seen_from(Path.cwd(), settings.system), is_system_replaced=True)
         header = own if is_fit(own) else header
     if not settings.is_about(header, folder):
-        is_moved = header.is_system_replaced and header.format >= 3 and not {"system", "app"} & header.texts.keys()
+        is_moved = (
+            header.is_system_replaced and header.behaviours.has_store and not {"system", "app"} & header.texts.keys()
+        )
         if settings.app and is_moved and not is_shipped and is_fit(header):  # its commands still need the application
             return evolve(header, app=settings.seen_from(folder, settings.app))
         return header

@@ -86,7 +86,7 @@ def uses_the_bank(nodes: Iterable[Node]) -> bool:
 
 def check_store_commands(entries: Sequence[AssembledStatement], header: Header) -> None:
     """Report each command of a file in format 3 that the key-value store does not have."""
-    if header.format < 3 or header.app:
+    if not header.behaviours.has_store or header.app:
         return
     for entry in entries:
         for node in entry.nodes:
@@ -106,7 +106,11 @@ def check_commands(entries: Sequence[AssembledStatement], header: Header) -> Non
         return
     clients = [each.statement for each in entries if isinstance(each.statement, Client) and not each.statement.repeats]
     bank = header.app == "bank" or any(first_word(client.words) in COMMANDS for client in clients)
-    if header.format >= 3 and not bank and not uses_the_bank(node for entry in entries for node in entry.nodes):
+    if (
+        header.behaviours.has_store
+        and not bank
+        and not uses_the_bank(node for entry in entries for node in entry.nodes)
+    ):
         check_store_commands(entries, header)
         return
     for entry in entries:

@@ -175,7 +175,10 @@ class RaftCluster(Cluster, ABC):
 
     def is_deliverable(self, envelope: Envelope) -> bool:
         """Check whether timers wait for *envelope*. Since format 3, they do not wait for a `delay`."""
-        is_delayed = self.setup.header.format >= 3 and envelope.due > self.clock.now + self.clock.latency_ms[1]
+        is_delayed = (
+            self.setup.header.behaviours.timers_overtake_delays
+            and envelope.due > self.clock.now + self.clock.latency_ms[1]
+        )
         return self.setup.is_portable and not is_delayed and self.may_move(envelope)
 
     def scheduler_state(self) -> object:
@@ -276,7 +279,7 @@ class RaftCluster(Cluster, ABC):
 
     def send_request(self, name: str) -> None:
         """Send what a client or an operator has made *name* say, if the format of the file does so at once."""
-        if self.setup.is_portable and self.setup.header.format < 3:
+        if self.setup.is_portable and not self.setup.header.behaviours.holds_requests:
             self.flush(name)
 
     def ever_sent(self, matcher: Matcher) -> list[Envelope]:

@@ -67,7 +67,7 @@ class ServiceCluster(Cluster):
         def fire_all(_number: int) -> Iterator[bool]:
             return starmap(timers.try_event, due_ticks(service, random, bool))
 
-        if self.setup.header.format < 3:
+        if not self.setup.header.behaviours.fires_timers_when_due:
             rounds = VirtualClock(timers.settle, tick=fire_all)
             rounds.tick_after(PERIOD_MS, repeats=True)
             rounds.advance(service.recovery_rounds * PERIOD_MS, has_ended)

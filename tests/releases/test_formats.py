@@ -25,7 +25,7 @@ from raftframe.server_state import Snapshot
 from raftframe.sessions import NO_SESSIONS
 from raftframe.storage import sqlite_file
 from scenarios.commands.projects.go_module import LOCK_FORMAT
-from scenarios.language.header import NEWEST_FORMAT
+from scenarios.language.formats import NEWEST_FORMAT
 
 from .interface import PACKAGES
 from .support import FILES, ROOT

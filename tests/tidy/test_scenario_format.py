@@ -2,7 +2,7 @@
 
 import re
 
-from scenarios.language.header import NEWEST_FORMAT
+from scenarios.language.formats import NEWEST_FORMAT
 
 from .repository import shown, text_files
 

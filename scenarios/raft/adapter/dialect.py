@@ -66,7 +66,7 @@ class AdaptedRaft(RaftDialect):
                 way_out = f"any Raft takes {', '.join(SWITCHES)} as on or off, and its own `settings:`"
                 raise SetupError.about("options", f"{option}={text} needs the built-in Raft; {way_out}")
             wanted[option] = text == "on"
-        if header.format >= 3:
+        if header.behaviours.requires_sets_options:
             wanted = {feature: True for feature in SWITCHES.values() if feature in needs} | wanted
         for name, value in wanted.items():
             if name not in system.chosen_settings and repr(value) in map(repr, system.settings.get(name, ())):
@@ -74,7 +74,7 @@ class AdaptedRaft(RaftDialect):
                 header = evolve(header, settings=(*header.settings, (name, str(value).lower())))
         super().__init__(system, header, needs)
         self.kinds = {**self.kinds, PASS_TIME: EventKind(PASS_TIME, PASS_TIME)}
-        self.has_store = header.format >= 3 and not header.app
+        self.has_store = header.behaviours.has_store and not header.app
         self._parse: Callable[[str], Hashable] = str
         if header.app:
             from scenarios.raft.builtin.setup import find_application  # other files need none of the built-in Raft
@@ -92,7 +92,7 @@ class AdaptedRaft(RaftDialect):
     def headers_of_saved(self, cluster: Any) -> dict[str, str]:
         """Before format 3, any text but `read` was a write."""
         texts = {operation.operation for operation in cluster.clients.operations.values()}
-        return {"format": "3" if self.header.format >= 3 or texts <= {"write", "append", "read"} else "2"}
+        return {"format": "3" if self.header.behaviours.has_store or texts <= {"write", "append", "read"} else "2"}
 
     @classmethod
     def size_for(cls, system: Any, servers: int | None, path: str) -> int | None:
@@ -273,9 +273,9 @@ class AdaptedRaft(RaftDialect):
 
     def field(self, name: str, state: State, field: str) -> Plain:
         view = server_of(state).view
-        if self.header.format >= 3 and field in _VOLATILE_FIELDS and not server_of(state).is_up:
+        if self.header.behaviours.has_portable_fields and field in _VOLATILE_FIELDS and not server_of(state).is_up:
             return None
-        if self.header.format >= 3 and field in ("members", "config") and view.members is None:
+        if self.header.behaviours.has_portable_fields and field in ("members", "config") and view.members is None:
             if "membership" in self.system.features:
                 raise ActionError(f"{name} shows no members; return `members` from the adapter's server=")
             return self.reader.voters(view).voters
@@ -285,7 +285,7 @@ class AdaptedRaft(RaftDialect):
             return view.executed
         if field == "open_requests" and view.open_requests is not None:
             return view.open_requests
-        if field == "snapshot" and self.header.format >= 3:
+        if field == "snapshot" and self.header.behaviours.has_portable_fields:
             return view.log.base_index
         if field == "config":
             return (view.members, view.outgoing) if view.outgoing else view.members

@@ -47,7 +47,7 @@ def command_warning(request: Client | VaryRequest, text: str, line: str, header:
     if request.repeats:
         return 'this sends a new write; to repeat the last command, use `vary "retry 1"`' if is_varied else None
     if (
-        header.format >= 3 or not request.words or text in _COMMANDS or (header.generated and text == "x")
+        header.behaviours.has_store or not request.words or text in _COMMANDS or (header.generated and text == "x")
     ):  # searches write `x`
         return None
     first, last = request.words[0].span, request.words[-1].span
@@ -81,7 +81,7 @@ def lint_replacements(entries: Sequence[AssembledStatement], header: Header) -> 
         check_portability(entries, header)
     for entry in entries:
         for node in entry.nodes:
-            warning = limit_warning(node) if header.format < 3 else None
+            warning = limit_warning(node) if not header.behaviours.is_portable else None
             if isinstance(node, Client | VaryRequest) and (text := known_text(node.words)) != "...":
                 warning = command_warning(node, text, entry.reader.line.source.raw, header)
             if warning is not None:
@@ -90,7 +90,7 @@ def lint_replacements(entries: Sequence[AssembledStatement], header: Header) -> 
 
 def check_portability(entries: Sequence[AssembledStatement], header: Header) -> None:
     """Report the limits and literal indexes of a file in format 3. One that names its Raft may know its indexes."""
-    if header.format < 3:
+    if not header.behaviours.is_portable:
         return
     literals: dict[str, bool] = {}  # by variable
 
@@ -128,7 +128,7 @@ def _indexes_in(node: Node, header: Header) -> Iterator[Node]:
 
 def check_features(entries: Sequence[AssembledStatement], header: Header) -> None:
     """Report the requests of a file in format 3 that this Raft cannot take, unless its header skips it."""
-    if header.format < 3 or not entries:
+    if not header.behaviours.is_portable or not entries:
         return
     vocabulary = entries[0].reader.vocabulary
     if not vocabulary.built >= {*header.requires, *option_features(header, vocabulary)}:

@@ -34,7 +34,7 @@ class AdaptedPlan(RaftPlan):
             return super().kinds_of(item)
         kind = READ if first_word(item.words) == READ else "command"
         run = cast(RaftRun, self.run)
-        if run.instance.header.format >= 3 and not item.repeats:
+        if run.instance.header.behaviours.has_store and not item.repeats:
             text, servers = self.command_of(item), self.servers_of(item)
             kind = READ if run.cluster.is_read(parse(run, text)) else "command"
             self.write_count += kind != READ
@@ -70,7 +70,7 @@ class AdaptedPlan(RaftPlan):
 
     def send_only(self, commands: Sequence[str]) -> None:
         """Keys and values never reach an adapted Raft, so its usual writes and reads stand for *commands*."""
-        if self.run.instance.header.format < 3:
+        if not self.run.instance.header.behaviours.has_store:
             raise ActionError("an adapted Raft numbers its commands itself: leave out `sending`")
         super().send_only(commands)
         if self.has_store and READ not in self.run.setup.kinds and any(map(KeyValueStore().only_reads, commands)):

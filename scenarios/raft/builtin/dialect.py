@@ -53,7 +53,7 @@ class BuiltInRaft(RaftDialect):
     def __init__(self, parts: RaftParts, file_format: int = 3, needs: Collection[str] = ()) -> None:
         super().__init__(parts.system(), Header(seed=parts.seed, format=file_format), needs)
         self._app = type(getattr(parts.states.app, "app", parts.states.app))
-        self.has_store = self.header.format >= 3 and self._app is KeyValueStore and "app" not in parts.headers
+        self.has_store = self.header.behaviours.has_store and self._app is KeyValueStore and "app" not in parts.headers
         self.parts, self.application, self.own_properties = parts, parts.states.app, parts.own_properties
         self.headers = {**parts.headers, "servers": str(len(parts.servers))}
 

@@ -152,7 +152,7 @@ def check_state_map(name: str | None, folders: Sequence[Path]) -> None:
 
 def is_portable(header: Header) -> bool:
     """Check whether the words of a file mean the same as on an adapter."""
-    return header.format >= 3 or "system" in header.texts
+    return header.behaviours.is_portable or "system" in header.texts
 
 
 def _application_of(instance: Instance) -> str:

@@ -417,7 +417,7 @@ class Cluster:
         A pause that a line has named stays. So does any pause before format 3, whose files keep their steps.
         """
         before = self.step_count
-        if self.is_generic and self.setup.header.format >= 3 and self.is_running(name):
+        if self.is_generic and self.setup.header.behaviours.finishes_handlers and self.is_running(name):
             for _ in range(MOST_LOOP_TURNS if self._seeded.pop(name, "") and LOOP_TURN in self.setup.kinds else 0):
                 if not (self.is_running(name) and self.outcomes(name, Local(LOOP_TURN))):
                     break
