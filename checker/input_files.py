@@ -102,7 +102,7 @@ def _seekable(path: Path, stack: ExitStack) -> IO[bytes]:
 
 
 def _await_input(call: Callable[[Any], Any], argument: object) -> Any:
-    """Open or read what may be a pipe. `scenarios/commands/processes/stalls.py` limits the time in this function."""
+    """Open or read what may be a pipe. `scenarios/stalls.py` limits the time in this function."""
     with ACTIVITY.task("waiting for input"):
         return call(argument)
 

@@ -114,7 +114,7 @@ def _explore_new(servers: int, app: str, state_map: str | None, seed: int | None
     from scenarios.explorer.explorer import Explorer
     from scenarios.explorer.scenario_position import ScenarioPosition
     from scenarios.explorer.tree import RunTree
-    from scenarios.language.header import NEWEST_FORMAT
+    from scenarios.language.formats import NEWEST_FORMAT
     from scenarios.session import ScenarioSession
 
     session = ScenarioSession.begin(servers=servers, app=app, state_map=state_map, seed=seed, format=NEWEST_FORMAT)
@@ -134,17 +134,12 @@ def explore_file(
     """Return an explorer of the run of *file*."""
     from scenarios.commands.loading import one_instance
     from scenarios.explorer.explorer import Explorer
-    from scenarios.explorer.scenario_position import ScenarioPosition
-    from scenarios.explorer.tree import RunTree
     from scenarios.language.files import read_text
     from scenarios.session import ScenarioSession
 
     instance = one_instance(file, state_map, system, settings)
     text = read_text(Path(instance.path))
-    start = ScenarioPosition(ScenarioSession(instance, text, state_map=state_map, seed=seed), instance.header.title)
-    tree = RunTree.of(start)
-    note = tree.run_file(start)
-    return Explorer(tree, Path(instance.path).parent, tree.place_of(at_line), note)
+    return Explorer.of_file(ScenarioSession(instance, text, state_map=state_map, seed=seed), at_line)
 
 
 def _explore_system(
@@ -154,7 +149,7 @@ def _explore_system(
     from scenarios.explorer.explorer import Explorer
     from scenarios.explorer.scenario_position import ScenarioPosition
     from scenarios.explorer.tree import RunTree
-    from scenarios.language.header import NEWEST_FORMAT
+    from scenarios.language.formats import NEWEST_FORMAT
     from scenarios.session import ScenarioSession
 
     session = ScenarioSession.of_system(

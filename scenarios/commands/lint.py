@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -36,6 +36,7 @@ def command(paths: tuple[str, ...], mode: str, skip_others: bool, as_json: bool,
     """
     from scenarios.language.diagnostics import render
     from scenarios.language.project import is_of_another_tool
+    from scenarios.runner.setting_up import header_errors
 
     loaded: list[LoadedFile] = []
     errors: list[Diagnostic] = []
@@ -68,14 +69,3 @@ def _unfit_warnings(file: LoadedFile) -> Iterator[Diagnostic]:
 
     for reason in dict.fromkeys(instance.unfit for instance in file.instances if instance.unfit):
         yield Diagnostic(Severity.WARNING, f"`run` would skip this file: {reason}", Span(file.path, 1, 1, 1))
-
-
-def header_errors(file: LoadedFile) -> Iterable[Diagnostic]:
-    """Return an error for each missing thing that the header of *file* names. The user's code is not imported."""
-    from scenarios.runner.setting_up import diagnostic_of, errors_in_header
-
-    found: dict[str, Diagnostic] = {}
-    for instance in file.instances:
-        for error in errors_in_header(instance):
-            found.setdefault(str(error), diagnostic_of(error, instance))
-    return found.values()

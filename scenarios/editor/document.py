@@ -10,7 +10,6 @@ from pathlib import Path
 
 from attrs import evolve, frozen
 
-from scenarios.commands.lint import header_errors
 from scenarios.language.assembler import Define
 from scenarios.language.bounds import BoundReached, Diagnostics
 from scenarios.language.diagnostics import Diagnostic, Suggestion
@@ -22,6 +21,7 @@ from scenarios.language.loader import load, vocabulary_without_import
 from scenarios.language.project import project_of
 from scenarios.language.terms import Span
 from scenarios.language.vocabulary import Vocabulary
+from scenarios.runner.setting_up import header_errors
 
 
 @frozen

@@ -15,7 +15,6 @@ from typing import Any
 
 from attrs import asdict
 
-from scenarios.commands.processes.stalls import watch_calls
 from scenarios.editor.document import EditorProblem, problem_in, reader_of
 from scenarios.editor.states import StateRecorder
 from scenarios.language.layout import split_lines
@@ -25,6 +24,7 @@ from scenarios.runner.files import execute_guarded, load_to_run
 from scenarios.runner.reporting import Sources
 from scenarios.runner.results import InstanceResult
 from scenarios.runner.verbs import HANDLERS
+from scenarios.stalls import watch_calls
 
 
 def serve() -> None:
@@ -49,11 +49,12 @@ def _end_with_server(requests: int) -> None:
 
 def _explore(path: str, line: int, answers: Any) -> None:  # Any: a stream of text
     from checker.errors import CheckerError
-    from scenarios.commands.explore import explore_file
+    from scenarios.explorer.explorer import Explorer
     from scenarios.explorer.server import ExplorerServer
+    from scenarios.session import ScenarioSession
 
     try:
-        server = ExplorerServer(explore_file(path, line), 0)
+        server = ExplorerServer(Explorer.of_file(ScenarioSession.open(path), line), 0)
     except CheckerError as error:
         answers.write(json.dumps({"error": str(error)}) + "\n")
         return

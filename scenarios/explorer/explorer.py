@@ -11,7 +11,9 @@ from attrs import asdict, define, field
 
 from checker.errors import UsageError
 from scenarios.explorer.position import ActorView, Json, Position, SearchRequest, SearchSummary
+from scenarios.explorer.scenario_position import ScenarioPosition
 from scenarios.explorer.tree import RunLine, RunTree
+from scenarios.session import ScenarioSession
 
 if TYPE_CHECKING:
     from checker.engine.watchdog import SearchProgress
@@ -53,6 +55,14 @@ class Explorer:
     selected: int = 0
     note: str = ""  # about the file that was opened
     _search: RunningSearch | None = field(default=None, init=False)
+
+    @classmethod
+    def of_file(cls, session: ScenarioSession, at_line: int | None) -> Explorer:
+        """Return an explorer of the file that *session* has opened. It begins after *at_line*."""
+        start = ScenarioPosition(session, session.run.instance.header.title)
+        tree = RunTree.of(start)
+        note = tree.run_file(start)
+        return cls(tree, Path(session.path).parent, tree.place_of(at_line), note)
 
     def answer(self, request: Mapping[str, Any]) -> Json:
         """Answer one request of the page. Raise UsageError if it cannot be carried out."""

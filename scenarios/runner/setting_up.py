@@ -29,7 +29,7 @@ from checker.programs import programs_of
 from scenarios.dialects import NAMED_SYSTEMS, STANDARD_DIALECT, STANDARD_NAME, dialect_reference, imported
 from scenarios.language.diagnostics import Diagnostic, Severity
 from scenarios.language.header import property_name, settings_text
-from scenarios.language.loaded import Header, Instance
+from scenarios.language.loaded import Header, Instance, LoadedFile
 from scenarios.language.loader import vocabulary_without_import
 from scenarios.language.terms import Span
 from scenarios.language.tree import Sweep, walk_all
@@ -319,6 +319,15 @@ def diagnostic_of(error: SetupError, instance: Instance, severity: Severity = Se
         return Diagnostic(severity, str(error), Span(instance.path, 1, 1, 1), binding=instance.binding)
     binding = instance.binding if "$" in line.code else ()
     return Diagnostic(severity, str(error), line.span(), line.raw, binding=binding)
+
+
+def header_errors(file: LoadedFile) -> Iterable[Diagnostic]:
+    """Return an error for each missing thing that the header of *file* names. The user's code is not imported."""
+    found: dict[str, Diagnostic] = {}
+    for instance in file.instances:
+        for error in errors_in_header(instance):
+            found.setdefault(str(error), diagnostic_of(error, instance))
+    return found.values()
 
 
 def title_of(header: Header, path: str) -> str:

@@ -220,7 +220,7 @@ def folders_imported_by(parent):
     return {(source, target) for source, target in pairs if source and target and source != target}
 
 
-@pytest.mark.parametrize("parent", ["checker", "checker.raft"])
+@pytest.mark.parametrize("parent", ["checker", "checker.raft", "scenarios"])
 def test_no_two_folders_import_each_other(parent):
     pairs = folders_imported_by(parent)
 

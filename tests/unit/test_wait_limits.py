@@ -118,9 +118,7 @@ def test_a_call_of_the_user_that_never_returns_ends_the_command(line, code, name
     ],
 )
 def test_an_endless_import_or_a_silent_pipe_ends_the_command(line, message, tmp_path):
-    shorten = (
-        "import time, scenarios.commands.processes.stalls as s; s.LOADING_S = 0.3"  # after raftframe's own imports
-    )
+    shorten = "import time, scenarios.stalls as s; s.LOADING_S = 0.3"  # after raftframe's own imports
     (tmp_path / "server.py").write_text(f"{shorten}; time.sleep(999)")
     (tmp_path / "factory.py").write_text(f"def make(): {shorten}; time.sleep(999)")
     os.mkfifo(tmp_path / "fifo")
@@ -134,7 +132,7 @@ def test_an_endless_import_or_a_silent_pipe_ends_the_command(line, message, tmp_
 
 def run_with_short_limits(line, folder, stdin=None):
     limits = "s.CALL_S = s.SILENCE_S = 0.3"
-    program = f"import raftframe_entry, scenarios.commands.processes.stalls as s; {limits}; raftframe_entry.main()"
+    program = f"import raftframe_entry, scenarios.stalls as s; {limits}; raftframe_entry.main()"
     environment = os.environ | {"PYTHONPATH": str(Path(__file__).parents[2])}
     command = [sys.executable, "-c", program, *line.split()]
     return subprocess.run(

@@ -32,8 +32,8 @@ from checker.exit_work import find_exit_work
 from checker.machine import end_with_parent, require_unix, usable_cores
 from checker.own_code import package_of
 from scenarios.commands.processes import signals
-from scenarios.commands.processes.stalls import watch_calls
 from scenarios.runner.importing import OURS
+from scenarios.stalls import watch_calls
 
 Job = TypeVar("Job")
 Result = TypeVar("Result")

@@ -54,7 +54,7 @@ def test_fmt_names_the_files_that_it_has_changed(press, call):
 
 
 def test_lint_counts_the_files_that_it_has_read(press, call):
-    press("scenarios.commands.lint.header_errors", 2)
+    press("scenarios.runner.setting_up.header_errors", 2)
 
     assert call("lint", ".")[:2] == (130, "2 files, 0 errors, 0 warnings\n")
 
