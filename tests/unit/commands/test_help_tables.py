@@ -58,5 +58,5 @@ def test_the_text_has_one_block_for_each_row(topic, line):
 
 
 def test_a_scenario_takes_each_listed_option():
-    for row in rows("options"):
-        assert re.fullmatch(OPTION_VALUES[row["option"]][0], "on" if isinstance(row["default"], bool) else "100")
+    for name, row in rows("options").items():
+        assert re.fullmatch(OPTION_VALUES[name][0], "on" if isinstance(row["default"], bool) else "100")
