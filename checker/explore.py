@@ -26,7 +26,7 @@ from checker.engine.garbage import relaxed_gc
 from checker.engine.search_clock import SearchClock
 from checker.engine.watchdog import Limits, ProgressCallback, Watchdog, never_stop
 from checker.errors import UsageError, expect, expect_at_most
-from checker.model.abilities import hook
+from checker.model.abilities import abilities_of
 from checker.model.caveats import join_caveats, untried
 from checker.model.editions import ADD_EDITION, edition_of
 from checker.model.exclusive import exclusive
@@ -48,8 +48,6 @@ from checker.model.system import (
     ActorId,
     Bounds,
     State,
-    SupportsHistories,
-    SupportsReading,
     System,
     expect_events,
 )
@@ -147,7 +145,7 @@ def check(
     _validate_names(checked, predicates)
     limited = partial(StateSpace, blocked=blocked, allow=allow or EventFilter(), state_constraint=state_constraint)
     observed = partial(limited, monitors=checked.monitors, step_rules=checked.step_rules)
-    with exclusive() if isinstance(system, SupportsHistories) else nullcontext():  # its steps borrow the process
+    with exclusive() if abilities_of(system).hidden_difference else nullcontext():  # its steps borrow the process
         watchdog = Watchdog(limits, progress, stop, clock=SearchClock.of(clock))
         late = isinstance(strategy, Unbounded) and report_if_too_slow(system, network, bounds, watchdog, strategy)
         if late:
@@ -172,7 +170,7 @@ def _confirmed(report: Report, stop: Callable[[], bool]) -> Report:
 def _with_replaced_properties(report: Report, system: System, checked: Iterable[AnyProperty]) -> Report:
     """Return *report* with a warning if the *checked* properties lack some that *system* brings along."""
     names = {as_property(one).name for one in checked}
-    missing = [own.name for own in hook(system, "_default_properties", ()) if own.name not in names]
+    missing = [own.name for own in abilities_of(system)._default_properties if own.name not in names]
     if not missing:
         return report
     text = f"properties= replaces the system's own properties, so these were not checked: {', '.join(missing)}"
@@ -189,7 +187,8 @@ def _with_search_bounds(report: Report, space: StateSpace, predicates: Predicate
 def _flag_empty_pass(system: System, bounds: Bounds | None, report: Report) -> Report:
     """Return *report*, and warn if its pass says little. Raise UsageError if an adapter lacks *bounds* for any step."""
     is_empty = report.verdict == "pass" and not (report.transitions or report.reached)
-    if is_empty and bounds is None and hook(system, "_default_properties"):  # `expect_events` counts its idle `timer`
+    # `expect_events` would count the idle `timer` of such a system.
+    if is_empty and bounds is None and abilities_of(system)._default_properties:
         raise UsageError('nothing may happen: allow something, as in bounds=Bounds({"timeouts": 2})')
     warn_in_tests(report)
     return report
@@ -201,7 +200,7 @@ def _default_network(system: System, initial: GlobalState | None, bounds: Bounds
     A system without an edition gets `unordered` if *bounds* ask for drops or duplicates that its own network lacks.
     Programs for 0.5.0 rely on that.
     """
-    own = hook(system, "network")
+    own = abilities_of(system).network
     if initial is not None or not isinstance(own, str) or own not in NETWORKS:
         return "unordered"
     if edition_of(system).name or not isinstance(bounds, Bounds):
@@ -221,7 +220,7 @@ def _with_own_properties(
     is_wanted = argument is None or (edition_of(system).name and not isinstance(argument, ExactProperties))
     if is_wanted:
         names = {as_property(checked).name for checked in plain}
-        plain = (*(own for own in hook(system, "_default_properties", ()) if own.name not in names), *plain)
+        plain = (*(own for own in abilities_of(system)._default_properties if own.name not in names), *plain)
     return properties_for(system, plain, adds_own=bool(is_wanted) or not has_initial)
 
 
@@ -260,7 +259,7 @@ def _solve(problem: SearchProblem, strategy: Strategy, *, reuse_steps: bool, tes
     reductions, space = problem.reductions_for(strategy), problem.space
     if not space.initial().channels:  # else the messages in flight are events enough
         expect_events(space.system, space.bounds, lambda budget: f'bounds=Bounds({{"{budget}": 2}})')
-    if hook(space.system, "_fault_model") and not isinstance(strategy, Unbounded):
+    if abilities_of(space.system)._fault_model and not isinstance(strategy, Unbounded):
         raise UsageError("this system has a timed network, which only random simulation models: leave the bounds out")
     with relaxed_gc():  # else each pause between two searches ends in a collection
         if isinstance(strategy, Unbounded):
@@ -287,7 +286,8 @@ def _monitors_read(predicates: Predicates, liveness: LivenessProblem | None) -> 
 
 def _sample_of(system: System, *, test_every_step: bool) -> Sample:
     """Return the steps to test. A mutable state can hide something, so each of its steps is tested."""
-    has_histories, is_mutable = isinstance(system, SupportsHistories), isinstance(system, SupportsReading)
+    abilities = abilities_of(system)
+    has_histories, is_mutable = bool(abilities.hidden_difference), bool(abilities.read)
     return Sample(
         every=test_every_step or (is_mutable and not has_histories), least=TESTED_HISTORIES if has_histories else 0
     )

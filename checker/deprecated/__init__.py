@@ -1,6 +1,6 @@
 """Names that earlier releases of this package offered. `raftframe.deprecated.aliases` makes them work."""
 
-from checker.deprecated import folders, objects
+from checker.deprecated import folders, objects, protocols
 from raftframe.deprecated.aliases import Deprecations, install
 
 TABLE = Deprecations(
@@ -120,6 +120,7 @@ TABLE = Deprecations(
         "checker.traces.replay:replay": {"vary": "allow", "within": "state_constraint"},
     },
     adapters={
+        **dict.fromkeys(protocols.MEMBERS, "checker.deprecated.protocols:add_protocols"),
         "checker.explore:check": "checker.deprecated.searches:with_old_search_keywords",
         "checker.raft.mutants": "checker.deprecated.mutants:add_is_searchable",
         "checker.raft.mutants:find_mutant": "checker.deprecated.mutants:with_old_mutants",

@@ -10,7 +10,6 @@ workers, would decide what is counted and reported.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from contextlib import nullcontext
 from typing import Any, Final
 
 import numpy as np
@@ -30,7 +29,7 @@ from checker.engine.tables.tables import Tables
 from checker.engine.watchdog import Watchdog
 from checker.engine.workers import Workers
 from checker.errors import DiskError, LimitError, StaleCheckpointError
-from checker.model.abilities import hook
+from checker.model.abilities import abilities_of
 from checker.model.state_space import Action
 
 LISTED_TOGETHER: Final = CHUNKS * MAX_STATES  # states: as many as one round can expand
@@ -167,7 +166,7 @@ class FullSearch(Search):
             return False
         assert isinstance(self.store, HashStore)
         self.property_checker.log = []
-        with hook(self.tables.system, "adopt_unpickled_states", nullcontext)():
+        with abilities_of(self.tables.system).adopt_unpickled_states():
             learnt = self.checkpoint_writer.load()
         if learnt is None:
             self.store.links.truncate(1)

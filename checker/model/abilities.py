@@ -1,22 +1,213 @@
-"""Looks up the optional members of a system, and never mistakes a user's own attribute for one.
+"""Everything that a system can offer beyond the four members of `System`.
 
-A user's system is any object, so it may have an attribute `live` or `advice` for its own purposes. Only the public
-hooks below are looked up there, and their lists must not grow. All other hooks belong to raftframe's own systems, to
-classes that inherit them from those or from a protocol, and to wrappers that forward with `__getattr__`. So a new hook
-changes nothing for an existing system.
+`Abilities` declares each optional member with its type and its default. A system offers one by defining a method or an
+attribute of that name. `abilities_of(system)` reads the members, and `delegate_to` passes them through a wrapper.
+
+A user's system is any object, so it may have an attribute `live` or `deadlines` for its own purposes. Only the public
+members are looked up there, and their lists must not grow. The others count on raftframe's own systems, on subclasses
+that inherit them from those, and on wrappers that forward with `__getattr__`. So a new member changes nothing for an
+existing system. For the same reason, no system inherits from `Abilities`: its subclasses would lose all these names.
 """
 
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from functools import cache
-from typing import TYPE_CHECKING, Any, Final, Protocol
+from typing import TYPE_CHECKING, Any, Final
 
 if TYPE_CHECKING:
-    from abc import ABCMeta as _ProtocolType
-else:
-    _ProtocolType = type(Protocol)
+    from checker.model.describing.description import Description
+    from checker.model.environment import Timeout
+    from checker.model.live import LiveNodes
+    from checker.model.system import ActorId, Bounds, Event, EventKind, Feature, Message, Reference, State, Step, System
+
+
+def _do_nothing(*_arguments: object) -> None:
+    pass
+
+
+class Abilities:
+    """The optional members of a system. `Any` stands for a user's value, or for a type of a higher layer."""
+
+    # --- descriptions -------------------------------------------------------------------------------------------------
+
+    describe_state: Callable[[ActorId, State], Mapping[str, str]] | None = None
+    """Return short texts by field name, the most important first. Without it, traces show the state's fields."""
+    describe_message: Callable[[Message], str] | None = None
+    """Return one line: the message's type first, then the fields that distinguish it from others of its type.
+
+    Traces call this and `describe_state` whatever their parameters are, so that they can show a mistake in them.
+    """
+    describe_details: Callable[[ActorId, State], Mapping[str, str]] | None = None
+    """Return the fields that traces show only if a step departs from the `reference` in nothing else."""
+    describe_own_state: Callable[[State], Description] | None = None
+    describe_own_message: Callable[[Message], Description] | None = None
+    """These two return the user's own fields, which an adapter hides."""
+    log_of: Callable[[ActorId, State], Any] | None = None
+    """Return the `ActorLog` that pages draw, or None for an actor without a replicated log."""
+    name_in_reports: Callable[[], str] | None = None
+    """Return a better name than that of the class. Details of a variant follow it in parentheses."""
+    _start_of: str = "the system's initial({!r})"
+    """The subject of the error about an actor that fails to start."""
+    _program_files: Callable[[], Collection[str]] = tuple
+    """Return the source files of the programs that the nodes run."""
+
+    # --- states -------------------------------------------------------------------------------------------------------
+
+    read: Callable[[Any, Callable[[Any], Any]], Any] | None = None
+    """For a state that stands for a changing object: return question(object), while it is as it was in that state."""
+    read_description: Callable[[Any, Callable[[Any], Any]], Any] | None = None
+    """Do the same as `read`, and keep the answer."""
+    ignored: Collection[str] = ()
+    """The attributes that are no part of a state."""
+    hidden_difference: Callable[[Any], Hashable] | None = None
+    """Return a key for the hidden data in which two ways to reach a state differ, or None if there is none.
+
+    The search repeats all of its first steps from the other history, and later a sample of those with the same key.
+    """
+    is_partial: bool = False
+    """True if a program prints only a part of its state."""
+    visible: Callable[[Any], object] | None = None
+    """Return the part of a live state in which a timer's effect would show."""
+    forget_states: Callable[[], None] = _do_nothing
+    """Release the states that were reached so far."""
+    adopt_unpickled_states: Callable[[], AbstractContextManager[None]] = nullcontext
+    """Return a context in which the states of a checkpoint become those of this system."""
+
+    # --- events, time and faults --------------------------------------------------------------------------------------
+
+    scripted_kinds: Sequence[EventKind] = ()
+    """The events that a run takes only on request."""
+    takes_commands: bool = False
+    """True if `step` accepts a `ClientCommand`."""
+    _takes_messages: bool = True
+    """False if the nodes have no handler for messages."""
+    _events: Collection[str] = ()
+    """The names of the events that the user has defined."""
+    _pending_timers: Callable[[Any], Sequence[Timeout]] | None = None
+    """Return the timers that a node in this state waits for."""
+    _clock_s: Callable[[Any], float] | None = None
+    """Return the time of a node in this state. A system with `_pending_timers` has it."""
+    _named_environment: Callable[[], Collection[str]] = tuple
+    """Return the parts of the environment, such as the time, that the code may read."""
+    deadlines: Mapping[str, float] | None = None
+    """The deadlines of a Raft, in election timeouts."""
+    network: str | None = None
+    """The default network."""
+    validate_network: Callable[[str, Bounds], None] = _do_nothing
+    """Raise UsageError if the actors cannot communicate through this network, with the faults in these bounds."""
+    crash_effects: Callable[[], Mapping[str, str]] | None = None
+    """Return the effect of each event that crashes an actor, such as `{"crash": LOSES_UNSYNCED}`."""
+    counts_writes: bool = False
+    """True if the nodes restart from their files, so that a fault can aim at one write."""
+    _most_writes: int = 0
+    """The number of writes in the longest step so far."""
+    _faults_in_restarts: bool | None = None
+    """True if a fault that waits for a write can fire within a restart. It is None without simulated files."""
+    _chooses_losses: bool = False
+    """True if a program offers several outcomes for the writes that a crash loses."""
+    _has_exited: Callable[[Any], bool] | None = None
+    """Check whether the process of a node in this state has ended."""
+
+    # --- execution ----------------------------------------------------------------------------------------------------
+
+    system: System | None = None
+    """The system that this one wraps."""
+    live: Callable[[], LiveNodes | None] | None = None
+    """Return new live nodes, if the system is faster when its actors never go back."""
+    states_per_step: int | None = None
+    """For slow steps: the number of states that a full search expands in the time of one step."""
+    close: Callable[[], None] = _do_nothing
+    """Release the system's processes and files."""
+    has_threads: bool = False
+    """True if a node can have Python threads."""
+    wants_hold: Callable[[Any], bool] | None = None
+    """Draw whether the step from a live state looks for a thread to hold."""
+    _code_key: Any = None
+    _request_threads_for: Callable[[Iterable[str]], None] = _do_nothing
+    """These two identify the code under test, and ask for threads if some events need them: see `late_threads.py`."""
+    runner: Any = None
+    wrappers: Mapping[str, Callable[..., Any]] | None = None
+    """These two are the step runner of an `ObjectSystem`, and the functions around its events."""
+    stepper: Any = None
+    """The `Stepper` of a `RaftAdapter`."""
+    protocol_version: int | None = None
+    """The version of the pipe protocol that a program speaks."""
+
+    # --- variants, of which each sampled run draws one ----------------------------------------------------------------
+
+    settings: Mapping[str, Sequence[Any]] = {}
+    """The values of each setting: texts, numbers or bools. The first value is the default."""
+    with_settings: Callable[[Mapping[str, Any]], System] | None = None
+    """Return the same system, whose `settings` have only these values. Raise UsageError for an unknown one."""
+    sizes: Sequence[int] = ()
+    """The numbers of servers to draw from, its own first. A number that stands twice is drawn twice as often."""
+    with_servers: Callable[[int], System] | None = None
+    """Return the same system with this number of servers. Raise UsageError if it cannot have so many."""
+    with_fixed_size: Callable[[], System] | None = None
+    """Return the same system without `sizes`."""
+
+    # --- symmetry (docs/proofs.md) ------------------------------------------------------------------------------------
+
+    rename: Callable[[Hashable, Mapping[ActorId, ActorId]], Hashable] | None = None
+    """Return a state, a message, a monitor's state or an observation, with the name of each actor replaced.
+
+    `checker.model.renaming.rename_actors` does this for attrs values, if no other text equals the name of an actor.
+    """
+    rename_kind: Callable[[str, Mapping[ActorId, ActorId]], str] | None = None
+    """Return the image of a kind of event, such as `transfer to s2`, or "" if the system has no such kind."""
+    is_symmetric: Callable[[], bool] = bool
+    """Check whether all actors are alike. Unless the system reaches a user's code, only a sample is then tested."""
+
+    # --- properties, clients and applications -------------------------------------------------------------------------
+
+    _default_properties: Sequence[Any] = ()
+    """The properties that `check` uses if it gets none."""
+    complete_properties: Callable[..., Sequence[Any]] | None = None
+    """Return the given properties as this system needs them, and with `adds_own` also its own."""
+    reference: Callable[[], Reference | None] = _do_nothing
+    """Return a system that is known to be right. Traces show each step that has another result there."""
+    departure: Callable[[ActorId, State, Event, Step], Any] | None = None
+    """In place of a `reference`: return the `Departure` of a step from the system's own rules, or None."""
+    rules_about_crashes: Collection[str] = ()
+    """The rules whose breach a trace shows only if the actor crashes later."""
+    recovered: Any = None
+    """The condition that must hold after the faults have ended."""
+    success_mark: str | None = None
+    """The mark without which no search passes."""
+    _client_names: Sequence[ActorId] = ()
+    """The last actors, which are clients and not nodes."""
+    with_commands: Callable[[Callable[[Any, str], Any]], System] | None = None
+    """Return the same system with this handler for clients' commands."""
+    commands_between: Callable[[ActorId, State, State | None], Sequence[Any]] | None = None
+    """Return each `AppliedCommand` between two states. The second one is None if the step has raised."""
+    show_step: Callable[[ActorId, State, Any, bool], list[str]] | None = None
+    """Take a step of the user's application again, as `HandlerCall.repeat` does."""
+    APPLICATION_SEARCH: str | None = None
+    """The `module:name` of a search of the application alone: see `checker/simulation/application.py`."""
+
+    # --- the scope of a verdict ---------------------------------------------------------------------------------------
+
+    not_explored: Callable[[], str | None] = _do_nothing
+    """Return the cases that the steps have left out so far, and how to try them, or None."""
+    take_warnings: Callable[[], list[str]] | None = None
+    """Return the new warnings about nodes that leave the simulation, as with a real file."""
+    advice: Callable[[], tuple[str, ...]] = tuple
+    """Return sentences on how the next search could be smaller."""
+    features: Callable[[Bounds, Sequence[Any]], Iterable[Feature]] | None = None
+    """Return the commands and options that a report lists as exercised or not, for these bounds and properties."""
+    features_to_report: Callable[[Bounds, Sequence[Any]], Iterable[Feature]] | None = None
+    """The same, for a system whose `features` are something else."""
+    unexplored_races: Callable[[], str] = str
+    """Return a phrase for the fault model, if threads or tasks are not preempted wherever real ones can be."""
+    _fault_model: Callable[[], str] | None = None
+    """Return the whole fault model, if the system chooses its faults itself."""
+    _edition: object = None
+    _missing_opt_ins: Callable[[], Mapping[str, str]] | None = None
+    """Read these two with `edition_of` and `missing_opt_ins`."""
+
 
 PUBLIC_METHODS: Final = {
     **dict.fromkeys(("reference", "advice", "not_explored", "is_symmetric", "with_fixed_size", "close"), 0),
@@ -25,32 +216,95 @@ PUBLIC_METHODS: Final = {
     **dict.fromkeys(("rename", "rename_kind"), 2),
     "departure": 4,
 }
-"""The hooks that a user's system may define as methods, each with its number of arguments."""
+"""The members that a user's system may define as methods, each with its number of arguments."""
 PUBLIC_VALUES: Final = frozenset(
     {"network", "takes_commands", "states_per_step", "ignored", "settings", "sizes", "rules_about_crashes"}
 )
+_NEEDS: Final = {
+    "settings": ("with_settings",),
+    "sizes": ("with_servers", "with_fixed_size"),
+    "with_fixed_size": ("sizes", "with_servers"),
+    "departure": ("rules_about_crashes",),
+    "rules_about_crashes": ("departure",),
+    "commands_between": ("show_step",),
+    "show_step": ("commands_between",),
+}
+"""The members that count only beside others. Alone, such a name is the user's own."""
 
 
-def hook(system: object, name: str, default: Any = None) -> Any:  # Any: each hook has its own type
-    """Return the optional member *name* of *system*, or *default* if it has none or uses the name for itself."""
-    if name in PUBLIC_METHODS:
-        method: Any = getattr(system, name, None)
-        fits = _takes(method.__func__, 1 + PUBLIC_METHODS[name]) if inspect.ismethod(method) else callable(method)
-        return method if fits else default
-    if name in PUBLIC_VALUES:
-        value = getattr(system, name, default)
-        return default if callable(value) else value
-    kind: type = type(system)
-    if _is_ours(kind, name) or not _defines(system, name):
-        return getattr(system, name, default)
-    return default
+class _AdoptedSystem(Abilities):
+    def __init__(self, system: object) -> None:
+        self.adopted = system
+
+
+def _member(name: str) -> property:
+    default, needs = getattr(Abilities, name), _NEEDS.get(name)
+
+    def read(self: _AdoptedSystem) -> object:
+        found = hook(self.adopted, name)
+        return default if found is None or (needs and not offers(self.adopted, needs)) else found
+
+    return property(read)
+
+
+for _name in Abilities.__annotations__:
+    setattr(_AdoptedSystem, _name, _member(_name))
+
+abilities_of: Final[Callable[[object], Abilities]] = _AdoptedSystem
+"""Return the abilities of any system. Each is looked up when it is read, because an adapter computes many late."""
+
+
+def delegate_to(attribute: str, *unchanged: str, **translated: str) -> Callable[[Any, str], Any]:
+    """Return the `__getattr__` of a wrapper that has some members if the system in its *attribute* has them.
+
+    Each *translated* member names the wrapper's method that replaces it. Raise TypeError for an undeclared member.
+    """
+    names = {*unchanged, *translated}
+    if unknown := names - Abilities.__annotations__.keys():
+        raise TypeError(f"Abilities has no member {min(unknown)!r}; declare it there")
+
+    def find(wrapper: object, name: str) -> Any:
+        if name not in names or (found := hook(getattr(wrapper, attribute), name)) is None:
+            raise AttributeError(f"{type(wrapper).__name__!r} object has no attribute {name!r}")
+        return getattr(wrapper, translated[name]) if name in translated else found
+
+    return find
 
 
 def innermost_system(system: Any) -> Any:  # Any: a `System` with its optional members
     """Return the system inside all adapters and services around it."""
-    while (wrapped := hook(system, "system")) is not None:
+    while (wrapped := abilities_of(system).system) is not None:
         system = wrapped
     return system
+
+
+def inner_system(system: System) -> System:
+    """Return the system that *system* wraps, or else *system* itself."""
+    wrapped = abilities_of(system).system
+    return system if wrapped is None else wrapped
+
+
+def state_reader(system: object) -> Callable[[Any, Callable[[Any], Any]], Any]:
+    """Return the method `read` of *system*. Without one, a state stands for itself."""
+    return abilities_of(system).read or (lambda state, question: question(state))
+
+
+def offers(system: object, names: Iterable[str]) -> bool:
+    """Check whether *system* has all the members *names*."""
+    return all(hook(system, name) is not None for name in names)
+
+
+def hook(system: object, name: str, default: Any = None) -> Any:
+    """Return the member *name* of *system*, or None if it has none or uses the name for itself."""
+    if name in PUBLIC_METHODS:
+        method = getattr(system, name, None)
+        fits = _takes(method.__func__, 1 + PUBLIC_METHODS[name]) if inspect.ismethod(method) else callable(method)
+        return method if fits else None
+    if name in PUBLIC_VALUES:
+        value = getattr(system, name, None)
+        return None if callable(value) else value
+    kind: type = type(system)
+    return getattr(system, name, default) if _is_ours(kind, name) or not _defines(system, name) else default
 
 
 def _defines(system: object, name: str) -> bool:
@@ -78,19 +332,3 @@ def _takes(function: Callable[..., object], count: int) -> bool:
     except TypeError:
         return False
     return True
-
-
-class Ability(_ProtocolType):
-    """The metaclass of an optional protocol of a system. `isinstance` checks that each member is a `hook`.
-
-    A plain protocol would accept any attribute of the name. From Python 3.12 on, it would also overlook those that a
-    wrapper has through `__getattr__`, and the ability would be silently off.
-    """
-
-    def __instancecheck__(cls, instance: object) -> bool:
-        return all(hook(instance, name) is not None for name in _members_of(cls))
-
-
-@cache
-def _members_of(ability: type) -> list[str]:
-    return [name for name in (*vars(ability), *inspect.get_annotations(ability)) if not name.startswith("_")]

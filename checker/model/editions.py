@@ -14,7 +14,7 @@ from collections.abc import Iterable, Mapping
 from typing import Final, NamedTuple
 
 from checker.errors import UsageError, did_you_mean
-from checker.model.abilities import hook
+from checker.model.abilities import abilities_of
 from checker.model.properties import as_tuple
 
 EDITIONS: Final = ("0.6", "0.7", "0.8")  # the oldest first
@@ -122,12 +122,12 @@ def read_edition(name: str | None, opt_out: Iterable[str], kind: str) -> Edition
 
 def edition_of(system: object) -> Edition:
     """Return the edition of *system*."""
-    edition = hook(system, "_edition")  # the `__getattr__` of a user's system may answer any name
+    edition = abilities_of(system)._edition  # the `__getattr__` of a user's system may answer any name
     return edition if isinstance(edition, Edition) else NO_EDITION
 
 
 def missing_opt_ins(system: object) -> Mapping[str, str]:
     """Return the opt-ins that concern *system* and are off. Each maps to the thing that it needs, if anything."""
-    missing = hook(system, "_missing_opt_ins", dict)()
+    missing = (abilities_of(system)._missing_opt_ins or dict)()
     opted_out = dict.fromkeys(edition_of(system).opt_out & {"preemptions"}, "")  # Otherwise a warning names the gap.
     return {**missing, **opted_out} if isinstance(missing, Mapping) else {}

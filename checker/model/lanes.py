@@ -12,7 +12,8 @@ from typing import Any, TypeAlias
 
 from greenlet import getcurrent, greenlet
 
-from checker.model.live import Answer, LiveNodes, Request, SteppedNodes, SupportsLiveNodes
+from checker.model.abilities import abilities_of
+from checker.model.live import Answer, LiveNodes, Request, SteppedNodes
 from checker.model.preemption import PREEMPTION
 from checker.model.system import ActorId, State, System
 
@@ -67,7 +68,8 @@ class _UserNodes(LiveNodes):
 
 def shared_nodes(system: System) -> LiveNodes:
     """Return the fastest live nodes that *system* has."""
-    nodes: Any = (system.live() if isinstance(system, SupportsLiveNodes) else None) or SteppedNodes(system)
+    live = abilities_of(system).live
+    nodes: Any = (live and live()) or SteppedNodes(system)
     return nodes if isinstance(nodes, LiveNodes) else _UserNodes(nodes)
 
 

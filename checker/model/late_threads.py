@@ -20,7 +20,7 @@ from functools import cached_property, wraps
 from typing import Any, Final, ParamSpec, TypeVar
 from weakref import WeakKeyDictionary
 
-from checker.model.abilities import hook, innermost_system
+from checker.model.abilities import abilities_of, innermost_system
 from checker.probe_cache import confirm_probes
 
 P = ParamSpec("P")
@@ -44,14 +44,13 @@ def granted_libraries(key: str) -> list[str]:
 
 def forget_on_grant(dependent: Any, system: object) -> None:
     """Call `dependent._forget_runtime()` if *system* gets threads."""
-    if key := hook(innermost_system(system), "_code_key"):
+    if key := abilities_of(innermost_system(system))._code_key:
         _DEPENDENTS[dependent] = key
 
 
 def request_if_named(system: object, names: Iterable[str]) -> None:
     """Request threads if *system* lacks an event or a budget of *names* only because it has none."""
-    if request := hook(innermost_system(system), "_request_threads_for"):
-        request(names)
+    abilities_of(innermost_system(system))._request_threads_for(names)
 
 
 def clear_cached_properties(owner: object, *kept: str) -> None:

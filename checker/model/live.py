@@ -18,10 +18,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from random import Random
-from typing import Any, Final, NoReturn, Protocol, TypeAlias, runtime_checkable
+from typing import Final, NoReturn, TypeAlias
 
 from checker.errors import NondeterminismError, UsageError
-from checker.model.abilities import Ability
 from checker.model.system import ActorId, Event, State, Step, Steps, System, as_steps
 
 Chooser: TypeAlias = Random | str
@@ -90,46 +89,8 @@ class LiveNodes:
         """End all runs, and release their processes and files."""
 
 
-@runtime_checkable
-class SupportsLiveNodes(Protocol, metaclass=Ability):
-    """Optional: for a system that is faster if its actors are never put back."""
-
-    def live(self) -> LiveNodes | None:
-        """Return new live nodes, or None if this system has none."""
-
-
 DEADLINE_SUFFIX = "_deadline"
 """A deadline travels as a pinned setting with this suffix, so counterexamples, replays and workers all keep it."""
-
-
-@runtime_checkable
-class SupportsSettings(Protocol, metaclass=Ability):
-    """Optional: for a system that can be configured in several ways. Each sampled run draws one."""
-
-    @property
-    def settings(self) -> Mapping[str, Sequence[Any]]:
-        """Return the values of each setting: texts, numbers or bools. The first value is the default."""
-
-    def with_settings(self, values: Mapping[str, Any]) -> System:
-        """Return the same system with *values*. Raise UsageError for an unknown one.
-
-        Its `settings` have only these values, so that no run draws others. The other settings stay as they are.
-        """
-
-
-@runtime_checkable
-class SupportsSizes(Protocol, metaclass=Ability):
-    """Optional: for a system that can have other numbers of servers. Each sampled run draws one."""
-
-    @property
-    def sizes(self) -> Sequence[int]:
-        """Return the numbers to draw from, its own first. A number that stands twice is drawn twice as often."""
-
-    def with_servers(self, count: int) -> System:
-        """Return the same system with *count* servers. Raise UsageError if it cannot have so many."""
-
-    def with_fixed_size(self) -> System:
-        """Return the same system without `sizes`, so that every run has its number of servers."""
 
 
 class SteppedNodes(LiveNodes):

@@ -25,7 +25,7 @@ from typing import Any, ClassVar, TypeAlias, TypeVar
 from attrs import field, frozen
 
 from checker.errors import UsageError
-from checker.model.abilities import hook
+from checker.model.abilities import abilities_of
 from checker.model.describing.description import describe, shorten, show
 from checker.model.describing.returns import with_assertion, with_return
 from checker.model.describing.tracebacks import (
@@ -244,7 +244,7 @@ class ExactProperties(tuple[Any, ...]):
 
 def properties_for(system: object, given: Iterable[AnyProperty], *, adds_own: bool) -> tuple[AnyProperty, ...]:
     """Return the properties to check on *system*. A `Service` hides its clients from them, and *adds_own*."""
-    complete = hook(system, "complete_properties")
+    complete = abilities_of(system).complete_properties
     return tuple(given if complete is None else complete(given, adds_own=adds_own))
 
 

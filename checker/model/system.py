@@ -6,6 +6,8 @@ The checker does not know Raft. A `System` tells it
 * the *local events* (a timeout, a client command, a crash ...) that an actor can have, and the budget that each spends;
 * the reaction of one actor to one event: its next state, and the messages that it sends.
 
+`Abilities` in `abilities.py` lists everything else that a system can offer.
+
 The network is not part of the system. Messages in flight, their order and their loss are modelled in `state_space.py`.
 
 Every result of the checker relies on this contract of `System.step`:
@@ -22,15 +24,12 @@ Every result of the checker relies on this contract of `System.step`:
 
 from __future__ import annotations
 
-import re
-from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
-from typing import Any, Final, Protocol, TypeAlias, runtime_checkable
+from collections.abc import Callable, Hashable, Mapping
+from typing import Final, Protocol, TypeAlias, runtime_checkable
 
-from attrs import evolve, field, frozen
+from attrs import field, frozen
 
 from checker.errors import UsageError
-from checker.model.abilities import Ability, hook
-from checker.model.environment import ENVIRONMENT_EVENT
 
 ActorId: TypeAlias = Hashable
 """The name of an actor: any hashable value."""
@@ -184,63 +183,6 @@ class System(Protocol):
         """
 
 
-@runtime_checkable
-class SupportsStateDescription(Protocol, metaclass=Ability):
-    """Optional: describes states in traces and pictures. Without it, they show the fields of each state."""
-
-    def describe_state(self, actor: ActorId, state: State) -> Mapping[str, str]:
-        """Return short texts by field name, the most important first: role, term, log ..."""
-
-
-@runtime_checkable
-class SupportsDetails(Protocol, metaclass=Ability):
-    """Optional, beside `SupportsStateDescription`: describes what it leaves out, such as the content of a disk.
-
-    Traces show these fields where a step departs from the reference in nothing else.
-    """
-
-    def describe_details(self, actor: ActorId, state: State) -> Mapping[str, str]:
-        """Return short texts by field name."""
-
-
-@runtime_checkable
-class SupportsReading(Protocol, metaclass=Ability):
-    """Optional: for states that stand for an object which changes."""
-
-    def read(self, state: Any, question: Callable[[Any], Any]) -> Any:
-        """Return question(object), while the object is as it was in *state*."""
-
-
-@runtime_checkable
-class SupportsHistories(Protocol, metaclass=Ability):
-    """Optional: for a system that repeats a step from another history of the same state, to see that the result is the
-    same.
-    """
-
-    def hidden_difference(self, state: Any) -> Hashable:
-        """Return a key for the hidden data in which two ways to reach *state* differ, or None if there is none.
-
-        The search repeats all of its first steps, and later a sample of those with the same difference.
-        """
-
-
-@runtime_checkable
-class SupportsStepCost(Protocol, metaclass=Ability):
-    """Optional: for a system whose steps take long, so that a search avoids steps rather than states."""
-
-    @property
-    def states_per_step(self) -> int:
-        """Return how many states of the full space a search expands in the time of one step."""
-
-
-@runtime_checkable
-class SupportsMessageDescription(Protocol, metaclass=Ability):
-    """Optional: describes messages in traces and pictures. Without it, they show type and fields."""
-
-    def describe_message(self, message: Message) -> str:
-        """Return one line: the message's type first, then the fields that distinguish it from others of its type."""
-
-
 @frozen
 class Reference:
     """A system with the actors, states and messages of another, but with rules that are known to be right. `name` names
@@ -249,30 +191,6 @@ class Reference:
 
     name: str
     system: System
-
-
-@runtime_checkable
-class SupportsReference(Protocol, metaclass=Ability):
-    """Optional: names a reference system. Traces show each step that has another result there."""
-
-    def reference(self) -> Reference | None:
-        """Return the reference, or None if there is none to compare with."""
-
-
-@runtime_checkable
-class SupportsAdvice(Protocol, metaclass=Ability):
-    """Optional: looks back at a search, and says how the next one could be smaller."""
-
-    def advice(self) -> tuple[str, ...]:
-        """Return sentences for the user."""
-
-
-@runtime_checkable
-class SupportsGaps(Protocol, metaclass=Ability):
-    """Optional: knows what its steps left out, so that `pass` does not promise too much."""
-
-    def not_explored(self) -> str | None:
-        """Return what was not tried so far, and how to try it. Return None if everything was."""
 
 
 @frozen
@@ -295,57 +213,6 @@ class Feature:
     title: str = field(default="", kw_only=True)
 
 
-@runtime_checkable
-class SupportsFeatures(Protocol, metaclass=Ability):
-    """Optional: names the commands and options that a report lists as exercised or not.
-
-    A system whose `features` are something else calls this method `features_to_report`.
-    """
-
-    def features(self, bounds: Bounds, properties: Sequence[Any]) -> Iterable[Feature]:
-        """Return the features for a search of *properties* within *bounds*."""
-
-
-@runtime_checkable
-class SupportsRenaming(Protocol, metaclass=Ability):
-    """Optional: renames actors inside values. The search needs it for symmetry reduction (docs/proofs.md)."""
-
-    def rename(self, thing: Hashable, names: Mapping[ActorId, ActorId]) -> Hashable:
-        """Return *thing* with the name of each actor replaced by names[actor].
-
-        *thing* is a state, a message, a monitor's state or an observation. *names* contains every actor.
-        `checker.model.renaming.rename_actors` implements this for attrs values if no other text equals the name of an
-        actor.
-        """
-
-
-@runtime_checkable
-class SupportsKnownSymmetry(Protocol, metaclass=Ability):
-    """For raftframe's own systems: their symmetry is tested on a sample, unless they reach any code of the user."""
-
-    def is_symmetric(self) -> bool:
-        """Check whether the configuration treats all actors alike, apart from their initial states."""
-
-
-@runtime_checkable
-class SupportsKindRenaming(Protocol, metaclass=Ability):
-    """Optional, beside `SupportsRenaming`: renames kinds of local events that name an actor."""
-
-    def rename_kind(self, kind: str, names: Mapping[ActorId, ActorId]) -> str:
-        """Return the image of *kind*: `transfer to s2` becomes `transfer to s3` if *names* exchanges s2 and s3.
-
-        It is *kind* itself if it names no actor, and "" if the system has no such kind.
-        """
-
-
-@runtime_checkable
-class SupportsNetworkValidation(Protocol, metaclass=Ability):
-    """Optional: for a system that does not work on every network."""
-
-    def validate_network(self, network: str, bounds: Bounds) -> None:
-        """Raise UsageError if the actors cannot communicate through *network*, with the faults in *bounds*."""
-
-
 @frozen
 class Bounds:
     """The bounds of a search: how many events of each kind, such as timeouts, one run may have.
@@ -363,23 +230,6 @@ class Bounds:
     def allow(self, kind: EventKind) -> bool:
         """Check whether an event of *kind* may happen at all."""
         return kind.budget is None or self.of(kind.budget) > 0
-
-
-def scripted_kinds(system: System, texts: Iterable[str] = ()) -> tuple[EventKind, ...]:
-    """Return the events that a run takes only on request. Those that take any number count if *texts* name them."""
-    text = "\n".join(texts)
-    named = ENVIRONMENT_EVENT.findall(text) if hook(system, "_pending_timers") else ()
-    late: list[EventKind] = []
-    for name, fault in dict.fromkeys(re.findall(r"(((?:crash after|power_failure after|fail) write) \d+)", text)):
-        declared = {kind.name: kind for kind in system.local_kinds}
-        if name not in declared and (sibling := declared.get(f"{fault} 2")):  # `fail write` has no number 1
-            late.append(evolve(sibling, name=name))
-    return (*hook(system, "scripted_kinds", ()), *map(EventKind, dict.fromkeys(named)), *late)
-
-
-def replayable_kinds(system: System, texts: Iterable[str] = ()) -> tuple[EventKind, ...]:
-    """Return the `local_kinds` of *system*, and its `scripted_kinds`."""
-    return (*system.local_kinds, *scripted_kinds(system, texts))
 
 
 def expect_events(system: System, bounds: Bounds, write: Callable[[str], str]) -> None:

@@ -6,9 +6,9 @@ import os
 import sys
 import traceback
 from collections.abc import Collection, Iterable, Mapping
-from typing import Final, NamedTuple, Protocol, runtime_checkable
+from typing import Final, NamedTuple
 
-from checker.model.abilities import Ability, hook
+from checker.model.abilities import abilities_of
 from checker.model.editions import EDITIONS, NODES, OPT_INS, edition_of, missing_opt_ins
 from checker.model.network import DISCONNECTS, DROPS, DUPLICATES, rules_of
 from checker.model.system import System
@@ -22,38 +22,6 @@ _EDITION: Final = "edition: "  # begins the part of a fault model that gets its 
 _WHOLE_EDITIONS: Final = {f"edition {name}" for name in EDITIONS}
 _CRASH_EVENTS: Final = ("crash", "restart", "power_failure")
 _NETWORK_EVENTS: Final = {DROPS: "drop", DUPLICATES: "duplicate", DISCONNECTS: "disconnect"}
-
-
-@runtime_checkable
-class SupportsName(Protocol, metaclass=Ability):
-    """Optional: has a better name than its class."""
-
-    def name_in_reports(self) -> str:
-        """Return the name. Details of a variant follow it in parentheses."""
-
-
-@runtime_checkable
-class SupportsCrashEffects(Protocol, metaclass=Ability):
-    """Optional: knows what a crash does to the disk."""
-
-    def crash_effects(self) -> Mapping[str, str]:
-        """Return the effect of each event that crashes an actor, such as `{"crash": LOSES_UNSYNCED}`."""
-
-
-@runtime_checkable
-class SupportsUnexploredRaces(Protocol, metaclass=Ability):
-    """Optional: has threads or tasks that are not preempted wherever real ones can be."""
-
-    def unexplored_races(self) -> str:
-        """Return a phrase for the fault model, or an empty text."""
-
-
-@runtime_checkable
-class SupportsWarnings(Protocol, metaclass=Ability):
-    """Optional: notices that a node leaves the simulation, as with a real file."""
-
-    def take_warnings(self) -> list[str]:
-        """Return the warnings that no earlier call has returned."""
 
 
 class SystemInfo(NamedTuple):
@@ -129,8 +97,8 @@ def summarize_systems(infos: Iterable[SystemInfo], *, is_brief: bool = False) ->
 
 def system_name(system: object) -> str:
     """Return the name of *system*, for a caller that has no `FILE.py:NAME` for it."""
-    if isinstance(system, SupportsName):
-        return system.name_in_reports()
+    if name := abilities_of(system).name_in_reports:
+        return name()
     return f"{type(system).__module__}:{type(system).__qualname__}"
 
 
@@ -152,7 +120,8 @@ def variable_name(system: object, modules: Iterable[str]) -> str | None:
 
 def crash_effects_of(system: System) -> Mapping[str, str]:
     """Return the effect of each event of *system* that crashes an actor."""
-    return system.crash_effects() if isinstance(system, SupportsCrashEffects) else default_crash_effects(system)
+    own = abilities_of(system).crash_effects
+    return own() if own else default_crash_effects(system)
 
 
 def default_crash_effects(system: System) -> Mapping[str, str]:
@@ -185,22 +154,17 @@ def describe_network(network: str, excluded: Collection[str] = ()) -> str:
     return f"network {network} ({', '.join(faults) or 'no faults'})"
 
 
-def unexplored_races_of(system: System) -> str:
-    """Return a phrase about the races that *system* cannot have, or an empty text."""
-    return system.unexplored_races() if isinstance(system, SupportsUnexploredRaces) else ""
-
-
 def _owner_of_files(system: System) -> object:
     """Return the `ObjectSystem` that *system* is or wraps, if its nodes restart from their files, or else None."""
     inner: object = system
-    while inner is not None and hook(inner, "_faults_in_restarts") is None:
-        inner = hook(inner, "system")
-    return inner if hook(inner, "counts_writes") else None
+    while inner is not None and abilities_of(inner)._faults_in_restarts is None:
+        inner = abilities_of(inner).system
+    return inner if abilities_of(inner).counts_writes else None
 
 
 def has_faults_in_restarts(system: System) -> bool:
     """Check whether a fault that waits for a write of *system* can fire within a restart."""
-    return bool(hook(_owner_of_files(system), "_faults_in_restarts"))
+    return bool(abilities_of(_owner_of_files(system))._faults_in_restarts)
 
 
 def describe_edition(system: System, excluded: Collection[str] = ()) -> str:
@@ -218,8 +182,8 @@ def describe_fault_model(
     system: System, network: str, excluded: Collection[str] = (), *, has_torn: bool = False
 ) -> str:
     """Return for example `a crash loses unsynced writes; network fifo (drop, duplicate)`."""
-    if (own := hook(system, "_fault_model")) is not None:
+    if (own := abilities_of(system)._fault_model) is not None:
         return str(own())
     crashes = describe_crashes(system, excluded, has_torn=has_torn)
-    parts = crashes, describe_network(network, excluded), unexplored_races_of(system)
+    parts = crashes, describe_network(network, excluded), abilities_of(system).unexplored_races()
     return "; ".join(filter(None, [*parts, describe_edition(system, excluded)]))

@@ -20,8 +20,9 @@ import re
 from collections.abc import Iterable
 from typing import Final
 
+from checker.model.abilities import abilities_of
 from checker.model.caveats import untried
-from checker.model.system import EventKind, FinalSend, Local, Step, SupportsGaps, System
+from checker.model.system import EventKind, FinalSend, Local, Step, System
 
 SLOW_DISK: Final = "slow_disk"  # the setting that makes writes wait for FINISH_WRITE
 FINISH_WRITE: Final = "finish_write"
@@ -141,7 +142,7 @@ def late_write_warning(system: System, kinds: Iterable[str]) -> str:
     Call it after the search near that run, whose steps have counted the writes. Without such a fault, it is empty.
     """
     gaps = {LATE_FAILURE_GAP if armed[0] == FAIL else LATE_CRASH_GAP for kind in kinds if (armed := armed_by(kind))}
-    noted = system.not_explored() if gaps and isinstance(system, SupportsGaps) else None
+    noted = abilities_of(system).not_explored() if gaps else None
     late = sorted(gaps.intersection((noted or "").splitlines()))
     return "; ".join([LATE_WRITE, *late]) if late else ""
 

@@ -13,7 +13,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 from itertools import count
 from typing import Final, TypeAlias
 
-from checker.model.abilities import hook
+from checker.model.abilities import abilities_of
 from checker.model.environment import Timeout, elapse_kind
 from checker.runs.run import Run
 
@@ -71,7 +71,8 @@ class NodeTimers:
 
     def synchronise(self) -> None:
         """Advance each clock to the latest one. A timer that fires out of turn moves only the clock of its node."""
-        run, clock_s = self.run, hook(self.run.rules.system, "_clock_s")
+        run, clock_s = self.run, abilities_of(self.run.rules.system)._clock_s
+        assert clock_s is not None, "a system with timers has clocks"
         times_s = [clock_s(run.states[node]) for node in run.rules.nodes]
         for node, time_s in enumerate(times_s):
             if lag_ms := round(1000 * (max(times_s) - time_s)):

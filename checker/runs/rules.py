@@ -6,13 +6,14 @@ from collections.abc import Collection, Sequence
 from functools import cached_property
 from typing import Any
 
-from checker.model.abilities import hook
+from checker.model.abilities import abilities_of
 from checker.model.describing.message_text import describe_message, kind_of
 from checker.model.environment import Timeout, elapsed_ms, is_environment
 from checker.model.live import LiveNodes
 from checker.model.network import DROPS, DUPLICATES, rules_of
+from checker.model.scripted_events import scripted_kinds
 from checker.model.state_space import GlobalState, StateSpace
-from checker.model.system import ActorId, Bounds, Disconnected, EventKind, State, System, scripted_kinds
+from checker.model.system import ActorId, Bounds, Disconnected, EventKind, State, System
 from checker.model.write_faults import armed_by
 from checker.runs import NO_BOUND
 from checker.runs.checks import Histories, PastSteps
@@ -54,8 +55,8 @@ class RunRules:
         self.actors = tuple(actors) or system.actors
         self.indexes = {actor: index for index, actor in enumerate(self.actors)}
         self.kinds = {kind.name: kind for kind in system.local_kinds}
-        self.scripted_kinds: dict[str, EventKind] = {kind.name: kind for kind in hook(system, "scripted_kinds", ())}
-        self._timers_of = hook(system, "_pending_timers")
+        self.scripted_kinds: dict[str, EventKind] = {kind.name: kind for kind in abilities_of(system).scripted_kinds}
+        self._timers_of = abilities_of(system)._pending_timers
         self.start: GlobalState | None = None
         self.prefix: Prefix | None = None
         self.repeated_prefix: PastSteps | None = None
@@ -104,12 +105,12 @@ class RunRules:
     @cached_property
     def nodes(self) -> range:
         """The indexes of the actors that are no clients of a workload."""
-        return range(len(self.actors) - len(hook(self.system, "_client_names", ())))
+        return range(len(self.actors) - len(abilities_of(self.system)._client_names))
 
     @cached_property
     def named_environment(self) -> Collection[str]:
         """Those of `clock` and `random` that the code of the nodes may read, if a run can set them."""
-        return frozenset(hook(self.system, "_named_environment", tuple)())
+        return frozenset(abilities_of(self.system)._named_environment())
 
     def timeouts(self, state: State) -> Sequence[Timeout]:
         """Return the pending timers of a node in *state*, the next one first, as far as the system tells them."""

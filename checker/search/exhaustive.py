@@ -20,16 +20,12 @@ from checker.engine.store.stores import ExactStore, HashStore
 from checker.engine.walks import ActionClasses, RandomWalkSearch, WalkStore
 from checker.engine.workers import Workers
 from checker.errors import ForcedStop, StaleCheckpointError
+from checker.model.abilities import abilities_of
 from checker.model.determinism.second_process import SWITCH
 from checker.model.determinism.source_digest import NoDigestError, digest_of_system
 from checker.model.properties import Predicate, Property, StepRule
 from checker.model.state_space import StateSpace
 from checker.model.step_runner import DETERMINISTIC_STEP
-from checker.model.system import (
-    SupportsGaps,
-    SupportsReading,
-    SupportsStepCost,
-)
 from checker.search.by_rule import with_every_rule
 from checker.search.certificate import CertificateFile, has_same_answers
 from checker.search.hash_seeds import begin
@@ -101,7 +97,7 @@ def _explore_and_compare(problem: SearchProblem, strategy: Strategy, reductions:
     has_all = all(tables.sample.has_all for tables in problem.tables)
     report = evolve(
         report,
-        not_explored=system.not_explored() if isinstance(system, SupportsGaps) else None,
+        not_explored=abilities_of(system).not_explored(),
         tested_every_step=has_all and (stored is None or stored.tested_all),
         steps_reused=0 if stored is None else stored.recalled,
     )
@@ -118,7 +114,8 @@ def _may_reuse_steps(problem: SearchProblem, strategy: Strategy) -> bool:
     strategies have tables in other processes, or from a checkpoint.
     """
     is_local = isinstance(strategy, Reduced) or strategy == Full(workers=strategy.workers or 1)
-    is_plain = not isinstance(problem.space.system, SupportsStepCost | SupportsReading)
+    abilities = abilities_of(problem.space.system)
+    is_plain = abilities.states_per_step is None and not abilities.read
     return is_local and is_plain and problem.space.state_constraint is None and not problem.sample.every
 
 

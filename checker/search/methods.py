@@ -18,7 +18,7 @@ from checker.engine.reductions.normal import FUSED, SYMMETRY
 from checker.engine.reductions.search import WORK_OF_A_CHECK, WORK_OF_A_STEP, ReducedSearch
 from checker.engine.search import FullSearch
 from checker.engine.workers import Workers
-from checker.model.system import SupportsStepCost
+from checker.model.abilities import abilities_of
 from checker.search.problem import SearchProblem
 from checker.search.report import Report
 from checker.search.run_search import report_of
@@ -88,8 +88,8 @@ class FullMethod(Method):
     def __init__(self, problem: SearchProblem) -> None:
         super().__init__(problem)
         self.search = evolve(problem, watch=self.watch).search(*problem.make_tables())
-        system = problem.space.system
-        self._states_per_step = system.states_per_step if isinstance(system, SupportsStepCost) else STATES_PER_STEP
+        own = abilities_of(problem.space.system).states_per_step
+        self._states_per_step = STATES_PER_STEP if own is None else own
 
     @property
     def work(self) -> float:

@@ -12,7 +12,7 @@ from functools import partial
 from attrs import evolve
 
 from checker.errors import EmptyPassWarning
-from checker.model.abilities import hook
+from checker.model.abilities import abilities_of
 from checker.model.determinism.reachable_code import origin_of
 from checker.model.network import FAULT_EVENTS
 from checker.model.properties import Property
@@ -33,7 +33,7 @@ def with_scope(report: Report, problem: SearchProblem) -> Report:
     space, checked = problem.space, problem.properties
     given: tuple[Property, ...] = (*checked.invariants, *checked.step_rules, *checked.monitors)
     temporal = () if problem.liveness is None else problem.liveness.properties
-    list_features = hook(space.system, "features_to_report") or hook(space.system, "features")
+    list_features = abilities_of(space.system).features_to_report or abilities_of(space.system).features
     features: tuple[Feature, ...] = (*list_features(space.bounds, given),) if list_features else ()
     unchecked = {*checked.silent, *(feature.disables for feature in features)}
     names = (*(one.name for one in given if one.name not in unchecked), *(one.name for one in temporal))
@@ -80,7 +80,7 @@ def _nothing_happened(report: Report, space: StateSpace) -> Iterator[Gap]:
 
 def _no_success(report: Report, problem: SearchProblem, seen: Set[str]) -> Iterator[Gap]:
     """Yield a gap if the system has a mark for a successful operation, as a `Service` does, and no step made it."""
-    mark = hook(problem.space.system, "success_mark")
+    mark = abilities_of(problem.space.system).success_mark
     is_whole_story = problem.space.start is None and problem.predicates.goal is None  # a scenario has earlier calls
     if mark is not None and _may_pass(report, problem) and is_whole_story and mark not in {*seen, *report.unconfirmed}:
         yield Gap(GapKind.NO_SUCCESS)
@@ -90,7 +90,7 @@ def _no_recovery(report: Report, problem: SearchProblem, *, has_property: bool) 
     """Yield a gap if the unchecked condition of a `Service` is all that was asked."""
     was_wanted = not has_property and Gap(GapKind.NO_RECOVERY) not in report.gaps
     system = problem.space.system
-    has_condition = hook(system, "recovered") is not None
+    has_condition = abilities_of(system).recovered is not None
     has_failed = any(found.property == "recovers" for found in report.violations)
     if _may_pass(report, problem) and was_wanted and has_condition and not has_failed:
         yield Gap(GapKind.NO_RECOVERY)
@@ -102,7 +102,7 @@ def _may_pass(report: Report, problem: SearchProblem) -> bool:
 
 def _missed_events(report: Report, space: StateSpace) -> Iterator[Missed]:
     """Yield each local event and each fault that never happened, unless the system has its own fault model."""
-    if hook(space.system, "_fault_model"):
+    if abilities_of(space.system)._fault_model:
         return
     offered = [
         (kind, any(space.allow.allows(kind.name, actor) for actor in space.system.actors))

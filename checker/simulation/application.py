@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from pkgutil import resolve_name
-from typing import Final, Protocol, runtime_checkable
+from typing import Final
 
 from attrs import evolve
 
-from checker.model.abilities import Ability
+from checker.model.abilities import abilities_of
 from checker.model.state_space import LocalEvent
 from checker.search.counterexample import distinct
 from checker.search.facts import ApplicationCoverage, Gap
@@ -28,24 +28,17 @@ COMMANDS_PER_RUN: Final = 20  # if a number of runs ends the search, and no cloc
 Findings = tuple[tuple[Counterexample, ...], ApplicationCoverage, tuple[Gap, ...]]
 
 
-@runtime_checkable
-class SupportsApplicationSearch(Protocol, metaclass=Ability):
-    """Optional: for a system that replicates an application.
+def after_application(problem: SearchProblem, strategy: Unbounded, search: Callable[[], Report]) -> Report:
+    """Return the report of *search*, unless the application alone has a violation that ends the search.
 
-    `APPLICATION_SEARCH` names a function as `module:name`, since it needs the engine, which a system does not import.
+    A system's `APPLICATION_SEARCH` only names its function, since that needs the engine, which no system imports.
     function(problem, seed, progress) returns `Findings` with runs of the whole system, or None if there is nothing to
     search. progress(commands) returns the part of the effort that is spent after so many commands; at 1 it is over.
     """
-
-    APPLICATION_SEARCH: str
-
-
-def after_application(problem: SearchProblem, strategy: Unbounded, search: Callable[[], Report]) -> Report:
-    """Return the report of *search*, unless the application alone has a violation that ends the search."""
     system, begin_s = problem.space.system, problem.watch.clock.wall()
     findings: Findings | None = None
-    if isinstance(system, SupportsApplicationSearch):
-        findings = resolve_name(system.APPLICATION_SEARCH)(problem, strategy.seed, _progress_of(problem, strategy))
+    if name := abilities_of(system).APPLICATION_SEARCH:
+        findings = resolve_name(name)(problem, strategy.seed, _progress_of(problem, strategy))
     if findings is None:
         return search()
     violations, coverage, gaps = findings

@@ -8,8 +8,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from checker.model.abilities import hook
-from checker.model.live import SupportsLiveNodes
+from checker.model.abilities import abilities_of, inner_system
 from checker.model.system import System
 
 STARTING_COST: Final = 2  # moves, to start one node
@@ -21,15 +20,15 @@ STEPPED_FACTOR, STEPPED_FACTOR_ON_THREADS = 6, 30  # threads cannot be copied, s
 
 def audit_factor(system: System) -> int:
     """Return how many moves on the live nodes of *system* take as long as one through `System.step`."""
-    return STEPPED_FACTOR_ON_THREADS if hook(system, "has_threads", False) else STEPPED_FACTOR
+    return STEPPED_FACTOR_ON_THREADS if abilities_of(system).has_threads else STEPPED_FACTOR
 
 
 def move_cost(system: System) -> int:
     """Return the cost of one move on the live nodes of *system*, if no other run shares its round trips."""
-    if (inner := hook(system, "system", system)) is not system:
-        return move_cost(inner) + (0 if hook(system, "stepper") is None else ADAPTER_COST)
-    if hook(system, "has_threads", False):
+    if (inner := inner_system(system)) is not system:
+        return move_cost(inner) + (0 if abilities_of(system).stepper is None else ADAPTER_COST)
+    if abilities_of(system).has_threads:
         return THREADS_COST
-    if (runner := hook(system, "runner")) is not None:
+    if (runner := abilities_of(system).runner) is not None:
         return WAITING_COST if runner.driver.runtime.kinds else 1
-    return WAITING_COST if isinstance(system, SupportsLiveNodes) else 1
+    return WAITING_COST if abilities_of(system).live else 1

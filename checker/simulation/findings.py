@@ -9,6 +9,7 @@ from typing import Final
 from attrs import evolve
 
 from checker.engine.discoveries import Discovery
+from checker.model.scripted_events import replayable_kinds
 from checker.model.state_space import (
     DISCONNECTS,
     DROPS,
@@ -20,7 +21,7 @@ from checker.model.state_space import (
     LocalEvent,
     StateSpace,
 )
-from checker.model.system import Bounds, replayable_kinds
+from checker.model.system import Bounds
 from checker.search.confirm import CounterexampleReplay
 from checker.search.report import Counterexample, Witness
 from checker.simulation import RECOVERS

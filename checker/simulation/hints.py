@@ -6,7 +6,7 @@ from collections.abc import Collection, Hashable, Mapping, Sequence
 from random import Random
 
 from checker.history import PossibleOrders
-from checker.model.abilities import hook
+from checker.model.abilities import abilities_of
 from checker.model.preemption import PREEMPT
 from checker.model.system import EventKind, State, Step, System
 from checker.model.write_faults import DISK_MODES, FINISH_WRITE, REPAIR_DISK, REPEAT_START
@@ -50,9 +50,9 @@ class Hints(RunGuide):
                 self.budgets.setdefault(kind.budget or kind.name, []).append(kind)
             if kind.name == FINISH_WRITE and kind.budget is None:
                 self.background = self.write_kinds = (FINISH_WRITE,)
-        if hook(system, "_pending_timers"):
-            self.deadline_kinds = {TIMER, DEADLINE}.difference(hook(system, "_events", ()))
-        if LOOP_TURN in self.budgets and hook(system, "has_threads", False):
+        if abilities_of(system)._pending_timers:
+            self.deadline_kinds = {TIMER, DEADLINE}.difference(abilities_of(system)._events)
+        if LOOP_TURN in self.budgets and abilities_of(system).has_threads:
             self.background = (*self.background, LOOP_TURN)  # or the next restart would hide most races
 
     def prompt_kinds(self, run: Run) -> list[str]:

@@ -35,9 +35,10 @@ from checker.model.describing.tracebacks import failure_kind
 from checker.model.environment import is_environment
 from checker.model.forward import FORWARD
 from checker.model.preemption import HELD, holds_thread
+from checker.model.scripted_events import replayable_kinds, scripted_kinds
 from checker.model.state_space import DISCONNECTS, DROPS, DUPLICATES, Action, StateSpace
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT
-from checker.model.system import Bounds, Event, Local, replayable_kinds, scripted_kinds
+from checker.model.system import Bounds, Event, Local
 from checker.model.system_info import crash_effects_of
 from checker.model.write_faults import DAMAGE_BUDGETS
 from checker.objects.runtimes.base import LOOP_TURN, TIMER

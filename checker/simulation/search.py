@@ -15,7 +15,7 @@ from attrs import asdict, evolve
 from checker.engine.watchdog import Limits, Watchdog
 from checker.errors import ForcedStop, ProgramInterrupt, UsageError, expect
 from checker.machine import peak_resident_bytes, usable_cores
-from checker.model.abilities import hook
+from checker.model.abilities import abilities_of
 from checker.model.caveats import join_caveats, split_caveats, untried
 from checker.model.determinism.second_process import SWITCH, SWITCHED_OFF, CannotCompare
 from checker.model.editions import edition_of
@@ -24,7 +24,7 @@ from checker.model.preemption import ADAPTER_GAP, JOB_THREADS, LOCK_GAP, PREEMPT
 from checker.model.properties import StepRule
 from checker.model.state_space import FAULTS, validate_system
 from checker.model.step_runner import DETERMINISTIC_STEP
-from checker.model.system import Bounds, SupportsGaps, SupportsNetworkValidation, System
+from checker.model.system import Bounds, System
 from checker.model.system_info import system_name
 from checker.model.write_faults import LATE_CRASH_GAP, LATE_FAILURE_GAP, MEDIA_FAULTS
 from checker.objects.runtimes.aio.executors import THREAD_GAP
@@ -83,8 +83,8 @@ def report_if_too_slow(
     """Let *system* test itself, as every search does. Return the verdict `unknown` if that takes all the time."""
     begin_s = watch.clock.wall()
     with Alarm(watch.clock, begin_s + time_limit_s(watch.limits, strategy)) as alarm, suppress(TimeIsUp):
-        if isinstance(system, SupportsNetworkValidation) and network in FAULTS:
-            system.validate_network(network, bounds or Bounds())
+        if network in FAULTS:
+            abilities_of(system).validate_network(network, bounds or Bounds())
         return None
     sampling = Sampling(seed=strategy.seed, shortfall=Shortfall.FEW_RUNS, slowest=alarm.slowest())
     own: dict[str, Any] = {"seconds": watch.clock.wall() - begin_s, "sometimes": {}, "marks": {}, "events": {}}
@@ -378,13 +378,13 @@ class _UnboundedSearch:
     # The report
 
     def _not_explored(self, tally: Tally) -> str | None:
-        own = self._system.not_explored() if isinstance(self._system, SupportsGaps) else None
+        own = abilities_of(self._system).not_explored()
         lines = [*split_caveats(own), *tally.not_explored]
         closed = [gap for name in edition_of(self._system).opt_ins for gap in _CLOSED_GAPS.get(name, ())]
         lines = [line for line in lines if line not in (*self._guide.moot_gaps, *closed)]
         if not tally.findings:
             lines += self._guide.unreached(tally.reach)
-        named = hook(self._system, "_named_environment", tuple)()
+        named = abilities_of(self._system)._named_environment()
         if "random" in named and tally.runs > 1:  # those had seeds
             lines = [line for line in lines if line != FIXED_GAP]
         if tally.events[PREEMPT.name] and PREEMPT in self._system.local_kinds:

@@ -10,9 +10,9 @@ from typing import Any, Final, NamedTuple
 from attrs import evolve, frozen
 
 from checker.errors import UsageError
-from checker.model.abilities import hook
+from checker.model.abilities import abilities_of
 from checker.model.lanes import shared_nodes
-from checker.model.live import LiveNodes, SteppedNodes, SupportsSettings, SupportsSizes
+from checker.model.live import LiveNodes, SteppedNodes
 from checker.model.preemption import JOB_THREADS, PREEMPTIONS
 from checker.model.properties import Property
 from checker.model.state_space import EventFilter, StateSpace
@@ -88,10 +88,10 @@ class SimulationConfig:
         space, system = self.space, self.space.system
         if space.start is not None or space.blocked or space.allow != EventFilter():
             return VariationChoices((), {})
-        sizes = system.sizes if isinstance(system, SupportsSizes) else ()
+        sizes = abilities_of(system).sizes
         own = {id(one) for one in guide_of(system).own_properties()}
         is_plain = not self.predicates.all and all(id(one) in own for one in every_property(self.properties))
-        settings = system.settings if isinstance(system, SupportsSettings) else {}
+        settings = abilities_of(system).settings
         if PREEMPTIONS in space.budgets and not space.bounds.of(PREEMPTIONS):
             settings = {name: values for name, values in settings.items() if name != JOB_THREADS}
         return VariationChoices(tuple(one for one in sizes if is_plain or one >= sizes[0]), settings)
@@ -246,7 +246,7 @@ class Variants:
         if self._config.space.start is not None:
             return  # Each run begins there. A forgotten state differs from its copy, as if a step had changed it.
         for variant in (self.given, *self._open.values()):
-            hook(variant.config.space.system, "forget_states", lambda: None)()
+            abilities_of(variant.config.space.system).forget_states()
 
     def close(self) -> None:
         """End the live nodes of all variants."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from checker.model.abilities import hook, innermost_system
+from checker.model.abilities import abilities_of, innermost_system
 from checker.model.editions import edition_of
 from checker.model.searched_events import is_searched
 from checker.model.write_faults import (
@@ -65,7 +65,7 @@ class WriteFaults:
         if self._start_faults and kind == "restart" and self._draws(REPEAT_START.budget):
             run.fire(actor, run.random.choice(self._start_faults))
         armed = self._has_late_writes and armed_by(kind)
-        most = armed and armed[0] in SEARCHED_FAULTS and hook(innermost_system(run.rules.system), "_most_writes")
+        most = armed and armed[0] in SEARCHED_FAULTS and abilities_of(innermost_system(run.rules.system))._most_writes
         if armed and most and self._is_late():
             kind = arming_kind(armed[0], run.random.randint(1, most)).name
         return run.fire(actor, kind)

@@ -9,11 +9,10 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from typing import Protocol, runtime_checkable
 
 from attrs import evolve
 
-from checker.model.abilities import Ability
+from checker.model.abilities import abilities_of
 from checker.model.describing.description import differences
 from checker.model.describing.message_text import describe_message
 from checker.model.describing.step_differences import MAX_DIFFERENCES, describe_fields
@@ -24,31 +23,14 @@ from checker.model.step_runner import (
     StepViolation,
     run_step,
 )
-from checker.model.system import ActorId, Event, Reference, State, Step, SupportsDetails, SupportsReference, System
+from checker.model.system import ActorId, Event, Reference, State, Step, System
 from checker.traces.recording import describe_state
 from checker.traces.trace import MARKS, NOTHING, Departure, ResultDifference, StepKind, Trace, TraceStep
 
 
-@runtime_checkable
-class SupportsDepartures(Protocol, metaclass=Ability):
-    """Optional, in place of `SupportsReference`: a system that judges its own steps by rules.
-
-    Breaking one of the `rules_about_crashes` does harm only if the actor crashes later. Otherwise no trace shows it.
-    """
-
-    rules_about_crashes: Collection[str]
-
-    def departure(self, actor: ActorId, before: State, event: Event, step: Step) -> Departure | None:
-        """Return how *step* departs from the rules, or None if it does not."""
-
-
 def has_departures(system: System) -> bool:
     """Check whether the steps of *system* are compared with anything."""
-    return isinstance(system, SupportsDepartures) or _reference_of(system) is not None
-
-
-def _reference_of(system: System) -> Reference | None:
-    return system.reference() if isinstance(system, SupportsReference) else None
+    return abilities_of(system).departure is not None or abilities_of(system).reference() is not None
 
 
 def last_crashes(steps: Sequence[TraceStep]) -> dict[str | None, int]:
@@ -58,7 +40,7 @@ def last_crashes(steps: Sequence[TraceStep]) -> dict[str | None, int]:
 
 def without_harmless_departures(system: System, steps: Sequence[TraceStep]) -> tuple[TraceStep, ...]:
     """Return *steps* without the departures that would matter only if their actor crashed later."""
-    rules = system.rules_about_crashes if isinstance(system, SupportsDepartures) else ()
+    rules = abilities_of(system).rules_about_crashes
     last_crash = last_crashes(steps)
 
     def shown(at: int, step: TraceStep) -> TraceStep:
@@ -90,9 +72,9 @@ def departure_of(system: System, actor: ActorId, before: State, event: Event, re
 
     *result* is a step, or the error that it raised.
     """
-    if isinstance(system, SupportsDepartures):
-        return None if isinstance(result, str) else system.departure(actor, before, event, result)
-    reference = _reference_of(system)
+    if departure := abilities_of(system).departure:
+        return None if isinstance(result, str) else departure(actor, before, event, result)
+    reference = abilities_of(system).reference()
     if reference is None:
         return None
     outcomes = run_step(reference.system, actor, before, event, StepObservers())
@@ -134,8 +116,9 @@ def _compare_states(
     if here == there:
         return []
     found = _compare_fields(describe_state(system, actor, here), describe_state(reference, actor, there))
-    if not found and isinstance(system, SupportsDetails) and isinstance(reference, SupportsDetails):
-        found = _compare_fields(system.describe_details(actor, here), reference.describe_details(actor, there))
+    details, expected = abilities_of(system).describe_details, abilities_of(reference).describe_details
+    if not found and details and expected:
+        found = _compare_fields(details(actor, here), expected(actor, there))
     if found:
         return found
     parts = differences(describe_fields(system, here), describe_fields(reference, there))

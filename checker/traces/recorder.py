@@ -9,7 +9,7 @@ from typing import Any, Final, Protocol
 
 from attrs import evolve
 
-from checker.model.abilities import hook, innermost_system
+from checker.model.abilities import abilities_of, innermost_system
 from checker.model.channels import ExactMessage
 from checker.model.describing.debugging import DEBUGGING, HandlerCall, silenced
 from checker.model.describing.message_text import describe_message
@@ -32,7 +32,6 @@ from checker.model.step_runner import NO_HANDLER_ERROR, marks_of_errors
 from checker.model.system import ActorId, Event, Message, State, Step, System
 from checker.model.write_faults import FAIL_WRITE, WRITE_FAILED
 from checker.traces.departures import (
-    SupportsDepartures,
     departure_of,
     has_departures,
     last_crashes,
@@ -41,7 +40,6 @@ from checker.traces.departures import (
 )
 from checker.traces.recording import (
     OWN_KINDS,
-    SupportsApplication,
     disconnect_text,
     empty_trace,
     short_choice_text,
@@ -85,7 +83,7 @@ def _decoded(text: str, message: Message) -> str:
 
 
 def _own_message(system: System | None, message: Message) -> OwnFields | None:
-    describe = hook(system, "describe_own_message")
+    describe = abilities_of(system).describe_own_message
     return None if describe is None else OwnFields(partial(describe, message))
 
 
@@ -106,10 +104,11 @@ class Recorder:
         self._reactions: dict[int, tuple[State, Any, Step | str]] = {}  # by step, until they are compared
         self._compared = 0  # the steps before this one lack only the rules about crashes
         self._next_reaction: tuple[State, Any, Step | str] | None = None
-        self._application = system if isinstance(system, SupportsApplication) else None
+        abilities = abilities_of(system)
+        self._commands_between, self._show_step = abilities.commands_between, abilities.show_step
         self._changes: dict[int, tuple[State, State | None]] = {}  # by step, until its commands are described
         self._last_applied = 0
-        self._describe_own = hook(system, "describe_own_state")
+        self._describe_own = abilities.describe_own_state
         self._lazy_source = LazyWaits if _is_program(innermost_system(system)) else LazySource
 
     def step(
@@ -131,7 +130,7 @@ class Recorder:
             tuple(sent_message(one, self.system) for one in sent),
             tuple(one.number for one in lost),
         )
-        if name == FAIL_WRITE and not hook(innermost_system(self.system), "counts_writes"):
+        if name == FAIL_WRITE and not abilities_of(innermost_system(self.system)).counts_writes:
             marks = WRITE_FAILED, *marks  # In a system that counts its writes, this event only arms a later failure.
         own = None
         if self._describe_own is not None and change is not None:
@@ -143,18 +142,18 @@ class Recorder:
             kind, name, actor, number, messages, marks, outputs, {}, self.line, lost_numbers, own=own, source=source
         )
         self.steps.append(step if change is None or actor is None else self._with_change(step, actor, *change))
-        if self._application is not None and change is not None:
+        if self._commands_between is not None and change is not None:
             self._changes.setdefault(len(self.steps) - 1, change)
-        is_shown = DEBUGGING.is_on and (self._application is not None or hasattr(self.system, "states_per_step"))
+        is_shown = DEBUGGING.is_on and (self._show_step is not None or hasattr(self.system, "states_per_step"))
         if is_shown and reaction is not None and actor in self._actors:
             calls = self._calls(self._actors[str(actor)], *reaction)
             printed = tuple(line for call in calls for line in call.repeat(False))
             self.steps[-1] = evolve(self.steps[-1], printed=printed, calls=tuple(calls))
 
     def _calls(self, actor: ActorId, before: State, event: Any, result: Step | str) -> list[HandlerCall]:
-        if self._application is None:
+        if self._show_step is None:
             return DEBUGGING.calls_of(self.system, actor, before, event, result)
-        return [HandlerCall(before, event, None, partial(self._application.show_step, actor, before, event))]
+        return [HandlerCall(before, event, None, partial(self._show_step, actor, before, event))]
 
     def _with_change(self, step: TraceStep, name: str, was: State, now: State) -> TraceStep:
         return with_change(self.system, step, self._actors[name], was, now)
@@ -163,7 +162,7 @@ class Recorder:
         """Remember the next step, for a comparison with the reference: its *result* is a text if the code raised."""
         if self._has_departures:
             self._reactions[len(self.steps)] = before, event, result
-        if self._application is not None and isinstance(result, str):
+        if self._commands_between is not None and isinstance(result, str):
             self._changes[len(self.steps)] = before, None
         self._next_reaction = before, event, result
 
@@ -188,7 +187,7 @@ class Recorder:
             if crashes or number >= self._compared:
                 with CRASH_RULES.only_if(crashes):
                     self.steps[number] = evolve(step, departure=self.departure_of(str(step.actor), *reaction))
-            if crashes or not isinstance(self.system, SupportsDepartures):
+            if crashes or not abilities_of(self.system).departure:
                 del self._reactions[number]
         self._compared = len(self.steps)
 
@@ -196,9 +195,9 @@ class Recorder:
         """Add each command of the application to the first step that has applied it."""
         self._changes.pop(len(self.steps), None)  # of a step that was refused
         for number in [*self._changes]:
-            assert self._application is not None, "only such a system has its changes kept"
+            assert self._commands_between is not None, "only such a system has its changes kept"
             step, (was, now) = self.steps[number], self._changes.pop(number)
-            commands = self._application.commands_between(self._actors[str(step.actor)], was, now)
+            commands = self._commands_between(self._actors[str(step.actor)], was, now)
             if new := tuple(one for one in commands if one.index > self._last_applied):
                 self.steps[number], self._last_applied = evolve(step, applied=new), new[-1].index
 

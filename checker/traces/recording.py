@@ -4,43 +4,23 @@ from __future__ import annotations
 
 import sys
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, Final, Protocol, runtime_checkable
+from collections.abc import Iterable, Mapping
+from typing import Final
 
 from attrs import evolve
 
-from checker.model.abilities import Ability
+from checker.model.abilities import abilities_of
 from checker.model.describing.description import Description, differences
 from checker.model.describing.step_differences import describe_fields
 from checker.model.step_runner import describe_error
 from checker.model.system import (
     ActorId,
     State,
-    SupportsStateDescription,
     System,
 )
-from checker.traces.trace import ActorLog, AppliedCommand, FieldChange, StepKind, Trace, TraceStep
+from checker.traces.trace import ActorLog, FieldChange, StepKind, Trace, TraceStep
 
 _LONG_CHOICE: Final = 80  # characters
-
-
-@runtime_checkable
-class SupportsLogs(Protocol, metaclass=Ability):
-    """Optional: a system whose actors have replicated logs. Pages draw them side by side."""
-
-    def log_of(self, actor: ActorId, state: State) -> ActorLog | None:
-        """Return the log of *actor*, or None if it has none, as a client."""
-
-
-@runtime_checkable
-class SupportsApplication(Protocol, metaclass=Ability):
-    """Optional: a system whose own servers call the user's application. Traces show its commands and its output."""
-
-    def commands_between(self, actor: ActorId, was: State, now: State | None) -> Sequence[AppliedCommand]:
-        """Return the commands that *actor* has applied in one step. *now* is None if the step has raised."""
-
-    def show_step(self, actor: ActorId, state: State, event: Any, stops: bool) -> list[str]:  # Any: its own events
-        """Take a step again for the user, as `HandlerCall.repeat` does."""
 
 
 OWN_KINDS = {"crash": StepKind.CRASH, "restart": StepKind.RESTART}
@@ -52,17 +32,17 @@ def empty_trace(system: System, states: Mapping[ActorId, State], title: str) -> 
         title=title,
         actors=tuple(map(str, system.actors)),
         before={str(actor): describe_state(system, actor, state) for actor, state in states.items()},
-        described=isinstance(system, SupportsStateDescription),
+        described=abilities_of(system).describe_state is not None,
         logs=_logs(system, states.items()),
     )
 
 
 def _logs(system: System, states: Iterable[tuple[ActorId, State]]) -> dict[str, ActorLog]:
     """Return the log of each actor that has one. If the system's own method raises, there are none."""
-    if not isinstance(system, SupportsLogs):
+    if (log_of := abilities_of(system).log_of) is None:
         return {}
     try:
-        logs = {str(actor): system.log_of(actor, state) for actor, state in states}
+        logs = {str(actor): log_of(actor, state) for actor, state in states}
     except (Exception, SystemExit):
         return {}
     return {actor: log for actor, log in logs.items() if log is not None}

@@ -28,6 +28,7 @@ from checker.model.channels import place_of
 from checker.model.describing.description import describe_as_message
 from checker.model.describing.message_text import describe_message, kind_of
 from checker.model.late_threads import request_if_named
+from checker.model.scripted_events import replayable_kinds
 from checker.model.state_space import (
     DISCONNECTS,
     DROPS,
@@ -42,7 +43,7 @@ from checker.model.state_space import (
     StateSpace,
     Transition,
 )
-from checker.model.system import ActorId, System, replayable_kinds
+from checker.model.system import ActorId, System
 from checker.traces.lines import event_line, one_line
 from checker.traces.matching import DISCONNECT, EVENT, MESSAGE_VERBS, SavedStep, StepMatcher, rank_choices
 from checker.traces.recording import choice_text, disconnect_text

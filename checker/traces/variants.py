@@ -9,8 +9,7 @@ from typing import Any, Final
 from attrs import frozen
 
 from checker.errors import UsageError
-from checker.model.abilities import hook
-from checker.model.live import SupportsSettings, SupportsSizes
+from checker.model.abilities import abilities_of
 from checker.model.system import System
 from checker.traces.trace import Trace
 
@@ -28,7 +27,7 @@ class TraceVariant:
     @classmethod
     def of(cls, system: System, trace: Trace) -> TraceVariant:
         """Return how the system of *trace* differs from *system*. Raise UsageError for an unknown setting."""
-        text, known = trace.about.get(SETTINGS, ""), system.settings if isinstance(system, SupportsSettings) else {}
+        text, known = trace.about.get(SETTINGS, ""), abilities_of(system).settings
         numbers = [*map(int, re.findall(r"=(-?[0-9]+)", text))]  # a range of seeds is too long to go through
         pairs = (
             (name, value)
@@ -38,8 +37,8 @@ class TraceVariant:
         settings = {name: value for name, value in pairs if f" {name}={value} " in f" {text} "}
         if len(" ".join(f"{name}={value}" for name, value in settings.items())) != len(text):
             raise UsageError(f"the run has the settings {text}, which the system no longer offers")
-        is_resized = len(trace.actors) != len(system.actors) and hook(system, "with_servers") is not None
-        spares = len(system.actors) - system.sizes[0] if isinstance(system, SupportsSizes) and system.sizes else 0
+        is_resized = len(trace.actors) != len(system.actors) and abilities_of(system).with_servers is not None
+        spares = len(system.actors) - sizes[0] if (sizes := abilities_of(system).sizes) else 0
         return cls(len(trace.actors) - spares if is_resized else None, settings)
 
     def applied_to(self, system: Any) -> Any:  # Any: a system with the optional methods that the variant needs

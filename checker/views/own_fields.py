@@ -8,7 +8,7 @@ from typing import Final
 
 from attrs import evolve
 
-from checker.model.abilities import hook
+from checker.model.abilities import abilities_of
 from checker.model.describing.description import Description, differences
 from checker.model.system import State, System
 from checker.traces.trace import FieldChange, OwnFields, Trace
@@ -40,7 +40,7 @@ def with_own_fields(trace: Trace) -> Trace:
 
 def own_description(system: System, state: State) -> Description:
     """Return the own fields of *state*. They are empty if *system* shows its states in full."""
-    describe = hook(system, "describe_own_state")
+    describe = abilities_of(system).describe_own_state
     return Description("") if describe is None else OwnFields(partial(describe, state)).description()
 
 

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice, pairwise
 from typing import Any, Final, TypeAlias
 
-from checker.model.abilities import hook
+from checker.model.abilities import state_reader
 from checker.runs.run import Run
 
 DEPTH, MOST_FIELDS = 4, 64
@@ -22,7 +22,7 @@ Sizes: TypeAlias = Mapping[tuple[object, ...], int]  # by the node, and the path
 
 def sizes_in(run: Run) -> Sizes:
     """Return the whole numbers of the nodes, and the sizes of their collections."""
-    read = hook(run.rules.system, "read", lambda state, question: question(state))
+    read = state_reader(run.rules.system)
     numbers = ((node, read(run.states[node], lambda thing: [*_numbers(thing, ())])) for node in run.rules.nodes)
     return {(node, *path): number for node, found in numbers for path, number in found}
 

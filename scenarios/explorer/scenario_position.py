@@ -10,12 +10,13 @@ from typing import TYPE_CHECKING, Final
 from attrs import evolve, frozen
 
 from checker.errors import UsageError
+from checker.model.abilities import abilities_of
 from checker.model.describing.message_text import kind_of
 from checker.model.properties import as_property, properties_for, without_states
 from checker.traces.json_format import to_json
 from checker.traces.pytest_file import ImportableName, attribute_with, render_pytest
 from checker.traces.recorder import sent_message
-from checker.traces.recording import SupportsLogs, describe_state
+from checker.traces.recording import describe_state
 from checker.traces.replay import Properties, ReplayError, replay
 from checker.traces.trace import FOUND_BY
 from checker.traces.variants import TraceVariant
@@ -104,7 +105,7 @@ class ScenarioPosition:
             name,
             describe_state(system, actor, server),
             "down" if not cluster.is_up(name) else "up" if cluster.is_running(name) else "paused",
-            system.log_of(actor, server) if isinstance(system, SupportsLogs) else None,
+            log_of(actor, server) if (log_of := abilities_of(system).log_of) else None,
             tuple(_choice(event) for event in events if event.message is None),
             tuple(self._message(envelope, events) for envelope in waiting),
             field_texts(own_description(system, server)),

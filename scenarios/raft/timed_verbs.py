@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING
 
-from checker.model.abilities import hook
+from checker.model.abilities import abilities_of
 from checker.raft.deadlines import describe_overrun, longest_wait
 from checker.raft.features import ELAPSE
 from checker.raft.operations import timers
@@ -77,7 +77,7 @@ def run_until(run: ScenarioRun[RaftCluster], statement: tree.RunUntil) -> None:
 
 def measure(run: ScenarioRun[RaftCluster], statement: Measure) -> None:
     """Time a condition. Fail if it misses the project's deadline or never holds, and warn if it is only slow."""
-    metric, deadlines = statement.metric, hook(run.cluster.system, "deadlines", {})
+    metric, deadlines = statement.metric, abilities_of(run.cluster.system).deadlines or {}
     wait = longest_wait(metric, deadlines)
     timeouts = _advance(run.cluster, wait, run.test(statement.condition))
     run.measured.add(metric)

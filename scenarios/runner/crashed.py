@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from functools import partial
-from typing import Any, Final, TypeVar
+from typing import Any, Final, TypeVar, cast
 
 import attrs
 from attrs import evolve, frozen
 
-from checker.model.abilities import hook
+from checker.model.abilities import delegate_to, state_reader
 from checker.model.lanes import shared_nodes
-from checker.model.live import Chooser, LiveNodes, SteppedNodes, SupportsLiveNodes
+from checker.model.live import Chooser, LiveNodes, SteppedNodes
 from checker.model.properties import Monitor, Predicate, StepRule
 from checker.model.real_types import without_real_types
 from checker.model.system import (
@@ -26,23 +26,11 @@ from checker.model.system import (
     State,
     Step,
     Steps,
-    SupportsHistories,
-    SupportsReading,
     System,
 )
 
 T = TypeVar("T")
 CRASH: Final = Local("crash")  # only a prefix has it
-_PASSED_ON: Final = (
-    "describe_message",
-    "ignored",
-    "not_explored",
-    "states_per_step",
-    "validate_network",
-    "name_in_reports",
-    "crash_effects",
-    "unexplored_races",
-)
 
 
 @frozen
@@ -64,13 +52,19 @@ class WithCrashed:
         self._system: System = system
         self._is_reliable = is_reliable
         self.actors, self.local_kinds, self.initial = system.actors, system.local_kinds, system.initial
-        vars(self).update({name: found for name in _PASSED_ON if (found := hook(system, name)) is not None})
         if hasattr(system, "describe_state"):
             self.describe_state = _SeesThrough(system.describe_state)
-        if isinstance(system, SupportsHistories):
-            self.hidden_difference = lambda state: system.hidden_difference(unwrapped(state))
-        if isinstance(system, SupportsLiveNodes):
-            self.live = self._live
+
+    __getattr__ = delegate_to(
+        "_system",
+        *("describe_message", "ignored", "states_per_step", "validate_network"),
+        *("name_in_reports", "crash_effects", "unexplored_races", "not_explored"),
+        hidden_difference="_hidden_difference",
+        live="_live",
+    )
+
+    def _hidden_difference(self, state: State) -> Any:
+        return cast(Any, self._system).hidden_difference(unwrapped(state))
 
     def _live(self) -> LiveNodes | None:
         nodes = shared_nodes(self._system)
@@ -91,9 +85,7 @@ class WithCrashed:
 
     def read(self, state: State, question: Callable[[Any], Any]) -> Any:
         """Return the answer to *question* about what *state* stands for."""
-        if isinstance(self._system, SupportsReading):
-            return self._system.read(unwrapped(state), question)
-        return question(unwrapped(state))
+        return state_reader(self._system)(unwrapped(state), question)
 
 
 class _LiveWithCrashed(LiveNodes):

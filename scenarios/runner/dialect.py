@@ -14,7 +14,7 @@ from typing import Any, ClassVar, TypeAlias
 
 from attrs import evolve, frozen
 
-from checker.model.abilities import hook
+from checker.model.abilities import abilities_of
 from checker.model.properties import Property, as_property
 from checker.model.system import System
 from checker.model.system_info import SystemInfo, describe_fault_model, system_name
@@ -92,7 +92,7 @@ class Dialect(Setup):
     @property
     def write_fault_class(self) -> type[WriteFault]:
         """The way in which a `sweep` reaches the writes of this system."""
-        counts_writes = hook(self.system, "counts_writes", False) and FINISH_WRITE not in self.kinds
+        counts_writes = abilities_of(self.system).counts_writes and FINISH_WRITE not in self.kinds
         return ArmedFault if counts_writes else PendingWriteFault
 
     def own_property(self, given: Any, name: str) -> Property:  # Any: the user's object

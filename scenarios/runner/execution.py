@@ -16,10 +16,10 @@ from attrs import evolve
 
 from checker.engine.garbage import relaxed_gc
 from checker.errors import is_refusal
-from checker.model.abilities import hook
+from checker.model.abilities import abilities_of, inner_system
 from checker.model.exclusive import exclusive
 from checker.model.step_runner import NO_HANDLER_ERROR
-from checker.model.system_info import SupportsWarnings, SystemInfo, record_for_pytest
+from checker.model.system_info import SystemInfo, record_for_pytest
 from checker.programs import programs_of
 from checker.traces.departures import without_rules
 from checker.traces.trace import Trace
@@ -232,10 +232,10 @@ def end_run(run: AnyRun, folders: Folders) -> InstanceResult:
     The caller does this inside `importing_from(folders)`.
     """
     run.attempt(run.finish)
-    system = hook(run.setup.system, "system", run.setup.system)  # the user's, if an adapter wraps it
-    if run.current and isinstance(system, SupportsWarnings):
+    system = inner_system(run.setup.system)
+    if run.current and (take_warnings := abilities_of(system).take_warnings):
         known = len(run.warnings)
-        for warning in system.take_warnings():
+        for warning in take_warnings():
             if all(warning != earlier.message for earlier in run.warnings):  # a search may have given it
                 run.warn(warning, run.current)
         run.system_warnings = run.warnings[known:]

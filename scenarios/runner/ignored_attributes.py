@@ -10,7 +10,7 @@ from typing import Final
 
 from attrs import evolve
 
-from checker.model.abilities import hook
+from checker.model.abilities import abilities_of
 from scenarios.language import terms, tree
 from scenarios.runner.run import AnyRun
 from scenarios.runner.typos import own_nodes
@@ -20,7 +20,7 @@ _WARNING: Final = "{} reads `{}`, which ignore= names, so the value may be stale
 
 def warn_of_ignored_attributes(run: AnyRun, system: object) -> None:
     """Warn of each line of a finished *run* that names an ignored attribute, and of invariants that have read one."""
-    if run.current is None or not hook(system, "ignored"):
+    if run.current is None or not abilities_of(system).ignored:
         return
     from checker.objects.system import ObjectSystem  # it is slow to import
 

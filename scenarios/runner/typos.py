@@ -23,7 +23,7 @@ from typing import Final, TypeAlias
 
 from attrs import frozen
 
-from checker.model.abilities import hook, innermost_system
+from checker.model.abilities import abilities_of, inner_system, innermost_system
 from checker.model.step_runner import NOT_USER_CODE
 from scenarios.language import terms, tree
 from scenarios.language.loaded import Instance
@@ -150,7 +150,7 @@ class _KnownWords:
         places = tuple(f"{folder}/" for folder in self._folders)
         files = [getattr(module, "__dict__", {}).get("__file__") for module in list(sys.modules.values())]
         own = [one for one in files if isinstance(one, str) and one.startswith(places) and one.endswith(".py")]
-        own += hook(innermost_system(self._cluster.system), "_program_files", set)()
+        own += abilities_of(innermost_system(self._cluster.system))._program_files()
         paths = [Path(one) for one in own if not one.startswith(NOT_USER_CODE) and Path(one).is_file()]
         found = [_words_in(path, path.stat().st_mtime_ns) for path in paths]
         return {is_name: frozenset().union(*(one[is_name] for one in found)) for is_name in (False, True) if found}
@@ -172,7 +172,7 @@ class _KnownWords:
         from checker.pipes import PipeSystem  # most runs need none of it
 
         system = self._cluster.system
-        return isinstance(hook(system, "system", system), PipeSystem)  # an adapter has its system
+        return isinstance(inner_system(system), PipeSystem)  # an adapter has its system
 
 
 @lru_cache(maxsize=16)

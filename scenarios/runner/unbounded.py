@@ -9,8 +9,9 @@ from attrs import evolve
 
 from checker.errors import UsageError
 from checker.explore import Counterexample, Unbounded, check
+from checker.model.scripted_events import replayable_kinds
 from checker.model.state_space import FAULTS, Disconnect, Drop, Duplication, EventFilter, LocalEvent
-from checker.model.system import Bounds, Step, replayable_kinds
+from checker.model.system import Bounds, Step
 from checker.runs.moves import LOCAL, Move
 from checker.search import wording
 from checker.simulation import RECOVERS

@@ -24,10 +24,9 @@ from typing import Any
 
 from checker.activity import ACTIVITY
 from checker.errors import UsageError, did_you_mean
-from checker.model.abilities import hook
+from checker.model.abilities import abilities_of
 from checker.model.describing.description import show
 from checker.model.factories import record_factory
-from checker.model.live import SupportsSizes
 from checker.model.state_space import initial_state, validate_system
 from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, System
@@ -120,7 +119,7 @@ def load_system(reference: str, servers: int | None) -> System:
     named = load_name(reference, "a system")
     try:
         system = _system(reference, named, servers)
-        return system.with_fixed_size() if servers is not None and isinstance(system, SupportsSizes) else system
+        return fix_size() if servers is not None and (fix_size := abilities_of(system).with_fixed_size) else system
     except UsageError:
         raise
     except (Exception, SystemExit) as error:
@@ -136,7 +135,7 @@ def _system(reference: str, found: Any, servers: int | None) -> System:
         arguments = {"servers": servers} if servers is not None else {}
         found = found(**arguments)
         record_factory(found, *_module_and_name(reference), arguments)
-    elif servers is not None and (with_servers := hook(found, "with_servers")):
+    elif servers is not None and (with_servers := abilities_of(found).with_servers):
         # If only this size cannot start, that fails the runs of this size, and no others.
         _system(reference, found, None)
         resized: System = with_servers(servers)

@@ -102,9 +102,8 @@ def test_the_conformance_suite_means_the_verb():
 def hook_names():
     """Return each name that the source looks up on a system, apart from the hooks of the first release."""
     source = "".join(path.read_text() for top in ("checker", "scenarios") for path in (ROOT / top).rglob("*.py"))
-    probed = re.findall(r'\b(?:hook|getattr|hasattr)\([\w.]*system, "([a-z]\w*)"', source)
-    protocols = re.findall(r"^class \w+\(Protocol, metaclass=Ability\):\n((?:\n| .*\n)+)", source, re.MULTILINE)
-    members = [name for body in protocols for name in re.findall(r"^    (?:def )?(\w+)(?:\(self|: str)", body, re.M)]
+    probed = re.findall(r'\b(?:getattr|hasattr)\([\w.]*system, "([a-z]\w*)"', source)
+    members = [name for name in abilities.Abilities.__annotations__ if not name.startswith("_")]
     return sorted({*probed, *members, *abilities.PUBLIC_METHODS} - {*abilities.PUBLIC_VALUES, *FIRST_HOOKS})
 
 

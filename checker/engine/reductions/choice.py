@@ -7,8 +7,8 @@ from collections.abc import Iterable, Mapping
 from attrs import field, frozen
 
 from checker.errors import UsageError, did_you_mean
+from checker.model.abilities import abilities_of
 from checker.model.state_space import StateSpace
-from checker.model.system import SupportsRenaming
 
 REDUCTIONS = ("dead", "confluent", "symmetry", "covered", "fused")
 
@@ -57,7 +57,7 @@ def _objection(rules: StateSpace, name: str, *, max_depth: int | None, prunes: b
         return "deliveries that are taken at once would not count for max_depth"
     if name == "fused" and max_depth is not None:
         return "events that are taken at once would not count for max_depth"
-    if name == "symmetry" and not isinstance(rules.system, SupportsRenaming):
+    if name == "symmetry" and not abilities_of(rules.system).rename:
         return "the system has no method `rename`, which says how actors are interchanged"
     if name == "symmetry" and prunes:
         return "pruning may treat symmetric states differently"

@@ -28,6 +28,7 @@ from checker.engine.reductions.layout import DERIVED, LocalStep
 from checker.engine.tables.arrays import Grid
 from checker.engine.tables.tables import Tables
 from checker.errors import CheckerError
+from checker.model.abilities import abilities_of
 from checker.model.determinism.reachable_code import ReachableCode
 from checker.model.renaming import Renaming
 from checker.model.sample import Sample
@@ -37,9 +38,6 @@ from checker.model.system import (
     ActorId,
     Disconnected,
     Local,
-    SupportsKindRenaming,
-    SupportsKnownSymmetry,
-    SupportsRenaming,
 )
 
 ALL = 6  # permutations of three actors, which are all tried on every step
@@ -58,7 +56,7 @@ def may_derive_images(space: StateSpace, sample: Sample) -> bool:
     """
     if sample.derives_images is None:
         system, observers = space.system, (space.monitors, space.step_rules, space.state_constraint)
-        is_symmetric = not sample.every and isinstance(system, SupportsKnownSymmetry) and system.is_symmetric()
+        is_symmetric = not sample.every and abilities_of(system).is_symmetric()
         sample.derives_images = is_symmetric and ReachableCode(system, observers).is_shipped
     return sample.derives_images
 
@@ -206,10 +204,9 @@ class Symmetry:
     _observations: dict[tuple[int, int, int], int] = Factory(dict)  # images, by permutation, monitor and number
 
     def __attrs_post_init__(self) -> None:
-        system = self.tables.system
-        assert isinstance(system, SupportsRenaming)
-        self._rename = system.rename  # looked up once: whether a class has a method takes longer than the method
-        self._rename_kind = system.rename_kind if isinstance(system, SupportsKindRenaming) else None
+        abilities = abilities_of(self.tables.system)
+        assert abilities.rename is not None
+        self._rename, self._rename_kind = abilities.rename, abilities.rename_kind  # a look-up takes longer than a call
         self.group = self._find_group()
         if len(self.group) == 1:
             raise NotSymmetric("no two actors are alike in the initial state and the rules")

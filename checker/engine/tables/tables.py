@@ -60,6 +60,7 @@ from checker.engine.tables.sparse import Sparse
 from checker.engine.tables.transitions import InternedStep, Sent, TransitionArrays
 from checker.engine.tables.zobrist import WORD, zobrist_key
 from checker.errors import ProgramInterrupt, StaleCheckpointError, UsageError
+from checker.model.abilities import abilities_of
 from checker.model.determinism.copies import copy_of
 from checker.model.identity import MUTABLE, Interner, is_same
 from checker.model.network import resets_channels
@@ -97,7 +98,6 @@ from checker.model.system import (
     State,
     Step,
     Steps,
-    SupportsHistories,
     as_result,
     as_steps,
 )
@@ -137,7 +137,7 @@ class Tables(ChannelTables):
         self.find_known_step = find_known_step  # looks a step up in the tables of another search (`known_steps.py`)
         self.find_known_move = find_known_move  # the same for a move of a monitor
         self.system = space.system
-        self._histories = space.system if isinstance(space.system, SupportsHistories) else None
+        self._hidden_difference = abilities_of(space.system).hidden_difference
         self.actors = space.system.actors
         self.kinds = space.system.local_kinds
         self.distinct_steps = 0
@@ -290,7 +290,7 @@ class Tables(ChannelTables):
         """
         (actor, value), event = self.states[state], self.columns[self.states[state][0]][column]
         is_mutable = self.state_keys[state][1] & MUTABLE or self._is_mutable_event(actor, column)
-        difference = None if self._histories is None else self._histories.hidden_difference(value)
+        difference = None if self._hidden_difference is None else self._hidden_difference(value)
         runner, given = self._step_runner, (value, event)
         if not is_mutable and (once or not self.sample.has_next_step(name, difference)):
             return runner.run_in_place(self.actors[actor], given)
@@ -728,5 +728,5 @@ class Tables(ChannelTables):
 
 _MADE_OF_THE_SPACE = frozenset(
     {"space", "system", "actors", "kinds", "find_known_step", "find_known_move"}
-    | {"_step_runner", "_histories", "_views", "_allowed", "_lookup", "_unobserved"}
+    | {"_step_runner", "_hidden_difference", "_views", "_allowed", "_lookup", "_unobserved"}
 )

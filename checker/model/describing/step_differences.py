@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from checker.model.abilities import hook
+from checker.model.abilities import abilities_of
 from checker.model.describing.description import Description, describe, differences, shorten
-from checker.model.system import State, Step, SupportsReading, System, as_steps
+from checker.model.system import State, Step, System, as_steps
 
 MAX_DIFFERENCES: Final = 3
 MAX_TEXT: Final = 200  # characters of a result without parts, such as an error
@@ -32,12 +32,12 @@ def describe_fields(system: System, state: State) -> Description:
     """Return the description of all fields of *state*, even if its class describes itself in another way."""
 
     def opened(thing: Any) -> Description:
-        return describe(thing, opened=True, ignore=hook(system, "ignored", ()))
+        return describe(thing, opened=True, ignore=abilities_of(system).ignored)
 
-    if not isinstance(system, SupportsReading):
+    if (read := abilities_of(system).read) is None:
         return opened(state)
     # A trace describes each state after its step and before the next one, when the object has moved on.
-    description: Description = hook(system, "read_description", system.read)(state, opened)
+    description: Description = (abilities_of(system).read_description or read)(state, opened)
     return description
 
 

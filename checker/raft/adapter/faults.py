@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Final
 
-from checker.model.abilities import hook
+from checker.model.abilities import abilities_of
 from checker.model.system import EventKind, System
 from checker.model.system_info import LOSES_UNSYNCED, crash_effects_of
 from checker.model.write_faults import (
@@ -35,7 +35,7 @@ _NEEDED_EVENTS: Final = {
 
 def counts_writes(system: System, events: Mapping[str, str]) -> bool:
     """Check whether the servers restart from files that they write within their steps."""
-    return hook(system, "counts_writes", False) and events.get("restart") in ("restart", "power_failure")
+    return abilities_of(system).counts_writes and events.get("restart") in ("restart", "power_failure")
 
 
 def write_kinds(background: Sequence[str]) -> Sequence[str]:

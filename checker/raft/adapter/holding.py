@@ -10,7 +10,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, Final
 
-from checker.model.abilities import hook
+from checker.model.abilities import abilities_of
 from checker.model.caveats import untried
 from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.system import Event, Local, State, Step, Steps
@@ -55,7 +55,7 @@ class HoldingStepper(Stepper):
         if not isinstance(event, Local) or event.kind not in _PLAIN or not PREEMPTION.is_on:
             return super().step(name, server, event)
         is_due = server.is_up and event.kind == ("heartbeat" if server.role == LEADER else "timeout")
-        wants_hold = hook(self.system, "wants_hold")  # a live node has to go back for it, so it rarely does
+        wants_hold = abilities_of(self.system).wants_hold  # a live node has to go back for it, so it rarely does
         is_wanted = is_due and (wants_hold is None or wants_hold(server.state))
         held = self._held(name, server, event) if is_wanted else ()
         steps = tuple(self.checked(server, event, step) for step in held)

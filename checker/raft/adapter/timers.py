@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from itertools import count
 from typing import Final
 
-from checker.model.abilities import hook
+from checker.model.abilities import abilities_of
 from checker.model.forward import FORWARD
 from checker.model.preemption import PREEMPTION
 from checker.model.step_runner import MAX_OUTCOMES
@@ -47,7 +47,7 @@ def joined(first: Step, second: Step) -> Step:
 
 def timers_ms(system: System, state: State) -> list[int]:
     """Return the time that each timer of *state* has left, the next one first. Only objects tell that."""
-    pending = hook(system, "_pending_timers", lambda _: ())
+    pending = abilities_of(system)._pending_timers or (lambda _: ())
     return [timer.left_ms for timer in pending(state) if timer.kind == TIMER]
 
 
@@ -104,7 +104,7 @@ def _sequences(
     system: System, actor: ActorId, state: State, kind: str, happens: Test, most: Limit, most_idle: Limit
 ) -> list[tuple[int, Step, Step]]:
     waiting, seen, last_change, event = [Step(state)], {state}, 0, Local(kind)
-    visible = hook(system, "visible", _visible)  # live nodes have states of another kind
+    visible = abilities_of(system).visible or _visible  # live nodes have states of another kind
     for length in count(1):
         found, missed = [], []
         for idle in waiting:

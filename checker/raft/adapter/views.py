@@ -13,10 +13,11 @@ from typing import Any, Final, TypeVar, cast
 from attrs import evolve, field, frozen
 
 from checker.errors import CannotCheckError, did_you_mean
+from checker.model.abilities import state_reader
 from checker.model.describing.description import describe_as_message, show
 from checker.model.environment import without_clock
 from checker.model.step_runner import IS_OBSERVATION, describe_error
-from checker.model.system import ActorId, Message, Send, State, SupportsReading, System
+from checker.model.system import ActorId, Message, Send, State, System
 from checker.objects.ground.values import FrozenDict, FrozenList
 from checker.objects.memory.messages import pack, unpack
 from checker.objects.memory.paths import identity
@@ -264,7 +265,7 @@ class Reader:
         self._is_spelled = False  # `has_spellings` has said so
         self._has_granted = False  # a vote had the field `grant`, so `has_spellings` would say no
         self.translate_server, self._message, self._reply, self.shift = server, message, reply, 1 - first_index
-        self.ask = system.read if isinstance(system, SupportsReading) else lambda state, question: question(state)
+        self.ask = state_reader(system)
         self.names: dict[ActorId, str] = {actor: f"s{number}" for number, actor in enumerate(system.actors, 1)}
         self.has_background = any(kind.budget is None for kind in system.local_kinds)
         self.founders = tuple(self.names.values())[: len(self.names) - outsiders]
@@ -514,7 +515,7 @@ def has_server_field(system: System, server: ReadFields | None, name: str) -> bo
         return _Fields("server", server, thing, SERVER_FIELDS).get(name) is not None
 
     state = system.initial(system.actors[0])
-    return bool(system.read(state, has_field)) if isinstance(system, SupportsReading) else has_field(state)
+    return bool(state_reader(system)(state, has_field))
 
 
 def _open_requests(fields: _Fields) -> tuple[str, ...]:

@@ -9,7 +9,7 @@ from itertools import product
 from random import Random
 from typing import Any
 
-from checker.model.abilities import hook
+from checker.model.abilities import abilities_of
 from checker.model.editions import edition_of
 from checker.model.live import LiveNodes
 from checker.model.properties import Monitor, Property
@@ -216,7 +216,7 @@ class AdapterGuide(RaftGuide):
 
     def has_exited(self, state: Any) -> bool:
         """Ask the user's system."""
-        own, has_exited = state.state, hook(self._raft.system, "_has_exited")
+        own, has_exited = state.state, abilities_of(self._raft.system)._has_exited
         return bool(has_exited and has_exited(own._state() if type(own) is Moment else own))
 
     def has_transfers(self, run: Run) -> bool:

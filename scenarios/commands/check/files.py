@@ -14,7 +14,7 @@ import click
 from attrs import evolve, frozen
 
 from checker.errors import CheckerError, UsageError
-from checker.model.abilities import hook
+from checker.model.abilities import abilities_of
 from checker.model.describing.debugging import DEBUGGING
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.temporal import TemporalProperty
@@ -214,7 +214,7 @@ def _test(
     if failure.property == RECOVERS or NO_HANDLER_ERROR in options.ignore:
         return render_scenario_test(subject.write(failure, path, origin), failure.property)
     system = importable_name(options.reference, "" if options.servers is None else f"servers={options.servers}")
-    is_resized = system.arguments is None and hook(subject.system, "with_servers")  # else a function has the size
+    is_resized = system.arguments is None and abilities_of(subject.system).with_servers  # else a function has the size
     system = evolve(system, calls=TraceVariant(options.servers if is_resized else None, subject.pinned).calls)
     reference = subject.references.get(failure.property)
     violated = None if reference is None else importable_name(reference)

@@ -12,7 +12,8 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 from attrs import asdict, fields
 
-from checker.model.system import SupportsAdvice, System
+from checker.model.abilities import abilities_of
+from checker.model.system import System
 from checker.search.known import is_known
 from checker.search.wording import brief_notes, unfinished_shrink
 from checker.traces.fitting import PRINTED_WIDTH, cut_line, report_width, wrap_line
@@ -279,7 +280,7 @@ def _coverage_text(report: Report, system: System) -> str:
         for name, count in counts.items():
             depth = report.first_depth.get(name)
             lines.append(f"  {title:5}  {name:40} {count:8,}  {'' if depth is None else depth:>5}".rstrip())
-    advice = system.advice() if isinstance(system, SupportsAdvice) else ()
+    advice = abilities_of(system).advice()
     return "\n".join([*lines, *(f"  {sentence}" for sentence in advice)])
 
 

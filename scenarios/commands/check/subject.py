@@ -16,8 +16,8 @@ import click
 from attrs import evolve, field, frozen
 
 from checker.errors import UsageError, did_you_mean
+from checker.model.abilities import abilities_of
 from checker.model.describing.logged_errors import LOGGED_ERRORS
-from checker.model.live import SupportsSettings
 from checker.model.properties import Property
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.system import System
@@ -113,7 +113,7 @@ def _own(options: CheckOptions) -> Subject:
     system = with_recovery(system, header, "")
     pinned = named_settings(system, header.settings)
     setup = own_dialect(header, "", system=system, renames=False)
-    offered = setup.system.settings if pinned and isinstance(setup.system, SupportsSettings) else {}
+    offered = abilities_of(setup.system).settings if pinned else {}
     for name in (name for name in pinned if len(offered.get(name, ())) > 1):
         raise UsageError(f"--setting {name}: runs would still sample it; `with_settings` must leave it only one value")
     own: list[Property | TemporalProperty] = [*setup.own_properties, *setup.temporal_properties]

@@ -6,10 +6,11 @@ from collections.abc import Mapping
 from contextlib import nullcontext
 from weakref import WeakKeyDictionary
 
+from checker.model.abilities import abilities_of
 from checker.model.forward import FORWARD
 from checker.model.preemption import LATER_CALLS, LOOP_PAUSES, MERGING, PREEMPTION
 from checker.model.step_runner import Outcomes, StepObservers, StepRunner
-from checker.model.system import ActorId, Event, State, SupportsStepCost
+from checker.model.system import ActorId, Event, State
 from checker.objects.world.output import OUTPUT
 from checker.pipes.system import PipeSystem
 from checker.raft.adapter import RaftAdapter
@@ -31,7 +32,7 @@ class AdaptedNodes(SavedNodes):
     def __init__(self, raft: RaftAdapter, states: Mapping[ActorId, State]) -> None:
         super().__init__(raft, states)
         self.may_pause = self.fails_any_call = self.merges = True
-        self._shared = _KNOWN_STEPS.setdefault(raft, {}) if isinstance(raft, SupportsStepCost) else None
+        self._shared = _KNOWN_STEPS.setdefault(raft, {}) if abilities_of(raft).states_per_step is not None else None
         self._runner, self._is_program = StepRunner(raft, StepObservers()), isinstance(raft.system, PipeSystem)
 
     def outcomes(self, actor: ActorId, state: State, event: Event, *, may_hold: bool) -> Outcomes:

@@ -6,12 +6,13 @@ import re
 from collections.abc import Collection, Hashable, Mapping, Sequence
 from typing import ClassVar, Final
 
-from checker.model.abilities import hook
+from checker.model.abilities import abilities_of
 from checker.model.describing.message_text import describe_message, kind_of
 from checker.model.network import rules_of
 from checker.model.properties import Property
+from checker.model.scripted_events import scripted_kinds
 from checker.model.step_runner import StepObservers, run_step
-from checker.model.system import ActorId, EventKind, Local, Message, State, System, scripted_kinds
+from checker.model.system import ActorId, EventKind, Local, Message, State, System
 from checker.model.temporal import TemporalProperty
 from checker.model.write_faults import FINISH_WRITE
 from checker.traces.recording import describe_state
@@ -44,7 +45,7 @@ class Setup:
         self.system, self.header, self.needs = system, header, needs
         self.actors: Mapping[str, ActorId] = {str(actor): actor for actor in system.actors}
         self.kinds: Mapping[str, EventKind] = {kind.name: kind for kind in system.local_kinds}
-        self.network: str = header.network or hook(system, "network") or "unordered"
+        self.network: str = header.network or abilities_of(system).network or "unordered"
         self.network_rules = rules_of(self.network)
         self.seed = header.seed or 0
         self.own_properties: tuple[Property, ...] = ()

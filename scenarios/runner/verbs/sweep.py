@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from checker.model.abilities import hook
+from checker.model.abilities import abilities_of, innermost_system
 from checker.model.system_info import LOSES_UNSYNCED, crash_effects_of
 from checker.model.write_faults import POWER_FAILURE
 from scenarios.language import tree
@@ -38,10 +38,8 @@ def sweep(run: AnyRun, statement: tree.Sweep) -> None:
 
 
 def _can_lose_power_in_a_step(run: AnyRun) -> bool:
-    system = run.setup.system
-    while (inner := hook(system, "system")) is not None:
-        system = inner
-    if hook(system, "_chooses_losses", False):
+    system = innermost_system(run.setup.system)
+    if abilities_of(system)._chooses_losses:
         return True
     return run.setup.write_fault_class is ArmedFault and crash_effects_of(system).get(POWER_FAILURE) == LOSES_UNSYNCED
 

@@ -1,7 +1,13 @@
 """A system has an optional ability also if `__getattr__` provides it, on every version of Python."""
 
+from types import SimpleNamespace
+
+import pytest
+
 from checker import RaftAdapter
+from checker.model.abilities import abilities_of, delegate_to
 from checker.model.system import SupportsAdvice, SupportsGaps, SupportsReading, SupportsStepCost
+from checker.model.system_info import SupportsName, system_name
 from examples.small_raft import cluster, server
 
 
@@ -24,3 +30,32 @@ def test_an_adapter_has_the_abilities_of_its_system_before_its_first_step():
     assert isinstance(adapter, SupportsStepCost)
     assert adapter.states_per_step == adapter.system.states_per_step
     assert isinstance(adapter.with_servers(2), SupportsReading)
+
+
+def test_a_misspelt_ability_is_an_error():
+    with pytest.raises(AttributeError, match="has_thread"):
+        _ = abilities_of(object()).has_thread
+    with pytest.raises(TypeError, match="no member 'has_thread'"):
+        delegate_to("system", "has_thread")
+
+
+def test_settings_count_only_beside_with_settings():
+    system = SimpleNamespace(settings={"batch": (1, 2)})
+    abilities = abilities_of(system)
+    assert abilities.settings == {}
+
+    system.with_settings = lambda values: system
+
+    assert abilities.settings == {"batch": (1, 2)}
+
+
+def test_a_member_that_is_not_public_counts_in_a_subclass_of_its_released_protocol():
+    class Plain:
+        def name_in_reports(self):
+            return "mine"
+
+    class Declared(Plain, SupportsName):
+        pass
+
+    assert system_name(Plain()).endswith("Plain")
+    assert system_name(Declared()) == "mine"

@@ -7,7 +7,7 @@ import pytest
 
 import checker
 from checker import Bounds, Full, ObjectSystem, Step, check
-from checker.model.abilities import PUBLIC_VALUES, hook
+from checker.model.abilities import PUBLIC_VALUES, Abilities, offers
 from checker.model.system import Reference
 from checker.model.system_info import describe_fault_model
 from checker.workloads import AtomicCounter, Service, UniqueIds
@@ -31,6 +31,7 @@ WITHHELD = {
     "the arguments of a service name its nodes": {"sizes", "with_servers", "with_fixed_size"},
     "move_cost asks the wrapped system itself": {"runner", "stepper"},
     "a sweep asks the wrapped system itself": {"_chooses_losses"},
+    "the innermost system is asked itself": {"_code_key", "_request_threads_for", "_most_writes", "_program_files"},
     "only the workload makes commands": {"takes_commands"},
     "only a RaftAdapter asks its own system": {"is_partial", "protocol_version", "visible", "wants_hold", "wrappers"},
     "only a Raft has them, and it has its own clients": {
@@ -41,14 +42,12 @@ WITHHELD = {
 
 
 def optional_members():
-    """Return each member of a protocol `Supports...` for systems, and each name that is given to `hook`."""
-    root, names = Path(checker.__file__).parents[1], set()
+    """Return each member of `Abilities`, and each name that the source looks up on a system directly."""
+    root, names = Path(checker.__file__).parents[1], {*Abilities.__annotations__}
     for file in (*root.glob("checker/**/*.py"), *root.glob("scenarios/**/*.py")):
         text = file.read_text()
-        names |= {*re.findall(r'\b(?:hook|getattr|hasattr)\([\w.]*system, "(\w+)"', text)}
-        for body in re.findall(r"metaclass=Ability\):\n((?:    .*\n|\n)+)", text):
-            names |= {*re.findall(r"^    (?:def (\w+)\(|(\w+): )", body, re.MULTILINE)}
-    return {"".join(name) for name in names}
+        names |= {*re.findall(r'\b(?:getattr|hasattr)\([\w.]*system, "(\w+)"', text)}
+    return names
 
 
 class Plain:
@@ -83,7 +82,7 @@ def test_each_optional_member_is_passed_on_or_withheld_for_a_reason():
     members, service = optional_members(), Service(Able(), UniqueIds())
     withheld = set().union(*WITHHELD.values())
 
-    lacking = {name for name in members - OWN if hook(service, name) is None}
+    lacking = {name for name in members - OWN if not offers(service, [name])}
 
     assert {"unexplored_races", "take_warnings", "APPLICATION_SEARCH", "has_threads"} <= members
     assert lacking == withheld & members
