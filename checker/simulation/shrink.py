@@ -49,6 +49,7 @@ from checker.traces.signature import Signature, text_of_rules
 MOST_MOVES: Final = 42_000
 """The default budget for all attempts, in the plain moves of `costs.py`. It leaves a part of `SHRINK_TIME_S` for
 confirming. A count, unlike a time, lets a seed repeat its counterexample."""
+CHECK_SHARE: Final = 0.5  # of the budget; a recovery check of that length fits into the time for confirming
 WARNING_SHARE: Final = 0.5  # of the budget for a warning, since the search has to go on
 PATIENCE_SHARE: Final = 0.07  # of the budget; pairs and chunks are given up after so much work without a gain
 EARLY_CLUSTERS, MOST_CLUSTERS = 2, 10  # subsets of the servers that are tried on the long run, and on the short one
@@ -79,6 +80,7 @@ class PendingFailure:
     moves: tuple[Move, ...]
     ending: Any = None
     stuck: Stuck | None = None
+    check_moves: int = 0  # that the failing recovery check has taken
     rule: StepRule | None = None
     mode: Mode = Mode.FAST  # in which it was found
     strategy: str = ""  # that chose the moves
@@ -241,11 +243,13 @@ class Shrinker:
         time_s: float = SHRINK_TIME_S,
     ) -> None:
         self.pending, self._variants, self._stop, self._now = pending, variants, stop, now
-        self.confirming_s = 0.0
+        self.confirming_s, self._end_s = 0.0, now() + time_s
         self._variant, self._best = pending.variant, pending.moves
         self._counts = MoveCounts()
         share = WARNING_SHARE if pending.is_warning else 1
         self._budget = MOST_MOVES * time_s / SHRINK_TIME_S * share / move_cost(pending.variant.config.space.system)
+        # A shrunk run needs another whole recovery check. If that alone exceeds the budget, the run stays as it is.
+        self._budget -= max(0, pending.check_moves - CHECK_SHARE * self._budget)
         self._started_nodes = 0
         self._accepted: list[_Candidate] = []
         self._is_stopped = self._is_cut_short = self._has_given_up = False
@@ -279,10 +283,13 @@ class Shrinker:
             self._is_hasty = is_hasty
             with suppress(TimeIsUp):
                 self._minimise()
-            self._is_hasty, begin_s = False, self._now()
-            if (failure := self._confirm()) is not None:
+            self._is_hasty &= self._best is pending.moves  # The sampled run has had its whole check already.
+            begin_s = self._now()
+            failure = self._confirm()
+            if failure is not None and (not self._is_hasty or failure.reason == pending.reason):
                 self.confirming_s = self._now() - begin_s
                 return self._finding(failure)
+            self._is_hasty = False
             if is_hasty:
                 self._undo_hasty_attempts()
         self._restore(self._original)
@@ -354,10 +361,13 @@ class Shrinker:
         return self.moves + STARTING_COST * self._started_nodes
 
     def _has_no_time(self) -> bool:
-        """On threads, a long run takes far longer to confirm than to shrink, so a stop would delay the report."""
+        """On threads, a long run takes far longer to confirm than to shrink, so a stop would delay the report.
+
+        Such a run is shrunk beyond the time limit of the search, but not beyond its own time.
+        """
         self._is_stopped = self._is_stopped or self._stop()
         if self._is_stopped and len(self._best) > SHORT and hook(self._variant.config.space.system, "has_threads"):
-            return self._spent > STEPPED_FACTOR_ON_THREADS * len(self._best)
+            return self._spent > STEPPED_FACTOR_ON_THREADS * len(self._best) or self._now() > self._end_s
         return self._is_stopped
 
     def _is_over(self) -> bool:

@@ -131,7 +131,7 @@ class Counters:
 def shrunk(monkeypatch):
     """Return a function that lets a search fail with the given moves, and returns its counterexample."""
 
-    def search(moves, *properties, servers=None, stuck=None, strategy=None, **arguments):
+    def search(moves, *properties, servers=None, stuck=None, check_moves=0, strategy=None, **arguments):
         def fail(self):
             variant, name, reason = self._variants[Variation(servers)], "recovers", "no"
             run = variant.new_run(Mode.LIVE, 0, Random(0), (), self._counts, self._coverage)
@@ -139,7 +139,8 @@ def shrunk(monkeypatch):
                 assert all(repeat_move(run, move) for move in moves)
             except Found as found:
                 name, reason = found.name, found.reason
-            self._pending.append(PendingFailure(variant=variant, name=name, reason=reason, moves=moves, stuck=stuck))
+            run = {"moves": moves, "stuck": stuck, "check_moves": check_moves}
+            self._pending.append(PendingFailure(variant=variant, name=name, reason=reason, **run))
             self.end()
 
         monkeypatch.setattr(sampler.Sampler, "_advance", fail)
@@ -216,6 +217,21 @@ def test_a_hasty_recovery_check_that_errs_does_not_cost_the_earlier_attempts(shr
     monkeypatch.setattr(Shrinker, "_is_over", lambda self: not self._is_hasty)
 
     assert len(shrunk(events(*[0] * 64), stuck=Stuck("all", "no", (64, 64))).schedule) == 8
+
+
+@pytest.mark.parametrize(("check_moves", "length", "whole_checks"), [(100, 8, 1), (100_000, 64, 0)])
+def test_a_recovery_check_beyond_the_budget_is_not_repeated(shrunk, monkeypatch, check_moves, length, whole_checks):
+    hasty = []
+
+    def problem(_guide, run, _ending, *, is_hasty):
+        hasty.append(is_hasty)
+        return Stuck("all", "no", (len(run.moves),) * 2, is_endless=False) if run.states[0] >= 8 else None
+
+    monkeypatch.setattr(Guide, "recovery_problem", problem)
+
+    found = shrunk(events(*[0] * 64), stuck=Stuck("all", "no", (64, 64)), check_moves=check_moves)
+
+    assert (len(found.schedule), hasty.count(False), found.is_over_budget) == (length, whole_checks, not whole_checks)
 
 
 @pytest.mark.parametrize("seconds", [0, -1, "10", True, float("nan")])
