@@ -11,6 +11,7 @@ from collections.abc import Iterator
 import click
 from attrs import asdict, frozen
 
+from checker.activity import ACTIVITY
 from scenarios.commands.common import json_option, print_json
 
 NEEDED = ("attrs", "click", "lark", "llvmlite", "networkx", "numba", "numpy", "rich")
@@ -33,6 +34,8 @@ def command(as_json: bool) -> None:
 
     from checker.engine.native.compiled import KERNELS
 
+    ACTIVITY.status = "compiling the search engine, which takes about a minute after an installation"
+    click.echo(ACTIVITY.status, err=True)
     with patch.dict(os.environ, {KERNELS: "native"}):  # small searches would not show whether compiling works
         findings = [finding for examine in (_python, _packages, _engine, _language) for finding in examine()]
     ok = all(finding.ok for finding in findings)

@@ -112,12 +112,12 @@ def _check(options: CheckOptions, form: OutputFormat, stop: Callable[[], bool]) 
         click.echo(record_findings(baseline, report), err=not form.is_text)
     result = compare(baseline, report, options, is_interrupted=stop())
     result = so_far.with_lost_findings(result) if is_forced else result
-    try:
-        with redirect_stdout(printed):
-            files = write_files(options, subject, result, saves_reports=form.is_text)
-    finally:  # a file that cannot be written must not cost the counterexample
+    try:  # The report comes first, because the test of a saved scenario repeats a whole recovery check.
         if form.is_text:
             print_report(result, options, subject.system)
+    finally:  # A closed pipe must not cost the files.
+        with redirect_stdout(printed):
+            files = write_files(options, subject, result, saves_reports=form.is_text)
     if baseline is not None and any(one.is_outdated for one in result.report.known):
         click.echo(outdated_hint(baseline.path), err=not form.is_text)
     return _print_rest(result, files, options, form, subject.references)

@@ -30,7 +30,7 @@ from checker.views.index_page import LONGEST_NAME, IndexEntry, file_names, rende
 from scenarios.commands.check.flags import FLAGS, CheckOptions, Source
 from scenarios.commands.check.known_findings import BaselineResult
 from scenarios.commands.check.subject import Subject
-from scenarios.commands.processes.signals import interrupted_at
+from scenarios.commands.processes.signals import interrupted_at, keep_failure
 from scenarios.runner.importing import folders_of
 from scenarios.runner.own_code import check_reference
 from scenarios.runner.user_code import importable_name, load_name
@@ -83,6 +83,8 @@ def write_files(
     saves_reports &= not any(getattr(options, key) for key in _FILES_OF_A_FINDING)
     report, info = result.report, result.report.system_info.labelled()
     findings = (*report.violations, *report.departures)
+    if report.violations:
+        keep_failure()
     names, written = file_names([found.signature() for found in findings]), list[dict[str, str]]()
     for found, name in zip(findings, names, strict=True):
         failure = evolve(found, trace=evolve(found.trace, about={**found.trace.about, **info}))

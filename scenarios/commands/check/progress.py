@@ -19,6 +19,7 @@ from scenarios.commands.check.flags import CheckOptions
 from scenarios.commands.check.known_findings import BaselineResult
 from scenarios.commands.check.printing import announce
 from scenarios.commands.common import counted
+from scenarios.commands.processes.signals import keep_failure
 
 
 class PartialResults:
@@ -42,6 +43,7 @@ class PartialResults:
         """Keep a violation whose run is not replayed yet, and announce it."""
         if not signature.is_among(self.known):
             self._findings[signature] = reason
+            keep_failure()
         if self._is_text:
             announce(self.known, signature, reason if self._options.keep_going else "shrinking the run")
 

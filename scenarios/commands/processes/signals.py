@@ -3,6 +3,9 @@
 The first signal starts a countdown: `CTRL_C_S` for Ctrl-C, and `GRACE_S` for SIGTERM. Each part of a command says with
 `interrupted_at` how much of that time it may use before it gets a KeyboardInterrupt. By default, that is none. A thread
 keeps the time. If the checked code swallows the exception, the thread repeats it, and at last ends the process.
+
+A command that has found a failure gets `SAVING_S` after Ctrl-C, because its report and its files replay the run. The
+time after SIGTERM stays short, because a supervisor sends SIGKILL next.
 """
 
 from __future__ import annotations
@@ -26,6 +29,7 @@ from checker.own_code import package_of
 from checker.programs import Stopping
 
 CTRL_C_S: Final = 2.0
+SAVING_S: Final = 120.0
 GRACE_S: Final = 10.0
 ECHO_S: Final = 1.0  # `timeout` signals the command, and then its whole group
 THREADS_S: Final = 30.0  # for threads of the user's modules to end after the command
@@ -77,13 +81,15 @@ class _Countdown:
 
     def __init__(self, *, is_worker: bool = False) -> None:
         self.parts = [_Part(() if is_worker else (0.0,))]
-        self.number, self.share = 0, 0.0
+        self.number, self.share, self.has_failure = 0, 0.0, False
         self.exit_code: int | None = None  # once the command has ended, if it owns the process
         self._owner, self._is_worker, self._begin_s, self._is_tick = os.getpid(), is_worker, 0.0, False
 
     @property
     def limit_s(self) -> float:
-        return GRACE_S if self.number == signal.SIGTERM else CTRL_C_S
+        if self.number == signal.SIGTERM:
+            return GRACE_S
+        return SAVING_S if self.has_failure and self.exit_code is None else CTRL_C_S
 
     def on_signal(self, number: int, frame: FrameType | None) -> None:
         is_tick, self._is_tick = self._is_tick, False
@@ -119,7 +125,7 @@ class _Countdown:
         self.number, self._begin_s, Stopping.is_wanted = number, time.monotonic(), True
         if self.exit_code is not None:
             return  # `watch_exit` runs already
-        if self.parts[-1].shares[:1] != (0.0,) and not self._is_worker:
+        if (self.has_failure or self.parts[-1].shares[:1] != (0.0,)) and not self._is_worker:
             os.write(2, ENDING)  # not click.echo: the signal may have interrupted one
         _thread.start_new_thread(self._count, ())
 
@@ -178,6 +184,11 @@ def is_interrupted_here() -> bool:
 def keep_exit_code() -> None:
     """Let no first signal interrupt the command any more. It has printed its result, and only frees memory."""
     _Current.countdown.parts[0].shares = ()
+
+
+def keep_failure() -> None:
+    """Give the command the time to print and save a failure that it has found, also after Ctrl-C."""
+    _Current.countdown.has_failure = True
 
 
 def countdown_s() -> float:

@@ -18,7 +18,8 @@ from checker.model.describing.message_text import kind_of
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.system_info import summarize_systems
 from checker.traces.files import write_file
-from checker.traces.fitting import report_width, wrap_line
+from checker.traces.fitting import cut_line, report_width, wrap_line
+from checker.traces.lines import one_line
 from checker.traces.signature import Signature
 from scenarios.raft.adapter.portable import is_in_suite, short_name, table_of
 from scenarios.runner.failure_report import diagnostic_lines, explain, loop_lines, repeated_rejections, report_lines
@@ -78,6 +79,7 @@ class SuitePrinter:
     _results: list[InstanceResult] = field(factory=list)
     _later: dict[str, Sequence[str]] = field(factory=dict)  # the lines about the files of each such failure
     _pages: dict[str, Path] = field(factory=dict)
+    _announced: set[Hashable] = field(factory=set)
     _explained: set[Signature] = field(factory=set)
 
     def _is_grouped(self, result: InstanceResult) -> bool:
@@ -101,6 +103,7 @@ class SuitePrinter:
         self._note_page(result, page)
         if self.prints_by_cause(result):
             self._later[result.id] = written
+            self._announce(result)
             return
         has_premise = result.unmet_premise and not self._is_grouped(result)
         is_shown = self.is_verbose or result.warnings or has_premise or not result.ok
@@ -112,6 +115,14 @@ class SuitePrinter:
             click.echo(f"  {line}", err=not self.is_text)
         if self.is_text and not result.ok:
             click.echo()
+
+    def _announce(self, result: InstanceResult) -> None:
+        """Print the first failure of each cause at once. A whole suite can take many minutes."""
+        if result.cause is not None and (key := _key_of(result)) not in self._announced:
+            self._announced.add(key)
+            self.show_progress(None)
+            line = f"found in {short_name(result.id)}: {result.cause.summary.splitlines()[0]}"
+            click.echo(cut_line(one_line(line), report_width()), err=True)
 
     def _lines_of(self, result: InstanceResult, width: int) -> Iterator[str]:
         remark = result.reason or ("" if result.ok or is_generated_title(result.title) else result.title)

@@ -3,6 +3,7 @@
 FUNCTION is `module:name`. THEN says what that call does after the signal:
 
 * `goes` on. The countdown is then so long that only the command's own checks can end it.
+* `lags` for longer than the countdown of a command without a failure, and then goes on.
 * `hangs` for ever, and so does each later call.
 * `swallows` each exception, and hangs.
 
@@ -63,7 +64,9 @@ def main() -> None:
                 if len(calls) == int(call):
                     calls.append(None)
                     kill(COMMAND, number)
-                if then == "goes":
+                if then == "lags":
+                    sleep(3 * signals.CTRL_C_S)
+                if then in ("goes", "lags"):
                     return
                 sleep(600)
 
@@ -76,6 +79,7 @@ def main() -> None:
     if words[0] in WORK:
         before_each_call(WORK[words[0]], count)
     signals.CTRL_C_S = signals.GRACE_S = 600.0 if then == "goes" else signals.CTRL_C_S
+    signals.CTRL_C_S, signals.SAVING_S = (0.2, 600.0) if then == "lags" else (signals.CTRL_C_S,) * 2
     signal.signal(signal.SIGINT, signal.default_int_handler)
     sys.argv[1:] = words
     raftframe_entry.main()

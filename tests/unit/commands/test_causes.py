@@ -190,6 +190,14 @@ def test_the_suite_writes_one_page_for_each_cause(call, source, workers):
     assert all(f'href="{page.relative_to("reports")}"' in Path("reports/index.html").read_text() for page in pages)
 
 
+def test_the_suite_announces_each_cause_before_its_end(call, source, monkeypatch):
+    monkeypatch.setattr("scenarios.commands.results.suite.SuitePrinter.finish", lambda _printer: None)
+
+    output = "".join(call("run", *LOSERS, "--workers", "1")[1:])
+
+    assert output.count("found in portable/") == 1
+
+
 def test_ctrl_c_leaves_the_page_of_each_cause_so_far(call, source, monkeypatch):
     def interrupt(_printer, done):
         if done == len(LOSERS):

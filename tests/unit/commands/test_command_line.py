@@ -227,8 +227,9 @@ def test_fmt_mends_and_lint_warns(call: Call, tmp_path: Path) -> None:
 
 def test_doctor_finds_everything_well(call: Call) -> None:
     """Python, packages, engine and language."""
-    code, out, _ = call("doctor", "--json")
+    code, out, errors = call("doctor", "--json")
 
+    assert "compiling the search engine" in errors
     assert code == 0 and json.loads(out)["ok"]
 
 
