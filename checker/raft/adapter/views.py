@@ -138,6 +138,10 @@ class AdaptedServer:
             raise AttributeError(name)
         return getattr(self.view if name in _VIEW_FIELDS else self.state, name)
 
+    def __getitem__(self, name: Any) -> Any:
+        own: Any = self.state
+        return own[name]
+
 
 class ExpiredServer(AdaptedServer):
     """A server that has had a `partial expire`, and since then no request of a leader.
@@ -146,10 +150,6 @@ class ExpiredServer(AdaptedServer):
     """
 
     __slots__ = ()
-
-    def __getitem__(self, name: Any) -> Any:
-        own: Any = self.state
-        return own[name]
 
 
 class AdapterReader(RaftReader):

@@ -4,6 +4,7 @@ import pytest
 
 from checker import Deliver, Local, RaftAdapter
 from checker.raft.adapter.builtin import NumberList, adapt
+from checker.raft.adapter.views import AdaptedServer
 from checker.raft.system import RaftSystem
 from checker.raft.view import EventView, has_majority, reader_of
 from examples.small_raft import cluster, server
@@ -77,3 +78,7 @@ def test_a_state_that_changes_in_place_is_read_as_it_is_now():
     assert (first.commit, second.commit) == (0, 1) and first.log is second.log
     assert [view.log.at(1).command for view in (second, third)] == [{"put": 1}, {"put": 2}]
     assert str(reader.message({"type": "append", "entries": [[1, {}]]})) == "AppendEntries entries=1"
+
+
+def test_an_adapted_server_has_the_items_of_its_state():
+    assert AdaptedServer({"term": 3}, view=None)["term"] == 3
