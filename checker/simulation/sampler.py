@@ -15,18 +15,16 @@ from attrs import Factory, define, evolve, frozen
 from checker.engine.garbage import FREEZER
 from checker.engine.search_clock import REAL_CLOCK, SearchClock
 from checker.engine.watchdog import never_stop
-from checker.model.abilities import hook
+from checker.model.abilities import abilities_of, inner_system
 from checker.model.caveats import split_caveats
 from checker.model.describing.tracebacks import condition_of
 from checker.model.determinism.second_process import RecordedStep
 from checker.model.environment import seed_kind
 from checker.model.lanes import Lanes, set_urgent
-from checker.model.live import StaleState, SupportsLiveNodes, TimeIsUp
+from checker.model.live import StaleState, TimeIsUp
 from checker.model.network import FAULT_EVENTS
 from checker.model.properties import StepRule
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT
-from checker.model.system import SupportsGaps
-from checker.model.system_info import SupportsWarnings
 from checker.objects.ground.redirects import original
 from checker.runs.checks import CoverageCounts
 from checker.runs.moves import DELIVER
@@ -150,7 +148,7 @@ class Sampler:
         self._has_ended = False
         self._timed_checks = self._timed_moves = 0
         self.why_not_live: str | None = None
-        if not self._variants.given.is_live and isinstance(task.config.space.system, SupportsLiveNodes):
+        if not self._variants.given.is_live and abilities_of(task.config.space.system).live:
             self.why_not_live = task.config.why_not_live() or "this system runs only from saved states"
 
     def _harmless_properties(self) -> set[str]:
@@ -217,10 +215,9 @@ class Sampler:
             matches=self._coverage.matches,
         )
         own.findings, own.notices = self.findings, list(self._triage.notices.items())
-        system = self._task.config.space.system
-        system = hook(system, "system", system)  # the user's, if an adapter wraps it
-        if asks_system and isinstance(system, SupportsWarnings) and isinstance(system, SupportsGaps):
-            own.not_explored = [*split_caveats(system.not_explored())]
+        inner = abilities_of(inner_system(self._task.config.space.system))
+        if asks_system and inner.take_warnings:
+            own.not_explored = [*split_caveats(inner.not_explored())]
         own.not_explored += [*self._triage.warnings(), *self.guide.doubts()]
         return self._own + evolve(own, pending_failures=self._triage.waiting)
 

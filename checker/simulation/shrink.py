@@ -14,7 +14,7 @@ from typing import Any, Final, NamedTuple
 from attrs import Factory, evolve, frozen
 
 from checker.engine.search_clock import REAL_CLOCK
-from checker.model.abilities import hook
+from checker.model.abilities import abilities_of
 from checker.model.describing.message_text import describe_message
 from checker.model.describing.tracebacks import condition_of, exception_of, failure_kind
 from checker.model.environment import EXACT_CLOCK, elapse_kind, elapsed_ms
@@ -366,7 +366,7 @@ class Shrinker:
         Such a run is shrunk beyond the time limit of the search, but not beyond its own time.
         """
         self._is_stopped = self._is_stopped or self._stop()
-        if self._is_stopped and len(self._best) > SHORT and hook(self._variant.config.space.system, "has_threads"):
+        if self._is_stopped and len(self._best) > SHORT and abilities_of(self._variant.config.space.system).has_threads:
             return self._spent > STEPPED_FACTOR_ON_THREADS * len(self._best) or self._now() > self._end_s
         return self._is_stopped
 
