@@ -24,12 +24,14 @@ from typing import Any, Final, TypeVar
 
 from checker.disk_cache import cache_folders, delete_oldest, read_cached, write_cached
 from checker.errors import UsageError
+from checker.objects.ground.line_coverage import LINES, LineCoverage
 
 T = TypeVar("T")
 
 PROBE_CACHE: Final = "RAFTFRAME_PROBE_CACHE"  # environment variable: `on` or `off`
 MOST_BYTES: Final = 32 << 20  # of all files together
 _PREFIX: Final = "probes-"
+_LINES: Final = "lines"  # with the key of a probe, the key of the lines that it has run first
 _STARTED_NS: Final = time.time_ns()  # before the user's code is loaded
 # Shells and child processes set these variables, and none of them reaches a result.
 _VOLATILE: Final = ("_", "OLDPWD", "SHLVL", "PYTHONHASHSEED", "RAFTFRAME_SECOND_PROCESS", "RAFTFRAME_PROGRESS")
@@ -53,13 +55,18 @@ class ProbeCache:
 
     def get(self, key: Hashable, probe: Callable[[], T], may_keep: Callable[[T], bool]) -> T:
         """Return the result of *probe*, or the one that is stored for *key*. Store a new one if *may_keep* agrees."""
-        if key in self._results:
+        lines = self._results.get((_LINES, key)) if LINES.is_on else LineCoverage()
+        if key in self._results and lines is not None:
+            LINES.borrowed += lines  # or the report would call the code unreached that only this probe runs
             _UNCONFIRMED.setdefault((self, key), probe)
             known: T = self._results[key]
             return known
+        before = LINES.result()
         result = probe()
         if may_keep(result):
             self._results[key] = result
+            if LINES.is_on and not (after := LINES.result()).obstacle:
+                self._results[_LINES, key] = LineCoverage(after.lines - before.lines)
             self._save()
         return result
 

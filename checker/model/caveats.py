@@ -10,7 +10,7 @@ String operations return plain strings. Use `join_caveats` and `split_caveats`, 
 from __future__ import annotations
 
 from collections.abc import Iterable
-from enum import Enum, auto
+from enum import Enum, IntEnum, auto
 from typing import Self
 
 
@@ -23,15 +23,27 @@ class CaveatKind(Enum):
     SURVIVED_ERROR = auto()  # A thread or task raised an exception, and its process went on.
 
 
+class Remedy(IntEnum):
+    """The action that a warning asks of the user. A brief report shows the first warnings in this order."""
+
+    CODE = auto()  # The user's code or test has a hazard.
+    SEARCH = auto()  # An argument widens the search.
+    NONE = auto()  # The warning names a limit of raftframe's method, so a brief report only counts it.
+
+
 class Caveat(str):
     """A warning of one line. If *text* is a `Caveat` already, it keeps its kind, and the `path` of a missed file."""
 
     kind: CaveatKind
     path: str
+    remedy: Remedy
 
-    def __new__(cls, text: str, kind: CaveatKind = CaveatKind.OTHER, path: str = "") -> Self:
+    def __new__(
+        cls, text: str, kind: CaveatKind = CaveatKind.OTHER, path: str = "", remedy: Remedy = Remedy.CODE
+    ) -> Self:
         made = super().__new__(cls, text)
         made.kind, made.path = (text.kind, text.path) if isinstance(text, Caveat) else (kind, path)
+        made.remedy = text.remedy if isinstance(text, Caveat) else remedy
         return made
 
 
@@ -39,9 +51,9 @@ class _Joined(str):
     caveats: tuple[Caveat, ...]
 
 
-def untried(text: str) -> Caveat:
+def untried(text: str, remedy: Remedy = Remedy.SEARCH) -> Caveat:
     """Return a warning that names runs which were not tried."""
-    return Caveat(text, CaveatKind.UNTRIED)
+    return Caveat(text, CaveatKind.UNTRIED, remedy=remedy)
 
 
 def join_caveats(texts: Iterable[str | None]) -> str | None:

@@ -36,6 +36,7 @@ class GapKind(Enum):
     NEVER_SUCCEEDS = auto()  # subject: an operation of a workload; count: its calls
     NO_RECOVERY = auto()
     WRONG_SNAPSHOT = auto()  # detail: the breach of the application's contract
+    CONSTANT_FIELD = auto()  # subject: a property of an adapter; detail: the field
 
 
 VACUOUS = frozenset(
@@ -46,6 +47,7 @@ VACUOUS = frozenset(
         GapKind.NEVER_QUIET,
         GapKind.HOLDS_INITIALLY,
         GapKind.NEVER_SUCCEEDS,
+        GapKind.CONSTANT_FIELD,
     }
 )
 """These say that a property was never at risk. The other kinds say that runs were not checked."""
@@ -72,6 +74,18 @@ class ApplicationCoverage:
     sequences: int  # random ones, which are longer
     steps: int  # distinct pairs of state and command among these
     has_found: bool  # the first counterexample of the report comes from here
+
+
+@frozen
+class UnreachedCode:
+    """A function of the user, or a branch of one, that never ran. `lines` counts those that have code."""
+
+    file: str
+    first_line: int
+    last_line: int
+    lines: int
+    function: str
+    kind: Literal["function", "branch"]
 
 
 class Why(Enum):
@@ -157,6 +171,7 @@ class Sampling:
     lost_workers: why there was only one worker, although the machine has more cores.
     messages_per_operation: of a Maelstrom test, for `all` and between `servers`, in the run with the most `operations`.
     availability: of a Maelstrom test, the fraction of the calls of all runs that succeeded.
+    constant_inputs: the user's invariants whose inputs changed in no run, with the attributes that they read.
     """
 
     seed: int
@@ -186,6 +201,7 @@ class Sampling:
     availability: float | None = None
     coverage: Mapping[str, int] = field(factory=dict, hash=False)
     least_coverage: Mapping[str, int] = field(factory=dict, hash=False)
+    constant_inputs: Mapping[str, tuple[str, ...]] = field(factory=dict, hash=False)
 
 
 @frozen
@@ -268,6 +284,8 @@ class ReportFacts:
     sampling: Sampling | None = None  # of a search without bounds
     departures: tuple[Counterexample, ...] = ()  # runs that are only warnings, such as a broken rule of figure 2
     known: tuple[KnownFinding, ...] = ()  # the violations that a baseline accepts; the verdict is about the others
+    never_ran: tuple[UnreachedCode, ...] | None = None  # the largest first; only the command line measures this
+    lines_not_measured: str | None = None  # why it could not
 
     @property
     def system_info(self) -> SystemInfo:

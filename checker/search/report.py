@@ -64,7 +64,7 @@ class Report(ReportFacts):
     @property
     def warnings(self) -> tuple[str, ...]:
         """Return the reasons why the verdict says less than it seems to."""
-        return wording.warnings(self)
+        return tuple(map(str, wording.warnings(self)))
 
     @property
     def not_covered(self) -> tuple[str, ...]:

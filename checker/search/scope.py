@@ -20,6 +20,7 @@ from checker.model.state_space import DROPS, DUPLICATES, FAULTS, StateSpace
 from checker.model.system import EventKind, Feature
 from checker.model.system_info import describe_fault_model, record_for_pytest, system_name
 from checker.own_code import package_of
+from checker.search import wording
 from checker.search.facts import Gap, GapKind, Missed, Why
 from checker.search.problem import SearchProblem
 from checker.search.report import Counterexample, Report
@@ -168,5 +169,8 @@ def warn_in_tests(report: Report) -> None:
     if origin_of(caller) != "shipped" and "checker.regression" not in modules:
         record_for_pytest(report.system_info)
         if report.verdict == "pass":
-            for text in report.warnings:
+            shown = wording.main_warnings(every := wording.warnings(report))
+            if 0 < len(shown) < len(every):
+                shown[-1] += f" (report.warnings has {len(every) - len(shown)} more)"
+            for text in shown:
                 warnings.warn(f"raftframe: this pass says little: {text}", EmptyPassWarning, stacklevel=level)

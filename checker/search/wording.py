@@ -10,7 +10,7 @@ import textwrap
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
-from checker.model.caveats import CaveatKind, split_caveats
+from checker.model.caveats import Caveat, CaveatKind, Remedy, split_caveats
 from checker.model.determinism.second_process import SWITCHED_OFF
 from checker.model.write_faults import MEDIA_BUDGETS, REPEAT_START, armed_by
 from checker.runs import RECOVERS
@@ -24,6 +24,7 @@ from checker.search.facts import (
     ReportFacts,
     Sampling,
     Shortfall,
+    UnreachedCode,
     Why,
 )
 from checker.traces.lines import one_line
@@ -31,6 +32,7 @@ from checker.traces.signature import SHARED_SIGNATURE
 
 MOST_TYPES: Final = 20  # of messages, in the text of a report
 MOST_NAMES: Final = 4  # of properties or events, in a brief report
+MOST_WARNINGS: Final = 3  # in a brief report
 WIDTH: Final = 116
 _LESS_MEMORY: Final = "lower a --bound, or keep the states on disk with --spill FOLDER"
 _NEXT_STEPS: Final = {
@@ -48,6 +50,10 @@ _GAPS: Final = {
         "no property was given, so only exceptions were looked for: add one with properties=[...] or --invariant"
     ),
     GapKind.IDLE_MONITOR: "{subject} holds vacuously: {detail}",
+    GapKind.CONSTANT_FIELD: (
+        "{subject} holds vacuously: `{detail}` never changed in a random run, although commands were committed; "
+        "see whether your Raft applies them, and what server= reads"
+    ),
     GapKind.CAUSE_NEVER_HOLDS: "{subject} holds vacuously: its cause, {detail}, never holds",
     GapKind.HOLDS_INITIALLY: (
         "{subject} holds vacuously: {detail} holds in the initial state, and once is enough; "
@@ -186,6 +192,10 @@ def notes(report: ReportFacts) -> Iterator[str]:
         yield from _wrapped("left out", _left_out(unnamed))
         if report.sampling is not None:
             yield from _wrapped("options that are off", [one.option for one in report.missed if one.option])
+        yield from _constant_inputs(report)
+        yield from _wrapped("never ran", [*map(_unreached, report.never_ran or ())])
+        if report.lines_not_measured:
+            yield f"the code that never ran is unknown: {report.lines_not_measured}"
     elif report.sampling is not None:
         yield from _wrapped("strategies", _strategies(report.sampling))
         if report.sampling.found_by and len(report.violations) < 2:
@@ -211,9 +221,38 @@ def brief_notes(report: ReportFacts, details: str) -> Iterator[str]:
         yield f"reached: {', '.join(_reached(sampling))}"
     if sampling is not None and sampling.complete_within and not report.complete:
         yield f"exhaustive: {_exhaustive_part(sampling)}"
-    if omissions := "; ".join(_omissions(report)):
+    shown = main_warnings(every := warnings(report))
+    hidden = [_counted(len(every) - len(shown), "further warning" if shown else "minor warning")]
+    if omissions := "; ".join([*_omissions(report), *hidden * (len(every) > len(shown))]):
         yield f"not checked: {omissions} (see {details})"
-    yield from _last_notes(report, warnings(report))
+    yield from _constant_inputs(report)
+    if report.never_ran:
+        yield _largest_unreached(report.never_ran, details)
+    yield from _last_notes(report, shown)
+
+
+def _constant_inputs(report: ReportFacts) -> Iterator[str]:
+    inputs = report.sampling.constant_inputs if report.sampling else {}
+    names = [f"{name} ({', '.join(fields)})" if fields else name for name, fields in inputs.items()]
+    return _wrapped("held on inputs that no random run changed", names)
+
+
+def _largest_unreached(unreached: Sequence[UnreachedCode], details: str) -> str:
+    """Return a line with as many of *unreached* as fit, and the size of the rest."""
+    for count in range(MOST_NAMES, 0, -1):
+        rest = sum(code.lines for code in unreached[count:])
+        line = f"never ran: {', '.join(map(_unreached, unreached[:count]))}"
+        line += f"; {_counted(rest, 'more line')} (see {details})" if rest else ""
+        if len(line) <= WIDTH:
+            break
+    return line
+
+
+def _unreached(code: UnreachedCode) -> str:
+    if code.kind == "function":
+        return f"{code.function} ({code.file}:{code.first_line})"
+    last = f"-{code.last_line}" if code.last_line > code.first_line else ""
+    return f"{code.file}:{code.first_line}{last} in {code.function}"
 
 
 def _omissions(report: ReportFacts) -> Iterator[str]:
@@ -465,7 +504,7 @@ def remedy(missed: Missed, *, has_bounds: bool = True) -> str:
 
 
 def warnings(report: ReportFacts) -> tuple[str, ...]:
-    """Return the reasons why the verdict says less than it seems to."""
+    """Return the reasons why the verdict says less than it seems to, those that the user can act on first."""
     found = [*report.not_resumed, *gaps(report, vacuous=False)]
     if report.verdict != "fail":
         found += [*never_happened(report), *gaps(report, vacuous=True), *unused(report)]
@@ -473,13 +512,21 @@ def warnings(report: ReportFacts) -> tuple[str, ...]:
             found.append(f"no run had the settings {', '.join(report.sampling.never_drawn)}; allow more runs")
         if report.sampling is not None and report.verdict == "pass" and (unmeasured := _unmeasured(report.sampling)):
             found.append(f"{unmeasured}: the options of this search turn recovery checks off")
-    found += (report.not_explored or "").splitlines()
     found += _warning_runs(report)
     if report.sampling is not None and report.sampling.lost_workers:
         found.append(f"only one core was used, because {report.sampling.lost_workers}")
     if report.unmet_sometimes:
         found.append(f"never true, although it should be sometimes: {', '.join(report.unmet_sometimes)}")
-    return tuple(found)
+    return (*found, *sorted(split_caveats(report.not_explored), key=_urgency))
+
+
+def _urgency(caveat: Caveat) -> tuple[Remedy, bool]:
+    return caveat.remedy, caveat.kind is CaveatKind.UNTRIED  # an observed fault precedes a possible one
+
+
+def main_warnings(texts: Iterable[str]) -> list[str]:
+    """Return the few of the sorted *texts* that a brief report shows."""
+    return [text for text in texts if Caveat(text).remedy is not Remedy.NONE][:MOST_WARNINGS]
 
 
 def _warning_runs(report: ReportFacts) -> Iterator[str]:

@@ -15,6 +15,7 @@ from checker.model.state_space import EventFilter, StateSpace
 from checker.model.step_runner import StepViolation
 from checker.model.system import Event, State, Step, System
 from checker.runs.checks import Watch
+from checker.runs.inputs import FieldReader
 from checker.runs.run import Found, Run
 from checker.search.facts import LEAST_RUNS
 from checker.simulation import NO_BOUND
@@ -114,6 +115,10 @@ class Guide(Hints):
 
     def least_coverage(self, space: StateSpace) -> Mapping[str, int]:
         """Return how much of `coverage_of` the runs in *space* need for a pass, or nothing if their number decides."""
+        return {}
+
+    def needed_inputs(self) -> Mapping[str, FieldReader]:
+        """Return the own properties that are vacuous unless a field changes, each with a reader of that field."""
         return {}
 
     def doubts(self) -> Sequence[str]:

@@ -25,8 +25,10 @@ from checker.model.live import StaleState, TimeIsUp
 from checker.model.network import FAULT_EVENTS
 from checker.model.properties import StepRule
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT
+from checker.objects.ground.line_coverage import LineCoverage
 from checker.objects.ground.redirects import original
 from checker.runs.checks import CoverageCounts
+from checker.runs.inputs import InputWatch
 from checker.runs.moves import DELIVER
 from checker.runs.replaying import repeat_move
 from checker.runs.run import Found, MoveCounts, Run, RunEnds
@@ -114,12 +116,14 @@ class Tally:
     findings: list[Finding] = Factory(list)
     not_explored: list[str] = Factory(list)  # the warnings of each worker's own program
     notices: list[tuple[Signature, str]] = Factory(list)
+    inputs: Counter[tuple[str, str]] = Factory(Counter)  # the record of `InputWatch`
+    lines: LineCoverage = Factory(LineCoverage)  # of a worker in another process
 
     def __add__(self, other: Tally) -> Tally:
         sums = {name: getattr(self, name) + getattr(other, name) for name in self.__match_args__}
         for name in "longest", "messages", "most_timed_checks":
             sums[name] = max(getattr(self, name), getattr(other, name))
-        return Tally(**sums | {"reach": self.reach | other.reach})
+        return Tally(**sums | {"reach": self.reach | other.reach, "inputs": self.inputs | other.inputs})
 
 
 class Sampler:
@@ -180,6 +184,14 @@ class Sampler:
         least = guide.least_coverage(self._task.config.space)
         is_timed = least and self._tests_recovery and guide.timed(guide.draw_ending(Random(0), is_last=True), 0)
         return {**least, TIMED_CHECKS: self._free_timed_checks} if is_timed else least
+
+    @cached_property
+    def user_invariants(self) -> list[str]:
+        """The names of the user's invariants that read only states."""
+        config = self._task.config
+        return [
+            one.name for one in config.properties.invariants if not one.monitor and config.is_user_property(one.name)
+        ]
 
     @property
     def _free_timed_checks(self) -> int:
@@ -314,6 +326,7 @@ class Sampler:
         random = RunRandom(self._seed << 40 | number)
         run = variant.new_run(mode, slot, random, (), self._counts, self._coverage)
         run.checks.tolerated = self._tolerated
+        run.checks.inputs = InputWatch(own.inputs, self.user_invariants, variant.guide.needed_inputs())
         blank = PendingFailure(variant=variant, name="", reason="", moves=(), mode=mode, strategy=recipe.label)
         variant.users += 1
         try:

@@ -34,6 +34,7 @@ from checker.objects.world.randomness import FIXED_GAP
 from checker.objects.world.replacements import TIMER_GAP
 from checker.objects.world.time_jumps import CLOCK_GAP
 from checker.runs import CLOCK_BUDGETS, NO_BOUND
+from checker.runs.inputs import UNCHANGED, unchanged_inputs
 from checker.search.counterexample import distinct
 from checker.search.evidence import sampled_fields
 from checker.search.facts import LEAST_RUNS, Gap, GapKind, MeasuredTime, Shortfall
@@ -437,7 +438,7 @@ class _UnboundedSearch:
         own |= sampled_fields(
             problem.space, events=tally.events, delivered=tally.delivered, observations=observations, searched=searched
         )
-        own["gaps"] += tuple(self._missing_evidence(tally))
+        own["gaps"] += (*self._missing_evidence(tally), *self._constant_fields(tally))
         why = SWITCHED_OFF if os.environ.get(SWITCH) == "off" else "the search has ended before that test"
         return SampledReport(**_counts_of(rounds.report) | (self._comparison or {"not_compared": why}) | own)
 
@@ -451,6 +452,11 @@ class _UnboundedSearch:
                 yield Gap(GapKind.NEVER_SUCCEEDS, name, count=count)
         if self._strategy.recovery and not tally.recoveries and (tally.inconclusive or self._guide.lacks_timers(space)):
             yield Gap(GapKind.NO_RECOVERY)
+
+    def _constant_fields(self, tally: Tally) -> Iterator[Gap]:
+        for name in (one.name for one in self._problem.properties.invariants):
+            if tally.progressed and name in self._guide.needed_inputs():
+                yield from (Gap(GapKind.CONSTANT_FIELD, name, field) for field in unchanged_inputs(tally.inputs, name))
 
     def _violations_in(self, tally: Tally) -> list[Finding]:
         goal = self._problem.predicates.goal
@@ -553,6 +559,11 @@ class _UnboundedSearch:
             if calls
             else None,
             availability=availability,
+            constant_inputs={
+                name: unchanged_inputs(tally.inputs, name)
+                for name in self._sampler.user_invariants
+                if {seen for (one, _), seen in tally.inputs.items() if one == name} == {UNCHANGED}
+            },
         )
 
 

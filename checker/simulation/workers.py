@@ -22,6 +22,8 @@ from checker.errors import CheckerError, UsageError
 from checker.exit_work import find_exit_work
 from checker.model.late_threads import GRANTS_VARIABLE, REQUESTS, grants
 from checker.model.step_runner import describe_error
+from checker.objects.ground.line_coverage import LINES
+from checker.objects.world.refusals import record_lines
 from checker.simulation.sampler import Sampler, Tally, Task
 
 SLICE_S: Final = 0.5
@@ -32,7 +34,9 @@ LONGEST_ANSWER_S: Final = 3600.0  # shrinking has no time limit in a search that
 class RemoteSampler:
     """A sampler in another process. *packed* is its task, and *path* has the folders of the user's modules."""
 
-    def __init__(self, packed: bytes, path: Sequence[str], seed: int) -> None:
+    def __init__(self, packed: bytes, path: Sequence[str], seed: int, records_lines: bool = False) -> None:
+        if records_lines:
+            record_lines()
         sys.path += [folder for folder in path if folder not in sys.path]
         self._packed, self._seed = packed, seed
         self._sampler: Sampler | None = None
@@ -51,6 +55,7 @@ class RemoteSampler:
                 self._sampler.end()
             with relaxed_gc():
                 tally = self._work(self._sampler)
+            tally.lines = LINES.result()
         except (Exception, SystemExit) as error:
             return REQUESTS or f"it raised {describe_error(error)}"
         return tally, bool(tally.pending_failures) or not (self._sampler.is_done or self._sampler.is_spent), _machine()
@@ -93,7 +98,7 @@ class _WorkerProcess(ChildProcess):
 
     def __init__(self, packed: bytes, seed: int) -> None:
         super().__init__(__name__)
-        self._arguments: object = packed, (), seed
+        self._arguments: object = packed, (), seed, LINES.is_on
 
     def work(self, left_s: float) -> Any:
         arguments, self._arguments, limit_s = self._arguments, None, _patience_s(left_s)
@@ -231,7 +236,8 @@ class SamplerPool:
             time.sleep(SLICE_S / 10)
 
     def close(self) -> None:
-        """End all workers."""
+        """End all workers, and keep the lines that they have run."""
+        LINES.borrowed = sum((tally.lines for tally in self.tallies.values()), LINES.borrowed)
         self._is_over = True
         for connection in self._connections:
             connection.close()

@@ -37,6 +37,7 @@ _TUPLE_ITEMS: Final = tuple.__basicsize__
 _GC_FLAGS: Final = -_WORD  # `_gc_prev`, whose lowest bit says that the finalizer has run
 _WEAKREF_CALLBACK: Final = _HEADER + _WORD
 _FRAME_DATA: Final = _HEADER + _WORD  # `f_frame`
+_CODE_WARMUP: Final = _HEADER + 4 * _WORD + 4  # `co_warmup` of Python 3.11, which counts calls from -8 up to 0
 _SQLITE_CONNECTION: Final = _HEADER  # `db` of a `sqlite3.Connection`
 # CPython's `_PyInterpreterFrame`, in words: the end of the values that it has saved, and its first slot.
 _SAVED_END: Final = 8
@@ -48,6 +49,7 @@ _IS_IMMUTABLE: Final = 1 << 8
 _VARARGS_AND_KEYWORDS: Final = 3  # the flags of a C function that takes a tuple and a dict
 # The address of a tuple is the index of its items. A slice is several times as fast as a call of `read_bytes`.
 _ITEMS_OF_TUPLES: Final[Any] = ctypes.cast(_TUPLE_ITEMS, ctypes.POINTER(ctypes.c_char))
+_WARMUPS: Final[Any] = ctypes.cast(_CODE_WARMUP, ctypes.POINTER(ctypes.c_short))
 
 
 class _Definition(ctypes.Structure):
@@ -209,6 +211,30 @@ def disable_vectorcall(kind: type) -> None:
     finalizer = _c_function("PyType_GetSlot", c_void_p, py_object, c_int)(types.GeneratorType, _FINALIZE_SLOT)
     if _peek_word(id(types.GeneratorType) + _TYPE_FINALIZER) == finalizer:
         c_void_p.from_address(id(kind) + _TYPE_FINALIZER + _WORD).value = None
+
+
+def can_quicken() -> bool:
+    """Check whether code has the warm-up counter of Python 3.11, which the next two functions need."""
+    code, counts = compile("", "", "exec"), []
+    for _ in range(2 if MISMATCH is None else 0):
+        counts.append(_peek(ctypes.c_short, id(code) + _CODE_WARMUP).value)
+        exec(code, {})
+    return counts == [-8, -7] and _warmup_index(code) * 2 == id(code)
+
+
+def quicken_at_first_call(code: types.CodeType) -> None:
+    """Let *code* use its inline caches from its first call on, and not from the eighth."""
+    if not is_quickened(code):
+        _WARMUPS[_warmup_index(code)] = -1
+
+
+def is_quickened(code: types.CodeType) -> bool:
+    """Check whether *code* uses its inline caches."""
+    return not _WARMUPS[_warmup_index(code)]
+
+
+def _warmup_index(code: types.CodeType) -> int:
+    return int(object.__repr__(code).rpartition(" ")[2][:-1], 16) // 2  # within a step, `id` is no address
 
 
 def _fields_of(function: Any) -> _Builtin:

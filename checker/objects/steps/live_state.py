@@ -62,11 +62,15 @@ class LiveState(ObjectState):
         is_stored = kind.__dictoffset__ and kind.__getattribute__ is object.__getattribute__ and not hasattr(kind, name)
         value = node.object.__dict__.get(name, self) if is_stored and kind is not Namespace else self
         if type(value) not in ATOMS:
-            value = getattr(self._as_view(), name)
+            value = getattr(self.__root(), name)
         kept_attributes(self)[name] = value
         return value
 
     def _as_view(self) -> ObjectView:
+        kept_attributes(self)[""] = ...  # for `_attributes_read`: the reader may now see any attribute
+        return self.__root()
+
+    def __root(self) -> ObjectView:
         if self.__viewer is None:
             self.__viewer = LiveViewer(partial(read_live, self), partial(_read_and_undo, self), self)
         return self.__viewer.root
@@ -89,6 +93,9 @@ class LiveState(ObjectState):
     @property  # type: ignore[misc]  # unittest.mock does the same
     def __class__(self) -> Any:
         return public_class(self.__kind)
+
+    def _attributes_read(self) -> dict[str, Any]:
+        return kept_attributes(self) if self.__node.state is self else {}
 
     def _is_interrupted(self) -> bool:
         return self.__is_interrupted

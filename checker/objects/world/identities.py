@@ -22,7 +22,7 @@ from collections.abc import Container, Iterable, Iterator
 from functools import cache
 from typing import Any, Final
 
-from checker.model.caveats import untried
+from checker.model.caveats import Remedy, untried
 from checker.objects.ground import raw_memory
 from checker.objects.ground.libraries import CARRIERS, is_service_module
 from checker.objects.ground.redirects import RUNNING, outside, redirect
@@ -33,7 +33,7 @@ from checker.objects.memory.paths import identity
 from checker.objects.memory.snapshots import Snapshotter
 
 ID_GAP: Final = untried(
-    "id() gave objects one order, and never the number of a dead object: if that can matter, use a counter"
+    "id() gave objects one order, and never the number of a dead object: if that can matter, use a counter", Remedy.CODE
 )
 _SERIES_BITS: Final = 26  # The bits above these name the series of a number.
 _FIRST_SERIES: Final = 0x6000_0000_0000 >> _SERIES_BITS

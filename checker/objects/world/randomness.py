@@ -18,7 +18,7 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any, Final
 
-from checker.model.caveats import untried
+from checker.model.caveats import Caveat, Remedy, untried
 from checker.objects.ground.redirects import RUNNING, Function, original, redirect, redirect_method
 from checker.objects.memory.foreign import SEEDED
 
@@ -32,7 +32,9 @@ FIXED_GAP: Final = untried(
 _MAKE_GAP: Final = untried(
     "random numbers that a node generates at startup were not explored: generate them in an event, or check each value"
 )
-_START_GAP: Final = "random numbers were the same at every first start: to vary them, draw them in an event"
+_START_GAP: Final = Caveat(
+    "random numbers were the same at every first start: to vary them, draw them in an event", remedy=Remedy.SEARCH
+)
 START_GAPS: Final = (_MAKE_GAP, _START_GAP)
 _EXTREMES_GAP: Final = (
     "{} returned only its smallest and its largest number: to try a branch in between, choose it with "

@@ -15,12 +15,13 @@ import threading
 import traceback
 import types
 from collections.abc import Callable, Collection
-from functools import partial
+from functools import cache, partial
 from multiprocessing.process import BaseProcess
 from typing import Any, Final, NoReturn
 
 from checker.objects.ground import raw_memory
 from checker.objects.ground.installation import is_installed
+from checker.objects.ground.line_coverage import LINES
 from checker.objects.ground.redirects import RUNNING, Function, original, redirect, redirect_method
 from checker.objects.world.guard import refuse
 from checker.objects.world.lifecycle import exit_at_once
@@ -68,16 +69,30 @@ class _Verdicts(dict[str, bool]):
         return self[event]
 
 
-def install() -> None:
-    """Refuse threads, real sockets, and everything that Python announces as an access to the outside."""
-    redirect(BaseProcess.start, refusal(f"starts a process (multiprocessing), {_NO_ANSWER}: {_NO_PROCESS}"))
-    verdicts, running = _Verdicts(), RUNNING
+@cache
+def _add_audit_hook() -> None:
+    """Add the only hook. A second one for `LINES` would double the cost of each event."""
+    verdicts, running, recorded = _Verdicts(), RUNNING, LINES.events
 
     def on_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
         if running.thread is not None and verdicts[event] and running.is_here:  # every `id()` comes here
             _check(event, arguments)
+        if event in recorded:
+            LINES.on_audit_event(event, arguments)
 
     sys.addaudithook(on_audit_event)
+
+
+def record_lines() -> None:
+    """Let `LINES` record the user's files that are loaded from now on."""
+    LINES.start()
+    _add_audit_hook()
+
+
+def install() -> None:
+    """Refuse threads, real sockets, and everything that Python announces as an access to the outside."""
+    redirect(BaseProcess.start, refusal(f"starts a process (multiprocessing), {_NO_ANSWER}: {_NO_PROCESS}"))
+    _add_audit_hook()
     for name, start in vars(sys.modules["_thread"]).items():
         if name.startswith("start_"):
             redirect(start, _start_new_thread if "new" in name else refusal(_not_modelled(f"_thread.{name}")))

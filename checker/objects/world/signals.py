@@ -12,14 +12,14 @@ import sys
 from functools import partial
 from typing import Any, Final
 
-from checker.model.caveats import untried
+from checker.model.caveats import Remedy, untried
 from checker.objects.ground.redirects import RUNNING, Function, original, redirect
 from checker.objects.world.callers import is_called_by_service
 from checker.objects.world.node import Node
 from checker.objects.world.refusals import REPLACE, refusal
 
 SIGTERM_GAP: Final = untried(
-    'a handler of SIGTERM never ran: edition="0.8" runs it, if a node sets it while that node starts'
+    'a handler of SIGTERM never ran: edition="0.8" runs it, if a node sets it while that node starts', Remedy.CODE
 )
 _SIGNALS: Final = sys.modules["_signal"]
 

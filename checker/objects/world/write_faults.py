@@ -13,7 +13,7 @@ import errno
 import os
 from typing import Final
 
-from checker.model.caveats import untried
+from checker.model.caveats import Remedy, untried
 from checker.model.describing.source_lines import note_disk_fault
 from checker.model.write_faults import (
     CRASH,
@@ -35,11 +35,13 @@ INJECTED: Final = " (injected by raftframe)"  # in the text of the error
 _REFUSALS: Final = 3  # after a short write; a text file tries the rest in `flush`, and twice more in `close`
 SYNC_GAP: Final = untried(
     "a sync succeeded after a failed sync and stored everything, but Linux may have dropped the data: "
-    'edition="0.8" tries that, and so does an ObjectSystem with failed_sync_loses_data=True'
+    'edition="0.8" tries that, and so does an ObjectSystem with failed_sync_loses_data=True',
+    Remedy.CODE,
 )
 MAP_SYNC_GAP: Final = untried(
     "a sync of a memory-mapped file succeeded after a failed sync and stored everything, but Linux may have dropped "
-    "the data: that is not modelled"
+    "the data: that is not modelled",
+    Remedy.CODE,
 )
 RESTART_GAP: Final = untried(
     "a node writes while it restarts, and no fault reached those writes: "
@@ -50,7 +52,8 @@ FIRST_START_GAP: Final = untried(
     "the argument files= can start it on a half-written disk"
 )
 SECOND_FAILURE_GAP: Final = untried(
-    "two failed writes in one handler were not tried: if yours retries a failed write, test that separately"
+    "two failed writes in one handler were not tried: if yours retries a failed write, test that separately",
+    Remedy.NONE,
 )
 
 

@@ -11,7 +11,7 @@ from functools import partial
 from typing import Any, Final
 
 from checker.model.abilities import abilities_of
-from checker.model.caveats import untried
+from checker.model.caveats import Remedy, untried
 from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.system import Event, Local, State, Step, Steps
 from checker.objects.runtimes.base import LOOP_TURN
@@ -24,7 +24,8 @@ from checker.raft.view import LEADER, OTHER, ServerView
 
 HOLDING_GAP: Final = untried(
     "no thread of a server was preempted while it started and connected, in a timer that did nothing, or while it "
-    "changed the fields that the adapter reads: a search of the ObjectSystem itself tries that"
+    "changed the fields that the adapter reads: a search of the ObjectSystem itself tries that",
+    Remedy.NONE,
 )
 _FIELDS: Final = ("role", "term", "vote", "commit", "applied", "log", "snapshot", "members", "data")
 _PLAIN: Final = ("crash", "restart", "start", "expire", PARTIAL_EXPIRE, "timer", "timeout", "heartbeat")

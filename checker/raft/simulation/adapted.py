@@ -44,6 +44,7 @@ from checker.raft.simulation.timing import EXPERIMENTS, SPLIT_VOTES, TimeCheck, 
 from checker.raft.simulation.watch import TWINS, RaftWatch
 from checker.raft.view import FOLLOWER, LEADER, ServerView, configuration_with, has_majority, view_of
 from checker.runs.checks import Watch
+from checker.runs.inputs import FieldReader
 from checker.runs.moves import LOCAL
 from checker.runs.run import Run
 from checker.simulation import NO_BOUND
@@ -119,6 +120,10 @@ class AdapterGuide(RaftGuide):
     def own_properties(self) -> Sequence[Property]:
         """Return Raft's properties and the rules of figure 2, which read the servers of this size."""
         return (*self._raft.properties, *self._raft.rules)
+
+    def needed_inputs(self) -> Mapping[str, FieldReader]:
+        """Watch the state machines, if the adapter maps them."""
+        return {one.name: _applied_state for one in self._raft.properties if one.name == "applied_states_match"}
 
     def fast_twin(self, given: Sequence[Property]) -> tuple[Collection[str], Callable[[Sequence[State]], Watch]] | None:
         """Return the watch of Raft's properties."""
@@ -293,6 +298,10 @@ class AdapterGuide(RaftGuide):
             if self.may_stand(place, view) and has_majority(backers, self.reader.voters(view)):
                 return True
         return False
+
+
+def _applied_state(server: Any) -> dict[str, object]:
+    return {"data": server.view.data} if server.is_up else {}
 
 
 def _view_of(server: Any) -> ServerView:

@@ -70,21 +70,21 @@ def command(form: OutputFormat, **values: Any) -> None:
 def _check(options: CheckOptions, form: OutputFormat, stop: Callable[[], bool]) -> str:
     """Search, write the files and print the report. Return the verdict."""
     begin_s = time.perf_counter()
-    from checker.model.describing.debugging import without_breakpoints  # these are slow to import, and help is not
-    from checker.traces.baseline import outdated_hint
+    from checker.traces.baseline import outdated_hint  # these are slow to import, and help is not
     from scenarios.commands.check.files import validate_files, write_files
     from scenarios.commands.check.known_findings import baseline_of, compare, findings_for, record_findings
     from scenarios.commands.check.printing import print_report
     from scenarios.commands.check.progress import PartialResults
     from scenarios.commands.check.searching import instead_of_liveness, search
     from scenarios.commands.check.subject import subject_of
+    from scenarios.commands.check.unreached import start_recording, with_unreached
 
     context = click.get_current_context()
     validate_files(options)
+    start_recording(options)
     baseline = baseline_of(options)
     if baseline is not None and (baseline.findings or options.record_failures):
         options = evolve(options, keep_going=True)
-    context.with_resource(without_breakpoints())
     printed = _mute_checked_code(options, context)
     so_far = PartialResults(options, is_text=form.is_text)
     last_words = partial(_print_without_report, so_far, options, form, context, sys.stdout)
@@ -110,7 +110,7 @@ def _check(options: CheckOptions, form: OutputFormat, stop: Callable[[], bool]) 
     report, ACTIVITY.status = evolve(report, system=subject.name), "writing the report"
     if baseline is not None and options.record_failures:
         click.echo(record_findings(baseline, report), err=not form.is_text)
-    result = compare(baseline, report, options, is_interrupted=stop())
+    result = compare(baseline, with_unreached(report, options, subject), options, is_interrupted=stop())
     result = so_far.with_lost_findings(result) if is_forced else result
     try:  # The report comes first, because the test of a saved scenario repeats a whole recovery check.
         if form.is_text:
@@ -124,7 +124,10 @@ def _check(options: CheckOptions, form: OutputFormat, stop: Callable[[], bool]) 
 
 
 def _mute_checked_code(options: CheckOptions, context: click.Context) -> TextIO:
-    """Discard what applications and steps print until the command ends. Return the stream for a search's output."""
+    """Discard the checked code's output and breakpoints until the command ends. Return a search's output stream."""
+    from checker.model.describing.debugging import without_breakpoints
+
+    context.with_resource(without_breakpoints())
     printed = sys.stderr if options.app is None else context.with_resource(_discarded_output())
     if options.reference is not None:
         from checker.objects.world.output import OUTPUT

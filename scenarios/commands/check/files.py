@@ -30,6 +30,7 @@ from checker.views.index_page import LONGEST_NAME, IndexEntry, file_names, rende
 from scenarios.commands.check.flags import FLAGS, CheckOptions, Source
 from scenarios.commands.check.known_findings import BaselineResult
 from scenarios.commands.check.subject import Subject
+from scenarios.commands.check.unreached import write_coverage
 from scenarios.commands.processes.signals import interrupted_at, keep_failure
 from scenarios.runner.importing import folders_of
 from scenarios.runner.own_code import check_reference
@@ -58,7 +59,7 @@ def validate_files(options: CheckOptions) -> None:
         for reference in options.invariants:
             check_reference("invariant", reference_in(written, reference), folders_of(written))
     flags: dict[Path, str] = {}
-    for name in (*_FILES_OF_A_FINDING, "graph_file"):
+    for name in (*_FILES_OF_A_FINDING, "graph_file", "coverage_file"):
         file, flag = getattr(options, name), FLAGS[name].name
         is_shared = file is None or (file.exists() and not file.is_file())  # a device, such as /dev/stdout, takes both
         if not is_shared and (other := flags.setdefault(file.resolve(), flag)) != flag:
@@ -102,6 +103,8 @@ def write_files(
         about = {"command": options.command_line(), **info}
         write_file(index, render_index(_index_entries(result, written, index.parent), about))
         named["index"] = str(index)
+    if options.coverage_file is not None:
+        named |= write_coverage(options.coverage_file, report)
     if options.graph_file is not None and report.graph is not None:  # last, since it may be too large
         try:
             with interrupted_at(WRITING_SHARE):

@@ -242,6 +242,8 @@ class CheckOptions:
         None, "--graph FILE", OUTPUT, "Write all states: .html, .svg, .graphml, .dot, .json.",
         type=_FILE, searches=SearchKind.EXACT)
     coverage: bool = _flag(False, "--coverage", OUTPUT, "Count events and coverage points (default: --reduce none).")
+    coverage_file: Path | None = _flag(
+        None, "--coverage-file FILE", OUTPUT, "Write the Python lines that ran, for coverage.py.", type=_FILE)
     verbose: bool = _flag(False, "--verbose", OUTPUT, "Also print sent messages, coverage and engine details.")
     # fmt: on
 

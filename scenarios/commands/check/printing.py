@@ -87,6 +87,8 @@ def report_as_json(result: BaselineResult, files: WrittenFiles) -> dict[str, Any
         "not_exercised": dict(report.not_exercised),
         "missed": [{"name": one.name, "why": one.why.value} for one in report.missed],
         "warnings": list(report.warnings),
+        "never_ran": None if report.never_ran is None else [asdict(code) for code in report.never_ran],
+        "lines_not_measured": report.lines_not_measured,
         "next_step": report.next_step or (result.summary if result.verdict == "unknown" else None),
         "violations": findings[: len(report.violations)],
         "known_findings": {known.signature: known.why for known in report.known},

@@ -16,7 +16,7 @@ import uuid
 from pathlib import PurePath, PureWindowsPath
 from typing import Any, Final
 
-from checker.model.caveats import untried
+from checker.model.caveats import Remedy, untried
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.ground.sources import source_named
 from checker.objects.memory.namespaces import locals_of
@@ -30,7 +30,8 @@ _TIME_HASHES: Final = (datetime.date.__hash__, datetime.time.__hash__, datetime.
 _NUMERIC: Final = (numbers.Number, uuid.UUID, datetime.timedelta, datetime.timezone)  # all processes agree on these
 _SEED_GAP: Final = untried(
     "hash() of a string differs between processes, and not every value was tried: if nodes or restarts must agree on "
-    "it, use zlib.crc32"
+    "it, use zlib.crc32",
+    Remedy.CODE,
 )
 _SHARED_GAP: Final = "hash() of a {} was not varied: if it depends on a string or an address, real processes disagree"
 

@@ -13,6 +13,7 @@ from itertools import filterfalse, takewhile
 from typing import Any, Final
 
 from checker.objects.ground.clock import INSTANTS
+from checker.objects.ground.line_coverage import LINES
 from checker.objects.ground.redirects import replacement_of
 from checker.objects.ground.values import ATOMS
 from checker.objects.runtimes.threads.call_sites import is_own_frame
@@ -95,6 +96,7 @@ class ReadOnlyTrace:
 
     def _on_event(self, frame: types.FrameType, event: str, _argument: Any) -> None:
         self._left -= 1
+        LINES.note_traced(frame)
         if event == "return":
             is_read = self._is_look if frame is self._own_call else self._may_leave
             is_read &= bool(frame.f_back and frame.f_back.f_trace)

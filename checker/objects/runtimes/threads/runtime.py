@@ -13,7 +13,7 @@ from typing import Any, Final
 from greenlet import getcurrent
 
 from checker.errors import UsageError
-from checker.model.caveats import untried
+from checker.model.caveats import Remedy, untried
 from checker.model.exclusive import owns_process, without_logs
 from checker.model.preemption import ADAPTER_GAP, LOCK_GAP
 from checker.objects.ground.choices import Unfinished
@@ -63,7 +63,9 @@ _EXCEPTHOOK: Final = Holder(
     lambda module: (module.excepthook,), lambda module, items: setattr(module, "excepthook", *items)
 )
 _LOOP_ORDER_GAP: Final = "the timers of a program's event loop fired only in the order of their deadlines"
-_MAKE_GAP: Final = untried("while a node started, only one thread was preempted, and only until all others waited")
+_MAKE_GAP: Final = untried(
+    "while a node started, only one thread was preempted, and only until all others waited", Remedy.NONE
+)
 
 
 class ThreadRuntime:

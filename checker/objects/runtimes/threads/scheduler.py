@@ -19,7 +19,7 @@ from typing import Any, Final, NamedTuple
 
 from greenlet import getcurrent
 
-from checker.model.caveats import untried
+from checker.model.caveats import Remedy, untried
 from checker.model.preemption import BEFORE_LINE, HELD
 from checker.objects.ground.clock import NEVER_S
 from checker.objects.ground.redirects import RUNNING, real_thread
@@ -40,7 +40,7 @@ MAX_ROUNDS: Final = 1_000  # of one step; threads that keep waking each other ar
 MOST_LINE_VISITS: Final = 2  # that are points in one step, or a loop would use up the points of the lines after it
 ENDED: Final = -1  # in place of the number of a lock's owner
 _FILE_LOCK: Final = "file lock"  # in place of the lock that a thread awaits
-_BUSY_GAP: Final = untried("no thread was preempted for as long as the busy timeout of SQLite")
+_BUSY_GAP: Final = untried("no thread was preempted for as long as the busy timeout of SQLite", Remedy.NONE)
 _SPIN_ADVICE: Final = (
     "; only one thread runs at a time, so a loop that waits for another one needs a call: time.sleep(0), or "
     "threading.Event.wait"
@@ -287,7 +287,7 @@ class Scheduler:
         thread.is_held = thread.is_at_line = False
         if self.step.watches_shown and self.step.may_hold:
             self.step.whole, self.step.was_whole = self._shown(), True
-        if self.step.chooses_line is not None or self.is_armed:
+        if self.step.traces_lines:  # also after the preemption, or `LINES` would miss the rest of the step
             self.step.follower.adopt(thread.own_frames())
         self._enter(thread, thread.stack.switch)
         if thread.stack.dead:

@@ -14,6 +14,7 @@ from typing import Any
 from greenlet import getcurrent
 
 from checker.model.describing.source_lines import LineTracer
+from checker.objects.ground.line_coverage import LINES
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.runtimes.threads.stacks import frames_from, runs_for_signal
 from checker.objects.world.guard import GUARD
@@ -75,6 +76,7 @@ class Follower:
                 sys.call_tracing(scheduler.suspend, ())  # or no thread is traced while this one is held
                 if frame.f_code.co_flags & (inspect.CO_GENERATOR | inspect.CO_COROUTINE):
                     _ = frame.f_locals  # a snapshot has read these, so Python 3.11 writes them back: make them fresh
+        LINES.note_traced(frame)
         if self._coverage is not None:
             self._coverage(frame, event, argument)
         return self.on_line

@@ -1,0 +1,127 @@
+"""A pass names the user's code that never ran, and never a line that ran."""
+
+import json
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from coverage import CoverageData
+
+from checker import probe_cache
+from checker.objects.ground.line_coverage import LineCoverage, LineRecorder
+from scenarios.commands.check.unreached import unreached_in
+
+STORE = """\
+import sys
+
+from checker import ObjectSystem
+
+IS_WORKER = sys.argv[0] == "-c"
+
+
+def make_system():
+    class Store:  # a worker gets a copy of its code
+        writes = 0
+
+        def put(self):
+            self.writes += 1
+            if self.writes > 1_000_000:
+                self.compact()
+            in_worker()
+
+        def compact(self):
+            self.writes = 0
+            self.is_compact = True
+
+    return ObjectSystem(["a"], lambda name, node: Store(), events={"put": Store.put})
+
+
+def in_worker():
+    if IS_WORKER:
+        len("worker")
+
+
+system = make_system()
+"""
+
+
+def check(folder, *flags, python=()):
+    (folder / "store.py").write_text(STORE)
+    script = Path(sys.executable).with_name("raftframe")
+    command = [sys.executable, *python, script, "check", "--system", "store.py:system", "--runs", "2", *flags]
+    environment = os.environ | {"RAFTFRAME_SECOND_PROCESS": "off"}
+    return subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, check=True, timeout=300)
+
+
+@pytest.mark.extended
+def test_a_pass_names_the_largest_code_first_and_writes_the_lines_that_ran(tmp_path):
+    done = check(tmp_path, "--workers", "1", "--coverage-file", "out/data")
+    data = CoverageData(tmp_path / "out/data")
+    data.read()
+
+    assert "  never ran: compact (store.py:18), store.py:15 in put, store.py:27 in in_worker\n" in done.stdout
+    assert {*data.lines(str(tmp_path.resolve() / "store.py"))} & {*range(12, 21)} == {12, 13, 14, 16, 18}
+
+
+@pytest.mark.extended
+def test_a_line_that_only_a_worker_ran_is_reached(tmp_path):
+    report = json.loads(check(tmp_path, "--workers", "2", "--json").stdout)
+
+    assert [(code["first_line"], code["kind"]) for code in report["never_ran"]] == [(18, "function"), (15, "branch")]
+
+
+@pytest.mark.extended
+def test_beside_coverage_py_the_answer_is_right_or_missing(tmp_path):
+    done = check(tmp_path, "--workers", "1", "--json", python=["-m", "coverage", "run", "--include=store.py"])
+    report = json.loads(done.stdout)
+
+    if sys.version_info < (3, 12):
+        assert report["never_ran"] is None and "coverage.py" in report["lines_not_measured"]
+    else:
+        assert [code["first_line"] for code in report["never_ran"]] == [18, 15, 27]
+
+
+def test_no_data_file_is_written_without_a_measurement(call):
+    code, _, errors = call("check", "--runs", "1", "--workers", "1", "--coverage-file", "data")
+
+    assert (code, "data was not written" in errors, Path("data").exists()) == (0, True, False)
+
+
+def test_a_cached_probe_keeps_its_lines(tmp_path, monkeypatch):
+    monkeypatch.setenv("RAFTFRAME_CACHE", str(tmp_path))
+    monkeypatch.setattr(probe_cache, "_STARTED_NS", float("inf"))
+    monkeypatch.setattr(probe_cache, "_UNCONFIRMED", {})
+    lines, probed = LineCoverage(frozenset({("raft.py", 7)})), []
+
+    def probe():
+        probed.append(recorder.is_on)
+        recorder.borrowed = lines
+
+    for is_on in False, True, True:
+        monkeypatch.setattr(probe_cache, "LINES", recorder := LineRecorder())
+        recorder.is_on = is_on
+        probe_cache.ProbeCache("raft", tuple).get("timers", probe, lambda _: True)
+
+    assert (probed, recorder.result()) == ([False, True], lines)
+
+
+def test_only_whole_statements_within_functions_are_listed():
+    source = b"""\
+def stub():
+    '''Is empty.'''
+def work(x):
+    try:
+        y = (x or
+             rare())
+    except OSError:
+        log()
+        raise
+if __name__ == "__main__":
+    work(1)
+"""
+
+    found = unreached_in("a.py", source, {1, 3, 4, 5, 10})
+
+    assert [(code.function, code.first_line, code.last_line) for code in found] == [("work", 8, 9)]
