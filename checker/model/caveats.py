@@ -28,6 +28,7 @@ class Remedy(IntEnum):
 
     CODE = auto()  # The user's code or test has a hazard.
     SEARCH = auto()  # An argument widens the search.
+    OWN_TEST = auto()  # Only another test, or a rewrite for its sake, closes the gap.
     NONE = auto()  # The warning names a limit of raftframe's method, so a brief report only counts it.
 
 

@@ -193,7 +193,9 @@ def notes(report: ReportFacts) -> Iterator[str]:
         if report.sampling is not None:
             yield from _wrapped("options that are off", [one.option for one in report.missed if one.option])
         yield from _constant_inputs(report)
-        yield from _wrapped("never ran", [*map(_unreached, report.never_ran or ())])
+        yield from _wrapped(
+            "never ran", [] if report.never_ran is None else [*map(_unreached, report.never_ran)] or ["none found"]
+        )
         if report.lines_not_measured:
             yield f"the code that never ran is unknown: {report.lines_not_measured}"
     elif report.sampling is not None:

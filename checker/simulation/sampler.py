@@ -326,7 +326,7 @@ class Sampler:
         random = RunRandom(self._seed << 40 | number)
         run = variant.new_run(mode, slot, random, (), self._counts, self._coverage)
         run.checks.tolerated = self._tolerated
-        run.checks.inputs = InputWatch(own.inputs, self.user_invariants, variant.guide.needed_inputs())
+        run.checks.inputs = InputWatch(own.inputs, self.user_invariants, self.guide.needed_inputs())
         blank = PendingFailure(variant=variant, name="", reason="", moves=(), mode=mode, strategy=recipe.label)
         variant.users += 1
         try:

@@ -30,10 +30,11 @@ FIXED_GAP: Final = untried(
     "explore_random=True tries them"
 )
 _MAKE_GAP: Final = untried(
-    "random numbers that a node generates at startup were not explored: generate them in an event, or check each value"
+    "random numbers that a node generates at startup were not explored: generate them in an event, or check each value",
+    Remedy.OWN_TEST,
 )
 _START_GAP: Final = Caveat(
-    "random numbers were the same at every first start: to vary them, draw them in an event", remedy=Remedy.SEARCH
+    "random numbers were the same at every first start: to vary them, draw them in an event", remedy=Remedy.OWN_TEST
 )
 START_GAPS: Final = (_MAKE_GAP, _START_GAP)
 _EXTREMES_GAP: Final = (
@@ -41,7 +42,9 @@ _EXTREMES_GAP: Final = (
     "random.choices or node.choose"
 )
 _BYTES_GAP: Final = untried(
-    "random bytes had one value in each call: to try all values of a few bytes, use random.randrange"
+    "random bytes had one value in each call: to try all values of a few bytes, let your test supply them"
+    " with random.randrange",
+    Remedy.OWN_TEST,
 )
 _GREGORIAN_TICKS: Final = 0x01B21DD213814000  # of 100 ns, from 1582 to 1970
 _FIRST: Final = random.Random(0).random()

@@ -18,7 +18,7 @@ from typing import Any, Final
 
 from attrs import frozen
 
-from checker.model.caveats import untried
+from checker.model.caveats import Remedy, untried
 from checker.model.real_types import codes_in
 from checker.objects.ground.clock import START, Instant
 from checker.objects.ground.libraries import is_service_module
@@ -39,7 +39,9 @@ PLAIN_TIME_GAP: Final = untried(
     "long ago it was counted as one: the budget time_jumps tries a later time, and so do timers and events with a "
     "budget"
 )
-_FAR_GAP: Final = untried("the code has a deadline that is more than a year away, and no time jump is so long")
+_FAR_GAP: Final = untried(
+    "the code has a deadline that is more than a year away, and no time jump is so long", Remedy.OWN_TEST
+)
 MARGIN_S: Final = 0.001  # beyond a deadline, so that both `>` and `>=` see it
 LONG_S: Final = 366 * DAY_S
 MAX_AMOUNTS: Final = 32

@@ -49,7 +49,8 @@ RESTART_GAP: Final = untried(
 )
 FIRST_START_GAP: Final = untried(
     "a node writes in its first start, and no fault reached those writes: "
-    "the argument files= can start it on a half-written disk"
+    "the argument files= can start it on a half-written disk",
+    Remedy.OWN_TEST,
 )
 SECOND_FAILURE_GAP: Final = untried(
     "two failed writes in one handler were not tried: if yours retries a failed write, test that separately",

@@ -123,7 +123,7 @@ class AdapterGuide(RaftGuide):
 
     def needed_inputs(self) -> Mapping[str, FieldReader]:
         """Watch the state machines, if the adapter maps them."""
-        return {one.name: _applied_state for one in self._raft.properties if one.name == "applied_states_match"}
+        return {"applied_states_match": _applied_state} if {"applied", "data"} <= {*self._raft.trial.shown} else {}
 
     def fast_twin(self, given: Sequence[Property]) -> tuple[Collection[str], Callable[[Sequence[State]], Watch]] | None:
         """Return the watch of Raft's properties."""

@@ -73,6 +73,13 @@ def test_a_mapped_field_that_never_changes_gets_a_warning(constant):
     assert re.findall(r"`(\w+)` never changed", " ".join(report.vacuous)) == [*constant]
 
 
+@pytest.mark.extended
+def test_a_field_that_is_not_mapped_gets_no_warning():
+    raft = RaftAdapter(small_raft.cluster, server=small_raft.server, servers=3)
+
+    assert not check(raft, strategy=Unbounded(runs=4, workers=1)).vacuous
+
+
 def test_a_pass_shows_three_warnings_in_the_order_of_their_remedies():
     caveats = untried("limit", Remedy.NONE), untried("flag"), untried("flag 2"), untried("hazard", Remedy.CODE), "error"
     report = evolve(search([counts]), not_explored=join_caveats(caveats))

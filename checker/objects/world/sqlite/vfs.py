@@ -17,7 +17,7 @@ from ctypes import c_char_p, c_int, c_int64, c_void_p
 from functools import cache
 from typing import Any, Final
 
-from checker.model.caveats import untried
+from checker.model.caveats import Remedy, untried
 from checker.objects.ground.raw_memory import fill_buffer, read_bytes, register_vfs, set_file_open
 from checker.objects.ground.redirects import RUNNING, outside
 from checker.objects.world import disk
@@ -39,7 +39,8 @@ from checker.objects.world.write_faults import crash_point, write_fails
 NAME: Final = "raftframe"
 WAIT_GAP: Final = untried(
     "an SQLite connection waited for a lock, and nothing else of its node ran in the meantime: a thread that frees "
-    "the lock in time was not tried"
+    "the lock in time was not tried",
+    Remedy.OWN_TEST,
 )
 _IO_ERROR, _NOT_FOUND, _CANNOT_OPEN, _SHORT_READ, _NO_FILE_TO_DELETE = 10, 12, 14, 522, 5898  # result codes
 _CREATES: Final = 0x4
