@@ -294,7 +294,7 @@ def offers(system: object, names: Iterable[str]) -> bool:
     return all(hook(system, name) is not None for name in names)
 
 
-def hook(system: object, name: str, default: Any = None) -> Any:
+def hook(system: object, name: str) -> object:
     """Return the member *name* of *system*, or None if it has none or uses the name for itself."""
     if name in PUBLIC_METHODS:
         method = getattr(system, name, None)
@@ -304,7 +304,7 @@ def hook(system: object, name: str, default: Any = None) -> Any:
         value = getattr(system, name, None)
         return None if callable(value) else value
     kind: type = type(system)
-    return getattr(system, name, default) if _is_ours(kind, name) or not _defines(system, name) else default
+    return getattr(system, name, None) if _is_ours(kind, name) or not _defines(system, name) else None
 
 
 def _defines(system: object, name: str) -> bool:

@@ -17,12 +17,12 @@ from typing import Any, Final, cast
 from attrs import evolve
 
 from checker.errors import UsageError, did_you_mean
-from checker.model.abilities import hook
+from checker.model.abilities import abilities_of
 from checker.model.late_threads import request_if_named
-from checker.model.live import DEADLINE_SUFFIX, SupportsSettings
+from checker.model.live import DEADLINE_SUFFIX
 from checker.model.properties import as_property
 from checker.model.step_runner import NOT_USER_CODE
-from checker.model.system import Bounds, SupportsNetworkValidation, System
+from checker.model.system import Bounds, System
 from checker.model.temporal import Eventually, TemporalProperty
 from checker.model.write_faults import SLOW_DISK
 from checker.programs import programs_of
@@ -113,7 +113,7 @@ def vocabulary_by_import(path: str, header: Header) -> Vocabulary:
         system = _load_system(header, path)
         with suppress(UsageError):  # `own_dialect` reports it, at its line
             system = with_named_settings(system, header.settings)  # they may change its events
-        names = tuple(system.settings) if isinstance(system, SupportsSettings) else ()
+        names = tuple(abilities_of(system).settings)
         words = dialect_class(system).vocabulary_for(system, path)
         return evolve(words, settings=names, on_refused_words=partial(request_if_named, system))
 
@@ -194,9 +194,9 @@ def dialect_of(instance: Instance, overrides: Overrides = NO_OVERRIDES) -> Diale
 def _sweeps_fast_disks(instance: Instance, dialect: Dialect) -> bool:
     """Check whether *instance* has a `sweep`, and leaves open the setting that makes writes visible."""
     system = dialect.system
-    if SLOW_DISK in dict(dialect.header.settings) or not isinstance(system, SupportsSettings):
+    if SLOW_DISK in dict(dialect.header.settings):
         return False
-    is_off = [*system.settings.get(SLOW_DISK, ())] == [False, True]
+    is_off = [*abilities_of(system).settings.get(SLOW_DISK, ())] == [False, True]
     return is_off and any(isinstance(node, Sweep) for node in walk_all(instance.statements))
 
 
@@ -229,8 +229,7 @@ def own_dialect(
     with _about("system"):
         dialect = dialect_class(system)(system, header, needs)
     with _about("network" if header.network else "system"):
-        if isinstance(system, SupportsNetworkValidation):
-            system.validate_network(dialect.network, Bounds())
+        abilities_of(system).validate_network(dialect.network, Bounds())
     for key, reference in _references(evolve(header, recovered=None), path)[1:]:
         with _about(key):
             given, name = load_name(reference, "a property"), property_name(reference)
@@ -252,17 +251,17 @@ def own_dialect(
 def with_named_settings(system: System, texts: Iterable[tuple[str, str]]) -> System:
     """Return *system* with the settings whose values have these *texts*. Raise UsageError for an unknown one."""
     values = named_settings(system, texts)
-    return cast(SupportsSettings, system).with_settings(values) if values else system
+    return cast(Any, system).with_settings(values) if values else system
 
 
 def named_settings(system: System, texts: Iterable[tuple[str, str]]) -> dict[str, Any]:
     """Return the values that have these *texts*, by their setting. Raise UsageError for an unknown one."""
     texts = tuple(texts)
-    known = system.settings if texts and isinstance(system, SupportsSettings) else {}
+    known = abilities_of(system).settings if texts else {}
     values = {}
     for name, text in texts:
         if name not in known and name.endswith(DEADLINE_SUFFIX):
-            if hook(system, "deadlines") is None:
+            if abilities_of(system).deadlines is None:
                 raise UsageError("a deadline needs a RaftAdapter with features=['clock']")
             values[name] = text  # the system checks it
             continue
@@ -279,7 +278,7 @@ def with_other_settings(instance: Instance, system: System) -> Iterator[Instance
     One setting changes at a time. Of a range, such as one of seeds, only the last value is taken.
     """
     header = instance.header
-    for name, values in system.settings.items() if isinstance(system, SupportsSettings) else ():
+    for name, values in abilities_of(system).settings.items():
         for value in values[1:][-1:] if isinstance(values, range) else values[1:]:
             pair = name, text_of_setting(value)
             settings, replaced = (*header.settings, pair), (*header.replaced_settings, pair)
