@@ -16,11 +16,10 @@ from typing import Final, NamedTuple
 
 from checker.model.describing.description import differences
 from checker.model.describing.source_lines import SURVIVED_ERROR, PythonLine
-from checker.model.preemption import HELD, preempts_thread
 from checker.model.write_faults import FAULT_MARKS, WRITE_FAILED
 from checker.traces.trace import FieldChange, StepKind, Trace, TraceStep, Violation
 
-SHORT_RUN: Final = 40  # steps; reports and pages repeat each step of such a run, to name its lines
+SHORT_RUN: Final = 40  # steps; a report repeats each step of such a run, to name its lines
 _MOST_QUOTED: Final = 3  # faults of a run, and writes of a step
 _FIELD_OF_RULE: Final = {
     **dict.fromkeys(("current_term", "consistency_check", "persistence"), ""),  # A message breaks these, not a write.
@@ -91,7 +90,7 @@ def _quote(trace: Trace, number: int, action: str, lines: Sequence[PythonLine]) 
 
 
 def _has_met_fault(step: TraceStep) -> bool:
-    return preempts_thread(step.name) or any(mark.startswith((*FAULT_MARKS, SURVIVED_ERROR)) for mark in step.marks)
+    return any(mark.startswith((*FAULT_MARKS, SURVIVED_ERROR)) for mark in step.marks)
 
 
 def _quote_fault(trace: Trace, number: int) -> list[SourceQuote]:
@@ -104,9 +103,7 @@ def _quote_fault(trace: Trace, number: int) -> list[SourceQuote]:
         action = f"went on after {errors[0]}"
         lines = [line for line in source.executed if errors[0].endswith(line.place)][:1]
     else:
-        # Other threads wait too. The choice in the step's name has the place of the held one.
-        places = re.findall(r"\S+:\d+", step.name.partition(HELD)[2])
-        action, lines = "had a thread preempted", [line for line in source.waits if line.place in places][:1]
+        return []
     return _quote(trace, number, action, lines)
 
 
@@ -121,7 +118,7 @@ def _quote_writes(trace: Trace, number: int) -> list[SourceQuote]:
     """Quote the lines that made the failing changes of a step. Choosing among many would be a guess, so quote none."""
     step = trace.steps[number - 1]
     paths = [path for change in _failing_changes(step, trace.violation) for path in _paths_of(step, change)]
-    names = {name for path in paths for name in _variables_in(path)}
+    names = {name for path in paths for name in variables_in(path)}
     lines = _writes(step, names) if names else []
     written = ", ".join(f"`{name}`" for line in lines for name in line.sets if name in names)
     return _quote(trace, number, f"changed {written}", lines if len(lines) <= _MOST_QUOTED else [])
@@ -148,7 +145,7 @@ def _paths_of(step: TraceStep, change: FieldChange) -> list[str]:
     if step.own is None or not step.source().effects:
         return [change.field]
     own = [*differences(step.own[0].description(), step.own[1].description())]
-    named = [path for path, _, _ in own if change.name in _variables_in(path)]
+    named = [path for path, _, _ in own if change.name in variables_in(path)]
     equal = [path for path, _, after in own if after.rpartition(".")[2].lower() == change.after]  # as `Role.LEADER`
     return named or (equal if len(equal) == 1 else [])
 
@@ -162,10 +159,20 @@ def line_of_change(step: TraceStep, change: FieldChange) -> PythonLine | None:
 
     The tracer knows only the last writer of a whole variable, and not which line changed one of several items.
     """
-    variable = _variables_in(change.field)[-1]
-    is_alone = sum(_variables_in(other.field)[-1] == variable for other in step.changes) == 1
+    variable = variables_in(change.field)[-1]
+    is_alone = sum(variables_in(other.field)[-1] == variable for other in step.changes) == 1
     return next(iter(_writes(step, {variable})), None) if is_alone else None
 
 
-def _variables_in(path: str) -> list[str]:
+def place_of_step(step: TraceStep) -> str:
+    """Name the last line of *step* that sent something, or else the last one that ran. Return "" if none has."""
+    source = step.source()
+    for line in reversed(source.effects):
+        if line.sends:
+            return f"sends at {line.place}{f', called from {line.caller.place}' if line.caller else ''}"
+    return f"ends at {source.last.place}" if source.last else ""
+
+
+def variables_in(path: str) -> list[str]:
+    """Return the names in the *path* of a field, without its keys."""
     return re.sub(r"\[.*\]", "", path).split(".")

@@ -69,17 +69,20 @@ def sent_message(message: NumberedMessage, system: System | None = None) -> Sent
     own = _own_message(system, message.message) if hasattr(message, "message") else getattr(message, "own", None)
     held = getattr(message, "message", None)
     is_event = _is_connection_event(held) or getattr(message, "is_connection_event", False)
-    return SentMessage(message.number, message.source, message.target, _decoded(message.text, held), own, is_event)
+    text = _decoded(message.text, held, own)
+    return SentMessage(message.number, message.source, message.target, text, own, is_event)
 
 
 def _is_connection_event(message: Message) -> bool:
     return segment_kind(message) not in (None, "data")
 
 
-def _decoded(text: str, message: Message) -> str:
-    """Return the values in place of the bytes of a pickle. Saved schedules and scenarios name it by its bytes."""
-    raw = _BYTES.search(text) if "\\x" in text else None
-    return text[: raw.start()] + values if raw and (values := describe_pickled(message)) else text
+def _decoded(text: str, message: Message, own: OwnFields | None) -> str:
+    """Return *text* with values in place of bytes. Saved schedules and scenarios name a message by its bytes."""
+    if (raw := _BYTES.search(text)) is None:
+        return text
+    values = (own and own.description().words) or ("\\x" in text and describe_pickled(message))
+    return f"{text[: raw.start()]}{values}" if values else text
 
 
 def _own_message(system: System | None, message: Message) -> OwnFields | None:
@@ -207,13 +210,17 @@ def _is_program(system: System) -> bool:
 
 
 def _source_of(system: System, actor: ActorId, before: State, event: Any, result: Step | str) -> StepSource:
-    """Take a step again, and return the user's lines in it. A step that has raised may have hung, so it is spared."""
+    """Take a step again, and return the user's lines in it.
+
+    A step that has raised may have hung. Only an `ObjectSystem` remembers that, so other systems are spared.
+    """
     innermost = innermost_system(system)
-    if isinstance(result, str):
+    has_objects, has_raised = hasattr(innermost, "read_description"), isinstance(result, str)
+    if has_raised and not has_objects:
         return StepSource()
-    tracer = LineTracer()
+    tracer = LineTracer(expects_error=has_raised)
     with silenced():
-        if _is_program(innermost) or hasattr(innermost, "read_description"):  # its nodes repeat their histories
+        if _is_program(innermost) or has_objects:  # its nodes repeat their histories
             for call in DEBUGGING.calls_of(system, actor, before, event, result):
                 if call.trace is not None:
                     call.trace(tracer)
@@ -267,7 +274,12 @@ class MessagesInFlight:
         self._last += 1
         text, own = describe_message(self._system, message), _own_message(self._system, message)
         sent = SentMessage(
-            self._last, str(source), str(target), _decoded(text, message), own, _is_connection_event(message)
+            self._last,
+            str(source),
+            str(target),
+            _decoded(text, message, own),
+            own,
+            _is_connection_event(message),
         )
         self.copies(source, target, message).append(sent)
         return sent

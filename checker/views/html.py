@@ -25,8 +25,9 @@ from checker.traces.signature import FIGURE_2
 from checker.traces.trace import Departure, Trace, Violation
 from checker.views.diagram import Diagram, build_diagram
 from checker.views.embedding import escaped, hash_for_policy, read_asset
+from checker.views.listings import sourced_steps
 from checker.views.own_fields import with_own_fields
-from checker.views.page_data import page_data, sourced_steps
+from checker.views.page_data import page_data
 from checker.views.plain_words import plain_event
 from checker.views.waiting import what_waits
 
@@ -35,7 +36,7 @@ _SLOT: Final = re.compile(r"\{\{(\w+)\}\}")
 # Imported modules come first.
 _MODULES: Final = (
     *("preact", "cluster", "run", "sentences", "folds", "calls"),
-    *("diagram", "steps", "commands", "moment", "trace"),
+    *("diagram", "steps", "commands", "source", "moment", "trace"),
 )
 _IMPORT: Final = re.compile(r'^import (\{[^}]*\}) from "\./(\w+)\.js";$', re.MULTILINE)
 _EXPORT: Final = re.compile(r"\bexport ?(\{[^}]*\});\s*$")
@@ -65,6 +66,7 @@ class Landmark:
 
 def render_html(trace: Trace) -> str:
     """Return *trace* as a self-contained page."""
+    listed = sourced_steps(trace)
     diagram = build_diagram(with_own_fields(trace))
     title = trace.title if trace.violation is None else headline(trace.violation)
     style, script = read_asset("cluster.css") + read_asset("trace.css"), _script()
@@ -74,7 +76,7 @@ def render_html(trace: Trace) -> str:
         "style_hash": hash_for_policy(style),
         "header": "\n".join(_header(trace, diagram, title)),
         "text": "\n".join(_lines(diagram)),
-        "data": _embedded(page_data(diagram, opening_step(trace), title, sourced_steps(trace))),
+        "data": _embedded(page_data(diagram, opening_step(trace), title, listed)),
         "script": script,
         "script_hash": hash_for_policy(script),
     }

@@ -23,7 +23,8 @@ of a log. So the size grows with what happens, not with the number of steps time
                 "text": T,                     the event, unless it is "deliver", "drop" or "duplicate" and the message
                 "actor": LANE, "message": M, "sent": [M, ...], "lost": [M, ...],    an M is a place in "messages"
                 "marks": [T, ...], "outputs": [T, ...], "printed": [T, ...], "line": N,
-                "source": [[T, T], ...],       the place and the text of lines of the user's code
+                "source": [[T, [[N, TEXT, T, [T, ...], [[T, STEP], ...]], ...]], ...],    each a `listings.Listing`
+                "unlisted": true,              if the run is too long to have the source of this step
                 "fields": {ACTOR: {T: T or null}}, "logs": {ACTOR: LOG},
                 "changed": {ACTOR: [T, ...]},  fields; only of systems that do not describe their states
                 "parts": [[ACTOR, T, T, T], ...],    a part of a field that changed, its text before and after
@@ -39,7 +40,7 @@ from __future__ import annotations
 
 import ast
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
 from typing import Final
 
@@ -51,42 +52,20 @@ from checker.model.describing.tracebacks import details_of
 from checker.traces.hangs import idle_ranges, looping_steps
 from checker.traces.lines import message_line, messages_of, one_line
 from checker.traces.log_changes import LogChange
-from checker.traces.quotes import SHORT_RUN, source_quotes
-from checker.traces.trace import ActorLog, AppliedCommand, Departure, LogEntry, SentMessage, StepKind, Trace, TraceStep
+from checker.traces.trace import ActorLog, AppliedCommand, Departure, LogEntry, SentMessage, StepKind, TraceStep
 from checker.views.calls import CallBar, call_bars
 from checker.views.columns import Fields
 from checker.views.diagram import Diagram, DrawnStep
+from checker.views.listings import Listing, listings_of
 from checker.views.plain_words import plain_change, plain_event, plain_fields
 
 _BYTES: Final = re.compile(r"\bb'(?:\\.|[^'\\])*'")
-_MOST_SOURCE_LINES: Final = 10
 _NOTHING: Final = ActorLog()
 
 
-def page_data(
-    diagram: Diagram, opens: int, headline: str, sources: Mapping[int, list[tuple[str, str]]]
-) -> dict[str, object]:
-    """Return the data of a page that opens at step *opens*, under *headline*. *sources* are the `sourced_steps`."""
-    return _Writer(diagram, sources).write(opens, headline)
-
-
-def sourced_steps(trace: Trace) -> dict[int, list[tuple[str, str]]]:
-    """Return places and texts of the user's lines: for each step of a short failing run, or a few of a long one.
-
-    Each of these steps is taken again, which can cost a replay of its node.
-    """
-    if trace.violation is None:
-        return {}
-    quoted, lines = {quote.step: quote.lines for quote in source_quotes(trace.blamed or trace)}, {}
-    for number, step in enumerate(trace.steps, 1):
-        if number in (*quoted, trace.violation.step) or len(trace.steps) <= SHORT_RUN:
-            source = step.source()
-            chosen = [part for line in source.effects or source.returns[-1:] for part in (line.caller, line) if part]
-            parts = (part for line in chosen[:_MOST_SOURCE_LINES] for part in (line.condition(), line) if part)
-            order = {line.place: at for at, line in enumerate(source.executed)}
-            texts = {part.place: part.text for part in (*parts, *quoted.get(number, ()))}
-            lines[number] = sorted(texts.items(), key=lambda pair: order.get(pair[0], -1))
-    return lines
+def page_data(diagram: Diagram, opens: int, headline: str, listed: Collection[int]) -> dict[str, object]:
+    """Return the data of a page that opens at step *opens*, under *headline*. The *listed* steps have their source."""
+    return _Writer(diagram, dict(listings_of(diagram.trace, listed))).write(opens, headline)
 
 
 def _decoded(literal: re.Match[str]) -> str:
@@ -102,7 +81,7 @@ class _Writer:
     """Writes a trace, and remembers the texts, entries, messages and logs that it has written."""
 
     diagram: Diagram
-    sources: Mapping[int, list[tuple[str, str]]]
+    sources: Mapping[int, list[Listing]]
     texts: dict[str, int] = field(factory=dict)
     entries: dict[LogEntry, int] = field(factory=dict)
     logs: dict[str, ActorLog] = field(factory=dict)
@@ -203,7 +182,8 @@ class _Writer:
             "outputs": self._all(step.outputs),
             "printed": self._all(step.printed),
             "line": step.line,
-            "source": [self._all(line) for line in self.sources.get(after.number, ())],
+            "source": [*map(self._listing, self.sources.get(after.number, ()))],
+            "unlisted": (after.number not in self.sources and any(self.sources.values())) or None,
             "fields": {
                 self._lane(actor): self._fields(before.states.get(actor, {}), after.states[actor])
                 for actor in step.after
@@ -215,6 +195,13 @@ class _Writer:
             "departure": None if step.departure is None else self._departure(step.departure),
         }
         return {name: value for name, value in written.items() if value not in (None, [], {})}
+
+    def _listing(self, listing: Listing) -> list[object]:
+        lines = [
+            [number, sign, self._text(text), self._all(notes), [[self._text(name), step] for name, step in reads]]
+            for number, sign, text, notes, reads in listing.lines
+        ]
+        return [self._text(listing.title), lines]
 
     def _event(self, step: TraceStep) -> int | None:
         """Return the text of the event, unless its message tells all of it."""

@@ -28,6 +28,7 @@ from attrs import evolve, frozen
 
 from checker.deprecated.traces import is_generated_title
 from checker.model.describing.description import MAX_TEXT
+from checker.model.describing.source_lines import SURVIVED_ERROR
 from checker.model.describing.tracebacks import details_of
 from checker.model.environment import is_environment
 from checker.model.step_runner import NO_HANDLER_ERROR
@@ -35,12 +36,13 @@ from checker.model.write_faults import NOT_ON_EXT4
 from checker.traces.fitting import PRINTED_WIDTH, wrap_line
 from checker.traces.hangs import hang_lines, idle_ranges, looping_steps, stretches
 from checker.traces.lines import first_departure, fold_text, loop_text, message_line, messages_of, one_line
-from checker.traces.quotes import SHORT_RUN, blamed_step, is_hang, line_of_change, source_quotes
+from checker.traces.quotes import SHORT_RUN, blamed_step, is_hang, line_of_change, place_of_step, source_quotes
 from checker.traces.signature import FIGURE_2
 from checker.traces.trace import SCRIPT, Departure, FieldChange, SentMessage, StepKind, Trace, TraceStep, Violation
 from checker.views.calls import call_bars
 from checker.views.columns import LONGEST, Fields
 from checker.views.diagram import Condition, Diagram, DrawnStep, build_diagram
+from checker.views.listings import sourced_steps
 from checker.views.plain_words import plain_change, plain_environment, plain_event, plain_mark
 
 _MOST_CHANGES = 8  # of one step, in a brief table
@@ -181,6 +183,7 @@ class _Table:
     clients: frozenset[str]  # of a workload; their fields are not the user's
     abandoning: frozenset[int]  # the steps in which a client calls, although its previous call is open
     messages: Mapping[int, SentMessage]
+    sourced: Collection[int]  # the steps that name the user's lines
 
     def header(self) -> list[_Line]:
         actors = "".join(f"{' ' * self.signs}{one_line(actor)}".ljust(self.cell_width(actor)) for actor in self.actors)
@@ -275,12 +278,14 @@ class _Table:
     def effects(self, moment: DrawnStep, step: TraceStep) -> Iterator[_Span]:
         """Yield the marks and outputs of a step, the changes that no column shows, and its messages."""
         marks, outputs, sent, flights = step.marks, step.outputs, step.sent, self.diagram.flights
-        changes = [self.change_text(step, change) for change in moment.changes if not self.shows(moment, change)]
+        is_sourced = moment.number in self.sourced and step.actor not in self.clients
+        hidden = (change for change in moment.changes if not self.shows(moment, change))
+        changes = [self.change_text(step, change) if is_sourced else one_line(str(change)) for change in hidden]
         if self.is_brief:
             if step.actor in self.clients:
                 marks, outputs, changes = (), tuple(text.split(" => ", 1)[-1] for text in outputs), []
-            elif self.diagram.trace.logs:  # the cells say the same, except for disk faults
-                marks = tuple(mark for mark in marks if "write" in mark)
+            elif self.diagram.trace.logs:  # the cells say the same, except for disk faults and exceptions
+                marks = tuple(mark for mark in marks if "write" in mark or mark.startswith(SURVIVED_ERROR))
             marks = tuple(map(plain_mark, marks))
             if len(changes) > _MOST_CHANGES + 1:
                 changes[_MOST_CHANGES:] = [f"and {len(changes) - _MOST_CHANGES} more changes"]
@@ -292,17 +297,16 @@ class _Table:
             yield _Span(f"  => {one_line(', '.join(outputs))}", "magenta")
         for at, text in enumerate(changes, 1):
             yield _Span(f"{'  ' if at == 1 else ' '}{text}{',' if at < len(changes) else ''}")
+        if not moment.changes and is_sourced and (place := place_of_step(step)):
+            yield _Span(f"  ({one_line(place)})", "dim")
         if sent and step.kind is not StepKind.DUPLICATE:
             yield _Span(f"  {'sends' if self.is_brief else '>'} {_sent_text(sent)}", "dim")
         if lost := [message_line(flights[number].message) for number in step.lost if number in flights]:
             yield _Span(f"  {'loses' if self.is_brief else '×'} {one_line(', '.join(lost))}", "red")
 
     def change_text(self, step: TraceStep, change: FieldChange) -> str:
-        """Return *change*. The report of a short run adds the user's line that made it."""
-        trace = self.diagram.trace
-        is_reported = self.is_brief and trace.violation is not None and len(trace.steps) <= SHORT_RUN
-        is_own = not trace.logs and step.actor not in self.clients  # an adapter has its own names for variables
-        line = line_of_change(step, change) if is_reported and is_own else None
+        """Return *change*, with the user's line that made it. An adapter has its own names for variables."""
+        line = None if self.diagram.trace.logs else line_of_change(step, change)
         return one_line(str(change) if line is None else f"{change} ({line.place})")
 
     def flow(self, start: _Line, spans: Iterable[_Span]) -> list[_Line]:
@@ -396,10 +400,10 @@ def _fitting_table(diagram: Diagram, width: int | None, *, is_brief: bool) -> _T
     fields = dict(diagram.columns)
     if is_brief:
         fields = {actor: names for actor, names in fields.items() if trace.described and actor not in clients}
+    sourced = sourced_steps(trace) if is_brief and trace.violation and len(trace.steps) <= SHORT_RUN else ()
     while True:
-        table = _Table(
-            diagram, fields, _field_widths(diagram, fields), width, is_brief, cause, clients, abandoning, messages
-        )
+        widths = _field_widths(diagram, fields)
+        table = _Table(diagram, fields, widths, width, is_brief, cause, clients, abandoning, messages, sourced)
         most = max(map(len, fields.values()), default=0)
         used = table.number_width + 3 + sum(map(table.cell_width, table.actors))
         if width is None or used + _MIN_EVENT_WIDTH <= width or most <= 1:

@@ -6,7 +6,7 @@ import json
 import re
 from importlib import import_module
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 from attrs import evolve
@@ -25,7 +25,7 @@ from scenarios.commands.common import (
 )
 from scenarios.commands.ignoring import ignore_option, ignoring, refuse_unknown_rules
 from scenarios.commands.loading import is_scenario_name, one_instance
-from scenarios.commands.show import output_trace, trace_of
+from scenarios.commands.show import keep_modules, output_trace, trace_of
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -41,6 +41,8 @@ if TYPE_CHECKING:
     from scenarios.commands.check.subject import Subject
     from scenarios.language.loaded import Binding
     from scenarios.runner.results import InstanceResult
+
+_LONGEST_UNASKED: Final = 60  # lines of source; more would push the steps off the screen
 
 
 @click.command("replay")
@@ -59,6 +61,10 @@ if TYPE_CHECKING:
     "--html", "page", type=click.Path(path_type=Path), metavar="FILE",
     help="Also render the run as HTML, with your own fields of servers and messages.",
 )  # fmt: skip
+@click.option(
+    "--step", "steps", multiple=True, metavar="N|all",
+    help="Print the Python source that ran in this step, instead of that of the failing step. Repeatable.",
+)  # fmt: skip
 @json_option
 def command(
     source: str,
@@ -71,6 +77,7 @@ def command(
     settings: Binding = (),
     page: Path | None = None,
     ignored: tuple[str, ...] = (),
+    steps: tuple[str, ...] = (),
 ) -> None:
     """Run SOURCE again, and print its steps: a scenario, or a trace that `raftframe check --trace` wrote.
 
@@ -84,13 +91,15 @@ def command(
     import_module("pdb")  # the first step then makes it stop in the right frame, also at a breakpoint of a property
     if debugs and as_json:
         raise UsageError("--pdb prints its prompt where --json prints its object: leave out one of them")
+    if steps and as_json:
+        raise UsageError("--step prints source lines, which --json does not have: leave out one of them")
     click.get_current_context().with_resource(DEBUGGING.session(stops_at_exceptions=debugs))
     if not is_scenario_name(source):
         if to_line is not None or seed is not None:
             raise UsageError("--to and --seed are for scenarios; a trace has neither lines nor a seed")
         if ignored:
             raise UsageError("--ignore is for scenarios; a trace ignores what its search has ignored")
-        _replay_trace(source, state_map, system, settings, as_json, debugs, page)
+        _replay_trace(source, state_map, system, settings, as_json, debugs, page, steps)
     from scenarios.runner.files import debug_instance, run_instance
     from scenarios.runner.results import RunInterrupt
 
@@ -100,10 +109,11 @@ def command(
         result, is_interrupted = run_instance(instance, to_line=to_line, state_map=state_map, seed=seed), False
     except RunInterrupt as interrupt:
         result, is_interrupted = interrupt.results[-1], True
+    keep_modules(instance, state_map)
     if as_json:
         print_json({"format": 1, **result.as_json()})
     else:
-        _print_result(result)
+        _print_result(result, None if is_interrupted else steps)
     if page is not None and result.trace is not None and not is_interrupted:
         output_trace(result.trace, "html", page)
     if debugs and result.trace is not None and not is_interrupted:
@@ -111,7 +121,7 @@ def command(
     raise click.Abort if is_interrupted else click.exceptions.Exit(EXIT_CODES[result.verdict])
 
 
-def _print_result(result: InstanceResult) -> None:
+def _print_result(result: InstanceResult, steps: Sequence[str] | None) -> None:
     from checker.traces.fitting import report_width, wrap_line
     from scenarios.raft.adapter.portable import short_name
     from scenarios.runner.failure_report import diagnostic_lines, print_run, report_lines
@@ -121,10 +131,40 @@ def _print_result(result: InstanceResult) -> None:
         places = report_lines(failures, None, width)
     else:
         places = print_run(failures, _relabelled(evolve(trace, about={**trace.about, "scenario": name})), width)
+        if steps is not None:
+            _print_source(trace, steps)
     warnings = [line for warning in result.warnings for line in diagnostic_lines(warning, width)]
     reason = f" ({result.reason})" if result.reason else ""
     verdict = f"{result.verdict}: {name}{reason}"
     click.echo("\n".join([*warnings, *places, *(wrap_line(verdict, width) if reason else [verdict])]))
+
+
+def _print_source(trace: Trace, steps: Sequence[str]) -> None:
+    """Print the user's functions that ran in *steps*, or else in the failing step if they are short."""
+    from checker.traces.fitting import cut_line, report_width
+    from checker.traces.quotes import blamed_step
+    from checker.views.listings import listing_lines, listings_of
+    from checker.views.own_fields import with_own_fields
+
+    known = [str(number) for number in range(1, len(trace.steps) + 1)]
+    if unknown := [step for step in steps if step not in (*known, "all")]:
+        raise UsageError(f"--step {unknown[0]}: the run has no such step; give a number up to {len(known)}, or `all`")
+    numbers = {*map(int, known if "all" in steps else steps)}
+    if not steps:
+        failing = trace.violation and (blamed_step(trace.blamed or trace) or trace.violation.step)
+        if not failing or not trace.steps[failing - 1].source().executed:
+            return
+        numbers = {failing}
+    trace = with_own_fields(evolve(trace, steps=trace.steps[: max(numbers, default=0)]))
+    for number, listings in listings_of(trace, numbers):
+        lines = [*listing_lines(number, listings)] or [f"step {number}: no Python source of yours is recorded"]
+        if not steps:
+            lines = [cut_line(line, report_width()) for line in lines]
+            if len(lines) > _LONGEST_UNASKED:
+                click.echo(f"--step {number} prints the source that ran in that step")
+                return
+        click.echo("\n".join(["", *lines]))
+    click.echo("> ran · * also wrote or sent · --step N prints another step\n")
 
 
 def _relabelled(trace: Trace) -> Trace:
@@ -145,6 +185,7 @@ def _replay_trace(
     as_json: bool,
     debugs: bool,
     page: Path | None,
+    steps: Sequence[str],
 ) -> None:
     """Replay the schedule of the trace in *source* with today's code, and end the command."""
     from checker.raft.application_contract import CONTRACT
@@ -176,7 +217,7 @@ def _replay_trace(
         if page is not None:
             output_trace(again, "html", page)
         _end_with(
-            source, again, info, verdict, reason, as_json=as_json, debugs=debugs
+            source, again, info, verdict, reason, steps, as_json=as_json, debugs=debugs
         )  # the debugger needs the modules
 
 
@@ -343,7 +384,15 @@ def _check_recovery(
 
 
 def _end_with(
-    source: str, trace: Trace, info: SystemInfo, verdict: str, reason: str, *, as_json: bool, debugs: bool
+    source: str,
+    trace: Trace,
+    info: SystemInfo,
+    verdict: str,
+    reason: str,
+    steps: Sequence[str],
+    *,
+    as_json: bool,
+    debugs: bool,
 ) -> None:
     from checker.traces.fitting import cut_line, report_width, wrap_line
     from checker.traces.json_format import to_json
@@ -356,6 +405,7 @@ def _end_with(
         print_json(document)
     else:
         print_text(_relabelled(trace))
+        _print_source(trace, steps)
         line = f"{verdict}: {source}{f' ({reason})' if reason else ''}"
         is_stated = any(reason == f"{found.property}: {found.reason}" for found in trace.violations)
         click.echo(

@@ -18,6 +18,7 @@ from scenarios.commands.output import print_document
 
 if TYPE_CHECKING:
     from checker.traces.trace import Trace
+    from scenarios.language.loaded import Instance
 
 
 @click.command("show")
@@ -91,7 +92,17 @@ def trace_of(source: str, *, state_map: str | None = None, seed: int | None = No
     result = run_instance(instance, state_map=state_map, seed=seed)
     if result.trace is None:
         raise UsageError(f"{result.id} did not run: {result.reason or result.verdict}")
+    keep_modules(instance, state_map)
     return result.trace
+
+
+def keep_modules(instance: Instance, state_map: str | None) -> None:
+    """Keep the modules of *instance* available until the command ends, because a view repeats steps."""
+    from scenarios.runner.importing import importing_from
+    from scenarios.runner.setting_up import code_folders
+
+    if context := click.get_current_context(silent=True):
+        context.with_resource(importing_from(code_folders(instance, state_map)))
 
 
 def _rendered(trace: Trace, form: str) -> str:

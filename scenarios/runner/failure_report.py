@@ -200,7 +200,7 @@ def find_origins(failures: Iterable[Failure], cause: Failure, trace: Trace) -> t
     This also finds the source lines for the reports of *failures* and for the page, which the steps then keep. The
     caller makes the user's modules available.
     """
-    from checker.views.page_data import sourced_steps
+    from checker.views.listings import sourced_steps
 
     for failure in (cause, *[failure for failure in failures if failure.check != "known-bug"][:1]):
         explain(failure, trace)

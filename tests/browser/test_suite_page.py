@@ -2,6 +2,8 @@
 
 from pathlib import Path
 
+import pytest
+
 from checker.traces.trace import Trace
 from checker.views import render_html
 from scenarios.commands import run
@@ -36,6 +38,17 @@ def test_a_step_shows_the_own_fields_of_its_message_and_what_it_changed(page, tm
     assert page.locator(".cluster ~ .parts", has_text="self.votes").count() == 1
     assert page.locator(".field-table:visible tr", has_text="self.votes").locator(".changed").count() == 1
     assert "self.votes.add(sender)" in page.locator(".source").inner_text()
+
+
+@pytest.mark.parametrize("link", [".source a:has-text('term changed')", ".field-table tr:has-text('self.term') a"])
+def test_a_field_links_to_the_step_that_changed_it_last(link, page, tmp_path):
+    (tmp_path / "trace.html").write_text(render_html(election()), encoding="utf-8")
+    page.goto((tmp_path / "trace.html").as_uri())
+
+    page.locator(link).first.click()
+
+    page.wait_for_selector("#step-1.selected")
+    assert page.locator(".source .wrote", has_text="term: 0 -> 1").count() == 1
 
 
 def test_nested_fields_are_a_tree(page, tmp_path):

@@ -223,6 +223,13 @@ def test_a_failed_write_reaches_its_writer_as_an_error(name):
     assert step.sends[0].message["error"] and not step.disconnects and step.state["pending_writes"] == 0
 
 
+@pytest.mark.parametrize("name", ["java"])
+def test_a_task_that_a_failed_write_ends_marks_its_step(name):
+    step = during_a_write(shared_program(name), "fail write")
+
+    assert step.marks[0].startswith("a thread or task raised CompletionException at Main.java:")
+
+
 @pytest.mark.parametrize("name", SOURCES)
 def test_a_service_that_stops_at_a_failed_write_restarts(name):
     step = during_a_write(shared_program(name), "fail write", row="fail_stop")

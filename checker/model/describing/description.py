@@ -43,6 +43,9 @@ _ASYNCIO_FIELDS: Final[Mapping[str, Callable[[Any], tuple[object, Any]]]] = {  #
     "Semaphore": attrgetter("_value", "_waiters"),
 }
 _MACHINERY: Final = ("selectors", "concurrent.futures.thread")  # the traces of programs omit their insides
+_SIMULATOR: Final = tuple(
+    f"checker.objects.{name}" for name in ("runtimes.", "world.sqlite.", "world.pipes", "world.network.buffers")
+)
 # Packages that implement HTTP and WebSocket. Their global variables are caches, and traces omit their insides.
 LIBRARIES: Final = frozenset(
     {
@@ -282,6 +285,11 @@ def _is_library_object(thing: Any) -> bool:
     return type(thing).__module__.partition(".")[0] in CARRIERS
 
 
+def _is_simulators(kind: type) -> bool:
+    """Check whether *kind* is a part of the simulator whose fields would be shown, because it has no `repr`."""
+    return kind.__module__.startswith(_SIMULATOR) and has_generated_text(kind) and not issubclass(kind, tuple)
+
+
 def _wait_of(thing: Any) -> float | None:
     """Return the time until *thing*, if it is a moment of virtual time."""
     distance = getattr(thing, "distance_from_now", None) if isinstance(thing, float) else None
@@ -307,6 +315,8 @@ class _Describer:
             return Description("…")
         if type(thing).__module__ in _MACHINERY and around and hasattr(type(around[0]), "IS_NAMESPACE"):
             return Description(f"<{type(thing).__name__}>")
+        if around and _is_simulators(type(thing)):
+            return Description("<event loop>" if hasattr(type(thing), "call_soon") else f"<{type(thing).__name__}>")
         inner = (*around, thing)
         if isinstance(thing, Mapping):
             with suppress(UnreadableError):  # It may ask a thread for its items. Then its fields are shown.
@@ -343,6 +353,11 @@ class _Describer:
         kind = type(thing)
         if kind in (FunctionType, MethodType):
             return f"<function {thing.__name__}>"
+        if (kind.__module__, kind.__name__) == ("asyncio.events", "TimerHandle"):
+            callback = getattr(thing._callback, "__name__", "a callback")
+            return "<cancelled timer>" if thing.cancelled() else f"<timer for {callback}>"
+        if (kind.__module__, kind.__name__) == ("_asyncio", "Future") and not thing.done():
+            return f"<pending future, {len(thing._callbacks or ())} waiting>"
         if not kind.__module__.startswith("asyncio.") or kind.__name__ not in _ASYNCIO_FIELDS:
             return ""
         value, waiters = _ASYNCIO_FIELDS[kind.__name__](thing)

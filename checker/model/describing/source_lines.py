@@ -1,4 +1,4 @@
-"""Finds the lines of the user's Python code that set the fields and sent the messages of one step.
+"""Finds the lines of the user's Python code that ran in one step, and those that set fields or sent messages.
 
 The step is taken again under a trace function, so a run pays nothing until it is reported. After each line, the tracer
 compares the attributes and global variables that the code names. It calls no code of the user.
@@ -35,7 +35,7 @@ _ATOMS: Final = (int, float, str, bytes, bool, type(None))
 # The code under test may be an installed package too, so its folder cannot tell. These are the supported libraries.
 _LIBRARIES: Final = CARRIERS | {
     *("aiosqlite", "apscheduler", "attr", "attrs", "fastapi", "loguru", "msgpack", "numpy", "pydantic", "sqlalchemy"),
-    *("starlette", "structlog", "tenacity", "_pytest"),
+    *("starlette", "structlog", "tenacity", "typing_extensions", "_pytest"),
 }
 _MANGLING: Final = re.compile(r"^_[A-Z][A-Za-z0-9]*(?=__)")  # of a private attribute
 _UNSET: Final = object()
@@ -78,37 +78,25 @@ class PythonLine:
         """The source, or an empty string if the file cannot be read."""
         return linecache.getline(self.path, self.number).strip()
 
-    def condition(self) -> PythonLine | None:
-        """Return the `if` or `elif` whose block has this line, if there is one."""
-        lines = linecache.getlines(self.path)[: self.number]
-        for number, text in reversed([*enumerate(lines, 1)]):
-            if text.strip()[:1] not in ("", "#", ")") and _indent(text) < _indent(lines[-1]):
-                is_condition = text.lstrip().startswith(("if ", "elif "))
-                return PythonLine(self.path, number, self.function) if is_condition else None
-        return None
-
     def __str__(self) -> str:
         return f"{self.place} in {self.function}{f': {self.text}' if self.text else ''}"
-
-
-def _indent(text: str) -> int:
-    return len(text) - len(text.lstrip())
 
 
 @frozen
 class StepSource:
     """The user's code in one step.
 
-    `effects` has the lines that set or send something, and `returns` the last line of each function, both in the order
-    of execution. `waits` has the lines at which the node's tasks and threads wait after the step. `executed` has
-    each line that ran, once. `disk_fault` is the line whose file operation has failed, or was the last before a crash.
+    `executed` has each line that ran, once, and `effects` those that set or send something, both in the order of
+    execution. `waits` has the lines at which the node's tasks and threads wait after the step. `disk_fault` is the line
+    whose file operation has failed, or was the last before a crash. `work` measures the cost of tracing the step.
     """
 
     effects: tuple[PythonLine, ...] = ()
-    returns: tuple[PythonLine, ...] = ()
+    last: PythonLine | None = None
     waits: tuple[PythonLine, ...] = ()
     executed: tuple[PythonLine, ...] = ()
     disk_fault: PythonLine | None = None
+    work: int = 0
 
 
 class LazySource:
@@ -179,18 +167,19 @@ class LineTracer:
 
     IS_ENVIRONMENT = True  # a snapshot leaves it as it is
 
-    def __init__(self) -> None:
+    def __init__(self, *, expects_error: bool = False) -> None:
+        self._expects_error = expects_error
         self.waits: tuple[PythonLine, ...] = ()
         self.disk_fault: PythonLine | None = None
         self._writes: dict[str, PythonLine] = {}
         self._effects: dict[PythonLine, None] = {}
         self._senders: dict[PythonLine, PythonLine | None] = {}  # with their callers
-        self._returns: dict[PythonLine, None] = {}
+        self._last: PythonLine | None = None
+        self._dormant: set[FrameType] = set()  # frames of waiting threads that have not run in this step
         self._executed: dict[PythonLine, None] = {}
         self._lines: dict[FrameType, int] = {}  # the line that each frame is executing
         self._known: dict[str, list[list[Any]]] = {}  # by a variable's name: pairs of its owner and its contents
         self._names: dict[CodeType, dict[int | None, dict[str, None]]] = {}  # by line
-        self._result: object = None  # of the latest return
         self._count_sends: Callable[[], int] = int
         self._sent, self._work_left = 0, _MOST_WORK
 
@@ -200,6 +189,7 @@ class LineTracer:
         """Trace *work*. *resumed* has the frames of waiting threads, which get no call event."""
         self._count_sends, self._sent, before = count_sends, count_sends(), sys.gettrace()
         for frame in resumed:
+            self._dormant.add(frame)
             frame.f_trace = frame.f_trace or self
             self._lines[frame] = frame.f_lineno
             self._changed_names(frame)
@@ -207,62 +197,70 @@ class LineTracer:
         try:
             work()
         except BaseException:
-            self._work_left = 0
+            # Python removes a trace function that overflows the stack, so later lines would seem to be skipped.
+            if not self._expects_error or sys.gettrace() is not self:
+                self._work_left = 0
             raise
         finally:
             sys.settrace(before)
             for frame in self._lines:
                 if frame.f_trace is self:
                     frame.f_trace = None
-            self._lines, self._known, self._result = {}, {}, None
+            self._lines, self._known, self._dormant = {}, {}, set()
 
     def source(self) -> StepSource:
         """Return what was traced. After too much work, the last writer of a variable is unknown."""
+        work = _MOST_WORK - self._work_left
         if self._work_left <= 0:
-            return StepSource(waits=self.waits)
+            return StepSource(waits=self.waits, work=work)
         effects = []
         for line in self._effects:
             names = tuple(name for name, writer in self._writes.items() if writer == line)
             if names or line in self._senders:
                 effects.append(evolve(line, sets=names, sends=line in self._senders, caller=self._senders.get(line)))
-        return StepSource(tuple(effects), tuple(self._returns), self.waits, tuple(self._executed), self.disk_fault)
+        last = None if self._expects_error else self._last  # That would be a line that only cleans up.
+        return StepSource(tuple(effects), last, self.waits, tuple(self._executed), self.disk_fault, work)
 
     def __call__(self, frame: FrameType, event: str, argument: object) -> LineTracer | None:
         """Handle one event of `sys.settrace`."""
         if self._work_left <= 0:
             return None
+        self._dormant.discard(frame)
         if (sent := self._count_sends()) > self._sent:
             self._note_send(frame)
         self._sent = sent
-        if event == "call" and (frame.f_code.co_name.endswith(("comp>", "expr>")) or not is_checked_code(frame)):
+        if event == "call" and not is_checked_code(frame):
             return None
         self._work_left -= 10
+        if event == "line":
+            self._last = PythonLine.of(frame)
+            # A function begins or resumes at a line that has no event of its own.
+            self._executed[PythonLine.of(frame, self._lines.get(frame))] = self._executed[self._last] = None
+        if frame.f_code.co_name.endswith(("comp>", "expr>")):  # The line around a comprehension gets its writes.
+            return self
         if event == "call" and frame.f_back in self._lines:
             self._note_writes(frame.f_back)
         self._note_writes(frame)
         self._lines[frame] = frame.f_lineno
         if event == "call" or len(frame.f_code.co_names) > _MOST_NAMES:
             self._changed_names(frame)  # other code has made those changes
-        if event == "line":
-            self._executed[PythonLine.of(frame)] = None
         if event == "return":
-            line = PythonLine.of(frame, self._lines.pop(frame))
-            if argument is not self._result or type(argument) in _ATOMS:  # otherwise it only passes a result on
-                self._returns.pop(line, None)
-                self._returns[line], self._result = None, argument
+            del self._lines[frame]
         return self
 
     def _note_send(self, frame: FrameType) -> None:
-        stack = [PythonLine.of(own, self._lines[own]) for own in checked_frames(frame) if own in self._lines]
+        # A line such as `asyncio.run(main())` is on the stack of every send.
+        frames = [own for own in checked_frames(frame) if own in self._lines and own not in self._dormant]
+        stack = [PythonLine.of(own, self._lines[own]) for own in frames]
         if stack:
-            self._effects[stack[0]] = None
+            self._effects[stack[0]] = self._executed[stack[0]] = None
             self._senders[stack[0]] = stack[1] if len(stack) > 1 else None
 
     def _note_writes(self, frame: FrameType) -> None:
         if frame in self._lines:
             for name in self._changed_names(frame):
                 line = self._writes[_MANGLING.sub("", name)] = PythonLine.of(frame, self._lines[frame])
-                self._effects[line] = None
+                self._effects[line] = self._executed[line] = None
 
     def _changed_names(self, frame: FrameType) -> list[str]:
         """Return the variables of *frame* that have changed since they were last seen."""

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from contextlib import suppress
-from typing import Final
+from typing import Any, Final
 
 from checker.model.describing.description import Description, describe, describe_as_message, shorten, show
 from checker.model.describing.pickled import describe_pickled
@@ -13,10 +13,10 @@ from checker.model.describing.step_differences import describe_fields
 from checker.model.forward import FORWARD
 from checker.model.system import Disconnected, Message, State, System
 from checker.objects.memory.messages import unpack
-from checker.objects.world.network.packets import PACKETS, describe_packet
+from checker.objects.world.network.packets import PACKETS, content_of, describe_packet
 from checker.objects.world.output import OUTPUT
 from checker.pipes.system import PipeState
-from checker.raft.adapter.spellings import members_of
+from checker.raft.adapter.spellings import decoded_values, members_of
 from checker.raft.adapter.views import NO_OPS, SERVER_FIELDS, AdaptedServer
 from checker.raft.logs import describe_terms
 from checker.raft.view import ServerView
@@ -71,8 +71,13 @@ def own_state(system: System, state: State) -> Description:
     return describe(fields | (details if isinstance(details, dict) else {"details": details} if details else {}))
 
 
-def own_message(message: Message) -> Description:
-    """Return one line with all fields of *message*."""
+def own_message(message: Message, decode: Callable[[Any], Any] | None = None) -> Description:
+    """Return one line with all fields of *message*. If *decode* reads its bytes, that line is its `words` too."""
+    if decode is not None and type(message) in PACKETS and isinstance(data := content_of(message), bytes):
+        with OUTPUT.discarded():
+            texts = [describe(value).text for value in decoded_values(data, decode) if value is not None]
+        if text := shorten(", ".join(texts), _MOST_CHARACTERS):
+            return Description(text, words=text)
     if isinstance(message, Disconnected):
         return Description("")
     if pickled := describe_pickled(message):

@@ -98,16 +98,17 @@ def message_fields(
     that is translated to a type gives that type to messages that have no other.
     """
     plain = {plain_name(own): usual for own, usual in aliases.items()} if aliases else {}
-    found = [fields for value in _decoded(message, decode) if (fields := _read(value, plain)) is not None]
+    found = [fields for value in decoded_values(message, decode) if (fields := _read(value, plain)) is not None]
     return max(reversed(found), key=lambda fields: bool(fields.get("grant")), default=None)
 
 
 def own_fields(message: Any, decode: Callable[[Any], Any] | None) -> list[tuple[list[str], dict[str, Any]]]:
     """Return the names that may be the type, and the fields by their plain names, of each message in *message*."""
-    return [_flattened(value) for value in _decoded(message, decode)]
+    return [_flattened(value) for value in decoded_values(message, decode)]
 
 
-def _decoded(message: Any, decode: Callable[[Any], Any] | None) -> list[Any]:
+def decoded_values(message: Any, decode: Callable[[Any], Any] | None) -> list[Any]:
+    """Return the values in *message*, by the user's *decode* or else by a known format."""
     if decode is not None:
         return [*map(decode, frames(message) if isinstance(message, bytes) else [message])]
     if isinstance(message, bytes | bytearray | str):

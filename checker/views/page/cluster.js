@@ -257,12 +257,14 @@ function treeRows(names) {
   return below(root, 0);
 }
 
-/** One field of one actor. A changed value is marked, and a short one says what it was. */
-function Value({ actor: { fields, before, changed }, name }) {
+/** One field of one actor. A changed value is marked, and a short one says what it was. Others link to their step. */
+function Value({ actor: { fields, before, changed, changedAt }, name }) {
+  const step = changedAt?.get(name);
   const isChanged = changed.includes(name);
   const saysOld = isChanged && before[name]?.length <= SHORT;
   return html`<td class=${classNames(isChanged && "changed", fields[name]?.length > SHORT && "long")}>
-    ${saysOld && html`<del>${before[name]}</del> `}<${Tree} text=${fields[name] ?? ""} /></td>`;
+    ${saysOld && html`<del>${before[name]}</del> `}<${Tree} text=${fields[name] ?? ""} />
+    ${step && !isChanged && html`<a href=${`#step=${step}`} title="the last change">step ${step}</a>`}</td>`;
 }
 
 /** Fields in rows, actors in columns. */

@@ -6,6 +6,7 @@ import { Cluster, FieldTable } from "./cluster.js";
 import { Commands } from "./commands.js";
 import { eventOf, isOwn, messageLine } from "./run.js";
 import { tellStep } from "./sentences.js";
+import { Source } from "./source.js";
 
 /** Rows of a name and a text each. */
 function Pairs({ rows, look = "rest" }) {
@@ -28,12 +29,6 @@ function Departure({ run, departure: [reference, differences], stated }) {
     <thead><tr>${titles.map((title) => html`<th scope="col">${title}</th>`)}</tr></thead>
     <tbody>${differences.map((texts) => row(texts.map(run.text)))}</tbody>
   </table>`;
-}
-
-/** The user's lines that set a field or sent a message in the step. */
-function Source({ lines }) {
-  return html`<table class="source" aria-label="source lines"><tbody>${lines.map(([place, text]) => html`
-    <tr><th scope="row">${place}</th><td><code>${text}</code></td></tr>`)}</tbody></table>`;
 }
 
 /** The parts of fields that changed, where a whole field would say too little. */
@@ -105,9 +100,9 @@ function Moment({ run, number, actors, varying, hasLandmarks, hasDepartures }) {
     ${run.commands.length > 0 && html`<${Commands} run=${run} number=${number} actors=${actors} />`}
     ${hasLogs && html`<${Cluster} heading=${heading} actors=${actors} longest=${run.longest} />`}
     ${shown.length > 0 && html`<${FieldTable} actors=${actors} names=${shown} />`}
-    ${step.source && html`<${Source} lines=${step.source.map((texts) => texts.map(run.text))} />`}
     <${Parts} run=${run} parts=${parts.filter(isOwnPart)} />
     <${Rest} run=${run} step=${step} />
+    <${Source} run=${run} number=${number} />
     ${own.length > 0 && html`<details open><summary>Your fields <small>${own.length}</small></summary>
       <${FieldTable} actors=${actors} names=${own} /></details>`}
     ${folded.length > 0 && html`<details>

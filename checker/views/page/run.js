@@ -80,10 +80,11 @@ function changeFields(run, fields, change) {
   });
 }
 
-/** Return the actors after step *number*, as the component Cluster takes them. `before` has their fields before it. */
+/** Return the actors after step *number*, as the component Cluster takes them. `before` has their fields before it,
+   and `changedAt` the step that changed each field last. */
 function clusterAfter(run, number) {
   const actors = run.actors.map((name, lane) => {
-    const actor = { name, fields: Object.create(null), before: {}, changed: [], condition: "up" };
+    const actor = { name, fields: Object.create(null), before: {}, changed: [], changedAt: new Map(), condition: "up" };
     changeFields(run, actor.fields, run.before[lane] || {});
     if (run.logs[lane]) {
       actor.log = { entries: [], commit: 0, snapshot_index: 0, snapshot_term: 0 };
@@ -105,7 +106,9 @@ function clusterAfter(run, number) {
       if (!actor) continue;
       if (isLast) actor.before = { ...actor.fields };
       const names = changeFields(run, actor.fields, step.fields[lane]);
-      if (isLast) actor.changed = run.described ? names : (step.changed?.[lane] || []).map(run.text);
+      const changed = run.described ? names : (step.changed?.[lane] || []).map(run.text);
+      for (const name of changed) actor.changedAt.set(name, place + 1);
+      if (isLast) actor.changed = changed;
     }
     if (step.actor in actors && step.kind in CONDITION_AFTER) actors[step.actor].condition = CONDITION_AFTER[step.kind];
   }

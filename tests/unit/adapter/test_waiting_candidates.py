@@ -8,6 +8,8 @@ from contextlib import closing, suppress
 import pytest
 
 from checker import ObjectSystem, RaftAdapter
+from checker.objects.world.network.packets import Datagram
+from checker.traces.recorder import MessagesInFlight
 from examples import small_raft
 from tests.unit.adapter import calling_rafts
 
@@ -159,3 +161,19 @@ def test_the_error_for_a_request_behind_a_connect_names_the_way_out(play):
 
     assert "deliver the `connect` and its `accept` first" in error
     assert_passes(play(raft, "timeout s1", "deliver Other s1 -> s2", "deliver Other s2 -> s1", request))
+
+
+@pytest.mark.extended
+def test_a_trace_shows_the_result_of_decode_in_place_of_bytes(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "node.py").write_text(PROGRAM)
+    raft = RaftAdapter(
+        "python node.py {name} {all:{name} }",
+        command=lambda s, number: s.server.propose(number),
+        server=lambda s: small_raft.server(s.server),
+        decode=lambda data: {"hello": 7} if data == b"\xff" else json.loads(data)[1],
+    )
+
+    sent = MessagesInFlight(raft).send("s1", "s2", Datagram(b"\xff", 1, ("s1", 1)))
+
+    assert (sent.text, sent.own.description().text) == ("Other {hello: 7}", "{hello: 7}")

@@ -604,3 +604,23 @@ def test_replay_prints_nothing_of_an_application_outside_of_its_steps(call):
     texts = ["".join(call("replay", file)[1:]) for file in ("a.scenario", "t.json")]
 
     assert [re.findall(r"(│ )?asked", text) for text in texts] == [["│ "], ["│ "]]
+
+
+@pytest.mark.parametrize(
+    ("lines", "flags", "steps"),
+    [
+        ("add ann\nadd bob", [], ""),
+        ("add ann\nfail ann", [], "2"),
+        ("add ann\nfail ann", ["--step", "1"], "1"),
+        ("add ann\nadd bob", ["--step", "all"], "12"),
+    ],
+)
+def test_replay_lists_the_source_of_the_failing_step_or_of_the_chosen_ones(replay, lines, flags, steps):
+    assert {*re.findall(r"^step (\d), nodes.py", replay(lines, *flags)[1], re.M)} == {*steps}
+
+
+@pytest.mark.parametrize("flags", [["0"], ["2"], ["last"], ["1", "--json"]])
+def test_replay_refuses_a_step_that_it_cannot_list(replay, flags):
+    code, output = replay("add ann", "--step", *flags)
+
+    assert code == 2 and "--step" in output

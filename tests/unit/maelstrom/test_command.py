@@ -62,7 +62,7 @@ def test_a_correct_node_passes(arguments, flags):
         ("echo logs", "", "printed `got a request`"),
         ("unique-ids msg_id", "", "the same id"),
         ("unique-ids ms", "", "the same id"),
-        ("unique-ids counter threads", "--concurrency 2n", "had a thread preempted"),
+        ("unique-ids counter threads", "--concurrency 2n", "is held"),
         ("g-set", "--nemesis partition", "which was acknowledged"),
         ("g-set floods", "--node-count 3", "messages multiply"),
         ("g-set texts", "", "which no call has added"),
@@ -173,6 +173,7 @@ def test_a_race_names_its_line_and_its_scenario_fails_until_the_fix():
     shutil.copy(NODE, "node.py")
 
     _, output = run_node("unique-ids counter threads", "--bin node.py --node-count 1 --concurrency 2 --seed 1")
+    source = invoke("replay", "reports/unique_ids.scenario", "--step", "all")[1]
     codes = {}
     for name, text in edits.items():
         shutil.copytree("reports", f"{name}/reports")
@@ -181,7 +182,7 @@ def test_a_race_names_its_line_and_its_scenario_fails_until_the_fix():
 
     assert "the same id" in output
     assert codes == {"logs": 1, "renamed": 1, "fixed": 0}
-    assert "in unique_ids: values.add(number)" in output.partition("had a thread preempted")[2].partition("In step")[0]
+    assert "values.add(number)  # a task or thread is here" in source
 
 
 def test_calls_that_circle_and_are_retried_are_a_storm():

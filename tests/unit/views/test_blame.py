@@ -21,7 +21,7 @@ from checker.traces.fitting import cut_line, wrap_line
 from checker.traces.hangs import waiting_lines
 from checker.traces.quotes import blamed_step, source_quotes
 from checker.views import render_text
-from checker.views.page_data import sourced_steps
+from checker.views.listings import listings_of
 from checker.views.pages import add_pages
 from checker.workloads import GrowingSet, Service, UniqueIds
 
@@ -86,7 +86,6 @@ def test_a_pickled_trace_keeps_the_lines_that_were_found():
     lines = blamed_lines(trace)
 
     assert blamed_lines(pickle.loads(pickle.dumps(trace))) == lines
-    assert lines[0].condition().text == "if self.visits > 1:"
 
 
 class Forgetful:
@@ -269,7 +268,6 @@ def test_a_loss_at_a_restart_quotes_the_write_of_the_restart():
 
     (line,) = quoted(report.violations[0].trace)
     assert line.startswith('self.text = Path("diary").read_text()')
-    assert [text for _, text in sourced_steps(report.violations[0].trace)[2]] == [line]
 
 
 def test_the_values_of_an_assert_under_pytest_have_their_own_lines():
@@ -456,11 +454,13 @@ class RacingShop(Shop):
             self.stock["tea"].clear()
 
 
-def test_a_race_shows_the_preempted_line():
-    (first, *_) = source_quotes(sold_out(RacingShop, interleave="lines"))
+def test_a_preempted_line_is_listed_in_its_step_and_not_quoted():
+    trace = sold_out(RacingShop, interleave="lines")
 
-    assert "had a thread preempted" in first.heading
-    assert [line.text for line in first.lines] == ["self.visits += 1"]
+    (*_, work) = dict(listings_of(trace, [1]))[1]
+
+    assert [(line.sign, line.text.strip()) for line in work.lines if line.notes] == [(" ", "self.visits += 1")]
+    assert [quote.step for quote in source_quotes(trace)] == [len(trace.steps)]
 
 
 def test_code_without_a_module_is_not_the_users():

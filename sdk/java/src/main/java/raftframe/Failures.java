@@ -8,6 +8,7 @@ import java.util.List;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /** Turns an exception into the texts of an answer. The same failure reads the same in every run. */
 final class Failures {
@@ -27,6 +28,15 @@ final class Failures {
                 "error", error, "stack", stack(chain.get(chain.size() - 1).getStackTrace()));
     }
 
+    /** Returns the class of the exception, and the user's innermost line if its stack has one. */
+    static String summarize(Throwable failure) {
+        return failure.getClass().getSimpleName()
+                + usersFrames(failure.getStackTrace())
+                        .findFirst()
+                        .map(frame -> " at " + frame.getFileName() + ":" + frame.getLineNumber())
+                        .orElse("");
+    }
+
     /** Returns the exception that a future has wrapped. */
     static Throwable unwrap(Throwable failure) {
         boolean isWrapper = failure instanceof CompletionException || failure instanceof ExecutionException;
@@ -35,16 +45,20 @@ final class Failures {
 
     /** Returns the user's frames, the innermost first. */
     static String stack(StackTraceElement[] frames) {
+        return usersFrames(frames)
+                .limit(MOST_FRAMES)
+                .map(frame -> "%s:%d in %s.%s"
+                        .formatted(fileOf(frame), frame.getLineNumber(), frame.getClassName(), frame.getMethodName()))
+                .collect(Collectors.joining("\n"));
+    }
+
+    private static Stream<StackTraceElement> usersFrames(StackTraceElement[] frames) {
         return Arrays.stream(frames)
                 .takeWhile(frame -> !isBottom(frame))
                 .filter(frame ->
                         frame.getModuleName() == null || !frame.getModuleName().startsWith("java."))
                 .filter(frame -> !frame.getClassName().startsWith(LIBRARY))
-                .filter(frame -> frame.getFileName() != null) // The name of a lambda's class has an address.
-                .limit(MOST_FRAMES)
-                .map(frame -> "%s:%d in %s.%s"
-                        .formatted(fileOf(frame), frame.getLineNumber(), frame.getClassName(), frame.getMethodName()))
-                .collect(Collectors.joining("\n"));
+                .filter(frame -> frame.getFileName() != null); // The name of a lambda's class has an address.
     }
 
     /** Checks whether the frame begins an event or a task. The stack below a task depends on the thread it has got. */

@@ -46,7 +46,7 @@ public final class Host {
         String order = start().settings().path("order").asText();
         mayPause = order.equals("paused");
         SplittableRandom draws = mayPause || order.equals("drawn") ? seeds.split() : null;
-        scheduler = new Scheduler(nowNanos, draws, mayPause, machine.hasThreads(), this::finishWrite);
+        scheduler = new Scheduler(nowNanos, draws, mayPause, machine.hasThreads(), this::finishWrite, this::mark);
         salt = seeds.nextLong();
         bootNanos = nowNanos;
         writes = new Writes(scheduler);

@@ -10,6 +10,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.Executor;
 import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
 
 /** The tasks and the time of one life. One task runs at a time, until it ends or waits. */
 final class Scheduler {
@@ -47,6 +48,7 @@ final class Scheduler {
     private final boolean mayPause;
     private final boolean hasThreads;
     private final BooleanSupplier finishWrite;
+    private final Consumer<String> mark;
     private final Executor background = new SimulatedExecutor(this, Integer.MAX_VALUE);
     private final List<Job> ready = new ArrayList<>();
     private final List<Job> suspended = new ArrayList<>();
@@ -62,12 +64,19 @@ final class Scheduler {
     private volatile Throwable failure;
 
     /** Without an {@code order}, the oldest of several things comes first. */
-    Scheduler(long nowNanos, SplittableRandom order, boolean mayPause, boolean hasThreads, BooleanSupplier finish) {
+    Scheduler(
+            long nowNanos,
+            SplittableRandom order,
+            boolean mayPause,
+            boolean hasThreads,
+            BooleanSupplier finish,
+            Consumer<String> mark) {
         this.nowNanos = nowNanos;
         this.order = order;
         this.mayPause = mayPause;
         this.hasThreads = hasThreads;
         this.finishWrite = finish;
+        this.mark = mark;
     }
 
     long nowNanos() {
@@ -182,10 +191,18 @@ final class Scheduler {
         }
     }
 
+    /** Marks the step if a failed write has ended a task. That is no violation, but it may explain a later hang. */
+    void markFailedWrite(Throwable thrown) {
+        if (!isOver && Writes.hasCaused(thrown)) {
+            mark.accept("a thread or task raised " + Failures.summarize(thrown));
+        }
+    }
+
     void runOrFail(Runnable action) {
         try {
             action.run();
         } catch (Throwable thrown) {
+            markFailedWrite(thrown);
             fail(thrown);
         }
     }

@@ -243,6 +243,7 @@ final class SimulatedExecutor extends AbstractExecutorService implements Schedul
                     runAt(Scheduler.later(hasFixedRate ? dueNanos : scheduler.nowNanos(), periodNanos));
                 }
             } catch (Throwable thrown) {
+                scheduler.markFailedWrite(thrown);
                 completeExceptionally(thrown);
             } finally {
                 job = null;
