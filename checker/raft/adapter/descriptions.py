@@ -73,7 +73,7 @@ def own_state(system: System, state: State) -> Description:
 
 def own_message(message: Message, decode: Callable[[Any], Any] | None = None) -> Description:
     """Return one line with all fields of *message*. If *decode* reads its bytes, that line is its `words` too."""
-    if decode is not None and type(message) in PACKETS and isinstance(data := content_of(message), bytes):
+    if decode is not None and isinstance(message, PACKETS) and isinstance(data := content_of(message), bytes):
         with OUTPUT.discarded():
             texts = [describe(value).text for value in decoded_values(data, decode) if value is not None]
         if text := shorten(", ".join(texts), _MOST_CHARACTERS):

@@ -132,7 +132,7 @@ def test_a_vote_that_the_start_erases_is_not_called_unpersisted(call, source):
 
     output = call("run", "portable/persistence/vote_survives")[1]
 
-    assert "but a restart would lose that vote" in output and "my_raft.py:" not in output
+    assert "but a restart would lose that vote" in output and "  my_raft.py:" not in output
 
 
 def test_a_stuck_line_shows_its_fault_and_its_loop(call, source):

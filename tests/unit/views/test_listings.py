@@ -48,7 +48,7 @@ class Till:
 
 def trace_of(event):
     system = ObjectSystem(["a"], Till, Till.receive, events={"use": event})
-    properties = [lambda nodes: not nodes["a"].sold]
+    properties = [lambda nodes: "sold" if nodes["a"].sold else None]
     return check(system, bounds=Bounds({"use": 2}), properties=properties, network="tcp").violations[0].trace
 
 
