@@ -35,7 +35,7 @@ _ATOMS: Final = (int, float, str, bytes, bool, type(None))
 # The code under test may be an installed package too, so its folder cannot tell. These are the supported libraries.
 _LIBRARIES: Final = CARRIERS | {
     *("aiosqlite", "apscheduler", "attr", "attrs", "fastapi", "loguru", "msgpack", "numpy", "pydantic", "sqlalchemy"),
-    *("starlette", "structlog", "tenacity", "typing_extensions", "_pytest"),
+    *("starlette", "structlog", "tenacity", "typing_extensions", "_distutils_hack", "_pytest"),
 }
 _MANGLING: Final = re.compile(r"^_[A-Z][A-Za-z0-9]*(?=__)")  # of a private attribute
 _UNSET: Final = object()
@@ -169,6 +169,7 @@ class LineTracer:
 
     def __init__(self, *, expects_error: bool = False) -> None:
         self._expects_error = expects_error
+        self.has_crashed: Callable[[], bool] = bool  # The code that the simulator unwinds then would never run.
         self.waits: tuple[PythonLine, ...] = ()
         self.disk_fault: PythonLine | None = None
         self._writes: dict[str, PythonLine] = {}
@@ -206,7 +207,7 @@ class LineTracer:
             for frame in self._lines:
                 if frame.f_trace is self:
                     frame.f_trace = None
-            self._lines, self._known, self._dormant = {}, {}, set()
+            self._lines, self._known, self._dormant, self.has_crashed = {}, {}, set(), bool
 
     def source(self) -> StepSource:
         """Return what was traced. After too much work, the last writer of a variable is unknown."""
@@ -223,13 +224,14 @@ class LineTracer:
 
     def __call__(self, frame: FrameType, event: str, argument: object) -> LineTracer | None:
         """Handle one event of `sys.settrace`."""
-        if self._work_left <= 0:
+        if self._work_left <= 0 or self.has_crashed():
             return None
         self._dormant.discard(frame)
         if (sent := self._count_sends()) > self._sent:
             self._note_send(frame)
         self._sent = sent
-        if event == "call" and not is_checked_code(frame):
+        # Packages such as setuptools and six add a `find_spec` to every import.
+        if event == "call" and (frame.f_code.co_name == "find_spec" or not is_checked_code(frame)):
             return None
         self._work_left -= 10
         if event == "line":

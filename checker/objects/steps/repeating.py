@@ -44,6 +44,7 @@ def trace_lines(
         node.begin_step()
         resumed = [frame for stack in _thread_stacks(node) for frame in stack]
         handle = partial(runner.driver.handle, node, event, unpack)
+        tracer.has_crashed = lambda: node.crash_image is not None or node.memory.is_dead
         tracer.run(handle, lambda: len(node.sends) + len(node.replies), resumed)
         stacks = (*_thread_stacks(node), *_task_stacks(node))
         tracer.waits = tuple(PythonLine.of_stack(stack) for stack in stacks if stack)

@@ -60,6 +60,7 @@ class NodeMemory:
     on_sigterm: Any = 0  # the handler, or the number of SIG_DFL or SIG_IGN
     exit_hooks: tuple[Any, ...] = ()  # of `atexit`, in a node that runs no program
     is_stopping = False  # the process has got SIGTERM
+    is_dead = False  # it stands in for the memory of a crashed process, while the tasks of that one are unwound
     has_kept_channels = False  # segments for the previous process may still arrive
     has_failed_write = False
     has_failed_sync = False  # whose data the disk has kept

@@ -182,7 +182,7 @@ def test_a_race_names_its_line_and_its_scenario_fails_until_the_fix():
 
     assert "the same id" in output
     assert codes == {"logs": 1, "renamed": 1, "fixed": 0}
-    assert "values.add(number)  # a task or thread is here" in source
+    assert "values.add(number) # a task or thread is here" in source
 
 
 def test_calls_that_circle_and_are_retried_are_a_storm():

@@ -1,10 +1,17 @@
 """Each step lists the user's functions that ran, and the user's own state."""
 
 import asyncio
+import importlib.util
+import sys
+from functools import partial
+from pathlib import Path
+from types import SimpleNamespace
+from unittest.mock import patch
 
 import pytest
 
 from checker import Bounds, ObjectSystem, check
+from checker.model.describing.source_lines import LineTracer
 from checker.views import listings, render_html, render_text
 from checker.views.listings import listings_of, sourced_steps
 
@@ -112,3 +119,34 @@ def test_a_page_shows_nothing_inside_of_a_loop_or_a_timer():
 
     assert "event loop" in page and "timer for sell" in page
     assert "_ready" not in page and "TimerHandle" not in page
+
+
+async def save(till):
+    try:
+        Path("sold").touch()
+        await asyncio.Event().wait()
+    finally:
+        till.sold = 0
+
+
+@pytest.mark.parametrize(("fault", "signs"), [("restarts", ""), ("tears", ">>>   ")])
+def test_no_line_runs_after_a_crash(fault, signs):
+    def make(name, node):
+        return SimpleNamespace(sold=Path("sold").exists())
+
+    system = ObjectSystem(["a"], make, events={"use": save}, disk_faults=True)
+    report = check(system, bounds=Bounds({"use": 1, fault: 1}), properties=[lambda nodes: not nodes["a"].sold])
+
+    assert "".join(line[0][0] for line in lines_of(report.violations[0].trace, 2)) == f"{signs}>>"
+
+
+def test_an_import_hook_is_not_the_users_code():
+    tracer = LineTracer()
+
+    def find_spec(*_):
+        return None
+
+    with patch.object(sys, "meta_path", [SimpleNamespace(find_spec=find_spec)]):
+        tracer.run(partial(importlib.util.find_spec, "missing"))
+
+    assert tracer.source().executed == ()
