@@ -24,7 +24,6 @@ from typing import Any, Final, TypeVar
 
 from checker.disk_cache import cache_folders, delete_oldest, read_cached, write_cached
 from checker.errors import UsageError
-from checker.objects.ground.line_coverage import LINES, LineCoverage
 
 T = TypeVar("T")
 
@@ -55,6 +54,8 @@ class ProbeCache:
 
     def get(self, key: Hashable, probe: Callable[[], T], may_keep: Callable[[T], bool]) -> T:
         """Return the result of *probe*, or the one that is stored for *key*. Store a new one if *may_keep* agrees."""
+        from checker.objects.ground.line_coverage import LINES, LineCoverage  # the built-in Raft needs none of it
+
         lines = self._results.get((_LINES, key)) if LINES.is_on else LineCoverage()
         if key in self._results and lines is not None:
             LINES.borrowed += lines  # or the report would call the code unreached that only this probe runs

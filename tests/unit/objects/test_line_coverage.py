@@ -60,14 +60,20 @@ def suspended():
     hit()
 next(suspended())
 
+from checker.objects.runtimes.threads.read_only import LOOKS, ReadOnlyTrace
+LOOKS.add(ReadOnlyTrace.__init__.__code__)
+def polls():
+    trace = ReadOnlyTrace()
+    hit()
+    trace.stop()
+polls()
+
 def in_thread():
     hit()
 (thread := threading.Thread(target=in_thread)).start()
 thread.join()
 """
-# Each round has a line of its own, so some lines run only once, and under one of raftframe's trace functions.
-ROUNDS = "".join(f"            if self.round == {number}:\n                hit()\n" for number in range(150))
-THREADS = f"""\
+THREADS = """\
 from checker import ObjectSystem, Unbounded, check
 from checker.workloads import Service
 
@@ -80,14 +86,17 @@ class Node:
     def work(self):
         while self.jobs.acquire():
             self.round += 1
-{ROUNDS}
+            if sys.gettrace():
+                hit()
+            if sys.gettrace() and not sys._getframe().f_trace:  # neither the caches nor the tracer would see this
+                hit()
             if self.round < 0:
                 hit()
 
     def go(self):
         self.jobs.release(2)
 
-nodes = ObjectSystem(["a"], Node, events={{"go": Node.go}})
+nodes = ObjectSystem(["a"], Node, events={"go": Node.go})
 report = check(Service(nodes, faults_at=[], edition="0.8"), strategy=Unbounded(runs=6, workers=1))
 assert report.events["preempt"]
 """
