@@ -28,7 +28,7 @@ from checker.engine.watchdog import Limits, ProgressCallback, Watchdog, never_st
 from checker.errors import UsageError, expect, expect_at_most
 from checker.model.abilities import abilities_of
 from checker.model.caveats import join_caveats, untried
-from checker.model.editions import ADD_EDITION, edition_of
+from checker.model.editions import SET_EDITION, edition_of
 from checker.model.exclusive import exclusive
 from checker.model.late_threads import restarts_for_threads
 from checker.model.properties import (
@@ -171,10 +171,10 @@ def _with_replaced_properties(report: Report, system: System, checked: Iterable[
     """Return *report* with a warning if the *checked* properties lack some that *system* brings along."""
     names = {as_property(one).name for one in checked}
     missing = [own.name for own in abilities_of(system)._default_properties if own.name not in names]
-    if not missing:
+    if not missing or "own_properties" in edition_of(system).opt_out:
         return report
     text = f"properties= replaces the system's own properties, so these were not checked: {', '.join(missing)}"
-    caveat = untried(f"{text}; to check them too, give the system {ADD_EDITION}")
+    caveat = untried(f"{text}; to check them too, write {SET_EDITION}")
     return evolve(report, not_explored=join_caveats([caveat, report.not_explored]))
 
 
@@ -197,13 +197,13 @@ def _flag_empty_pass(system: System, bounds: Bounds | None, report: Report) -> R
 def _default_network(system: System, initial: GlobalState | None, bounds: Bounds | None) -> str:
     """Return the network of *system*. The channels of an *initial* state are those of the default of `make_state`.
 
-    A system without an edition gets `unordered` if *bounds* ask for drops or duplicates that its own network lacks.
+    Without `own_network`, it gets `unordered` if *bounds* ask for drops or duplicates that its own network lacks.
     Programs for 0.5.0 rely on that.
     """
     own = abilities_of(system).network
     if initial is not None or not isinstance(own, str) or own not in NETWORKS:
         return "unordered"
-    if edition_of(system).name or not isinstance(bounds, Bounds):
+    if "own_network" in edition_of(system).opt_ins or not isinstance(bounds, Bounds):
         return own
     lacking = {fault for fault in FAULTS["unordered"] if bounds.of(fault) and fault not in FAULTS[own]}
     return "unordered" if lacking and lacking - {kind.budget for kind in system.local_kinds} else own
@@ -214,14 +214,15 @@ def _with_own_properties(
 ) -> tuple[AnyProperty, ...]:
     """Return the properties of *system*, and the *plain* ones of the caller's *argument*.
 
-    Without an edition, a system adds its own only if the caller has given no list. The exception is a `Service` that
-    begins in its own initial state.
+    Without `own_properties`, a system adds its own only if the caller has given no list. The exception is a `Service`
+    that begins in its own initial state.
     """
-    is_wanted = argument is None or (edition_of(system).name and not isinstance(argument, ExactProperties))
+    is_added = "own_properties" in edition_of(system).opt_ins
+    is_wanted = argument is None or (is_added and not isinstance(argument, ExactProperties))
     if is_wanted:
         names = {as_property(checked).name for checked in plain}
         plain = (*(own for own in abilities_of(system)._default_properties if own.name not in names), *plain)
-    return properties_for(system, plain, adds_own=bool(is_wanted) or not has_initial)
+    return properties_for(system, plain, adds_own=is_wanted or not has_initial)
 
 
 def _with_pytest_options(limits: Limits, strategy: Strategy) -> tuple[Limits, Strategy]:

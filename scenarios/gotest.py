@@ -22,6 +22,7 @@ from attrs import evolve, frozen
 from checker.errors import CannotCheckError, UsageError, did_you_mean
 from checker.model.describing.source_lines import PythonLine
 from checker.model.describing.tracebacks import details_of, with_condition, with_details
+from checker.model.editions import project_edition
 from checker.model.properties import AllOf, Invariant, Predicate, Property, Reason
 from checker.model.sentences import condition_for, without_panic_place
 from checker.model.system import ActorId, State, System
@@ -107,7 +108,10 @@ def _system_of(name: str) -> System:
     except ProgramError as error:
         raise UsageError(f"no test {name} in {Path.cwd()} calls raftframetest.Check or Run: {error}") from error
     invariants, network = _invariants(judge, described["invariants"] or []), described["network"]
-    edition: dict[str, Any] = {"edition": described.get("edition") or None, "opt_out": described.get("opt_out") or ()}
+    edition: dict[str, Any] = {
+        "edition": described.get("edition") or project_edition(Path.cwd()),
+        "opt_out": described.get("opt_out") or (),
+    }
     if described["raft"] is not None:
         arguments = {key: value for key, value in described["raft"].items() if value is not None} | edition
         raft = GoRaft(lambda names: PipeSystem(nodes, nodes=names), network=network or "unordered", **arguments)

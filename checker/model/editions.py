@@ -1,7 +1,8 @@
 """Editions: one name for all opt-in checks and faults of a release.
 
-A system takes `edition="0.7"`, and turns on each opt-in of that edition that it can support. The edition is an argument
-of the system, so each process and each saved counterexample that loads the system has the same one.
+A system turns on each opt-in of its edition that it can support. The edition is the argument `edition=`, or else that
+of the project whose file creates the system. The current folder does not matter, so each process and each saved
+counterexample that loads the system has the same edition.
 
 To add a demand, add a row to `OPT_INS` with the next release. A released edition never changes. A Raft then has the
 name in `RaftAdapter.features`, and any other system in `edition_of(system).opt_ins`. If not every Raft can support the
@@ -10,16 +11,21 @@ demand, add its condition to `checker/raft/adapter/opt_ins.py`.
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Iterable, Mapping
-from typing import Final, NamedTuple
+from pathlib import Path
+from typing import Any, Final, NamedTuple
 
 from checker.errors import UsageError, did_you_mean
 from checker.model.abilities import abilities_of
 from checker.model.properties import as_tuple
+from checker.own_code import PACKAGES, package_of
+from checker.project import project_tables
 
 EDITIONS: Final = ("0.6", "0.7", "0.8")  # the oldest first
 LATEST: Final = EDITIONS[-1]
 ADD_EDITION: Final = f'edition="{LATEST}"'
+SET_EDITION: Final = f'edition = "{LATEST}" in [tool.raftframe]'
 RAFT, SERVICE, NODES = "RaftAdapter", "Service", "ObjectSystem or PipeSystem"
 _ALL: Final = (RAFT, SERVICE, NODES)
 
@@ -55,9 +61,14 @@ OPT_INS: Final[Mapping[str, OptIn]] = {
     "failed_sync_loses_data": OptIn("0.6", _ALL, "no later sync stores the data of a failed one", is_feature=False),
     "faults_in_restarts": OptIn("0.6", _ALL, "disk faults also reach the writes of a restart", is_feature=False),
     "cas-none": OptIn("0.6", (SERVICE,), "a `cas` from None creates its key"),
+    "cas_on_absent_keys": OptIn("0.6", (SERVICE,), "a client also calls `cas` on a key whose value it has not seen"),
+    "own_properties": OptIn("0.6", _ALL, "`properties=` adds to the system's own properties", is_feature=False),
+    "own_network": OptIn("0.6", _ALL, "the bounds of `check` never replace the system's network", is_feature=False),
+    "timed_deadlines": OptIn("0.6", (RAFT,), "a deadline is an error if the Raft has no clock", is_feature=False),
     "file_faults": OptIn("0.7", _ALL, "disk faults also reach the real files of a Go node", is_feature=False),
     "split_votes": OptIn("0.7", (RAFT,), "the election timeouts of the servers differ", is_feature=False),
     "stable_recovery": OptIn("0.7", (SERVICE,), "after faults, a condition must not keep becoming false"),
+    "frequent_ticks": OptIn("0.7", (SERVICE,), "ticks without a period are at most ten seconds apart"),
     "answered_calls": OptIn("0.8", (SERVICE,), "after faults, a waiting call must end if the model accepts it"),
     "preemptions": OptIn("0.8", _ALL, "threads, pools and timers are preempted at any line", is_feature=False),
     "brief_timers": OptIn("0.8", (RAFT,), "heartbeats and recovery checks fire fewer idle timers", is_feature=False),
@@ -66,6 +77,7 @@ OPT_INS: Final[Mapping[str, OptIn]] = {
     "faults_in_starts": OptIn("0.8", _ALL, "disk faults also reach the first start of a node", is_feature=False),
     "late_writes": OptIn("0.8", _ALL, "random runs aim disk faults at every write of a long step", is_feature=False),
     "listing_order": OptIn("0.8", _ALL, "random runs list folders in any order", is_feature=False),
+    "media_faults": OptIn("0.8", _ALL, "a search or a scenario can ask for a damaged disk", is_feature=False),
     "graceful_stops": OptIn("0.8", _ALL, "a Python node that handles SIGTERM gets it", is_feature=False),
     "stream_ends": OptIn("0.8", _ALL, "the peers of a dead process can read the end of the stream", is_feature=False),
     "silent_peers": OptIn("0.8", _ALL, "a power failure can leave connections half-open", is_feature=False),
@@ -74,6 +86,10 @@ OPT_INS: Final[Mapping[str, OptIn]] = {
     "frozen_readers": OptIn("0.8", (SERVICE,), "calls that survive a dead peer survive one that stops reading"),
 }
 PROCESS_FAULTS: Final = frozenset({"graceful_stops", "stream_ends", "silent_peers", "short_reads", "backpressure"})
+# These faults have no event whose budget a search could set to 0. So `--without` selects a variant of the system, with
+# a setting such as `opt_out=backpressure+stream_ends`. As a setting, that reaches workers and saved counterexamples.
+FAULTS_WITHOUT_BUDGET: Final = frozenset({"backpressure", "stream_ends", "silent_peers", "late_writes"})
+OPT_OUT: Final = "opt_out"
 
 
 class Edition(NamedTuple):
@@ -82,16 +98,25 @@ class Edition(NamedTuple):
     name: str = ""
     opt_ins: frozenset[str] = frozenset()
     opt_out: frozenset[str] = frozenset()
+    is_implicit: bool = False  # No argument has chosen it, so the arguments of a wrapper override it.
+
+    def split_settings(self, values: Mapping[str, Any]) -> tuple[Edition, Mapping[str, Any]]:
+        """Return this edition without the faults that the setting `OPT_OUT` names, and the other settings."""
+        names = {*str(values.get(OPT_OUT)).split("+")}
+        if not names <= FAULTS_WITHOUT_BUDGET & (self.opt_ins | self.opt_out):
+            return self, values
+        others = {name: value for name, value in values.items() if name != OPT_OUT}
+        return self._replace(opt_ins=self.opt_ins - names, opt_out=self.opt_out | names), others
 
     def require_compatible(self, inner: Edition, kind: str) -> None:
         """Raise UsageError if this edition of a *kind* would override the edition *inner* of the system in it."""
-        if inner.name and (inner.name != self.name or not inner.opt_out <= self.opt_out):
+        if inner.name and not inner.is_implicit and (inner.name != self.name or not inner.opt_out <= self.opt_out):
             raise UsageError(f"the {kind} and its system differ in edition= or opt_out=; give them only to the {kind}")
 
     def describe(self, off: Mapping[str, str]) -> str:
         """Return a phrase about the opt-ins that are *off*. Each maps to the thing that it needs, if anything."""
         if not self.name:
-            return f"none ({ADD_EDITION} adds checks and faults)" if off else ""
+            return f"none ({SET_EDITION} adds checks and faults)" if off else ""
         groups: dict[str, list[str]] = {}
         for name, need in off.items():
             if name in self.opt_out or name in self.opt_ins:
@@ -103,12 +128,55 @@ class Edition(NamedTuple):
 NO_EDITION: Final = Edition()
 
 
-def read_edition(name: str | None, opt_out: Iterable[str], kind: str) -> Edition:
-    """Return the edition for the arguments of a system of this *kind*. Raise UsageError if one is wrong."""
+def edition_in(tables: Mapping[Path, Mapping[str, Any]]) -> str | None:
+    """Return the edition that the *tables* of a project name, or None. Raise UsageError if it is unknown."""
+    name = None
+    for file, table in tables.items():
+        if (name := table.get("edition", name)) not in (None, *EDITIONS):
+            raise UsageError(f"{file}: edition is {name!r}; write {SET_EDITION}, or upgrade raftframe for a later one")
+    return name
+
+
+def project_edition(folder: Path) -> str | None:
+    """Return the edition of the project of *folder*, or None. Raise UsageError if it is unknown."""
+    return edition_in(project_tables(folder, "edition"))
+
+
+def module_edition(namespace: Mapping[str, Any]) -> str | None:
+    """Return the edition of the project of the module with *namespace*. A notebook has that of the current folder.
+
+    raftframe's own modules have none, even if they are installed in a folder of the project.
+    """
+    if package_of(namespace.get("__name__")) in PACKAGES:
+        return None
+    return project_edition(Path(namespace.get("__file__") or "").parent)
+
+
+def creator_edition(system: object) -> str | None:
+    """Return the edition of the module that creates *system*. Only the constructor of *system* may call this."""
+    constructors = {getattr(vars(kind).get("__init__"), "__code__", None) for kind in type(system).__mro__}
+    frame = sys._getframe(1)
+    while (frame.f_globals is globals() or frame.f_code in constructors) and frame.f_back:
+        frame = frame.f_back
+    # A command can call a user's subclass as a factory.
+    return module_edition(frame.f_globals) or class_edition(system)
+
+
+def class_edition(system: object) -> str | None:
+    """Return the edition of the module that defines the class of *system*."""
+    module = sys.modules.get(type(system).__module__)
+    return module_edition(vars(module)) if module else None
+
+
+def read_edition(name: str | None, opt_out: Iterable[str], kind: str, system: object = None) -> Edition:
+    """Return the edition for the arguments of a new *system* of this *kind*. Raise UsageError if one is wrong."""
     excluded = as_tuple("opt_out", opt_out)
+    is_implicit = name is None and not excluded
+    if name is None and system is not None:
+        name = creator_edition(system)
     if name is None:
         if excluded:
-            raise UsageError(f"opt_out excludes checks from an edition; add {ADD_EDITION}")
+            raise UsageError(f"opt_out excludes checks from an edition; add {ADD_EDITION}, or {SET_EDITION}")
         return NO_EDITION
     if name not in EDITIONS:
         raise UsageError(f"edition is {name!r}; write {ADD_EDITION}, or upgrade raftframe for a later one")
@@ -117,7 +185,7 @@ def read_edition(name: str | None, opt_out: Iterable[str], kind: str) -> Edition
     for opt_in in excluded:
         if opt_in not in known:
             raise UsageError(f"opt_out: edition {name} has no {opt_in!r} for {kind}; {did_you_mean(opt_in, known)}")
-    return Edition(name, frozenset(known).difference(excluded), frozenset(excluded))
+    return Edition(name, frozenset(known).difference(excluded), frozenset(excluded), is_implicit)
 
 
 def edition_of(system: object) -> Edition:

@@ -20,6 +20,7 @@ LOSES_UNSYNCED: Final = "loses unsynced writes"
 SYSTEM_DECIDES: Final = "loses only what the system's own code discards"
 _EDITION: Final = "edition: "  # begins the part of a fault model that gets its own line
 _WHOLE_EDITIONS: Final = {f"edition {name}" for name in EDITIONS}
+_ALWAYS_NAMED: Final = {"own_properties", "own_network", "timed_deadlines", "media_faults", "backpressure"}
 _CRASH_EVENTS: Final = ("crash", "restart", "power_failure")
 _NETWORK_EVENTS: Final = {DROPS: "drop", DUPLICATES: "duplicate", DISCONNECTS: "disconnect"}
 
@@ -174,6 +175,7 @@ def describe_edition(system: System, excluded: Collection[str] = ()) -> str:
     faults = {*crash_effects_of(system), *(kind.name for kind in system.local_kinds if armed_by(kind.name))}
     if faults.issubset(excluded):  # the disk does not matter
         off = {name: need for name, need in off.items() if NODES not in OPT_INS[name].systems}
+    off |= dict.fromkeys(sorted(edition.opt_out & _ALWAYS_NAMED), "")
     text = edition.describe(off)
     return text and (f"edition {text}" if text == edition.name else _EDITION + text)
 

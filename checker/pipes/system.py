@@ -146,8 +146,9 @@ class PipeSystem:
             named = None if nodes is None else read_nodes(nodes)
         except FormatError as error:
             raise UsageError(str(error)) from None
-        own = read_edition(edition, opt_out, NODES)
-        self._connect(tuple(map(str, command)), timeout_s, named, own if own.name else _DEFAULT_EDITION.get())
+        own, outer = read_edition(edition, opt_out, NODES, self), _DEFAULT_EDITION.get()
+        is_inherited = outer.name and (own.is_implicit or not own.name)
+        self._connect(tuple(map(str, command)), timeout_s, named, outer if is_inherited else own)
 
     def _connect(
         self, command: tuple[str, ...], timeout_s: float, named: tuple[ActorId, ...] | None, edition: Edition
@@ -225,6 +226,9 @@ class PipeSystem:
 
     def with_settings(self, values: Mapping[str, Any]) -> PipeSystem:
         """Return the same system with *values* for some of its settings. Both share one program."""
+        edition, values = self._edition.split_settings(values)
+        if edition != self._edition:
+            return self._with_edition(edition).with_settings(values)
         original, chosen = self._original or self, dict(self._chosen)
         for name, value in values.items():
             if name not in self.settings:

@@ -207,8 +207,9 @@ class ServiceWaits:
                 yield from self._after_jumps([longest_ms])
         if has_jumped:
             yield from self._with_backlog(count)
-        if self.clock.has_outrun_timer and not self.clock.is_polled and edition_of(self._service).name in ("", "0.6"):
-            for _ in self._with_backlog(2 * count):  # These editions let ticks be slower than any timer.
+        has_rare_ticks = "frequent_ticks" not in edition_of(self._service).opt_ins
+        if self.clock.has_outrun_timer and not self.clock.is_polled and has_rare_ticks:
+            for _ in self._with_backlog(2 * count):  # Ticks may be slower than any timer.
                 self.clock.is_patient = True
                 yield
 

@@ -249,7 +249,7 @@ class KeyValue(_Sequential):
     def _with_edition(self, edition: Edition) -> KeyValue:
         """Return this workload with the calls that *edition* adds to `cas`."""
         other = copy.copy(self)
-        other._has_edition = True
+        other._has_edition = "cas_on_absent_keys" in edition.opt_ins
         if _CAS_NONE in edition.opt_ins:
             creating = [("cas", template[1], None, NEW) for template in self.templates if template[0] == "cas"]
             other.templates, other._creates = tuple(dict.fromkeys((*self.templates, *creating))), True

@@ -17,6 +17,7 @@ from click.core import ParameterSource
 
 from checker.errors import UsageError
 from checker.pipes.build import missing_tool
+from checker.project import FILES, read_table
 from scenarios.commands.common import json_option, print_json
 from scenarios.commands.projects import cargo, go_module
 from scenarios.commands.projects.installation import source_url, wheel, wheel_name
@@ -32,6 +33,7 @@ from scenarios.commands.projects.scaffold import (
     repository_root,
     templates,
 )
+from scenarios.language.formats import NEWEST_FORMAT
 
 _SETTINGS: Final = "raftframe.toml"
 _COPY: Final = re.compile(rf"{re.escape(COPIES)}/raftframe-[\w.-]+\.whl")
@@ -92,6 +94,8 @@ def command(subject: str, language: str, as_json: bool) -> None:
     workflow. It keeps your edits, and never changes your go.mod. In a Cargo project, `--language rust` adds the crate
     simtest.
     """
+    from checker.model.editions import SET_EDITION, project_edition  # slow to import, and help is not
+
     start = folder = Path.cwd()
     if click.get_current_context().get_parameter_source("subject") is ParameterSource.DEFAULT:
         if language == "go":
@@ -104,6 +108,8 @@ def command(subject: str, language: str, as_json: bool) -> None:
         files, written, removed = _write_project(subject, language, folder, start)
     except OSError as error:
         raise UsageError(f"{error.filename} cannot be written: {error.strerror}; run this in another folder") from error
+    if not project_edition(folder):
+        click.echo(f"warning: this project has no edition; to get all checks and faults, write {SET_EDITION}", err=True)
     if language in _LANGUAGES and (way_out := missing_tool(*_LANGUAGES[language].tools)) is not None:
         click.echo(f"warning: the project cannot be built yet: {way_out}", err=True)
     if language == "rust" and cargo.is_member(repository_root(start) / ".github"):
@@ -223,6 +229,8 @@ def _files(subject: str, language: str, start: Path) -> Iterator[tuple[str, str]
     is_named = _other_subject(table) is None
     if is_named and has_pyproject and not existing.keys() & {"app", "system"}:
         texts[_SETTINGS] = texts["pyproject.toml"].partition("\n\n")[0] + "\n"
+        if existing or any(Path(name).exists() for name in texts if name.endswith(".scenario")):
+            texts[_SETTINGS] = re.sub(r"edition = .*\n", "", texts[_SETTINGS])  # It would change existing tests.
     if existing and not has_pyproject:
         del texts["pyproject.toml"]  # it would override raftframe.toml
     has_table = is_named and not existing
@@ -243,8 +251,10 @@ def _files(subject: str, language: str, start: Path) -> Iterator[tuple[str, str]
 
 def _existing_table() -> dict[str, Any]:
     """Return the settings that the files of the current folder have already."""
-    from scenarios.language.settings import FILES, read_table  # slow to import, and help is not
+    from scenarios.language.settings import settings_of  # slow to import, and help is not
 
+    if any(map(os.path.isfile, FILES)):
+        settings_of(Path.cwd())  # This refuses wrong keys.
     tables = (read_table(Path(name)) or {} for name in FILES if Path(name).is_file())
     return {key: value for table in tables for key, value in table.items()}
 
@@ -283,8 +293,8 @@ def _with_headers(text: str, table: dict[str, str | list[str]]) -> str:
     """Return a scenario below `tests` that needs no `[tool.raftframe]`."""
     values = {
         "invariant" if key == "invariants" else key: table[key]
-        for key in table.keys() - {"paths", "commands", "without"}
-    }
+        for key in table.keys() - {"edition", "paths", "commands", "without"}
+    } | {"format": str(NEWEST_FORMAT)}
     lines = [f"{key}: {one if isinstance(one, str) else ', '.join(one)}\n" for key, one in sorted(values.items())]
     title, _, rest = text.partition("\n")
     return f"{title}\n{re.sub(r'[a-z_]+[.]py:', lambda file: f'../{file[0]}', ''.join(lines))}{rest}"

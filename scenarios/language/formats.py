@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final, NamedTuple
 
 NEWEST_FORMAT: Final = 3
+FORMAT_OF_EDITIONS: Final = 3  # A further format needs a further edition, so that these keep theirs.
 
 
 class FormatBehaviours(NamedTuple):

@@ -22,6 +22,7 @@ from typing import TypeAlias, cast
 from attrs import evolve, frozen
 
 from checker.errors import UsageError
+from checker.model.editions import SET_EDITION
 from checker.model.late_threads import restarts_for_threads
 from scenarios.dialects import CONSTRUCTORS, NAMED_SYSTEMS, STANDARD_SYSTEM, imported, standard_vocabulary
 from scenarios.language.assembler import Assembler, Scope
@@ -61,7 +62,7 @@ _NO_PATH = "<text>"
 _GET = re.compile(r"(?m)^[^#\n]*?\bclient +\S+ +get\b")
 _OLDER_FORMAT = (
     "without `format: 3`, words keep their older meanings, and `get x` can be a write; "
-    "add that header or run `raftframe fmt --upgrade`, and see `raftframe help upgrading`"
+    f"add that header or write {SET_EDITION}, and see `raftframe help upgrading`"
 )
 _SUBJECT = ("system", "servers", "settings", "app", "recovered", "generated", "format")  # these decide the vocabulary
 
@@ -338,11 +339,12 @@ class _Loader:
     def _header_warnings(self, header: Header) -> Iterator[str]:
         """Yield a warning about an older format, and one about a project's system or invariants that go unused."""
         path = Path(self._path)
-        # A file that names its format has chosen it, and needs a warning only for `get`. No word of a plain system,
-        # which has no grammar of its own, has changed its meaning.
+        # A file that names its format has chosen it, and needs a warning only for `get`. On a plain system, which has
+        # no grammar of its own, only `finishes_handlers` makes a difference.
+        is_affected = self._last_vocabulary.grammar or "loop_turn" in self._last_vocabulary.events
         may_surprise = "format" not in header.texts or (not header.app and _GET.search(self._text))
         is_users = not header.generated and LIBRARY not in path.resolve().parents
-        if not header.behaviours.is_portable and may_surprise and is_users and self._last_vocabulary.grammar:
+        if not header.behaviours.is_portable and may_surprise and is_users and is_affected:
             yield _OLDER_FORMAT
         is_chosen = self._path == _NO_PATH or STANDARD_SYSTEM in (self._system, header.texts.get("system"))
         if not is_chosen and (text := unused_settings(header, path)):

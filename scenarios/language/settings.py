@@ -4,22 +4,23 @@ from __future__ import annotations
 
 import os
 import re
-import tomllib
 from collections.abc import Callable, Mapping
-from functools import lru_cache
 from pathlib import Path
 from typing import Any, Final
 
 from attrs import evolve, frozen
 
 from checker.errors import UsageError, did_you_mean
-from checker.input_files import read_limited
+from checker.model.editions import LATEST, edition_in, project_edition
+from checker.project import project_tables
 from checker.traces.system_names import is_same_place, place_of
 from scenarios.dialects import CHOOSING_A_SYSTEM, NAMED_SYSTEMS, STANDARD_NAME, STANDARD_SYSTEM
+from scenarios.language.formats import FORMAT_OF_EDITIONS
 from scenarios.language.header import NETWORKS
 from scenarios.language.loaded import Header
 
 KEYS: Final[Mapping[str, tuple[type, str]]] = {
+    "edition": (str, f'"{LATEST}"'),
     "app": (str, '"shop.py:Shop"'),
     "system": (str, '"lock.py:workers"'),
     "invariants": (list, '["shop.py:ships_once"]'),
@@ -32,10 +33,6 @@ KEYS: Final[Mapping[str, tuple[type, str]]] = {
     "known_failures": (str, '"known_failures.json"'),
 }
 """The type of each key, and an example. Lists contain text."""
-
-MOST_BYTES: Final = 16 << 20
-FILES: Final = ("raftframe.toml", "pyproject.toml")
-"""The files that can have the table. If both have a key, the last one wins."""
 
 _FORMS: Final = {"invariants": r".+:\w+", "system": r".+:\w+", "options": r"\w+=.+", "deadlines": r"\w+=.+"}
 _PACKAGE: Final = Path(__file__).resolve().parents[1]
@@ -56,6 +53,7 @@ class Settings:
     paths: tuple[str, ...] = ()
     known_failures: str | None = None
     deadlines: tuple[str, ...] = ()
+    edition: str | None = None
 
     def seen_from(self, folder: Path, reference: str) -> str:
         """Return *reference* of the table as it is written in *folder*. Only `FILE.py:NAME` depends on that."""
@@ -85,12 +83,11 @@ class Settings:
 
 def settings_of(folder: Path) -> Settings | None:
     """Return the settings of the nearest project in or above *folder*, or None. Raise UsageError if they are wrong."""
-    folder = folder.resolve()
-    for root in (folder, *folder.parents):
-        files = [root / name for name in FILES if (root / name).is_file()]
-        tables = {file: table for file in files if (table := read_table(file)) is not None}
-        if tables or root / "pyproject.toml" in files:
-            break
+    tables = project_tables(folder)
+    for file, table in tables.items():
+        if (problem := _problem_with(table)) is not None:
+            raise UsageError(f"{file}: [tool.raftframe]: {problem}")
+    edition_in(tables)
     merged = {key: value for table in tables.values() for key, value in table.items()}
     if len(tables) > 1 and (problem := _problem_with(merged)) is not None:
         raise UsageError(f"{' and '.join(map(str, tables))}: [tool.raftframe]: {problem}")
@@ -98,36 +95,7 @@ def settings_of(folder: Path) -> Settings | None:
     return Settings([*tables][-1], **values) if tables else None
 
 
-def read_table(file: Path) -> Mapping[str, Any] | None:
-    """Return `[tool.raftframe]` of *file*, or None if it has no such table. Raise UsageError if it is wrong."""
-    try:
-        return _parsed(file, read_limited(file, MOST_BYTES, "settings"))
-    except OSError as error:
-        raise UsageError(f"{file} cannot be read: {error.strerror}") from error
-
-
-@lru_cache(maxsize=16)
-def _parsed(file: Path, data: bytes) -> Mapping[str, Any] | None:
-    is_wide = data.startswith((b"\xff\xfe", b"\xfe\xff"))
-    text = data.decode("utf-16" if is_wide else "utf-8-sig", errors="replace")
-    try:
-        tools = tomllib.loads(text).get("tool")
-    except (tomllib.TOMLDecodeError, RecursionError) as error:
-        if "tool.raftframe" not in text:  # the mistake is no concern of ours
-            return None
-        raise UsageError(f"{file} is not valid TOML: {error}") from error
-    table = tools.get("raftframe") if isinstance(tools, dict) else None
-    if table is None:
-        return None
-    problem = _problem_with(table)
-    if problem is not None:
-        raise UsageError(f"{file}: [tool.raftframe]: {problem}")
-    return dict(table)
-
-
-def _problem_with(table: object) -> str | None:
-    if not isinstance(table, dict):
-        return "it must be a table"
+def _problem_with(table: Mapping[str, Any]) -> str | None:
     for key, value in table.items():
         if key not in KEYS:
             return f"unknown key {key!r}; {did_you_mean(key, KEYS)}"
@@ -155,11 +123,11 @@ def deadline_settings(deadlines: Mapping[str, str]) -> dict[str, str]:
 
 
 def with_settings(header: Header, path: Path, is_fit: Callable[[Header], bool] = lambda _header: True) -> Header:
-    """Return *header* with the system and the properties of its project. Raise UsageError.
+    """Return *header* with the format, the system and the properties of its project. Raise UsageError.
 
     Every way to run something decides them here. *path* is the scenario, or for a command any file of the current
-    folder. The table adds nothing to a header about another application or system, or to a generated one, which is
-    complete. A bare name behind `system:` stands for the project's system, if that *is_fit* for it.
+    folder. The table adds only the format to a header about another application or system, and nothing to a generated
+    one, which is complete. A bare name behind `system:` stands for the project's system, if that *is_fit* for it.
     """
     folder = path.resolve().parent
     is_shipped = folder.is_relative_to(_PACKAGE)  # such a file belongs to the project that runs it
@@ -168,6 +136,8 @@ def with_settings(header: Header, path: Path, is_fit: Callable[[Header], bool] =
     settings = settings_of(Path.cwd() if is_shipped else folder)
     if settings is None:
         return header
+    if settings.edition and not is_shipped and "format" not in header.texts:
+        header = evolve(header, format=FORMAT_OF_EDITIONS)
     if header.system == STANDARD_SYSTEM and settings.system is None:
         header = evolve(header, system=None)
     is_named = header.system in NAMED_SYSTEMS and not header.is_system_replaced
@@ -215,6 +185,11 @@ def unused_settings(header: Header, path: Path) -> str | None:
         if own.invariants and header.app:
             return "with `app:`, the project's invariants are not checked; remove that header"
     return None
+
+
+def project_format(folder: Path) -> int | None:
+    """Return the format that the edition of the project of *folder* selects, or None. Raise UsageError."""
+    return FORMAT_OF_EDITIONS if project_edition(folder) else None
 
 
 def project_system() -> str | None:

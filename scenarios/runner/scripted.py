@@ -55,12 +55,14 @@ class Script:
     def write_counterexample(self, lines: Sequence[str], check: str) -> tuple[Path, InstanceResult]:
         """Write a scenario with the fewest *lines* that still fail *check*. Return its path and its result.
 
-        The name has a hash of the text, so no earlier counterexample is replaced.
+        The name has a hash of the text, so no earlier counterexample is replaced. The file names its format, so it
+        keeps its meaning when the project gets an edition.
         """
         end_s = time.monotonic() + MINIMISING_S
         fewest = minimise(lines, lambda some: self._failing(some, check), lambda: time.monotonic() > end_s).events
         fewest = self._failing(_renumbered(fewest), check) or fewest
-        text = self.header + "".join(f"{line}\n" for line in fewest)
+        header = self.header.replace("\n", f"\nformat: {self.instance.header.format}\n", 1)
+        text = header + "".join(f"{line}\n" for line in fewest)
         path = self.path.with_stem(f"{self.path.stem}_{hashlib.sha256(text.encode()).hexdigest()[:6]}")
         write_file(path, text)
         return path, run_file(path).instances[0]

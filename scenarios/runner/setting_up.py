@@ -18,6 +18,7 @@ from attrs import evolve
 
 from checker.errors import UsageError, did_you_mean
 from checker.model.abilities import abilities_of
+from checker.model.editions import edition_of
 from checker.model.late_threads import request_if_named
 from checker.model.live import DEADLINE_SUFFIX
 from checker.model.properties import as_property
@@ -264,6 +265,9 @@ def named_settings(system: System, texts: Iterable[tuple[str, str]]) -> dict[str
             if abilities_of(system).deadlines is None:
                 raise UsageError("a deadline needs a RaftAdapter with features=['clock']")
             values[name] = text  # the system checks it
+            continue
+        if not edition_of(system).split_settings({name: text})[1]:  # It is the setting of `--without`.
+            values[name] = text
             continue
         if name not in known:
             way_out = did_you_mean(name, known) if known else "it declares none"

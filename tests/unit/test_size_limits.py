@@ -6,12 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from checker import Full, ObjectSystem, Send, Step, Unbounded, UsageError, check
+from checker import Full, ObjectSystem, Send, Step, Unbounded, UsageError, check, project
 from checker.input_files import read_limited
 from checker.objects.ground.values import FrozenDict
 from checker.traces import baseline
 from checker.workloads import KeyValue, Service, Transfers, UniqueIds, Workload
-from scenarios.language import settings
 
 
 def sparse_file(path: Path, size: int) -> Path:
@@ -38,7 +37,7 @@ def test_a_file_at_the_limit_is_read_whole(tmp_path) -> None:
 
 def test_oversized_settings_are_refused(tmp_path) -> None:
     with pytest.raises(UsageError, match="more than 16 MiB, which is the limit for settings"):
-        settings.read_table(sparse_file(tmp_path / "raftframe.toml", settings.MOST_BYTES + 1))
+        project.read_table(sparse_file(tmp_path / "raftframe.toml", project.MOST_BYTES + 1))
 
 
 def nodes(**named):

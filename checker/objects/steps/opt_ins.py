@@ -6,7 +6,7 @@ from collections.abc import Collection
 from typing import NamedTuple
 
 from checker.errors import UsageError
-from checker.model.editions import EDITIONS, Edition
+from checker.model.editions import Edition
 from checker.model.system import EventKind
 from checker.model.write_faults import (
     CRASH,
@@ -22,10 +22,11 @@ from checker.objects.steps.driver import RESTART
 
 
 def damage_kinds(edition: Edition, events: Collection[str]) -> list[EventKind]:
-    """Return the events that damage a disk from edition 0.8 on, except for those that the user's *events* replace."""
-    if RESTART in events or edition.name not in EDITIONS[EDITIONS.index("0.8") :]:
+    """Return the events of *edition* that damage a disk, except for those that the user's *events* replace."""
+    if RESTART in events:
         return []
-    kinds = *(kind for kind in (*DISK_MODES, REPEAT_START) if kind.budget in edition.opt_ins), *MEDIA_FAULTS
+    kinds = [kind for kind in (*DISK_MODES, REPEAT_START) if kind.budget in edition.opt_ins]
+    kinds += MEDIA_FAULTS if "media_faults" in edition.opt_ins else ()
     return [kind for kind in kinds if kind.name not in events and kind.budget not in events]
 
 

@@ -24,7 +24,7 @@ from checker.model.caveats import Caveat
 from checker.model.describing.description import CARRIERS, shorten, show
 from checker.model.describing.tracebacks import explanation_of
 from checker.model.determinism.second_process import SWITCH
-from checker.model.editions import LATEST
+from checker.model.editions import LATEST, module_edition
 from checker.model.forward import FORWARD
 from checker.model.late_threads import restarts_for_threads
 from checker.model.live import LiveNodes
@@ -142,7 +142,8 @@ def _source_of(namespace: dict[str, Any], start: str | Sequence[str]) -> Adapter
         if size < LEAST_SERVERS or (source.size_reason and size != source.size):
             raise UsageError(f"servers is {size}; write {LEAST_SERVERS} or more, and give one command line or as many")
         source.size, source.size_reason = size, "the hint `servers`"
-    source.options["edition"] = Guess(literal(LATEST), "")
+    if not module_edition(namespace):
+        source.options["edition"] = Guess(literal(LATEST), "")
     return source
 
 

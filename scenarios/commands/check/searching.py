@@ -22,6 +22,7 @@ from checker.explore import (
     check_deepening,
     conclusive_round,
 )
+from checker.model.editions import FAULTS_WITHOUT_BUDGET, Edition, edition_of
 from checker.model.late_threads import request_if_named
 from checker.model.properties import ExactProperties, Predicate, as_predicate
 from checker.model.state_space import FAULTS
@@ -168,12 +169,13 @@ def bounds_and_limits(options: CheckOptions, subject: Subject) -> tuple[Bounds, 
     if "crashes" in numbers and "restarts" in own:
         budgets.setdefault("restarts", numbers["crashes"])
     spent = list(dict.fromkeys((*own, *FAULTS[subject.network])))
-    for name in options.without:
+    edition = edition_of(subject.system)
+    for name in (name for name in options.without if name not in FAULTS_WITHOUT_BUDGET & edition.opt_out):
         if name not in spent and "," in name:
             flags = " ".join(f"--without {one.strip()}" for one in name.split(","))
             raise UsageError(f"--without takes one name: write {flags}, or list them as `without` in the settings")
         if name not in spent:
-            raise UsageError(f"--without {name}: no event has this budget; {did_you_mean(name, spent)}")
+            raise UsageError(f"--without {name}: no event has this budget; {_hint_for_without(name, spent, edition)}")
     for name in options.with_faults:
         if name not in own:
             raise UsageError(
@@ -183,12 +185,17 @@ def bounds_and_limits(options: CheckOptions, subject: Subject) -> tuple[Bounds, 
     ruled_out = (*options.ruled_out, *subject.ruled_out) if _kind_of(options, subject) is SearchKind.SAMPLED else ()
     for name in ruled_out:
         if name not in (*spent, *NETWORK_BUDGETS.values()):
-            raise UsageError(
-                f"[tool.raftframe]: without: no event has the budget {name!r}; {did_you_mean(name, spent)}"
-            )
+            hint = _hint_for_without(name, spent, edition)
+            raise UsageError(f"[tool.raftframe]: without: no event has the budget {name!r}; {hint}")
     budgets |= {name: 0 for name in spent if name in (*ruled_out, *options.without)}
     limits = Limits(**{LIMITS[name][0]: n * LIMITS[name][1] for name, n in cuts.items()})
     return Bounds(budgets), sizes, limits
+
+
+def _hint_for_without(name: str, budgets: Sequence[str], edition: Edition) -> str:
+    if name in edition.opt_ins:
+        return f'give the system opt_out=["{name}"]'
+    return did_you_mean(name, [*budgets, *sorted(FAULTS_WITHOUT_BUDGET & edition.opt_ins - {*budgets})])
 
 
 def _numbers(

@@ -18,6 +18,7 @@ from attrs import evolve, field, frozen
 from checker.errors import UsageError, did_you_mean
 from checker.model.abilities import abilities_of
 from checker.model.describing.logged_errors import LOGGED_ERRORS
+from checker.model.editions import FAULTS_WITHOUT_BUDGET, OPT_OUT, edition_of
 from checker.model.properties import Property
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.system import System
@@ -111,6 +112,8 @@ def _own(options: CheckOptions) -> Subject:
         fairness=tuple(pairs(options.fairness, "--fairness", "timeout=weak").items()),
     )
     system = with_recovery(system, header, "")
+    if faults := sorted(FAULTS_WITHOUT_BUDGET & edition_of(system).opt_ins & {*options.without}):
+        header = evolve(header, settings=(*header.settings, (OPT_OUT, "+".join(faults))))
     pinned = named_settings(system, header.settings)
     setup = own_dialect(header, "", system=system, renames=False)
     offered = abilities_of(setup.system).settings if pinned else {}

@@ -11,7 +11,10 @@ import (
 
 // hasDiskDamage says that the edition is 0.8 or later.
 var hasDiskDamage = slices.ContainsFunc(
-	[]string{"torn_writes", "partial_writes", "listing_order", "faults_in_starts", "late_writes"}, shared.HasOptIn)
+	[]string{"torn_writes", "partial_writes", "listing_order", "faults_in_starts", "late_writes", "media_faults"},
+	shared.HasOptIn)
+
+var hasMediaFaults = shared.HasOptIn("media_faults")
 
 // Each of the first writes and reads has an event of its own. One more event stands for all later writes.
 const numberedWrites, numberedReads = 12, 4
@@ -47,7 +50,7 @@ func faultEventsOf(program raftframe.Program) (events faultEvents) {
 	}
 	if hasFileFaults {
 		events.addMode("shuffle listings", "listing_order", func(f *diskFaults) *bool { return &f.shufflesListings })
-		for number := 1; number <= numberedReads; number++ {
+		for number := 1; hasMediaFaults && number <= numberedReads; number++ {
 			events.add(fmt.Sprint("fail file read ", number), "failed_reads", func(m *machine, _ *raftframe.Step) bool {
 				return m.folder.tree != nil && setOnce(&m.faults.untilFailedRead, number)
 			})
@@ -59,7 +62,9 @@ func faultEventsOf(program raftframe.Program) (events faultEvents) {
 	if slices.ContainsFunc(program.Events, func(kind raftframe.EventKind) bool { return kind.Name == "restart" }) {
 		events.addRestarts(!shared.HasOwnHandle && (program.Commands || len(program.Events) > 1))
 	}
-	events.add("flip byte", "flipped_bytes", (*machine).flipByte)
+	if hasMediaFaults {
+		events.add("flip byte", "flipped_bytes", (*machine).flipByte)
+	}
 	events.add("repair disk", "repairs", (*machine).disarm)
 	return events
 }
@@ -67,7 +72,9 @@ func faultEventsOf(program raftframe.Program) (events faultEvents) {
 // addRestarts adds the faults that only a program with restarts must survive.
 func (events *faultEvents) addRestarts(callsHandle bool) {
 	events.addMode("tear writes", "torn_writes", func(f *diskFaults) *bool { return &f.tearsWrites })
-	events.add("wipe disk", "wiped_disks", (*machine).wipe)
+	if hasMediaFaults {
+		events.add("wipe disk", "wiped_disks", (*machine).wipe)
+	}
 	if interrupts.starts = shared.HasOptIn("faults_in_starts"); interrupts.starts {
 		events.add("repeat first start", "faults_in_starts", (*machine).repeatFirstStart)
 		events.addArming("start", "faults_in_starts", func(f *diskFaults, fault armedFault) bool { f.inStart = fault; return true })

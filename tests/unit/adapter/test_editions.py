@@ -19,7 +19,7 @@ from scenarios.cli import raftframe
 adapt = partial(RaftAdapter, cluster, server=server, edition="0.6")
 PLAIN = {"guarded_commands", "any_role", "forward_only", "strict_recovery", "clock"}
 DISK = {"crash_points", "disk_faults"}
-NONE = 'edition: none (edition="0.8" adds checks and faults)'
+NONE = 'edition: none (edition = "0.8" in [tool.raftframe] adds checks and faults)'
 
 
 @pytest.mark.parametrize(

@@ -167,6 +167,7 @@ def test_a_sweep_that_would_miss_writes_is_a_mistake(run, is_on, lines, hint):
 )
 def test_a_sweep_reaches_the_restart_of_an_adapted_raft(run, block, change, verdict):
     raft, adapter = ((TEMPLATES / f"{name}.py.template").read_text() for name in ("my_raft", "adapter"))
+    adapter = adapter.replace("RaftAdapter(cluster,", 'RaftAdapter(cluster, edition="0.8",')
     start = f"""
 import os, pathlib
 def start(*arguments):

@@ -70,6 +70,7 @@ def project(tmp_path, monkeypatch):
     """Enter a project with the Raft of `init`, whose servers discard all reads."""
     for name in "adapter.py", "my_raft.py":
         text = (ROOT / f"scenarios/templates/raft/{name}.template").read_text()
+        text = text.replace("RaftAdapter(cluster,", 'RaftAdapter(cluster, edition="0.8",')
         text = text.replace("events={", 'events={"read": lambda server, number: None, ')
         (tmp_path / name).write_text(
             text.replace("server=server", 'server=server, features=["reads"], reply=dict, trial=False')
@@ -237,6 +238,7 @@ def raft_of_init(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     for name in "adapter.py", "my_raft.py":
         (tmp_path / name).write_text((ROOT / f"scenarios/templates/raft/{name}.template").read_text())
+    (tmp_path / "pyproject.toml").write_text('[tool.raftframe]\nedition = "0.8"\n')
     return "adapter.py:raft"
 
 
