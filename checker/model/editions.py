@@ -16,6 +16,7 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
+from checker.advice import phrase
 from checker.errors import UsageError, did_you_mean
 from checker.model.abilities import abilities_of
 from checker.model.properties import as_tuple
@@ -24,7 +25,7 @@ from checker.project import project_tables
 
 EDITIONS: Final = ("0.6", "0.7", "0.8")  # the oldest first
 LATEST: Final = EDITIONS[-1]
-ADD_EDITION: Final = f'edition="{LATEST}"'
+ADD_EDITION: Final = phrase("edition", f'edition="{LATEST}"', name=LATEST)
 SET_EDITION: Final = f'edition = "{LATEST}" in [tool.raftframe]'
 RAFT, SERVICE, NODES = "RaftAdapter", "Service", "ObjectSystem or PipeSystem"
 _ALL: Final = (RAFT, SERVICE, NODES)
@@ -176,7 +177,7 @@ def read_edition(name: str | None, opt_out: Iterable[str], kind: str, system: ob
         name = creator_edition(system)
     if name is None:
         if excluded:
-            raise UsageError(f"opt_out excludes checks from an edition; add {ADD_EDITION}, or {SET_EDITION}")
+            raise UsageError(f"{phrase(OPT_OUT)} excludes checks from an edition; add {ADD_EDITION}, or {SET_EDITION}")
         return NO_EDITION
     if name not in EDITIONS:
         raise UsageError(f"edition is {name!r}; write {ADD_EDITION}, or upgrade raftframe for a later one")
@@ -184,7 +185,9 @@ def read_edition(name: str | None, opt_out: Iterable[str], kind: str, system: ob
     known = [opt_in for opt_in, row in OPT_INS.items() if row.edition in editions and kind in row.systems]
     for opt_in in excluded:
         if opt_in not in known:
-            raise UsageError(f"opt_out: edition {name} has no {opt_in!r} for {kind}; {did_you_mean(opt_in, known)}")
+            raise UsageError(
+                f"{phrase(OPT_OUT)}: edition {name} has no {opt_in!r} for {kind}; {did_you_mean(opt_in, known)}"
+            )
     return Edition(name, frozenset(known).difference(excluded), frozenset(excluded), is_implicit)
 
 

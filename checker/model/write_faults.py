@@ -150,7 +150,7 @@ def late_write_warning(system: System, kinds: Iterable[str]) -> str:
 def disk_budget_hint(budget: str) -> str:
     """Return how a system gets *budget* if only disk faults spend it, and else an empty string."""
     if budget in DAMAGE_BUDGETS:
-        return 'it needs edition="0.8" and a simulated disk, and an adapted Raft has no wiped_disks'
+        return "it needs edition 0.8 and a simulated disk, and an adapted Raft has no wiped_disks"
     if all(kinds[0].budget != budget for kinds in SEARCHED_FAULTS.values()):
         return ""
     return (

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any, Final
 from weakref import WeakValueDictionary
 
+from checker.advice import phrase
 from checker.errors import NondeterminismError, UsageError
 from checker.model.forward import FORWARD
 from checker.model.system import ActorId
@@ -45,7 +46,8 @@ class PipeConnection:
         except (OSError, ProgramError) as error:
             self.close()
             reason = error if isinstance(error, FormatError) else f"does not start: {error}"
-            raise UsageError(f"{shorten(' '.join(command))} {reason}") from error
+            text = f"{shorten(' '.join(command))} {reason}"
+            raise UsageError(phrase("main_fails", text, error=error)) from error
 
     def program(self) -> Program:
         """Return the running program. Each process starts one of its own."""

@@ -10,6 +10,7 @@ import textwrap
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
+from checker.advice import phrase
 from checker.model.caveats import Caveat, CaveatKind, Remedy, split_caveats
 from checker.model.determinism.second_process import SWITCHED_OFF
 from checker.model.write_faults import MEDIA_BUDGETS, REPEAT_START, armed_by
@@ -36,7 +37,10 @@ MOST_WARNINGS: Final = 3  # in a brief report
 WIDTH: Final = 116
 _LESS_MEMORY: Final = "lower a --bound, or keep the states on disk with --spill FOLDER"
 _NEXT_STEPS: Final = {
-    "max_time_s": "raise --limit time, add --workers, or lower a --bound; without --bound, deep runs are sampled",
+    "max_time_s": (
+        f"raise {phrase('time_limit', '--limit time')}, add --workers, or lower a --bound; "
+        "without --bound, deep runs are sampled"
+    ),
     "interrupted": "lower a --bound, or keep a long search with --checkpoint FOLDER",
     "max_states": "raise --limit states, or lower a --bound",
     "max_depth": "raise --limit depth, or leave it out",
@@ -47,7 +51,8 @@ _NEXT_STEPS: Final = {
 }
 _GAPS: Final = {
     GapKind.NO_PROPERTY: (
-        "no property was given, so only exceptions were looked for: add one with properties=[...] or --invariant"
+        "no property was given, so only exceptions were looked for: add one with "
+        + phrase("properties", "properties=[...] or --invariant")
     ),
     GapKind.IDLE_MONITOR: "{subject} holds vacuously: {detail}",
     GapKind.CONSTANT_FIELD: (
@@ -89,8 +94,8 @@ _VOID_PASSES: Final = {
     GapKind.NO_RECOVERY: "run a random simulation with unbounded timers, and look for messages that never cease",
     GapKind.NO_SUCCESS: "allow more calls and timers, or see why a call fails: run `client c1 ... => ok`",
     GapKind.NOTHING_HAPPENED: (
-        "give events a --bound; or let random simulation check recovery, with --recovered or "
-        "Service(system, recovered=CONDITION)"
+        "give events a --bound; or let random simulation check recovery, with "
+        + phrase("recovered", "--recovered or Service(system, recovered=CONDITION)")
     ),
 }
 """The next step after each gap that turns a pass into `unknown`."""
@@ -332,13 +337,13 @@ def next_step(report: ReportFacts) -> str | None:
     if void := [_VOID_PASSES[gap.kind] for gap in report.gaps if gap.kind in _VOID_PASSES]:
         return void[-1]
     if report.sampling is not None:
-        return next_without_bounds(report, report.sampling)
+        return next_without_bounds(report, report.sampling, phrase("search_limit", "--limit time=SECONDS"))
     return next(
         (_NEXT_STEPS[limit] for limit in reversed(report.limits_hit) if limit in _NEXT_STEPS), "lower a --bound"
     )
 
 
-def next_without_bounds(report: ReportFacts, sampling: Sampling, limit: str = "--limit time=SECONDS") -> str:
+def next_without_bounds(report: ReportFacts, sampling: Sampling, limit: str) -> str:
     """Return what to try after too few sampled runs. *limit* is how the user asks for more."""
     if sampling.shortfall is Shortfall.NO_SUCCESS:
         return "see why a command fails, with `raftframe run portable/clients`"
@@ -511,7 +516,10 @@ def warnings(report: ReportFacts) -> tuple[str, ...]:
     if report.verdict != "fail":
         found += [*never_happened(report), *gaps(report, vacuous=True), *unused(report)]
         if report.sampling is not None and report.sampling.never_drawn:
-            found.append(f"no run had the settings {', '.join(report.sampling.never_drawn)}; allow more runs")
+            found.append(
+                f"no run had the settings {', '.join(report.sampling.never_drawn)}; "
+                + phrase("more_runs", "allow more runs")
+            )
         if report.sampling is not None and report.verdict == "pass" and (unmeasured := _unmeasured(report.sampling)):
             found.append(f"{unmeasured}: the options of this search turn recovery checks off")
     found += _warning_runs(report)
@@ -544,7 +552,8 @@ def _warning_runs(report: ReportFacts) -> Iterator[str]:
 
 def _fixed_size(report: ReportFacts) -> str:
     size = report.sampling and report.sampling.default_size
-    return f"--servers {size} (in Python, servers={size}) tests only clusters of {size}"
+    flag = phrase("servers", f"--servers {size} (in Python, servers={size})", size=size)
+    return f"{flag} tests only clusters of {size}"
 
 
 def gaps(report: ReportFacts, *, vacuous: bool) -> tuple[str, ...]:

@@ -16,6 +16,7 @@ from typing import Any, Final, cast
 
 from attrs import evolve
 
+from checker.advice import phrase, with_feature
 from checker.errors import UsageError, did_you_mean
 from checker.model.abilities import abilities_of
 from checker.model.editions import edition_of
@@ -263,7 +264,7 @@ def named_settings(system: System, texts: Iterable[tuple[str, str]]) -> dict[str
     for name, text in texts:
         if name not in known and name.endswith(DEADLINE_SUFFIX):
             if abilities_of(system).deadlines is None:
-                raise UsageError("a deadline needs a RaftAdapter with features=['clock']")
+                raise UsageError(f"a deadline needs a {phrase('RaftAdapter')} with {with_feature('clock')}")
             values[name] = text  # the system checks it
             continue
         if not edition_of(system).split_settings({name: text})[1]:  # It is the setting of `--without`.

@@ -7,6 +7,7 @@ from typing import Any
 
 from attrs import evolve
 
+from checker.advice import phrase
 from checker.errors import UsageError
 from checker.model.properties import Property
 from checker.model.system import Message, System
@@ -38,7 +39,10 @@ def call(run: ServiceRun, statement: ServiceCall) -> None:
         raise ActionError(f"{node} takes no requests; write one of {', '.join(map(str, service.nodes))}")
     operation = parse_operation(text)
     if operation == RETRY and not service.has_retries:
-        raise ActionError("this service does not promise to apply a request once; write Service(..., retries=True)")
+        raise ActionError(
+            "this service does not promise to apply a request once; write "
+            + phrase("retries", "Service(..., retries=True)")
+        )
     try:
         if operation != RETRY:
             service.clients[client].workload.check_operation(operation)

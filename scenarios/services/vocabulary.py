@@ -7,6 +7,7 @@ from typing import ClassVar, Final
 from attrs import frozen
 from lark import Token
 
+from checker.advice import phrase
 from scenarios.language import tree
 from scenarios.language.diagnostics import suggest
 from scenarios.language.parsing import SyntaxProblem
@@ -121,7 +122,9 @@ class ServiceReader(LineReader):
     def _client(self, name: Token) -> str:
         if self.vocabulary.selector_kind(name) != "server":
             self.error(
-                f"`{name}` is not a client", self._at(name), "clients are c1, c2, ...; Service(clients=...) adds more"
+                f"`{name}` is not a client",
+                self._at(name),
+                "clients are c1, c2, ..." + phrase("more_clients", "; Service(clients=...) adds more"),
             )
         return str(name)
 

@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import combinations
 from typing import Final
 
+from checker.advice import phrase, with_feature
 from checker.errors import did_you_mean
 from checker.model import write_faults
 from checker.model.system import EventKind, Feature, System
@@ -38,13 +39,11 @@ def find_events(system: System, given: Mapping[str, str | None], features: Colle
                 f"events maps {event!r} to {name!r}, which the system lacks; {did_you_mean(name, kinds)}"
             )
         if name is None and (event in _NEEDED or row.feature in features):
-            raise AdapterError(
-                f"the system has no event {event!r}; add it, or name its own: events={{{event!r}: NAME}}, where NAME "
-                f"is one of {', '.join(kinds)}"
-            )
+            way_out = f"add it, or name its own: events={{{event!r}: NAME}}, where NAME is one of {', '.join(kinds)}"
+            raise AdapterError(f"the system has no event {event!r}; {phrase('add_event', way_out)}")
         is_off = row.feature is not None and row.feature not in features
         if is_off and given.get(event) is not None:
-            raise AdapterError(f"events names {event!r}, which belongs to a feature; write features=[{row.feature!r}]")
+            raise AdapterError(f"events names {event!r}, which belongs to a feature; write {with_feature(row.feature)}")
         if name is None or is_off:
             continue
         if row.number and not kinds[name].numbered:
@@ -120,7 +119,7 @@ def events_left_out(system: System, events: Mapping[str, str], kinds: Iterable[E
     for name in (kind.name for kind in system.local_kinds if kind.name not in taken):
         feature = EVENTS[name].feature if name in EVENTS and name not in events else None
         if feature is not None:
-            yield Feature(f"event {name}", frozenset(), f"features=[{feature!r}], or another name", is_expected=True)
+            yield Feature(f"event {name}", frozenset(), f"{with_feature(feature)}, or another name", is_expected=True)
         elif name in ("restart", POWER_FAILURE):  # an `ObjectSystem` has both, and the user has chosen
             title = "restart without data loss" if name == "restart" else "power failures"
             yield Feature(f"event {name}", frozenset(), f"events={{'restart': {name!r}}}", title=title)

@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from attrs import evolve, frozen
 
+from checker.advice import IN_MESSAGE, IN_SERVER
 from checker.model.preemption import holds_thread
 from checker.model.properties import Invariant, Monitor, MonitorMove, Property, Reason, StepRule
 from checker.model.system import EVENT_IGNORED, ActorId, Deliver, Event, Local, State, Step
@@ -408,16 +409,16 @@ def _follow_sessions(known: _SeenCommands, news: tuple[Any, ...]) -> MonitorMove
 
 
 _SERVERS: Final = {"servers": "two servers or more"}
-_APPLIED: Final = {"applied": "`applied` in server="}
+_APPLIED: Final = {"applied": f"`applied` {IN_SERVER}"}
 NEEDS: Final[Mapping[str, Mapping[str, str]]] = {
     **dict.fromkeys(("election_safety", "one_vote_per_term", "log_matching"), _SERVERS),
-    "applied_states_match": {**_SERVERS, **_APPLIED, "data": "`data` in server="},
-    "linearizable": {"reply applied sessions": "reply=, or `applied` in server="},
-    "current_term": {"message.term": "`term` in message="},
-    "one_vote": {"vote": "`vote` in server="},
-    "election_restriction": {"message.log_term message.index": "`log_term` in message="},
-    "consistency_check": {"message.index": "`index` in message="},
-    "follower_commit": {"message.commit": "`commit` in message="},
+    "applied_states_match": {**_SERVERS, **_APPLIED, "data": f"`data` {IN_SERVER}"},
+    "linearizable": {"reply applied sessions": f"reply=, or `applied` {IN_SERVER}"},
+    "current_term": {"message.term": f"`term` {IN_MESSAGE}"},
+    "one_vote": {"vote": f"`vote` {IN_SERVER}"},
+    "election_restriction": {"message.log_term message.index": f"`log_term` {IN_MESSAGE}"},
+    "consistency_check": {"message.index": f"`index` {IN_MESSAGE}"},
+    "follower_commit": {"message.commit": f"`commit` {IN_MESSAGE}"},
     "applying": _APPLIED,
     "persistence": {"persistence": "an event `restart`"},
 }

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Final
 
+from checker.advice import with_feature
 from checker.errors import did_you_mean
 from checker.model.describing.description import show
 from checker.raft.adapter.views import AdapterError
@@ -36,7 +37,7 @@ def check_outsiders(values: Sequence[Any], features: Collection[str]) -> None:
     if len(values) < 3 or [*map(repr, values)] != [*map(repr, range(len(values)))]:
         raise AdapterError(f"the setting {OUTSIDERS} has the values {show(values)}; write [0, 1, 2]")
     if "membership" not in features:
-        raise AdapterError(f"the setting {OUTSIDERS} needs a way to add servers; write features=['membership']")
+        raise AdapterError(f"the setting {OUTSIDERS} needs a way to add servers; write {with_feature('membership')}")
 
 
 def chosen_values(known: Mapping[str, Sequence[Any]], values: Mapping[str, Any]) -> dict[str, Any]:

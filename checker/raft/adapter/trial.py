@@ -23,6 +23,7 @@ from typing import Final, cast
 from attrs import fields, frozen
 
 from checker.activity import ACTIVITY
+from checker.advice import IN_MESSAGE, IN_SERVER, phrase
 from checker.errors import UsageError
 from checker.model.describing.description import show
 from checker.model.describing.tracebacks import explanation_of
@@ -55,6 +56,7 @@ from checker.runs.run import Packet
 
 MOST_UNSEEN_WORK: Final = 16  # background events in a row that show no effect; live nodes cannot tell if they have one
 MOST_ROUNDS: Final = 8
+_MUST_GIVE: Final = phrase("message_gives", "message= must give")
 
 
 @frozen
@@ -276,9 +278,9 @@ class _Trial(FaultFreeRun):
         last = "".join(f"\n  {text}" for text in [*dict.fromkeys(str(view) for view, _, _ in self.sent)][-6:])
         messages = f"\nthe last messages:{last}" if last else ""
         headline = f"the adapter or the Raft itself fails a run without faults: {what}"
-        way_out = "if the adapter is right, write trial=False: scenarios and searches then show the Raft's bug"
+        way_out = "\nif the adapter is right, write trial=False: scenarios and searches then show the Raft's bug"
         facts = f"{headline}\nthe servers:{''.join(rows)}{messages}"
-        error = TrialError(f"{facts}\n{way_out}")
+        error = TrialError(facts + phrase("skip_trial", way_out))
         error.what, error.facts = what, facts
         return error
 
@@ -303,14 +305,14 @@ class _Trial(FaultFreeRun):
         self.greetings = frozenset(view.type for view, _, _ in self.sent)
         for name in self.names if len(self.names) > 1 else ():
             role = self.view(name).role
-            self.expect(role != LEADER, f"{name} begins as a {role}; check `role` in server=")
+            self.expect(role != LEADER, f"{name} begins as a {role}; check `role` {IN_SERVER}")
 
     def check_election(self) -> None:
         event, term = self.stepper.events["timeout"], self.view("s1").term
         self.expect(
             self.take("s1", "timeout") or self.view("s1").role == LEADER,
             f"s1 starts no election on the event {event!r}, however often it is repeated. The event must let the "
-            f"election timer fire; `role` and `term` in server= must then show a candidate in a later term",
+            f"election timer fire; `role` and `term` {IN_SERVER} must then show a candidate in a later term",
         )
         self.finish_election()
         self.expect(
@@ -320,7 +322,7 @@ class _Trial(FaultFreeRun):
         types = {view.type for view, _, _ in self.sent}
         self.expect(
             self.view("s1").role == LEADER,
-            f"s1 is not leader after its election, but a {self.view('s1').role}; check `role` in server=, and that "
+            f"s1 is not leader after its election, but a {self.view('s1').role}; check `role` {IN_SERVER}, and that "
             "each message is handled at once",
         )
         self.expect(
@@ -330,14 +332,14 @@ class _Trial(FaultFreeRun):
         )
         for kind in (REQUEST_VOTE, VOTE) if len(self.names) > 1 else ():
             self.expect(
-                kind in types, f"s1 was elected without a {kind}; message= must give that `type`, not {_listed(types)}"
+                kind in types, f"s1 was elected without a {kind}; {_MUST_GIVE} that `type`, not {_listed(types)}"
             )
         self.expect(
             PRE_VOTE in types or "prevote" not in self.features or len(self.names) == 1,
             f"features has 'prevote', but s1 was elected without a message of the type {PRE_VOTE}",
         )
         votes = {self.view(name).vote for name in self.names}
-        self.expect(votes <= {"s1", None}, f"s1 is the only candidate, but `vote` in server= shows {_listed(votes)}")
+        self.expect(votes <= {"s1", None}, f"s1 is the only candidate, but `vote` {IN_SERVER} shows {_listed(votes)}")
 
     def finish_election(self) -> None:
         """Let s1 win its first election. A voter may refuse for one timeout after its start (dissertation §4.2.3)."""
@@ -362,14 +364,14 @@ class _Trial(FaultFreeRun):
             self.expect(
                 self.beat_until("s1", partial(self.take, "s1", "command")),
                 f"the leader s1 appends no entry on the event {self.stepper.events['command']!r}; the event must give "
-                f"it a command directly, not in a message, and `log` in server= must show all entries, committed "
+                f"it a command directly, not in a message, and `log` {IN_SERVER} must show all entries, committed "
                 "or not",
             )
             log = self.view("s1").log
             self.expect(
                 log.last_term == self.view("s1").term,
                 f"the new entry of s1 has the term {log.last_term}, but s1 is leader of term {self.view('s1').term}; "
-                "`log` in server= is a list of pairs (term, command)",
+                f"`log` {IN_SERVER} is a list of pairs (term, command)",
             )
             commands += [entry.command for entry in log.entries[-1:]]
             try:
@@ -387,7 +389,7 @@ class _Trial(FaultFreeRun):
         executed = self.view("s1").executed
         self.expect(
             executed == (0, 1) or (executed is None and "sessions" not in self.features),
-            f"the commands 0 and 1 are applied, but `executed` in server= is {show(executed)}; it must list the "
+            f"the commands 0 and 1 are applied, but `executed` {IN_SERVER} is {show(executed)}; it must list the "
             "numbers of the commands that have taken effect",
         )
         confirmed = [answer.number for answer in self.answers if answer.kind == "command"]
@@ -414,7 +416,7 @@ class _Trial(FaultFreeRun):
                 hint = {
                     last - 1: "if the first entry of a log has the index 0, write first_index=0",
                     last + 1: "`log` lacks an entry at its beginning, or first_index is wrong",
-                }.get(getattr(self.view("s1"), name), f"`{name}` in server= is the index of the last such entry")
+                }.get(getattr(self.view("s1"), name), f"`{name}` {IN_SERVER} is the index of the last such entry")
                 raise self.wrong(
                     f"every log has {last} entries, but `{name}` is not that of the last one: it is "
                     f"{self.values(name)}; {hint}"
@@ -438,12 +440,12 @@ class _Trial(FaultFreeRun):
         for kind in (APPEND, APPENDED):
             self.expect(
                 kind in types,
-                f"entries were committed without a {kind}; message= must give that `type`, not {_listed(types)}",
+                f"entries were committed without a {kind}; {_MUST_GIVE} that `type`, not {_listed(types)}",
             )
         for kind in (VOTE, APPENDED):
             self.expect(
                 any(view.grant for view, _, _ in self.sent if view.type == kind),
-                f"no {kind} has `grant` True, although the servers agreed; check `grant` in message=",
+                f"no {kind} has `grant` True, although the servers agreed; check `grant` {IN_MESSAGE}",
             )
         last = self.view("s1").log.last_index
         indexes = [
@@ -469,12 +471,12 @@ class _Trial(FaultFreeRun):
             if message.type in (REQUEST_VOTE, VOTE, APPEND, APPENDED) and message.grant is not False:  # it may echo one
                 self.expect(
                     message.term in (None, before.term, after.term),
-                    f"a server in term {after.term} sent {message}; check `term` in message= and in server=",
+                    f"a server in term {after.term} sent {message}; check `term` {IN_MESSAGE} and {IN_SERVER}",
                 )
             if message.type == APPEND:
                 self.expect(
                     (message.commit or 0) <= after.commit,
-                    f"a leader with commit index {after.commit} sent {message}; check `commit` in message=",
+                    f"a leader with commit index {after.commit} sent {message}; check `commit` {IN_MESSAGE}",
                 )
                 self.expect(
                     message.index is None
@@ -505,12 +507,12 @@ class _Trial(FaultFreeRun):
             self.expect(
                 log.last_index == before.last_index and log.base_index > before.base_index and log.starts_with(before),
                 f"after the event 'compact', the log of s1 has the indexes {log.base_index + 1} to {log.last_index}; "
-                f"it must drop a prefix and still end at {before.last_index}. `snapshot` in server= is the index and "
+                f"it must drop a prefix and still end at {before.last_index}. `snapshot` {IN_SERVER} is the index and "
                 "the term of the entry before the log's first one",
             )
         self.expect(
             "membership" not in self.features or self.view("s1").members == tuple(sorted(self.names)),
-            "features has 'membership', so `members` in server= must list the voters, the server itself included: "
+            f"features has 'membership', so `members` {IN_SERVER} must list the voters, the server itself included: "
             f"{_listed(self.names)}, not {_listed(self.view('s1').members or ())}",
         )
 
@@ -521,7 +523,7 @@ class _Trial(FaultFreeRun):
         self.expect(
             self.beat_until("s1", lambda: self.view("s1").learners == (name,))
             and name not in (self.view("s1").members or ()),
-            f"after the event 'demote' for {name}, `learners` in server= must list it, and `members` only the voters; "
+            f"after the event 'demote' for {name}, `learners` {IN_SERVER} must list it, and `members` only the voters; "
             f"they are {self.view('s1').learners} and {self.view('s1').members}",
         )
         self._await_commit()
@@ -538,13 +540,14 @@ class _Trial(FaultFreeRun):
         self.take("s1", f"voters {' '.join(others)}")
         self.expect(
             self.beat_until("s1", lambda: self.view("s1").members == tuple(sorted(others))),
-            f"after the event 'change_voters' with the number {2 ** len(others) - 1:#b}, `members` in server= must be "
+            f"after the event 'change_voters' with the number {2 ** len(others) - 1:#b}, `members` {IN_SERVER} must be "
             f"{', '.join(others)}, not {_listed(self.view('s1').members or ())}: the number has a bit for each new "
             "voter, the lowest one for the first actor",
         )
         self._await_commit()
         self.expect(
-            self.was_joint, "a joint change has happened, but `outgoing_voters` in server= never showed the old voters"
+            self.was_joint,
+            f"a joint change has happened, but `outgoing_voters` {IN_SERVER} never showed the old voters",
         )
 
     def _await_commit(self) -> None:

@@ -112,7 +112,7 @@ class ArmedFault(WriteFault):
             if not has_faults_in_restarts(self.cluster.setup.system):
                 raise ActionError(
                     f"a restart of {self.server} would disarm the sweep; move this line out of its block, or sweep "
-                    'its writes with edition="0.8", or in an ObjectSystem with faults_in_restarts=True'
+                    "its writes with edition 0.8, or in an ObjectSystem with faults_in_restarts=True"
                 )
             self._disarmed_by = kind
 

@@ -1,54 +1,47 @@
 package raftframetest
 
 import (
+	"encoding/json"
 	"fmt"
-	"regexp"
-	"strings"
 	"testing"
 )
 
-// advice has the phrases with which the command refers to its Python side, and their counterparts for a Go test.
-var advice = []struct {
-	python *regexp.Regexp
-	inGo   string
-}{
-	{regexp.MustCompile(`the system's initial\('([^']*)'\) raised ProgramError:`), "your code fails when node $1 starts:"},
-	{regexp.MustCompile(`sh -c exec .* raftframe-nodes \w+ does not start:`), "your System.Main fails before it serves the nodes:"},
-	{regexp.MustCompile(`properties=\[\.\.\.\] or --invariant`), "System.Invariants or System.Workload"},
-	{regexp.MustCompile(`--recovered or Service\(system, recovered=CONDITION\)`), "System.Recovered"},
-	{regexp.MustCompile(`Service\(\.\.\., retries=True\)`), "Workload.Retries: true"},
-	{regexp.MustCompile(`; Service\(clients=\.\.\.\) adds more`), ""},
-	{regexp.MustCompile(`give it more time, with --limit time=SECONDS`), "raise Search.Runs or Search.Time"},
-	{regexp.MustCompile(`raise --limit time\b`), "raise Search.Time"},
-	{regexp.MustCompile(`allow more runs`), "raise Search.Runs"},
-	{regexp.MustCompile(` \(in Python, servers=\d+\)`), ""},
-	{regexp.MustCompile(`RaftAdapter\(features=\[([^\]]*)\]\)|(?:a RaftAdapter with )?\bfeatures=\[('[^\]]*)\]`), "Raft.Features: []string{$1$2}"},
-	{regexp.MustCompile(`\bfaults_at( names| is)`), "System.FaultsAt$1"},
-	{regexp.MustCompile(`\btimers names\b`), "System.Timers names"},
-	{regexp.MustCompile(`RaftAdapter knows`), "System.Raft knows"},
-	{regexp.MustCompile(`add it, or name its own: events=.*`), "add it to Program.Events"},
-	{regexp.MustCompile(`edition=("[^"]*")`), "System.Edition: $1"},
-	{regexp.MustCompile(`\bopt_out\b`), "System.OptOut"},
-	{regexp.MustCompile(`[;.]?\s*[iI]f the adapter is right, write trial=False.*`), ""},
-	{regexp.MustCompile(`\bin server=`), "in Show"},
-	{regexp.MustCompile(`\bin message=`), "in the message"},
-	{regexp.MustCompile(`\bmessage= must give`), "the message must have"},
+// advice has the phrases with which the command refers to this package, by their keys. The command fills in the
+// fields in braces, and a doubled brace stands for itself.
+var advice = map[string]string{
+	"RaftAdapter":   "System.Raft",
+	"add_event":     "add it to Program.Events",
+	"edition":       `System.Edition: "{name}"`,
+	"faults_at":     "System.FaultsAt",
+	"feature":       `Raft.Features: []string{{"{name}"}}`,
+	"in_message":    "in the message",
+	"in_server":     "in Show",
+	"main_fails":    "your System.Main fails before it serves the nodes: {error}",
+	"message_gives": "the message must have",
+	"more_clients":  "",
+	"more_runs":     "raise Search.Runs",
+	"node_fails":    "your code fails when node {node} starts{detail}",
+	"opt_out":       "System.OptOut",
+	"properties":    "System.Invariants or System.Workload",
+	"recovered":     "System.Recovered",
+	"retries":       "Workload.Retries: true",
+	"search_limit":  "Search.Runs or Search.Time",
+	"servers":       "--servers {size}",
+	"skip_trial":    "",
+	"time_limit":    "Search.Time",
+	"timers":        "System.Timers",
 }
 
-var features = regexp.MustCompile(`Raft\.Features: \[\]string\{[^}]*\}`)
-
-// forGo returns a text of the command with advice for a Go test.
-func forGo(text string) string {
-	for _, one := range advice {
-		text = one.python.ReplaceAllString(text, one.inGo)
-	}
-	return features.ReplaceAllStringFunc(text, func(list string) string { return strings.ReplaceAll(list, "'", `"`) })
+// adviceVariable returns the environment variable that gives the command these phrases.
+func adviceVariable() string {
+	text, _ := json.Marshal(advice) // strings have no error
+	return "RAFTFRAME_ADVICE=" + string(text)
 }
 
 // warn shows a warning once, also if the test passes without -v. Only go test with a list of packages hides it then.
 func (c command) warn(text string) {
 	c.t.Helper()
-	if text = forGo(text); c.warned[text] {
+	if c.warned[text] {
 		return
 	}
 	c.warned[text] = true

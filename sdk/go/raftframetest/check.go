@@ -80,12 +80,12 @@ func (c command) reportViolations(violations []violation) (areOfLibrary bool) {
 	c.t.Helper()
 	areOfLibrary = true
 	for _, found := range violations {
-		headline, file := found.Property+" violated: "+forGo(found.Reason), found.Files.Scenario
+		headline, file := found.Property+" violated: "+found.Reason, found.Files.Scenario
 		if file != "" && c.isOfLibrary(file) {
 			c.t.Logf("a failure of the library, which the reference has too: %s\ntrace:  %s", headline, found.Files.HTML)
 			continue
 		}
-		if found.Report != "" && forGo(found.Reason) == found.Reason { // wrapped advice cannot be translated
+		if found.Report != "" {
 			headline = found.Report
 		}
 		if file != "" {
@@ -141,7 +141,7 @@ func (c command) reportSearch(result searchResult) {
 	if len(result.NotExercised) > 0 {
 		summary += "\nnot checked: " + strings.Join(slices.Sorted(maps.Keys(result.NotExercised)), ", ")
 	}
-	text := strings.TrimSpace(summary + "\n" + forGo(result.NextStep))
+	text := strings.TrimSpace(summary + "\n" + result.NextStep)
 	if result.Verdict == "pass" || result.Verdict == "known-bug" {
 		c.t.Log(text)
 	} else {

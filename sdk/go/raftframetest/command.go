@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 )
@@ -47,7 +48,7 @@ func (c command) run(result any, variables []string, subcommand string, argument
 	process := exec.CommandContext(ctx, "raftframe", arguments...)
 	var printed, log bytes.Buffer
 	process.Dir, process.Stdout, process.Stderr, process.WaitDelay = packageFolder, &printed, &log, time.Second/2
-	process.Env = append(append(os.Environ(), testVariables()...), variables...)
+	process.Env = slices.Concat(os.Environ(), testVariables(), variables, []string{adviceVariable()})
 	err := process.Run()
 	switch code := process.ProcessState.ExitCode(); {
 	case errors.Is(err, exec.ErrNotFound):
@@ -55,7 +56,7 @@ func (c command) run(result any, variables []string, subcommand string, argument
 	case ctx.Err() != nil:
 		return errors.New("raftframe has not finished within the -timeout of go test")
 	case code != 0 && code != 1 && code != 3 || json.Unmarshal(printed.Bytes(), result) != nil:
-		return fmt.Errorf("raftframe %s: %v\n%s", subcommand, err, forGo(log.String()))
+		return fmt.Errorf("raftframe %s: %v\n%s", subcommand, err, log.String())
 	}
 	return nil
 }

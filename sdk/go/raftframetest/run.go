@@ -43,7 +43,7 @@ func Run(t *testing.T, system System, paths ...string) {
 			if one.Verdict == "fail" {
 				failed, failedFiles = append(failed, one), append(failedFiles, file.Path)
 			} else if one.Verdict == "unknown" {
-				t.Errorf("%s has no verdict: %s", one.ID, forGo(one.Reason))
+				t.Errorf("%s has no verdict: %s", one.ID, one.Reason)
 			}
 			for _, warning := range one.Warnings {
 				c.warn(one.ID + ": warning: " + warning)
@@ -106,12 +106,11 @@ func (c command) index() string { return filepath.Join(c.reports, "index.html") 
 func (c command) describe(failed instance, own []scenarioFailure) string {
 	name := shortName(failed.ID)
 	texts := []string{name + " fails"}
-	hasAdvice := slices.ContainsFunc(own, func(failure scenarioFailure) bool { return forGo(failure.Text) != failure.Text })
-	if failed.Report != "" && len(own) == len(failed.Failures) && !hasAdvice { // wrapped advice cannot be translated
+	if failed.Report != "" && len(own) == len(failed.Failures) {
 		texts = append(texts, failed.Report)
 	} else {
 		for _, failure := range own {
-			texts = append(texts, forGo(failure.Text))
+			texts = append(texts, failure.Text)
 		}
 	}
 	if arguments, ok := strings.CutPrefix(failed.Replay, "raftframe replay "); ok {
