@@ -98,7 +98,10 @@ def serve(**arguments):
     return Service(transfers(), **arguments)
 
 
-votes_twice = RaftAdapter(lambda names: cluster(names, VotesTwice), server=server, servers=2)
+def votes_twice(**arguments):
+    return RaftAdapter(lambda names: cluster(names, VotesTwice), server=server, servers=2, **arguments)
+
+
 lease = ObjectSystem(["a"], Lease, events={"use": Lease.use})
 accounts = ObjectSystem(["a", "b"], Account, Account.on_message, events={"pay": Account.pay})
 floods = ObjectSystem(["a", "b"], lambda *_: Flood().start(), events={"flood": Flood.flood})
@@ -135,7 +138,9 @@ def scenario(project, header, lines="elect"):
 
 @with_and_without
 def test_a_list_of_properties_hides_no_second_vote(systems, verdict):
-    assert check(systems["votes_twice"], properties=[lambda _: True], bounds=Bounds({"timeouts": 2})).verdict == verdict
+    report = check(systems["votes_twice"](), properties=[lambda _: True], bounds=Bounds({"timeouts": 2}))
+
+    assert report.verdict == verdict
 
 
 @with_and_without
@@ -216,9 +221,9 @@ def test_a_system_ignores_other_mistakes_in_the_table(systems):
 
 
 def test_a_report_names_an_opt_out_of_the_own_properties(systems):
-    system = systems["adapt"](opt_out=["own_properties"], servers=2)
+    system = systems["votes_twice"](opt_out=["own_properties"])
 
-    report = check(system, properties=[lambda _: True], bounds=Bounds({"timeouts": 1, "restarts": 1}))
+    report = check(system, properties=[lambda _: True], bounds=Bounds({"timeouts": 2}))
 
     assert report.verdict == "pass"
     assert "own_properties (opted out)" in report.fault_model
