@@ -57,6 +57,7 @@ TABLE = Deprecations(
         "checker.engine.walks": {"Walks": "checker:RandomWalks"},
         "checker.explore": {"Failure": "checker.explore:Counterexample", "Met": "checker.explore:SometimesResult"},
         "checker.question": {"Question": "checker.search.problem:SearchProblem"},
+        "checker.raft.adapter.views": {"AdapterError": "checker:AdapterError"},
         "checker.raft.mutants": {"SEARCHABLE": "checker.raft.mutants:MUTANTS"},
         "checker.raft_system": {
             "Disk": "checker.raft.system:ServerDisk",

@@ -16,8 +16,9 @@ from checker.model.environment import seed_kind
 from checker.model.live import SteppedNodes, SupportsLiveNodes
 from checker.objects.steps.live import LiveNode, LiveObjects
 from checker.raft.adapter.builtin import adapt
-from checker.raft.adapter.changes import ChangeReader
-from checker.raft.adapter.views import AdapterError, Reader
+from checker.raft.adapter.errors import AdapterError
+from checker.raft.adapter.reading.changes import ChangeReader
+from checker.raft.adapter.reading.reader import Reader
 from checker.runs.moves import DROP
 from checker.runs.replaying import repeat_move
 from checker.runs.run import Found
@@ -248,7 +249,8 @@ def test_a_violation_in_one_of_several_runs_is_minimised():
 
 
 def test_a_reader_remembers_a_limited_number_of_messages(monkeypatch):
-    monkeypatch.setattr("checker.raft.adapter.views._MOST_CONTENTS", 5)
+    for module in ("fields", "messages"):
+        monkeypatch.setattr(f"checker.raft.adapter.reading.{module}.MOST_CONTENTS", 5)
     reader = Reader(RaftAdapter(small_raft.cluster).system, None, None, None, 1)
 
     terms = [reader.live_message({"type": "append", "term": term}).term for term in range(40)]

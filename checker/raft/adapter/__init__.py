@@ -1,13 +1,13 @@
 """Turns any system that implements Raft into one that the scenario language, Raft's properties and the pages know.
 
-`system.py` has `RaftAdapter`. `views.py` reads servers and messages, and `timers.py` finds the timer that starts an
+`system.py` has `RaftAdapter`. `reading/` reads servers and messages, and `timers.py` finds the timer that starts an
 election or a heartbeat. `trial.py` tests an adapter before its Raft is judged. `properties.py` has Raft's promises, and
 `rules.py` figure 2 of the paper. `builtin.py` adapts raftframe's own Raft. docs/your_raft.md is the guide.
 """
 
 from __future__ import annotations
 
+from checker.raft.adapter.errors import AdapterError
 from checker.raft.adapter.system import RaftAdapter
-from checker.raft.adapter.views import AdapterError
 
 __all__ = ["AdapterError", "RaftAdapter"]

@@ -15,7 +15,9 @@ from checker.model.describing.description import show
 from checker.model.step_runner import describe_error
 from checker.model.system import State, System
 from checker.pipes.system import PipeState, PipeSystem
-from checker.raft.adapter.views import AdapterError, Reader, ReadFields
+from checker.raft.adapter.errors import AdapterError
+from checker.raft.adapter.reading.fields import ReadFields
+from checker.raft.adapter.reading.reader import Reader
 
 
 def printed_field(name: str, system: System, features: Collection[str]) -> ReadFields | None:

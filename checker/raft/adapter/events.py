@@ -10,7 +10,7 @@ from checker.advice import phrase, with_feature
 from checker.errors import did_you_mean
 from checker.model import write_faults
 from checker.model.system import EventKind, Feature, System
-from checker.raft.adapter.views import AdapterError
+from checker.raft.adapter.errors import AdapterError
 from checker.raft.features import ELAPSE, ELAPSES, EVENTS, EXPIRIES, FAIL_CALL
 from checker.raft.view import EventView
 

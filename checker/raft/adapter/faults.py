@@ -17,7 +17,7 @@ from checker.model.write_faults import (
     REPAIR_DISK,
     SEARCHED_FAULTS,
 )
-from checker.raft.adapter.views import AdapterError
+from checker.raft.adapter.errors import AdapterError
 
 APPLY: Final = "apply"  # the background event in which a state machine applies committed entries
 MISDIRECTED: Final = "misdirected"

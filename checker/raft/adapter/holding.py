@@ -16,9 +16,10 @@ from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.system import Event, Local, State, Step, Steps
 from checker.objects.runtimes.base import LOOP_TURN
 from checker.objects.system import ObjectSystem
+from checker.raft.adapter.reading.reader import Reader
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.timers import joined
-from checker.raft.adapter.views import AdaptedServer, Reader
+from checker.raft.adapter.views import AdaptedServer
 from checker.raft.features import PARTIAL_EXPIRE
 from checker.raft.view import LEADER, OTHER, ServerView
 

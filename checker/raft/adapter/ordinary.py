@@ -28,10 +28,10 @@ from checker.objects.steps.timed_event import TimedEvent
 from checker.objects.system import ObjectSystem
 from checker.objects.world.node import Node
 from checker.objects.world.output import OUTPUT
+from checker.raft.adapter.errors import AdapterError
 from checker.raft.adapter.fault_free import MOST_MESSAGES, FaultFreeRun
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.timers import MOST_TICKS, Test, sequences
-from checker.raft.adapter.views import AdapterError
 from checker.raft.view import FOLLOWER, LEADER, VOTE_TYPES
 from checker.runs.nodes import UncheckedNodes
 from checker.runs.rules import RunRules

@@ -15,7 +15,8 @@ from checker.errors import did_you_mean
 from checker.model.describing.description import show
 from checker.objects.system import ObjectSystem
 from checker.objects.world.node import Node, ProgramLaunch
-from checker.raft.adapter.views import AdapterError, ReadFields
+from checker.raft.adapter.errors import AdapterError
+from checker.raft.adapter.reading.fields import ReadFields
 
 LEAST_SERVERS: Final = 3  # with fewer, no leader can fail
 _EXAMPLE: Final = "'python node.py --id {number} --port 800{number} --peers {peers:localhost:800{number}}'"
@@ -40,8 +41,10 @@ class Conventions(NamedTuple):
 
 @frozen(eq=False)
 class RaftProgram:
-    """Makes the system for some names. `lines` are one command line with placeholders, or one for each server.
+    """The arguments of an adapter that belong to a command line. A call makes the system for some names.
 
+    lines: one command line with placeholders, or one for each server.
+    events: `command`, and the other events that are functions.
     folder: that of the adapter's file. A script is looked for in the current folder, and then there.
     files, start_wait_s: None until they are given or inferred.
     """
@@ -55,6 +58,8 @@ class RaftProgram:
     interleave: str = "awaits"
     folder: str = ""
     explore_random: bool = False
+    decode: Callable[[Any], Any] | None = None
+    message_aliases: Mapping[str, str] | None = None
 
     def __attrs_post_init__(self) -> None:
         _check_lines(self.lines)

@@ -19,7 +19,8 @@ from checker.model.system import EVENT_IGNORED, ActorId, Deliver, Event, Local, 
 from checker.model.write_faults import CRASHED_IN_WRITE, FAIL_WRITE, FAULT_MARKS, WRITE_FAILED
 from checker.raft import properties as builtin
 from checker.raft.adapter.faults import FIRST_MISDIRECTED, MISDIRECTED_COMMAND
-from checker.raft.adapter.views import NO_OPS, AdaptedServer, Confirmation, Reader
+from checker.raft.adapter.reading.reader import Reader
+from checker.raft.adapter.views import NO_OPS, AdaptedServer, Confirmation
 from checker.raft.features import PARTIAL_COMMAND
 from checker.raft.properties import Commit, missing_at_leader, missing_at_majority
 from checker.raft.view import (

@@ -8,7 +8,7 @@ from typing import Any, Final
 from checker.advice import with_feature
 from checker.errors import did_you_mean
 from checker.model.describing.description import show
-from checker.raft.adapter.views import AdapterError
+from checker.raft.adapter.errors import AdapterError
 
 OUTSIDERS: Final = "outsiders"  # the setting that says how many of the last servers begin outside the cluster
 SLOW_DISK: Final = "slow_disk"  # with True, the servers write in the background

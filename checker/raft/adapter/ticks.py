@@ -20,10 +20,11 @@ from attrs import evolve, frozen
 from checker.model.system import ActorId, Event, Local, Send, State, Step, Steps, as_steps
 from checker.objects.steps.timed_event import TimedEvent
 from checker.objects.system import ObjectSystem
+from checker.raft.adapter.errors import AdapterError
 from checker.raft.adapter.fault_free import first_leader, live_leader
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.timers import MOST_TICKS, sequences
-from checker.raft.adapter.views import AdaptedServer, AdapterError
+from checker.raft.adapter.views import AdaptedServer
 from checker.raft.features import FAIL_CALL, PARTIAL_EXPIRE
 from checker.raft.features import PASS_TIME as PASS_TIME
 from checker.raft.view import FOLLOWER

@@ -34,11 +34,12 @@ from checker.model.step_runner import describe_error
 from checker.model.system import Deliver, Event, Local, State, Step
 from checker.objects.world.network.packets import Segment
 from checker.raft.adapter.commands import describe_difference
+from checker.raft.adapter.errors import AdapterError, ImpossibleValueError
 from checker.raft.adapter.fault_free import MOST_MESSAGES, FaultFreeRun, first_leader
 from checker.raft.adapter.live import timer_names
 from checker.raft.adapter.properties import server_of
 from checker.raft.adapter.steps import Stepper
-from checker.raft.adapter.views import AdapterError, Confirmation, ImpossibleValueError
+from checker.raft.adapter.views import Confirmation
 from checker.raft.features import EXPIRE_LEADER, FAIL_CALL
 from checker.raft.view import (
     APPEND,

@@ -10,12 +10,21 @@ from collections.abc import Iterator
 from difflib import get_close_matches
 from typing import Final
 
-from checker.errors import did_you_mean
-from checker.raft.adapter.views import SERVER_FIELDS
-from checker.raft.drafting.source import OPTIONS, PARAMETERS, AdapterSource
+from checker.errors import UsageError, did_you_mean
+from checker.raft.adapter import RaftAdapter
+from checker.raft.adapter.inference.source import PARAMETERS, PASSED_HINTS, AdapterSource
+from checker.raft.adapter.reading.fields import SERVER_FIELDS
 
+OPTIONS: Final = [*inspect.signature(RaftAdapter).parameters.keys() - {"system", "server", "command", *PASSED_HINTS}]
 _HANDLERS: Final = ("command", "on_message", "tick", "timeout", "heartbeat")
 _HINTS: Final = (*PARAMETERS, *_HANDLERS, "servers", "ignore", "start_wait_s", "message_aliases", "adapter_options")
+
+
+def check_options(source: AdapterSource) -> None:
+    """Raise UsageError if the hint `adapter_options` has a key that is no argument of `RaftAdapter`."""
+    for name in source.hinted_options:
+        if name not in OPTIONS:
+            raise UsageError(f"adapter_options has the unknown key {name!r}; {did_you_mean(name, sorted(OPTIONS))}")
 
 
 def unused_hints(source: AdapterSource) -> Iterator[str]:

@@ -18,7 +18,8 @@ from checker.raft.adapter.properties import (
     last_kept_candidacy,
     votes_for_itself,
 )
-from checker.raft.adapter.views import AdaptedServer, Reader
+from checker.raft.adapter.reading.reader import Reader
+from checker.raft.adapter.views import AdaptedServer
 from checker.raft.properties import may_hold
 from checker.raft.view import LEADER, REQUEST_VOTE, VOTE, ServerView, configuration_of, has_majority
 from raftframe import Configuration, Entry, Log

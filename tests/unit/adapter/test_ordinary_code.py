@@ -14,9 +14,9 @@ from checker.model.forward import FORWARD
 from checker.objects.memory.messages import pack
 from checker.objects.memory.paths import contents
 from checker.raft.adapter.commands import equal_after_json
+from checker.raft.adapter.errors import AdapterError
 from checker.raft.adapter.fault_free import first_leader
 from checker.raft.adapter.ordinary import is_refusal
-from checker.raft.adapter.views import AdapterError
 from examples.small_raft import Server, cluster, server
 from tests.unit.adapter import calling_rafts, ordinary_rafts
 

@@ -10,9 +10,9 @@ import pytest
 
 from checker import ObjectSystem, message_fields
 from checker.model.system import Local
-from checker.raft.drafting.guesses import Observation, guess_server
-from checker.raft.drafting.values import values_of
-from checker.raft.drafting.watching import UnknownServers
+from checker.raft.adapter.inference.guesses import Observation, guess_server
+from checker.raft.adapter.inference.values import values_of
+from checker.raft.adapter.inference.watching import UnknownServers
 
 START = """from tests.unit.adapter import ordinary_rafts
 from examples.small_raft import Server, cluster
@@ -324,7 +324,7 @@ def test_a_validation_that_a_crash_has_ended_is_no_pass(draft):
 
 @pytest.mark.extended
 def test_the_search_for_the_client_call_has_a_limit(draft, monkeypatch):
-    monkeypatch.setattr("checker.raft.drafting.draft.CALLS_CPU_S", -1)
+    monkeypatch.setattr("checker.raft.adapter.inference.drafter.CALLS_CPU_S", -1)
 
     code, output, errors = draft("Server")
 
@@ -387,7 +387,8 @@ def test_the_draft_is_kept_after_an_interrupt(draft, monkeypatch, stage):
     def interrupt(*_):
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(f"checker.raft.drafting.draft.{stage}", interrupt)
+    module = "drafting.draft" if stage == "_problem_of" else "adapter.inference.drafter"
+    monkeypatch.setattr(f"checker.raft.{module}.{stage}", interrupt)
 
     code, output, _ = draft("Server")
 
@@ -473,7 +474,9 @@ class Stalls(Server):
 def test_a_call_that_is_never_committed_leaves_time_for_the_next_one(draft, monkeypatch):
     steps, observe = [], UnknownServers._observe
     monkeypatch.setattr(UnknownServers, "_observe", lambda *given: steps.append(observe(*given)))
-    monkeypatch.setattr("checker.raft.drafting.draft.time", SimpleNamespace(process_time=lambda: 0.03 * len(steps)))
+    monkeypatch.setattr(
+        "checker.raft.adapter.inference.drafter.time", SimpleNamespace(process_time=lambda: 0.03 * len(steps))
+    )
 
     code, output, errors = draft("Stalls", STALLS.replace("command):", "command: str):"))
 

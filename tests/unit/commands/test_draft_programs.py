@@ -14,12 +14,12 @@ from checker import ObjectSystem, message_fields, running_objects
 from checker.errors import UsageError
 from checker.model.preemption import LATER_CALLS
 from checker.model.system import Local, as_steps
+from checker.raft.adapter.inference import drafter
+from checker.raft.adapter.inference.commands import command_calls
+from checker.raft.adapter.inference.guesses import ServerGuess
+from checker.raft.adapter.inference.messages import MessageDraft
+from checker.raft.adapter.inference.values import values_of
 from checker.raft.adapter.programs import RaftProgram, fill
-from checker.raft.drafting import draft
-from checker.raft.drafting.commands import command_calls
-from checker.raft.drafting.guesses import ServerGuess
-from checker.raft.drafting.messages import MessageDraft
-from checker.raft.drafting.values import values_of
 from examples.small_raft import Server
 
 NODE = f"""from __future__ import annotations
@@ -82,7 +82,7 @@ def test_a_program_may_sleep_at_its_start_and_poll(call):
 
 @pytest.mark.parametrize(("wait", "words"), [("100", "ValueError: ready"), ("'long'", "a number of seconds")])
 def test_a_hint_sets_the_wait_at_the_start(wait, words, call, monkeypatch):
-    monkeypatch.setattr(draft, "BLIND_CPU_S", -1)
+    monkeypatch.setattr(drafter, "BLIND_CPU_S", -1)
     Path("node.py").write_text("import time\nfor count in range(99):\n    time.sleep(1)\nraise ValueError('ready')")
     Path(hints := f"wait_{len(wait)}.py").write_text(f"start_wait_s = {wait}")
 
@@ -103,7 +103,7 @@ def test_an_error_lists_the_guesses(call):
 
 @pytest.mark.extended
 def test_draft_gives_up_on_a_program_without_a_role_or_a_message(call, monkeypatch):
-    monkeypatch.setattr(draft, "BLIND_CPU_S", -1)
+    monkeypatch.setattr(drafter, "BLIND_CPU_S", -1)
     Path("node.py").write_text("import time\nfor count in range(20):\n    time.sleep(1)\nraise ValueError('went on')")
 
     code, _, errors = call("draft", "node.py {count}")
@@ -343,7 +343,7 @@ def test_the_cluster_grows_if_a_program_connects_to_further_servers_at_its_start
 
 @pytest.mark.extended
 def test_draft_gives_up_within_a_start_that_never_ends(call, monkeypatch):
-    monkeypatch.setattr(draft, "START_CPU_S", 0.2)
+    monkeypatch.setattr(drafter, "START_CPU_S", 0.2)
     Path("node.py").write_text("while True:\n    count = 1\n")
 
     code, _, errors = call("draft", "node.py {count}")

@@ -8,7 +8,7 @@ import pytest
 
 from checker import probe_cache
 from checker.raft.adapter import system
-from checker.raft.drafting.draft import Drafter
+from checker.raft.adapter.inference.drafter import Drafter
 from tests.unit.commands.test_draft_programs import NODE
 
 FORM = """\

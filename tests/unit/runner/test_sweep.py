@@ -13,7 +13,7 @@ from checker import ObjectSystem
 from checker.errors import UsageError
 from checker.model.system import EventKind, Step
 from checker.raft.adapter.builtin import adapt
-from checker.raft.adapter.views import AdapterError
+from checker.raft.adapter.errors import AdapterError
 from raftframe import Options
 from raftframe.states import BaseState
 from scenarios.cli import raftframe

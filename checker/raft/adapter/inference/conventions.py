@@ -12,12 +12,12 @@ from typing import Any, Final, NamedTuple, cast
 from attrs import evolve
 
 from checker.errors import UsageError
+from checker.raft.adapter.errors import AdapterError
+from checker.raft.adapter.inference.guesses import Guess
+from checker.raft.adapter.inference.source import AdapterSource
+from checker.raft.adapter.inference.values import hinted_path
 from checker.raft.adapter.programs import LEAST_SERVERS, Conventions, RaftProgram
 from checker.raft.adapter.spellings import message_fields
-from checker.raft.adapter.views import AdapterError
-from checker.raft.drafting.guesses import Guess
-from checker.raft.drafting.source import AdapterSource
-from checker.raft.drafting.values import hinted_path
 
 _UNGUARDED: Final = (
     "Let command= call the code that checks for a leader, or declare that it does not: "
@@ -36,17 +36,15 @@ class Inferred(NamedTuple):
     reasons: Sequence[str]
 
 
-def infer(
-    stated: Conventions, hints: Mapping[str, Any], size: int | None, *, is_strict: bool, is_guarded: bool
-) -> Inferred:
-    """Return what *stated* leaves open. *hints* has `decode` and `message_aliases`. Raise AdapterError.
+def infer(stated: Conventions, size: int | None, *, is_strict: bool, is_guarded: bool) -> Inferred:
+    """Return what *stated* leaves open. Raise AdapterError.
 
     *size* is the only size of the cluster, or None if it has any.
     Unless it *is_strict*, the servers need only start. If it *is_guarded*, a follower must refuse a command.
     """
-    from checker.raft.drafting.draft import Drafter  # slow to import, and needless if the result is cached
+    from checker.raft.adapter.inference.drafter import Drafter  # slow to import, and needless if the result is cached
 
-    source = _source_of(stated, hints)
+    source = _source_of(stated)
     source.size, source.size_reason = size or LEAST_SERVERS, "" if size is None else "the adapter's size"
     drafter = Drafter(source, lambda _: None, infers=True)
     try:
@@ -69,15 +67,16 @@ def infer(
     return Inferred(fields, options, source.messages.lines(), source.files, wait_s, reasons)
 
 
-def _source_of(stated: Conventions, hints: Mapping[str, Any]) -> AdapterSource:
+def _source_of(stated: Conventions) -> AdapterSource:
     options = {} if stated.first_index is None else {"first_index": stated.first_index}
+    hints = {"decode": stated.system.decode, "message_aliases": stated.system.message_aliases}
     given = {**hints, "server": stated.server, "message": stated.message, "adapter_options": options}
     return AdapterSource({name: one for name, one in given.items() if one is not None}, "", stated.system)
 
 
-def completed(stated: Conventions, hints: Mapping[str, Any], inferred: Inferred) -> Conventions:
+def completed(stated: Conventions, inferred: Inferred) -> Conventions:
     """Return *stated* without gaps."""
-    source, lines = _source_of(stated, hints), inferred.message_lines
+    source, lines = _source_of(stated), inferred.message_lines
     found = {name: source.evaluate(str(guess.code)) for name, guess in inferred.options.items()}
     # The guesses read `server(s)`. Here `s` is the result of that function already, so that it runs only once.
     rows = "".join(f'"{name}": {guess.code}, ' for name, guess in inferred.fields.items())

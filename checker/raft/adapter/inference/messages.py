@@ -15,9 +15,9 @@ from attrs import define, field
 from checker.errors import UsageError
 from checker.model.describing.description import shorten, show
 from checker.model.step_runner import describe_error
+from checker.raft.adapter.inference.guesses import ServerGuess
+from checker.raft.adapter.inference.values import literal
 from checker.raft.adapter.spellings import canonical_type, message_fields, own_fields, word_of
-from checker.raft.drafting.guesses import ServerGuess
-from checker.raft.drafting.values import literal
 from checker.raft.view import APPEND, APPENDED, PRE_VOTE, REQUEST_VOTE, VOTE
 
 _WANTED: Final = {

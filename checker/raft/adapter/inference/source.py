@@ -8,19 +8,17 @@ from typing import Any, Final, cast
 
 from attrs import define, evolve, field
 
-from checker.errors import UsageError, did_you_mean
-from checker.raft.adapter import RaftAdapter
+from checker.errors import UsageError
+from checker.raft.adapter.inference.commands import required_parameters
+from checker.raft.adapter.inference.guesses import Guess
+from checker.raft.adapter.inference.messages import MessageDraft
+from checker.raft.adapter.inference.values import literal
 from checker.raft.adapter.programs import Conventions, RaftProgram
-from checker.raft.drafting.commands import required_parameters
-from checker.raft.drafting.guesses import Guess
-from checker.raft.drafting.messages import MessageDraft
-from checker.raft.drafting.values import literal
 
 _IMPORTED: Final = ("ObjectSystem", "RaftAdapter", "message_fields", "running_objects")
 PARAMETERS: Final = {"server": "s", "message": "m", "files": "names", "decode": "data"}
 PROGRAM_HINTS: Final = ("files", "start_wait_s", "ignore")
-_PASSED_HINTS: Final = (*PROGRAM_HINTS, "message", "decode", "message_aliases")  # arguments of the short form
-OPTIONS: Final = [*inspect.signature(RaftAdapter).parameters.keys() - {"system", "server", "command", *_PASSED_HINTS}]
+PASSED_HINTS: Final = (*PROGRAM_HINTS, "message", "decode", "message_aliases")  # arguments of the short form
 NO_COMMAND: Final = "lambda s, number: ..., the client call; `raftframe help adapter` has examples"
 
 
@@ -60,9 +58,6 @@ class AdapterSource:
             raise UsageError('message_aliases must map names to names, as in {"ping": "AppendEntries"}')
         if self.hinted_options.get("first_index", 1) not in (0, 1):
             raise UsageError(f"adapter_options has first_index={self.hinted_options['first_index']!r}; write 0 or 1")
-        for name in self.hinted_options:
-            if name not in OPTIONS:
-                raise UsageError(f"adapter_options has the unknown key {name!r}; {did_you_mean(name, sorted(OPTIONS))}")
 
     def hint(self, name: str) -> Callable[[Any], Any] | None:
         """Return the user's function *name*, or None. Beside her own `start`, its parameter tells if it is a hint."""
@@ -102,11 +97,6 @@ class AdapterSource:
             return self.evaluate(self._cluster_name, self._cluster_lines())(server_names(size))
         events = {name: self.evaluate(guess.code) for name, guess in self.handlers.items() if guess.code}
         return evolve(self.program, events={**self.program.events, **events})(server_names(size))
-
-    def adapter(self) -> RaftAdapter:
-        """Return a new adapter, which becomes the variable `raft` of the namespace."""
-        adapter: RaftAdapter = self.evaluate("raft", self.text().splitlines())
-        return adapter
 
     def evaluate(self, code: str, lines: Sequence[str] = ()) -> Any:
         """Execute *lines* in the namespace, and return the value of the expression *code* there."""
@@ -171,7 +161,7 @@ class AdapterSource:
         }
         yield from ("    server=lambda s: {", *self._field_rows(places), "    },")
         options: dict[str, Guess] = {
-            name: Guess(name, "") for name in _PASSED_HINTS if name in self.namespace and self.takes(name)
+            name: Guess(name, "") for name in PASSED_HINTS if name in self.namespace and self.takes(name)
         }
         if self.size_reason and not lines[1:]:
             options["servers"] = Guess(str(self.size), self.size_reason)

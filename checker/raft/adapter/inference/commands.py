@@ -14,8 +14,8 @@ from typing import Any, Final, NamedTuple
 
 from checker.objects.memory.namespaces import Namespace
 from checker.objects.runtimes.programs.inspecting import definitions_in
+from checker.raft.adapter.inference.values import is_users, is_users_module, walk
 from checker.raft.adapter.spellings import plain_name
-from checker.raft.drafting.values import is_users, is_users_module, walk
 
 _RANKS: Final = (
     "propose|submit",

@@ -18,7 +18,7 @@ from checker.objects.steps.timed_event import TimedEvent
 from checker.objects.system import ObjectSystem
 from checker.objects.world.network.calls import CALL_KINDS
 from checker.objects.world.network.packets import PACKETS, content_of
-from checker.raft.drafting.values import Values, is_atom, values_of
+from checker.raft.adapter.inference.values import Values, is_atom, values_of
 from checker.runs.nodes import UncheckedNodes
 from checker.runs.rules import RunRules
 from checker.runs.run import Run
