@@ -45,6 +45,7 @@ from checker.views.diagram import Condition, Diagram, DrawnStep, build_diagram
 from checker.views.listings import sourced_steps
 from checker.views.plain_words import plain_change, plain_environment, plain_event, plain_mark
 
+_UNSHRUNK_STEPS, _LAST_STEPS = 100, 30  # Of a hang with so many steps of faults, a brief table shows only the last.
 _MOST_CHANGES = 8  # of one step, in a brief table
 _BRIEF_LABELS = ("settings", "members", SCRIPT)  # of `Trace.about`
 _MOST_SCRIPTED_STEPS, _LAST_SCRIPTED_STEPS = 40, 10
@@ -234,6 +235,9 @@ class _Table:
                     # One clock can catch up with the others, so the step does not always concern all nodes.
                     nodes = "several nodes" if numbers[1:] else trace.steps[numbers[0] - 1].actor
                     folds[range(numbers[0], numbers[-1] + 1)] = f"{where}: {plain_environment(event)} at {nodes}"
+            if (end := trace.faults_end or 0) > _UNSHRUNK_STEPS and SCRIPT not in trace.about:
+                for steps in stretches(number for number in range(1, end - _LAST_STEPS + 1) if number != self.cause):
+                    folds[steps] = f"steps {steps[0]} to {steps[-1]}: -v and the HTML trace show them"
         return folds
 
     def routine_steps(self) -> Iterator[int]:

@@ -209,3 +209,13 @@ def test_the_report_of_a_raft_does_not_say_that_a_lasting_fault_has_ended(logs, 
     text = render_text(trace, brief=True)
 
     assert ("must make progress" in text, "no faults" in text) == (True, is_healed)
+
+
+def test_a_long_hang_shows_only_the_last_steps_of_its_faults():
+    trace = Trace("", ("a", "b"), {}, tuple(local(f"go{number}") for number in range(1, 301)), faults_end=300)
+
+    brief = render_text(trace, brief=True)
+
+    assert "steps 1 to 270: -v and the HTML trace show them" in brief
+    assert "go270" not in brief and "go271" in brief
+    assert "go270" in render_text(trace)
