@@ -26,7 +26,7 @@ importlib.reload(early)
 print(json.dumps([sorted(lines), sorted(ran)]))
 """
 HEADER = """\
-import sys, threading, types
+import sys, textwrap, threading, types
 def hit():
     sys.audit("ran", sys._getframe(1).f_lineno)
 """
@@ -77,6 +77,10 @@ THREADS = """\
 from checker import ObjectSystem, Unbounded, check
 from checker.workloads import Service
 
+def is_traced(_line):
+    if sys.gettrace():
+        hit()
+
 class Node:
     def __init__(self, name, node):
         self.round, self.jobs = 0, threading.Semaphore(0)
@@ -86,8 +90,7 @@ class Node:
     def work(self):
         while self.jobs.acquire():
             self.round += 1
-            if sys.gettrace():
-                hit()
+            textwrap.indent("a", "", is_traced)  # no thread is preempted below a library
             if sys.gettrace() and not sys._getframe().f_trace:  # neither the caches nor the tracer would see this
                 hit()
             if self.round < 0:
