@@ -212,7 +212,9 @@ def test_the_report_of_a_raft_does_not_say_that_a_lasting_fault_has_ended(logs, 
 
 
 def test_a_long_hang_shows_only_the_last_steps_of_its_faults():
-    trace = Trace("", ("a", "b"), {}, tuple(local(f"go{number}") for number in range(1, 301)), faults_end=300)
+    trace = Trace(
+        "", ("a", "b"), {}, tuple(local(f"go{number}") for number in range(1, 301)), about={FAULTS_END: "300"}
+    )
 
     brief = render_text(trace, brief=True)
 
