@@ -220,7 +220,7 @@ class InstanceResult:
         for step in (*trace.steps, *self.log_steps):
             if step.own is None or step.own is not kept:
                 step.skip_own_fields()
-            if not keeps_sources:
+            if not (keeps_sources and self.failures):
                 step.source.skip()
 
     def detached(self, *, keeps_trace: bool) -> InstanceResult:

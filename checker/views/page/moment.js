@@ -100,9 +100,9 @@ function Moment({ run, number, actors, varying, hasLandmarks, hasDepartures }) {
     ${run.commands.length > 0 && html`<${Commands} run=${run} number=${number} actors=${actors} />`}
     ${hasLogs && html`<${Cluster} heading=${heading} actors=${actors} longest=${run.longest} />`}
     ${shown.length > 0 && html`<${FieldTable} actors=${actors} names=${shown} />`}
-    <${Parts} run=${run} parts=${parts.filter(isOwnPart)} />
     <${Rest} run=${run} step=${step} />
     <${Source} run=${run} number=${number} />
+    <${Parts} run=${run} parts=${parts.filter(isOwnPart)} />
     ${own.length > 0 && html`<details open><summary>Your fields <small>${own.length}</small></summary>
       <${FieldTable} actors=${actors} names=${own} /></details>`}
     ${folded.length > 0 && html`<details>
