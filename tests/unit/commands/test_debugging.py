@@ -94,7 +94,8 @@ def replay(call, monkeypatch):
     def run(lines, *flags, typed=(), command="replay"):
         module = f"counters{next(NUMBERS)}.py"
         Path(module).write_text(NODES)
-        Path("a.scenario").write_text(f"scenario: a\nsystem: {module}:system\ninvariant: {module}:small\n{lines}\n")
+        header = f"scenario: a\nformat: 2\nsystem: {module}:system\ninvariant: {module}:small"
+        Path("a.scenario").write_text(f"{header}\n{lines}\n")
         monkeypatch.setattr("sys.stdin", typed if isinstance(typed, io.StringIO) else io.StringIO("\n".join(typed)))
         code, output, errors = call(command, "a.scenario", *flags)
         return code, (output + errors).replace(module, "nodes.py")
@@ -182,7 +183,7 @@ def test_pdb_opens_at_an_exit_and_in_the_member_of_a_group(line, name, value, re
 
 
 @pytest.mark.parametrize(
-    ("lines", "flags"), [("add bob\nadd ann\nadd ann", ()), ("add ann\nwait ann\nwait bob", ("--to", "5"))]
+    ("lines", "flags"), [("add bob\nadd ann\nadd ann", ()), ("add ann\nwait ann\nwait bob", ("--to", "6"))]
 )
 def test_pdb_stops_before_the_failing_step_or_at_a_line(lines, flags, replay):
     assert "('before', 1)" in replay(lines, "--pdb", *flags, typed=["p 'before', self.count", "continue"])[1]
@@ -191,7 +192,7 @@ def test_pdb_stops_before_the_failing_step_or_at_a_line(lines, flags, replay):
 def test_pdb_steps_over_hooks_of_imports_and_generated_methods(replay, monkeypatch):
     monkeypatch.delitem(sys.modules, "colorsys", raising=False)
 
-    output = replay("add ann\nload ann", "--pdb", "--to", "5", typed=[*["step"] * 5, "continue"])[1]
+    output = replay("add ann\nload ann", "--pdb", "--to", "6", typed=[*["step"] * 5, "continue"])[1]
 
     assert set(re.findall(r"^> .*?(\w+)\(\)", output.replace("(Pdb) ", "\n"), re.MULTILINE)) == {"load"}
 
