@@ -20,43 +20,43 @@ nav:
   - raftframe: README.md
   - Start:
       - Tutorial: docs/tutorial.md
-      - Write scenarios: docs/writing_scenarios.md
-      - Check invariants in CI: docs/ci.md
-      - Read and replay a counterexample: docs/counterexamples.md
-      - Your Raft: docs/your_raft.md
-      - Classes and asyncio: docs/your_code.md
-      - Testing a service: docs/services.md
-      - Maelstrom nodes: docs/maelstrom.md
-      - What a pass does not show: docs/limits.md
-      - Bugs in public Rafts: docs/bugs.md
+      - Write scenarios: docs/guides/writing_scenarios.md
+      - Check invariants in CI: docs/guides/ci.md
+      - Read and replay a counterexample: docs/guides/counterexamples.md
+      - Your Raft: docs/guides/your_raft.md
+      - Classes and asyncio: docs/guides/your_code.md
+      - Testing a service: docs/guides/services.md
+      - Maelstrom nodes: docs/guides/maelstrom.md
+      - What a pass does not show: docs/reference/limits.md
+      - Bugs in public Rafts: docs/project/bugs.md
   - Guides:
-      - Debugging: docs/debugging.md
-      - Editors: docs/editors.md
-      - Threads: docs/threads.md
-      - Go: docs/go.md
-      - Rust: docs/rust.md
-      - Java: docs/java.md
-      - MIT's lab: docs/lab.md
-      - Your application: docs/application.md
-      - Real servers: docs/servers.md
+      - Debugging: docs/guides/debugging.md
+      - Editors: docs/guides/editors.md
+      - Threads: docs/guides/threads.md
+      - Go: docs/guides/go.md
+      - Rust: docs/guides/rust.md
+      - Java: docs/guides/java.md
+      - MIT's lab: docs/guides/lab.md
+      - Your application: docs/guides/application.md
+      - Real servers: docs/guides/servers.md
   - Reference:
-      - Scenarios: docs/scenarios.md
-      - Simulation and search: docs/search.md
-      - Model checking: docs/checking.md
-      - The Raft adapter: docs/adapter.md
-      - Switches: docs/switches.md
-      - Python nodes and services: docs/python.md
-      - The simulated world: docs/world.md
-      - The built-in Raft: docs/raft.md
-      - Recordings: docs/recordings.md
-      - Python API: docs/api.md
-      - JSON: docs/json.md
-      - Pipe protocol: docs/pipes.md
-      - Glossary: docs/glossary.md
-      - Performance: docs/performance.md
-      - Upgrading: docs/upgrading.md
+      - Scenarios: docs/reference/scenarios.md
+      - Simulation and search: docs/reference/search.md
+      - Model checking: docs/reference/checking.md
+      - The Raft adapter: docs/reference/adapter.md
+      - Switches: docs/reference/switches.md
+      - Python nodes and services: docs/reference/python.md
+      - The simulated world: docs/reference/world.md
+      - The built-in Raft: docs/reference/raft.md
+      - Recordings: docs/reference/recordings.md
+      - Python API: docs/reference/api.md
+      - JSON: docs/reference/json.md
+      - Pipe protocol: docs/reference/pipes.md
+      - Glossary: docs/reference/glossary.md
+      - Performance: docs/project/performance.md
+      - Upgrading: docs/project/upgrading.md
       - Changelog: CHANGELOG.md
   - Internals:
       - Architecture: ARCHITECTURE.md
-      - Soundness: docs/proofs.md
-      - Testing raftframe: docs/testing.md
+      - Soundness: docs/internals/proofs.md
+      - Testing raftframe: docs/internals/testing.md

@@ -8,7 +8,7 @@
   time until that run is minimised and confirmed, and the number of seeds that find a violation.
 * plain: the same with the runs of `plain_simulator.py`.
 * findings: `check --keep-going` with a time limit. Its cell has the median number of signatures, and each seed's.
-  `-v` lists them. Two signatures may have one cause, so compare them with docs/bugs.md.
+  `-v` lists them. Two signatures may have one cause, so compare them with docs/project/bugs.md.
 * suite: the whole portable suite, with the files that pass, fail and are skipped.
 
 A time is the median of the seeds. It includes all processes, but no build and no import. It needs Linux, and what

@@ -115,21 +115,22 @@ def check(
     """Explore every state of *system* that *bounds* allow. Raises UsageError for arguments that do not fit.
 
     *properties* are checked in every state and on every step; a plain function of the actors' states will do. Temporal
-    ones, such as `Eventually(...)`, are checked on every run that *fairness* allows (docs/checking.md). *bounds* say
-    how often each budget may be spent, from *initial* on. *network*, *blocked*, *allow* and *state_constraint* are
-    those of `StateSpace`. A `Service` or `RaftAdapter` brings its properties, and without *initial* its network.
+    ones, such as `Eventually(...)`, are checked on every run that *fairness* allows (docs/reference/checking.md).
+    *bounds* say how often each budget may be spent, from *initial* on. *network*, *blocked*, *allow* and
+    *state_constraint* are those of `StateSpace`. A `Service` or `RaftAdapter` brings its properties, and without
+    *initial* its network.
 
     A state in which *goal* holds ends the search. *sometimes* predicates are counted. The search does not continue from
     states in which a *prune* predicate holds. Unless *stop_at_first*, it continues after a violation. It always
-    finishes a level before a violation or a goal ends it. *known_failures* names a baseline (docs/ci.md). Its findings
-    never end the search, and the report has them as `known` and not as `violations`.
+    finishes a level before a violation or a goal ends it. *known_failures* names a baseline (docs/guides/ci.md). Its
+    findings never end the search, and the report has them as `known` and not as `violations`.
 
     *limits* stop the search early. The limit on time does not count the time without machine code. *strategy*
     is `Reduced(...)`, `Full(...)`, `RandomWalks(...)`, `Distributed(...)`, or `Unbounded(...)`, for which a budget that
     *bounds* do not name has no bound. In a complete search, the number of workers changes nothing in
     the report but its times. The checker runs a sample of the distinct steps twice, to test that they are
     deterministic, or all with *test_every_step*. With *reuse_steps*, the search begins with the steps that earlier ones
-    of the same system have kept on disk, and keeps its own (see docs/ci.md). *progress* is called with a
+    of the same system have kept on disk, and keeps its own (see docs/guides/ci.md). *progress* is called with a
     `SearchProgress` twice a second. *stop* ends the search when it returns True. *clock* replaces the real time.
     """
     limits, strategy = _with_pytest_options(limits, strategy)

@@ -1,4 +1,4 @@
-"""Writes the events that a server handles to a file that `raftframe validate` reads (docs/recordings.md).
+"""Writes the events that a server handles to a file that `raftframe validate` reads (docs/reference/recordings.md).
 
 A line has an event and the visible part of the state after it. A *start line* has the stored state with which a server
 starts. Together they are enough to repeat every step with `raftframe.protocol`. Operations and answers belong to the

@@ -1,6 +1,6 @@
 """Reads a recorded history, and fits it to a model. The format is recognised by the content of the file:
 
-* raftframe's own events in JSON (docs/recordings.md);
+* raftframe's own events in JSON (docs/reference/recordings.md);
 * Jepsen's events, such as `{:type :invoke, :process 0, :f :read, :value nil}`, in EDN or JSON;
 * Jepsen's `history.txt` and `jepsen.log`: `0  :invoke  :read  nil`.
 """

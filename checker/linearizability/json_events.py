@@ -1,4 +1,4 @@
-"""Reads histories in JSON: the values of a file, and raftframe's own events among them (docs/recordings.md)."""
+"""Reads histories in JSON: a file's values, and raftframe's own events among them (docs/reference/recordings.md)."""
 
 from __future__ import annotations
 

@@ -149,7 +149,7 @@ class Abilities:
     with_fixed_size: Callable[[], System] | None = None
     """Return the same system without `sizes`."""
 
-    # --- symmetry (docs/proofs.md) ------------------------------------------------------------------------------------
+    # --- symmetry (docs/internals/proofs.md) --------------------------------------------------------------------------
 
     rename: Callable[[Hashable, Mapping[ActorId, ActorId]], Hashable] | None = None
     """Return a state, a message, a monitor's state or an observation, with the name of each actor replaced.

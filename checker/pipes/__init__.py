@@ -5,7 +5,7 @@
 
     report = check(PipeSystem(["./node"]), properties=[one_holder], bounds=Bounds({"want": 2}))
 
-docs/pipes.md defines the lines, and `protocol.py` reads and writes them. `program.py` runs the program, and
+docs/reference/pipes.md defines the lines, and `protocol.py` reads and writes them. `program.py` runs the program, and
 `connection.py` starts it again. `system.py` takes steps from any state, and `live.py` steps that only go forward.
 `shown.py` repeats a step for a user who debugs.
 `build.py` compiles a program.

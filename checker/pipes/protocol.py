@@ -1,7 +1,7 @@
-"""The lines of the pipe protocol, in both versions: the announcement, events and answers. docs/pipes.md defines them.
+"""The lines of the pipe protocol, in both versions: the announcement, events and answers.
 
-Encoders of typed languages print every field of a record, so null and an empty value mean the same as no field. Any
-other value that has no meaning is refused.
+docs/reference/pipes.md defines them. Encoders of typed languages print every field of a record, so null and an empty
+value mean the same as no field. Any other value that has no meaning is refused.
 """
 
 from __future__ import annotations

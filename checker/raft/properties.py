@@ -487,7 +487,7 @@ def _applied_replica(actor: ActorId, state: State) -> Replica | None:
     """Return the replica at *actor*, or None if it has applied no entry and has no snapshot.
 
     A server that was restarted without a snapshot then looks like one that is down, so restarts can be fused
-    (docs/proofs.md).
+    (docs/internals/proofs.md).
     """
     mine, server = replica(actor, state), server_of(state).state
     return None if server is None or (server.applied_index == 0 and server.snapshot is None) else mine

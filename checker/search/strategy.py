@@ -39,8 +39,8 @@ def _as_names(names: Iterable[str] | None) -> tuple[str, ...] | None:
 class Reduced:
     """Skip states that provably cannot change the verdict.
 
-    `reductions` names the reductions to use (docs/search.md); None uses all that are sound for the problem. Counts
-    are those of the reduced space. `workers` are threads.
+    `reductions` names the reductions to use (docs/reference/search.md); None uses all that are sound for the problem.
+    Counts are those of the reduced space. `workers` are threads.
     """
 
     reductions: tuple[str, ...] | None = field(default=None, converter=_as_names)

@@ -1,4 +1,4 @@
-"""Writes what clients call and get back to a file that `raftframe linearize` judges (docs/recordings.md)."""
+"""Writes what clients call and get back to a file that `raftframe linearize` judges (docs/reference/recordings.md)."""
 
 from __future__ import annotations
 

@@ -105,7 +105,7 @@ def _all_words() -> tuple[Vocabulary, Vocabulary]:
 
 def _pages() -> dict[str, Path]:
     """Return the pages of the manual by their names."""
-    return {path.stem: path for path in sorted(manual_folder().glob("*.md"))}
+    return dict(sorted((path.stem, path) for path in manual_folder().rglob("*.md")))
 
 
 def _print_table(topic: str, as_json: bool) -> None:

@@ -1,7 +1,7 @@
 """The verb table: the statements that work for every system. A dialect adds its own rows.
 
-The parser, the mode check, `raftframe help`, the hints of error messages and `docs/scenarios.md` read this table. To
-add a verb, add its row here, its grammar rule to `scenario.lark`, its class to `tree.py` and its handler to
+The parser, the mode check, `raftframe help`, the hints of error messages and `docs/reference/scenarios.md` read this
+table. To add a verb, add its row here, its grammar rule to `scenario.lark`, its class to `tree.py` and its handler to
 `scenarios/runner/verbs`. The examples are about `examples/mutex.py`.
 """
 

@@ -7,7 +7,7 @@ import pytest
 
 from tests.tidy.documents import TOOLCHAIN_PAGES, lay_out, run_page
 
-PAGES = {page.stem: page for page in TOOLCHAIN_PAGES if page.exists()}
+PAGES = {page.stem: page for page in TOOLCHAIN_PAGES}
 
 
 @pytest.mark.parametrize("name", PAGES)

@@ -1,4 +1,4 @@
-"""The simulated world is alike in Python, Go, Rust and Java. The table in docs/world.md has the expected results.
+"""The simulated world is alike in Python, Go, Rust and Java. docs/reference/world.md has the expected results.
 
 Each language has one ticket office in `world/`. A row seeds a bug in it, which sells a ticket twice.
 """
@@ -56,7 +56,7 @@ SELL = Deliver("ann", freeze({"call": "0.1", "method": "sell", "args": 0}, lambd
 
 
 def documented_cells():
-    table = re.search(r"(?m)(^\|.*\n)+", (ROOT / "docs" / "world.md").read_text(encoding="utf-8"))[0]
+    table = re.search(r"(?m)(^\|.*\n)+", (ROOT / "docs/reference/world.md").read_text(encoding="utf-8"))[0]
     header, _, *rows = [[cell.strip() for cell in line.strip("|").split("|")] for line in table.splitlines()]
     return [
         (name.lower(), re.sub(r"\W", "_", row[0].partition(":")[0]), row[column])

@@ -128,7 +128,7 @@ def parameters_of(thing):
 
 
 def _public_places():
-    texts = [Path("README.md"), *Path("docs").glob("*.md"), *Path("examples").rglob("*.py")]
+    texts = [Path("README.md"), *Path("docs").rglob("*.md"), *Path("examples").rglob("*.py")]
     texts += SAMPLES.parent.rglob("*.py")
     text = "\n".join(path.read_text(encoding="utf-8") for path in texts)
     tops = "|".join(PACKAGES)

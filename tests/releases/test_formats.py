@@ -43,7 +43,7 @@ VERSIONS = {
     "frames between servers": frames.VERSION,
     "protocol between servers": frames.PROTOCOL,
     "client protocol": stream.VERSION,
-    "[pipe to a program](pipes.md)": max(protocol.VERSIONS),  # `tests/contract/pipes` has its transcripts
+    "[pipe to a program](../reference/pipes.md)": max(protocol.VERSIONS),  # `tests/contract/pipes` has its transcripts
 }
 MEMBERS = Configuration(("s1", "s2"))
 COMMAND = Command("ann", 2, ("put", {"a": [1.5, None]}, b"x", 1 << 70))
@@ -108,7 +108,9 @@ def test_a_format_has_the_recorded_shape_of_its_version(name, tmp_path):
 
 
 def test_the_manual_names_each_version():
-    rows = re.findall(r"^\| ([^|]+) \| (\d+) \|", (ROOT / "docs" / "upgrading.md").read_text(encoding="utf-8"), re.M)
+    rows = re.findall(
+        r"^\| ([^|]+) \| (\d+) \|", (ROOT / "docs/project/upgrading.md").read_text(encoding="utf-8"), re.M
+    )
 
     assert {name: int(version) for name, version in rows} == VERSIONS
 

@@ -1,4 +1,4 @@
-"""The index of recipes in docs/scenarios.md is complete, its mutants fail, and the recipes run on other Rafts."""
+"""The manual's index of recipes is complete, its mutants fail, and the recipes run on other Rafts."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from scenarios.runner import Verdict, run_file
 from tests.tidy.repository import ROOT
 
 RECIPES = ROOT / "scenarios" / "library" / "recipes"
-PAGE = (ROOT / "docs" / "scenarios.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/reference/scenarios.md").read_text(encoding="utf-8")
 MUTANTS = dict(re.findall(r"/recipes/(\w+)\.scenario\) \|[^|]+\| `?(\w*)", PAGE))
 
 

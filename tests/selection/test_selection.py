@@ -98,7 +98,7 @@ def test_no_program_of_a_release_is_left_to_the_slow_tests():
         (["README.md", "scenarios/editor/lexer.py"], ["tests/tidy", "tests/unit/editor", "tests/unit/pages"]),
         (["scenarios/library/portable/a/b.scenario"], ["scenarios/library", "tests/tidy", "tests/unit/adapter"]),
         (["tests/unit/bank/a.py", "tests/releases/files/a.py"], ["tests/releases", "tests/tidy", "tests/unit/bank"]),
-        (["docs/ci.md", "checker/model/system.py"], EVERYTHING),
+        (["docs/guides/ci.md", "checker/model/system.py"], EVERYTHING),
         (["tests/conftest.py"], EVERYTHING),
     ],
 )

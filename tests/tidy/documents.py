@@ -36,7 +36,7 @@ from .repository import ROOT, files
 
 RUN = {"raftframe", "python", "cat", "go"}
 TIMEOUT_S = 300
-TOOLCHAIN_PAGES = [ROOT / "docs" / f"{name}.md" for name in ("go", "java", "rust")]  # tests/rafts runs them
+TOOLCHAIN_PAGES = [ROOT / f"docs/guides/{name}.md" for name in ("go", "java", "rust")]  # tests/rafts runs them
 OPENING = re.compile(r"^(?P<indent> *)(?P<fence>`{3,}|~{3,}) *(?P<language>[\w+-]*)(?P<options>[^`]*)$")
 FILE_OPTION = re.compile(r"\bfile=(\S+)")
 

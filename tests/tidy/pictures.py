@@ -32,7 +32,7 @@ FOLDER: Final = ROOT / "docs" / "pictures"
 LOOKS: Final = FOLDER / "looks"
 WIDTH, MOST_HEIGHT, SCALE = 1100, 700, 1.4
 EXPLORER: Final = "explorer"
-_SHOWN: Final = re.compile(r"!\[[^]]+\]\((?:docs/)?pictures/(\w+)\.png\)")
+_SHOWN: Final = re.compile(r"!\[[^]]+\]\((?:docs/|\.\./)?pictures/(\w+)\.png\)")
 _NO_TEXT: Final = re.compile(r"<(style|script)\b.*?</\1>|<[^>]*>", re.DOTALL)
 _END: Final = """Math.max(...[...document.querySelectorAll("[role=option], .cluster tr, .timeline")]
     .map((row) => row.getBoundingClientRect().bottom))"""  # of the steps and the logs beside them, or of clients' calls

@@ -7,7 +7,7 @@ import re
 
 from .repository import PACKAGES, ROOT, modules, tree
 
-PAGE = ROOT / "docs" / "api.md"
+PAGE = ROOT / "docs/reference/api.md"
 INTRODUCTION = """# Python reference
 
 Import each name from the package under which it is listed, as in `from checker import check`. An entry shows the first
@@ -69,7 +69,8 @@ def page():
         rows = [row for row in entries(package) if row[:2] not in listed]
         listed |= {row[:2] for row in rows}
         lines = [
-            f"* [`{name}{more}`](../{path.relative_to(ROOT).as_posix()}): {text}\n" for name, path, more, text in rows
+            f"* [`{name}{more}`](../../{path.relative_to(ROOT).as_posix()}): {text}\n"
+            for name, path, more, text in rows
         ]
         parts += [f"## {package}\n\n{''.join(lines)}"] if lines else []
     return "\n".join(parts)

@@ -1,4 +1,4 @@
-"""The tables of docs/bugs.md name scenarios that fail and tests that exist, and add up to the stated totals."""
+"""The tables of docs/project/bugs.md name scenarios that fail and tests that exist, and add up to the stated totals."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from scenarios.raft.adapter.portable import FOLDER
 
 from .repository import ROOT
 
-PAGE = ROOT / "docs" / "bugs.md"
+PAGE = ROOT / "docs/project/bugs.md"
 TITLES_AND_TEXTS = re.split(r"^## (.*)\n", PAGE.read_text(encoding="utf-8"), flags=re.MULTILINE)[1:]
 SECTIONS = dict(zip(TITLES_AND_TEXTS[::2], TITLES_AND_TEXTS[1::2], strict=True))
 LIBRARIES = [title for title in SECTIONS if title != "Pitfalls"]
@@ -81,7 +81,7 @@ def test_the_stated_totals_match_the_tables() -> None:
 
 
 def test_the_table_of_public_rafts_counts_only_exercised_scenarios_as_passed():
-    page = (ROOT / "docs" / "adapter.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/reference/adapter.md").read_text(encoding="utf-8")
     rows = re.findall(r"`(\S+)adapter\.py` \| (\d+) \| (\d+) \| (\d+) \|", page)
     runs = json.loads((ROOT / "tests" / "rafts" / "runs.json").read_bytes())
 

@@ -10,12 +10,12 @@ from .documents import TOOLCHAIN_PAGES, Block, Differs, blocks, commands, is_run
 from .pictures import refuse_old_pictures
 from .repository import ROOT, files, shown
 
-PAGES = [path for path in files() if path.suffix == ".md" and path.parent in {ROOT, ROOT / "docs"}]
+PAGES = [path for path in files() if path.suffix == ".md" and (path.parent == ROOT or ROOT / "docs" in path.parents)]
 PAGES.append(ROOT / "examples" / "pysyncobj" / "README.md")
 NEEDS = {  # only the tests install them
     "examples/pysyncobj/README.md": "pysyncobj",
-    "docs/bugs.md": "pysyncobj",
-    "docs/your_code.md": "aiohttp",
+    "docs/project/bugs.md": "pysyncobj",
+    "docs/guides/your_code.md": "aiohttp",
 }
 
 

@@ -35,7 +35,7 @@ def test_a_class_that_a_page_names_is_exported_or_has_its_module_there():
     unknown = [
         f"{shown(path)}: {name}"
         for path, text in texts.items()
-        if path.parent == ROOT / "docs" and path != reference.PAGE
+        if path.suffix == ".md" and ROOT / "docs" in path.parents and path != reference.PAGE
         for name in sorted({*re.findall(r"`([A-Z][a-z]\w*)[`(.]", text)} & homes.keys() - public - words_of_scenarios)
         if f".{name}" not in text
         and f"class {name}" not in text

@@ -1,4 +1,4 @@
-"""The manual and `--help` use standard terms. Identifiers keep their names, which docs/glossary.md explains."""
+"""The manual and `--help` use standard terms. Identifiers keep their names, which the glossary explains."""
 
 import re
 
@@ -9,7 +9,7 @@ from scenarios.cli import COMMANDS, raftframe
 
 from .repository import ROOT, shown
 
-MANUAL = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
+MANUAL = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
 PAGES = [*MANUAL, ROOT / "ARCHITECTURE.md", *sorted((ROOT / "examples").glob("*/README.md"))]
 CODE_OR_LINK_TARGET = re.compile(r"^ *```.*?^ *```|`[^`]*`|\]\([^)]*\)", re.MULTILINE | re.DOTALL)
 STANDARD_TERMS = {

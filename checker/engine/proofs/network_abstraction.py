@@ -7,7 +7,7 @@ state and no network grows. In the terms of the literature, this is *abstract in
 
 Such a network allows everything that a real one does, and more. So if no abstract state and no abstract step breaks a
 property, no run does, whatever is lost, duplicated or reordered. The converse is false: an *alarm* may belong to no
-run. docs/proofs.md has the proof.
+run. docs/internals/proofs.md has the proof.
 
 The computation runs in *sweeps*. A sweep expands the states that were queued when it began. After n sweeps, the
 abstraction contains every run of n events. So a proof that a limit ends has still proven something.

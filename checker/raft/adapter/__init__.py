@@ -2,7 +2,7 @@
 
 `system.py` has `RaftAdapter`. `reading/` reads servers and messages, and `timers.py` finds the timer that starts an
 election or a heartbeat. `trial.py` tests an adapter before its Raft is judged. `properties.py` has Raft's promises, and
-`rules.py` figure 2 of the paper. `builtin.py` adapts raftframe's own Raft. docs/your_raft.md is the guide.
+`rules.py` figure 2 of the paper. `builtin.py` adapts raftframe's own Raft. docs/guides/your_raft.md is the guide.
 """
 
 from __future__ import annotations

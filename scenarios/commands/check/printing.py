@@ -40,7 +40,7 @@ _FILE_LABELS: Final = {
 
 
 def report_as_json(result: BaselineResult, files: WrittenFiles) -> dict[str, Any]:
-    """Return the report as docs/json.md describes it."""
+    """Return the report as docs/reference/json.md describes it."""
     report = result.report
     findings = [*map(_counterexample_as_json, (*report.violations, *report.departures), files.findings)]
     return {

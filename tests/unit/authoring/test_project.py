@@ -177,6 +177,7 @@ def test_pip_installs_the_copy_and_it_runs_the_project(tmp_path_factory, monkeyp
     assert printed(sys.executable, "-c", "import checker; print(checker.__file__)").startswith(str(site))
     assert "2 passed" in printed(site / "bin" / "raftframe", "run")
     assert printed(site / "bin" / "raftframe", "help", "tutorial").startswith("# Tutorial")
+    assert printed(site / "bin" / "raftframe", "help", "ci").startswith("# Check invariants in CI")
 
 
 def test_init_changes_no_file_and_its_scenarios_pass_beside_an_existing_pyproject():

@@ -1,4 +1,4 @@
-"""A server that has lost its log does not begin anew; another one takes its place, as `docs/servers.md` says."""
+"""A server that has lost its log does not begin anew; another one takes its place, as `docs/guides/servers.md` says."""
 
 from __future__ import annotations
 

@@ -91,7 +91,7 @@ def test_check_judges_what_clients_see_of_reads(call: Call) -> None:
 
 
 def test_run_as_json_counts_what_happened(call: Call) -> None:
-    """One object, with the counts that docs/json.md names."""
+    """One object, with the counts that docs/reference/json.md names."""
     code, out, _ = call("run", "good.scenario", "wrong.scenario", "--json")
 
     found = json.loads(out)

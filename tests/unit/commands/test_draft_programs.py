@@ -229,7 +229,7 @@ service DraftStore { rpc Put(Write) returns (Write); }"""
 
 
 def command_in_manual(name):
-    manual = (Path(__file__).parents[3] / "docs/adapter.md").read_text()
+    manual = (Path(__file__).parents[3] / "docs/reference/adapter.md").read_text()
     if name == "http":
         return re.search(r"^def command\(s, number\):\n(    .*\n)+", manual, re.MULTILINE)[0]
     return "command = lambda s, number: " + re.search(rf"^\| {name} \| `(.*?)`", manual, re.MULTILINE)[1]

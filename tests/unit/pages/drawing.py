@@ -23,7 +23,7 @@ from scenarios.raft.verb_table import ONLY_BUILT_IN
 from scenarios.raft.vocabulary import BUILT_IN_RAFT
 from tests.tidy.repository import ROOT
 
-# --- docs/scenarios.md ------------------------------------------------------------------------------------------------
+# --- docs/reference/scenarios.md --------------------------------------------------------------------------------------
 
 
 def verbs() -> Iterator[str]:
@@ -93,7 +93,7 @@ def _code(words: Iterable[str]) -> str:
     return " ".join(f"`{word}`" for word in words)
 
 
-# --- docs/raft.md -----------------------------------------------------------------------------------------------------
+# --- docs/reference/raft.md -------------------------------------------------------------------------------------------
 
 
 def transitions() -> Iterator[str]:
@@ -121,14 +121,14 @@ def _row(cells: Iterable[str]) -> str:
 
 
 PARTS: Mapping[str, Mapping[str, Callable[[], Iterator[str]]]] = {
-    "docs/scenarios.md": {
+    "docs/reference/scenarios.md": {
         "conditions": partial(topic, "conditions"),
         "patterns": partial(topic, "patterns"),
         "verbs": verbs,
         "headers": headers,
         "lists": lists,
     },
-    "docs/raft.md": {"transitions": transitions},
+    "docs/reference/raft.md": {"transitions": transitions},
 }
 
 

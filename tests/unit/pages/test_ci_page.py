@@ -1,4 +1,4 @@
-"""The workflow of docs/ci.md does what the page says, in a fresh project and with the environment of GitHub's runner.
+"""The workflow of docs/guides/ci.md works as described, in a fresh project and with the environment of GitHub's runner.
 
 This test cannot run the actions that the workflow uses, and it installs nothing.
 """
@@ -19,8 +19,8 @@ from tests.tidy.repository import ROOT
 
 
 def workflows() -> list[Any]:
-    """The YAML of docs/ci.md."""
-    page = (ROOT / "docs" / "ci.md").read_text(encoding="utf-8")
+    """The YAML of docs/guides/ci.md."""
+    page = (ROOT / "docs/guides/ci.md").read_text(encoding="utf-8")
     return [yaml.safe_load(block.code) for block in blocks(page) if block.language == "yaml"]
 
 

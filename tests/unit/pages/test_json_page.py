@@ -1,4 +1,4 @@
-"""docs/json.md has exactly the keys that the commands print, with their types."""
+"""docs/reference/json.md has exactly the keys that the commands print, with their types."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from scenarios.cli import COMMANDS, raftframe
 from scenarios.deprecated import command_line
 
 ROOT = Path(__file__).parents[3]
-PAGE = (ROOT / "docs" / "json.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/reference/json.md").read_text(encoding="utf-8")
 KEY = re.compile(r"(?m)(?:^[|*]|\), and) `(\w+)` (?:\| |\()([\w ]+?)(, optional)?(?: \||\))")
 PLAIN = {
     "string": lambda value: isinstance(value, str),

@@ -41,7 +41,7 @@ class Sharing(Unmoved):
 
 
 def my_server() -> Server:
-    """A server of one's own, as docs/servers.md shows it: every part can be another one."""
+    """A server of one's own, as docs/guides/servers.md shows it: every part can be another one."""
     from raftframe import Configuration, StandardStateMap
     from raftframe.api.app import RecordingApp
     from raftframe.comms.memory import MemoryNetwork

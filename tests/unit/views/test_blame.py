@@ -473,7 +473,7 @@ def test_code_without_a_module_is_not_the_users():
 
 
 def supported_libraries():
-    page = (Path(__file__).parents[3] / "docs" / "world.md").read_text()
+    page = (Path(__file__).parents[3] / "docs/reference/world.md").read_text()
     names = re.search(r"^\| works \| (aiohttp.*) \|$", page, re.M)[1].lower().replace("grpcio", "grpc")
     return [*names.split(", "), "starlette"]  # FastAPI is built on it
 

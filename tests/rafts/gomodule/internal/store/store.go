@@ -1,4 +1,4 @@
-// Package store is the user's code in the tests of raftframe init, and in docs/go.md. Its Restore has a bug.
+// Package store is the user's code in the tests of raftframe init, and in docs/guides/go.md. Its Restore has a bug.
 package store
 
 import (
