@@ -237,8 +237,8 @@ def test_fmt_upgrades_only_a_file_that_stays_valid(tmp_path, command, is_upgrade
 def raft_of_init(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     for name in "adapter.py", "my_raft.py":
-        (tmp_path / name).write_text((ROOT / f"scenarios/templates/raft/{name}.template").read_text())
-    (tmp_path / "pyproject.toml").write_text('[tool.raftframe]\nedition = "0.8"\n')
+        text = (ROOT / f"scenarios/templates/raft/{name}.template").read_text()
+        (tmp_path / name).write_text(text.replace("RaftAdapter(cluster,", 'RaftAdapter(cluster, edition="0.8",'))
     return "adapter.py:raft"
 
 
