@@ -49,6 +49,8 @@ nav:
       - The simulated world: docs/reference/world.md
       - The built-in Raft: docs/reference/raft.md
       - Recordings: docs/reference/recordings.md
+      - Opt-ins: docs/reference/opt_ins.md
+      - Commands and flags: docs/reference/cli.md
       - Python API: docs/reference/api.md
       - JSON: docs/reference/json.md
       - Pipe protocol: docs/reference/pipes.md

@@ -86,7 +86,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption("--raftframe-seed", type=int, metavar="N", help="Give each random simulation this seed.")
     group.addoption("--raftframe-runs", type=int, metavar="N", help="End each random simulation after N runs.")
     group.addoption("--raftframe-time", type=float, metavar="SECONDS", help="Run each random simulation so long.")
-    group.addoption("--scenario-seed", type=int, help="Run every scenario with this seed instead of its own.")
+    group.addoption(
+        "--scenario-seed", type=int, metavar="N", help="Run every scenario with this seed instead of its own."
+    )
     group.addoption(
         "--scenario-mode", choices=("sim", "threads", "udp"), default="sim", help="Run scenarios in this mode."
     )
@@ -94,10 +96,12 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--scenario-system", metavar="FILE.py:NAME", help="Run scenarios on this system, except those with their own."
     )
     group.addoption(
-        "--scenario-state-map", metavar="NAME", help="Plant this bug in Raft, except in scenarios that plant their own."
+        "--scenario-state-map",
+        metavar="NAME",
+        help="Change the built-in Raft's rules, except in scenarios with `state_map:`.",
     )
     group.addoption(
-        "--scenario-pages", metavar="DIR", help="Draw the runs of failed tests here (default: in pytest's cache)."
+        "--scenario-pages", metavar="DIR", help="Write HTML traces of failed tests here (default: in pytest's cache)."
     )
 
 

@@ -112,7 +112,7 @@ def check(
     stop: Callable[[], bool] = never_stop,
     clock: Callable[[], float] | None = None,
 ) -> Report:
-    """Explore every state of *system* that *bounds* allow. Raises UsageError for arguments that do not fit.
+    """Search the runs of *system* that *bounds* allow. Raises UsageError for arguments that do not fit.
 
     *properties* are checked in every state and on every step; a plain function of the actors' states will do. Temporal
     ones, such as `Eventually(...)`, are checked on every run that *fairness* allows (docs/reference/checking.md).
@@ -125,9 +125,9 @@ def check(
     finishes a level before a violation or a goal ends it. *known_failures* names a baseline (docs/guides/ci.md). Its
     findings never end the search, and the report has them as `known` and not as `violations`.
 
-    *limits* stop the search early. The limit on time does not count the time without machine code. *strategy*
+    *limits* stop the search early. The limit on time does not count the time before JIT compilation ends. *strategy*
     is `Reduced(...)`, `Full(...)`, `RandomWalks(...)`, `Distributed(...)`, or `Unbounded(...)`, for which a budget that
-    *bounds* do not name has no bound. In a complete search, the number of workers changes nothing in
+    *bounds* do not name has no bound. In an exhaustive search, the number of workers changes nothing in
     the report but its times. The checker runs a sample of the distinct steps twice, to test that they are
     deterministic, or all with *test_every_step*. With *reuse_steps*, the search begins with the steps that earlier ones
     of the same system have kept on disk, and keeps its own (see docs/guides/ci.md). *progress* is called with a

@@ -54,7 +54,7 @@ OwnFields: TypeAlias = tuple[tuple[str, Hashable], ...]
 class DurableState:
     """The state that survives a crash. `voted_for` is the candidate that got this server's vote in `term`. The log
     starts right behind the snapshot or earlier; without a snapshot it is complete. `own_fields` are the stored
-    fields of a state map.
+    fields of a protocol variant.
     """
 
     term: Term = 0
@@ -267,7 +267,7 @@ class ServerState:
     stable: what is known to be stored. None without `async_storage`, where everything in `durable` is.
     large_kib: the size beyond 1 KiB each of the entries applied since the snapshot, in KiB, with the option
         `snapshot_every`. It stays 0 while commands are small.
-    own_fields: the volatile fields of a state map.
+    own_fields: the volatile fields of a protocol variant.
     """
 
     identity: ServerId

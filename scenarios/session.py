@@ -223,7 +223,7 @@ class ScenarioSession:
         return tuple(each for each in result.failures if each not in self._run.failures and each.check != "known-bug")
 
     def violations(self) -> tuple[Failure, ...]:
-        """Return `failures`, and the properties of the whole run that no further line can mend."""
+        """Return `failures`, and the properties of the whole run that no further line can fix."""
         late = self.result().failures if self.cluster.late_properties or not self._position else ()
         return (*self.failures, *(one for one in late if one not in self.failures and one.check not in EXPECTATIONS))
 

@@ -181,8 +181,8 @@ class Graph:
         """Return a networkx graph: nodes by number with `label` and each actor's text, edges with `event`.
 
         With *objects*, a node has `states`, the state of each actor as a property gets it, and `state`, the
-        `GlobalState`, in place of the actors' texts. An edge also has its `action`. The file formats of networkx take
-        only texts. Raises LimitError for more than 100,000 states.
+        `GlobalState`, in place of the actors' strings. An edge also has its `action`. The file formats of networkx take
+        only strings. Raises LimitError for more than 100,000 states.
         """
         import networkx
 

@@ -44,35 +44,43 @@ class OptIn(NamedTuple):
 
 
 OPT_INS: Final[Mapping[str, OptIn]] = {
-    "guarded_commands": OptIn("0.6", (RAFT,), "`command` also goes to servers that do not lead"),
+    "guarded_commands": OptIn("0.6", (RAFT,), "a server that does not lead must not append a command"),
     "ticks": OptIn("0.6", (RAFT,), "your event `tick` is a fraction of an election timeout"),
-    "any_role": OptIn("0.6", (RAFT,), "commands and transfers reach servers in every role, which must not raise"),
+    "any_role": OptIn("0.6", (RAFT,), "non-leaders must refuse commands and transfers without raising an exception"),
     "crash_points": OptIn("0.6", _ALL, "a node can crash between two writes of one step"),
     "disk_faults": OptIn("0.6", _ALL, "a write can fail"),
     "slow_apply": OptIn("0.6", (RAFT,), "the state machine can lag behind the commit index"),
-    "clock": OptIn("0.6", _ALL, "time passes in every role, and recovery is timed"),
+    "clock": OptIn("0.6", _ALL, "simulated time also passes between events, and a Raft's recovery is timed"),
     # In a service, the conditions must then hold before any call and stay true, and every operation must answer.
     "strict_recovery": OptIn(
-        "0.6", (RAFT, SERVICE), "idle members catch up, transfers succeed, and every voter can campaign"
+        "0.6", (RAFT, SERVICE), "the recovery check demands more, for example that every voter can start an election"
     ),
-    "answers": OptIn("0.6", (RAFT,), "after faults, the field `open_requests` becomes empty"),
-    "forward_only": OptIn("0.6", (RAFT,), "ignored timeouts and refused commands stay in the run"),
+    "answers": OptIn(
+        "0.6", (RAFT,), "after faults, every request must get an answer, so `open_requests` becomes empty"
+    ),
+    "forward_only": OptIn("0.6", (RAFT,), "properties are also checked after a refused command or an ignored timeout"),
     "lasting_faults": OptIn("0.6", (RAFT,), "a majority makes progress while the rest stay faulty", is_feature=False),
     "power_failures": OptIn("0.6", (RAFT,), "every crash loses unsynced writes", is_feature=False),
     "failed_sync_loses_data": OptIn("0.6", _ALL, "no later sync stores the data of a failed one", is_feature=False),
     "faults_in_restarts": OptIn("0.6", _ALL, "disk faults also reach the writes of a restart", is_feature=False),
-    "cas-none": OptIn("0.6", (SERVICE,), "a `cas` from None creates its key"),
+    "cas-none": OptIn("0.6", (SERVICE,), "if a key is absent, a compare-and-set that expects None must create it"),
     "cas_on_absent_keys": OptIn("0.6", (SERVICE,), "a client also calls `cas` on a key whose value it has not seen"),
     "own_properties": OptIn("0.6", _ALL, "`properties=` adds to the system's own properties", is_feature=False),
     "own_network": OptIn("0.6", _ALL, "the bounds of `check` never replace the system's network", is_feature=False),
     "timed_deadlines": OptIn("0.6", (RAFT,), "a deadline is an error if the Raft has no clock", is_feature=False),
     "file_faults": OptIn("0.7", _ALL, "disk faults also reach the real files of a Go node", is_feature=False),
     "split_votes": OptIn("0.7", (RAFT,), "the election timeouts of the servers differ", is_feature=False),
-    "stable_recovery": OptIn("0.7", (SERVICE,), "after faults, a condition must not keep becoming false"),
-    "frequent_ticks": OptIn("0.7", (SERVICE,), "ticks without a period are at most ten seconds apart"),
+    "stable_recovery": OptIn("0.7", (SERVICE,), "after faults, `recovered` must not keep becoming false"),
+    "frequent_ticks": OptIn("0.7", (SERVICE,), "without `tick_period_s`, ticks are at most ten seconds apart"),
     "answered_calls": OptIn("0.8", (SERVICE,), "after faults, a waiting call must end if the model accepts it"),
-    "preemptions": OptIn("0.8", _ALL, "threads, pools and timers are preempted at any line", is_feature=False),
-    "brief_timers": OptIn("0.8", (RAFT,), "heartbeats and recovery checks fire fewer idle timers", is_feature=False),
+    "preemptions": OptIn("0.8", _ALL, "Python threads, pools and timers are preempted at any line", is_feature=False),
+    "brief_timers": OptIn(
+        "0.8",
+        (RAFT,),
+        "in Python, a heartbeat that waits for an RPC ends after one election timeout, and simulations avoid replays "
+        "until a cluster stalls",
+        is_feature=False,
+    ),
     "torn_writes": OptIn("0.8", _ALL, "a power failure can keep some sectors of a write", is_feature=False),
     "partial_writes": OptIn("0.8", _ALL, "a failed write can store a part of its data", is_feature=False),
     "faults_in_starts": OptIn("0.8", _ALL, "disk faults also reach the first start of a node", is_feature=False),
@@ -80,11 +88,21 @@ OPT_INS: Final[Mapping[str, OptIn]] = {
     "listing_order": OptIn("0.8", _ALL, "random runs list folders in any order", is_feature=False),
     "media_faults": OptIn("0.8", _ALL, "a search or a scenario can ask for a damaged disk", is_feature=False),
     "graceful_stops": OptIn("0.8", _ALL, "a Python node that handles SIGTERM gets it", is_feature=False),
-    "stream_ends": OptIn("0.8", _ALL, "the peers of a dead process can read the end of the stream", is_feature=False),
-    "silent_peers": OptIn("0.8", _ALL, "a power failure can leave connections half-open", is_feature=False),
-    "short_reads": OptIn("0.8", _ALL, "a read from a stream can return a part of a write", is_feature=False),
-    "backpressure": OptIn("0.8", _ALL, "a writer waits for a peer that does not read", is_feature=False),
-    "frozen_readers": OptIn("0.8", (SERVICE,), "calls that survive a dead peer survive one that stops reading"),
+    "stream_ends": OptIn(
+        "0.8", _ALL, "the peers of a dead Python node can read the end of the stream", is_feature=False
+    ),
+    "silent_peers": OptIn(
+        "0.8", _ALL, "a power failure can leave a Python node's connections half-open", is_feature=False
+    ),
+    "short_reads": OptIn(
+        "0.8", _ALL, "a Python node's read from a stream can return a part of a write", is_feature=False
+    ),
+    "backpressure": OptIn("0.8", _ALL, "a writer in Python waits for a peer that does not read", is_feature=False),
+    "frozen_readers": OptIn(
+        "0.8",
+        (SERVICE,),
+        "with large writes, calls that survive the death of a node outside `nodes` must survive if it stops reading",
+    ),
 }
 PROCESS_FAULTS: Final = frozenset({"graceful_stops", "stream_ends", "silent_peers", "short_reads", "backpressure"})
 # These faults have no event whose budget a search could set to 0. So `--without` selects a variant of the system, with

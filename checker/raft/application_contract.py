@@ -80,7 +80,7 @@ def check_application(app: Any, commands: Iterable[Hashable], *, trials: int = T
     """Raise AssertionError if the application *app*, a class or an object, breaks its contract on *commands*.
 
     Replicas must agree in answers and state, a snapshot must never change, and restoring it must equal a replay.
-    The module's `parse_operation` reads the commands that are texts. An exception of the application is passed on.
+    The module's `parse_operation` reads the commands that are strings. An exception of the application is passed on.
     """
     __tracebackhide__ = True  # pytest then shows the test, not this function
     made = app() if isinstance(app, type) else app

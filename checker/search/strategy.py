@@ -107,11 +107,11 @@ def _is_callback(_strategy: object, _field: Attribute[Any], callback: object) ->
 class Unbounded:
     """Run a random simulation until `Limits.time_s`, by default for 30 s.
 
-    Complete searches of growing bounds take turns with deep runs that are sampled. A budget that `bounds` names keeps
+    Exhaustive searches of growing bounds take turns with deep random runs. A budget that `bounds` names keeps
     its bound; all others have none.
 
     seed: decides which runs are sampled. Further workers take the seeds that follow.
-    runs: ends the search after so many sampled runs of each worker, and leaves out the complete searches. The result
+    runs: ends the search after so many random runs of each worker, and leaves out the exhaustive searches. The result
         then depends on no clock.
     recovery: whether to demand that the system recovers when the faults end, if its guide knows how to tell.
     workers: processes. None takes one for each core, or only this one if the system cannot be sent to others.

@@ -64,7 +64,7 @@ class Execution:
         return tuple(transition.action for transition in self.transitions)
 
     def trace(self, title: str, about: Mapping[str, str] | None = None) -> Trace:
-        """Return the execution as texts and numbers."""
+        """Return the execution as strings and numbers."""
         trace = trace_of(self.system, self.states, self.transitions, title, about or {})
         schedule = schedule_of(self.system, self.states, self.transitions)
         return evolve(trace, violation=self.violation, others=self.others, schedule=schedule)

@@ -209,7 +209,7 @@ class KeyValue(_Sequential):
     """A linearizable key-value store. A search calls the *operations* on the *keys*.
 
     `get KEY` returns the value, or None. `cas KEY OLD NEW` returns whether the value was OLD. The results of
-    `put KEY VALUE`, `append KEY VALUE` and `delete KEY` are ignored. Values are compared as texts.
+    `put KEY VALUE`, `append KEY VALUE` and `delete KEY` are ignored. Values are compared as strings.
 
     A client calls `cas` with a value that it has seen. With an edition, a client that has seen none also calls it, with
     an OLD that another call may write later. The operation `cas-none` has all those calls, and also calls whose OLD is

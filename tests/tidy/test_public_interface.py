@@ -4,7 +4,7 @@ import importlib
 import re
 from collections import defaultdict
 
-from . import reference
+from . import reference_api as reference
 from .repository import PACKAGES, ROOT, modules, shown, text_files
 
 IMPORT = re.compile(rf"\bfrom ((?:{'|'.join(PACKAGES)})[\w.]*) import (\([^)]*\)|[\w, ]+)")
@@ -49,8 +49,3 @@ def test_every_public_name_has_a_docstring():
     silent = [name for package in reference.PUBLIC for name, _, _, text in reference.entries(package) if not text]
 
     assert silent == []
-
-
-def test_the_reference_is_up_to_date():
-    """Write it again with `python -m tests.tidy.reference`."""
-    assert reference.PAGE.read_text(encoding="utf-8") == reference.page()

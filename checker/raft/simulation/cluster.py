@@ -31,7 +31,7 @@ def open_cluster(
     *states* has the rules and the options, and *servers* is the size of the cluster.
     *operations* are those of its clients, by their text. With the option `membership`, two spare servers wait to be
     added. With *lost_disks*, a server can come back with an empty disk. If *servers* is None, the cluster has three,
-    and each sampled run draws its own number.
+    and each random run draws its own number.
     """
     if servers is None:
         return ResizableCluster(states, operations, lost_disks=lost_disks)

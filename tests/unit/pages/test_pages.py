@@ -1,4 +1,4 @@
-"""The pages are what the code is: drawn tables, examples that load, excerpts that are there."""
+"""The pages are what the code is: examples that load, excerpts that are there."""
 
 from __future__ import annotations
 
@@ -7,26 +7,31 @@ from pathlib import Path
 
 import pytest
 
+from scenarios.language.loaded import LoadedFile
+from scenarios.language.loader import load
 from scenarios.raft.vocabulary import BUILT_IN_RAFT
 from tests.tidy.documents import blocks
 from tests.tidy.repository import ROOT, shown
-
-from . import drawing
 
 DOCS = sorted((ROOT / "docs").rglob("*.md"))
 LINK = re.compile(r"\]\((?!https?:)([^)#\s]+)?(?:#([^)\s]+))?\)")
 
 
-@pytest.mark.parametrize("page", [page for page in drawing.PARTS if page.startswith("docs/")])
-def test_the_generated_parts_are_up_to_date(page: str) -> None:
-    """Write the parts anew with `python -m tests.unit.pages.drawing`."""
-    assert (ROOT / page).read_text(encoding="utf-8") == drawing.drawn(page)
+def example_of(name: str) -> LoadedFile:
+    """Load a scenario that holds the example of a verb."""
+    verb = BUILT_IN_RAFT.verbs[name]
+    example = f"explore\n  {verb.example}" if verb.place == "option" else verb.example
+    return load("example.scenario", text=f"scenario: an example\nservers: 5\n\n{example}\n", read=_library)
+
+
+def _library(path: Path) -> str:
+    return f"scenario: a library called {path.name}\n\ndefine settled\n  settle\n"
 
 
 @pytest.mark.parametrize("verb", BUILT_IN_RAFT.verbs)
 def test_the_example_of_a_verb_is_right(verb: str) -> None:
     """A line of it begins with the verb, and it loads without an error."""
-    loaded = drawing.example_of(verb)
+    loaded = example_of(verb)
 
     assert verb in [line.split()[0] for line in BUILT_IN_RAFT.verbs[verb].example.splitlines() if line]
     assert not loaded.errors, "\n".join(map(str, loaded.errors))

@@ -1,27 +1,19 @@
-"""The parts of the pages that are drawn from the code, between `<!-- begin: NAME -->` and `<!-- end: NAME -->`.
-
-    python -m tests.unit.pages.drawing      writes them into the pages
-
-`test_pages.py` says when a page and the code differ.
-"""
+"""The tables of the manual that mirror tables of the code, such as the verbs and the opt-ins."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
-from functools import partial
-from pathlib import Path
+import re
+from collections.abc import Iterable, Iterator
 
+from checker.model.editions import NODES, OPT_INS, RAFT, SERVICE
 from raftframe.states.state_map import TRANSITIONS
 from scenarios.language.header import KEYS
 from scenarios.language.help_text import topics_of
-from scenarios.language.loaded import LoadedFile
-from scenarios.language.loader import load
 from scenarios.language.verbs import GROUPS, Verb, by_name
 from scenarios.language.vocabulary import MODES, SEARCH_LIMITS, STAGES, Vocabulary
 from scenarios.raft import words as features
 from scenarios.raft.verb_table import ONLY_BUILT_IN
 from scenarios.raft.vocabulary import BUILT_IN_RAFT
-from tests.tidy.repository import ROOT
 
 # --- docs/reference/scenarios.md --------------------------------------------------------------------------------------
 
@@ -39,17 +31,6 @@ def _verb_row(verb: Verb) -> tuple[str, ...]:
     if verb.node not in {general.node for general in by_name(GROUPS).values()}:
         notes.insert(0, "built-in" if verb.name in ONLY_BUILT_IN else "Raft")
     return f"`{verb.syntax}`", verb.help + (f" (*{', '.join(notes)}*)" if notes else "")
-
-
-def example_of(name: str) -> LoadedFile:
-    """Load a scenario that holds the example of a verb."""
-    verb = BUILT_IN_RAFT.verbs[name]
-    example = f"explore\n  {verb.example}" if verb.place == "option" else verb.example
-    return load("example.scenario", text=f"scenario: an example\nservers: 5\n\n{example}\n", read=_library)
-
-
-def _library(path: Path) -> str:
-    return f"scenario: a library called {path.name}\n\ndefine settled\n  settle\n"
 
 
 def topic(name: str) -> Iterator[str]:
@@ -104,6 +85,21 @@ def transitions() -> Iterator[str]:
     yield from table(("role", "cause", "new role"), ((", ".join(before), *rest) for rest, before in roles.items()))
 
 
+# --- docs/reference/opt_ins.md ----------------------------------------------------------------------------------------
+
+
+def opt_ins() -> Iterator[str]:
+    """Draw the table of `OPT_INS`."""
+    kinds = {RAFT: "Rafts", SERVICE: "services", NODES: "other nodes"}
+    rows = []
+    for name, row in OPT_INS.items():
+        systems = ", ".join(kinds[kind] for kind in row.systems)
+        rows.append(
+            (f"`{name}`", row.edition, systems, "yes" if row.is_feature and RAFT in row.systems else "", row.text)
+        )
+    return table(("opt-in", "edition", "applies to", "in `features`", "effect"), rows)
+
+
 # --- writing ----------------------------------------------------------------------------------------------------------
 
 
@@ -120,30 +116,6 @@ def _row(cells: Iterable[str]) -> str:
     return "| " + " | ".join(cell.replace("|", "\\|") for cell in cells) + " |"
 
 
-PARTS: Mapping[str, Mapping[str, Callable[[], Iterator[str]]]] = {
-    "docs/reference/scenarios.md": {
-        "conditions": partial(topic, "conditions"),
-        "patterns": partial(topic, "patterns"),
-        "verbs": verbs,
-        "headers": headers,
-        "lists": lists,
-    },
-    "docs/reference/raft.md": {"transitions": transitions},
-}
-
-
-def drawn(page: str) -> str:
-    """The text of a page with its parts drawn anew."""
-    text = (ROOT / page).read_text(encoding="utf-8")
-    for name, draw in PARTS[page].items():
-        begin, end = f"<!-- begin: {name} -->\n", f"<!-- end: {name} -->"
-        before, found, rest = text.partition(begin)
-        _old, closed, after = rest.partition(end)
-        assert found and closed, f"{page} lacks the part {name}"
-        text = before + begin + "\n" + "\n".join(draw()) + "\n" + end + after
-    return text
-
-
-if __name__ == "__main__":
-    for page in PARTS:
-        (ROOT / page).write_text(drawn(page), encoding="utf-8")
+def escaped(text: str) -> str:
+    """Return *text* so that Markdown finds no HTML tag in it."""
+    return re.sub(r"(`[^`]*`)|<", lambda found: found[1] or "&lt;", text)
