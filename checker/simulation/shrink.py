@@ -243,7 +243,7 @@ class Shrinker:
         time_s: float = SHRINK_TIME_S,
     ) -> None:
         self.pending, self._variants, self._stop, self._now = pending, variants, stop, now
-        self.confirming_s, self._end_s = 0.0, now() + time_s
+        self.confirming_s, self._time_s, self._end_s = 0.0, time_s, now() + time_s
         self._variant, self._best = pending.variant, pending.moves
         self._counts = MoveCounts()
         share = WARNING_SHARE if pending.is_warning else 1
@@ -289,6 +289,9 @@ class Shrinker:
             if failure is not None and (not self._is_hasty or failure.reason == pending.reason):
                 self.confirming_s = self._now() - begin_s
                 return self._finding(failure)
+            if (raising := self._raising_run()) is not None:
+                shrinker = Shrinker(raising, self._variants, self._stop, self._now, self._time_s)
+                return evolve(shrinker.finding(), symptom=pending.symptom)
             self._is_hasty = False
             if is_hasty:
                 self._undo_hasty_attempts()
@@ -332,6 +335,26 @@ class Shrinker:
                 if (repeated := failure.repeated_in(self._new_run(Mode.STEPPED))) is not None:
                     return repeated
             return next(filter(None, (self._replay(moves, Mode.STEPPED)[1] for moves in runs)), None)
+
+    def _raising_run(self) -> PendingFailure | None:
+        """Return the best run up to a step that raises through `System.step`, if there is one.
+
+        A live node takes one outcome of a step. `System.step` computes all, and raises if any of them does. That
+        exception is a bug too, and no replay gets past it.
+        """
+        if not self._variant.is_live or self.pending.name == NO_HANDLER_ERROR or self.pending.mode is Mode.STEPPED:
+            return None
+        run = self._new_run(Mode.STEPPED, NO_HANDLER_ERROR)
+        try:
+            with suppress(RunEnds), FORWARD:
+                run.begin()
+                for move in self._best:
+                    self._apply(run, move, Mode.STEPPED)
+        except Found as found:
+            if found.name == NO_HANDLER_ERROR:
+                blank = evolve(self.pending, variant=self._variant, mode=Mode.STEPPED, stuck=None, rule=None)
+                return evolve(blank, name=found.name, reason=found.reason, moves=tuple(run.moves))
+        return None
 
     def _is_misread(self) -> bool:
         """Check whether a property of the user fails on live nodes only. It may keep a part of a node that changes."""
@@ -528,11 +551,11 @@ class Shrinker:
             self._accepted.append(_Candidate(self._variant.variation, taken, self._ending))
         return AttemptResult(taken, fails=True)
 
-    def _new_run(self, mode: Mode) -> Run:
-        """Return a run that checks only the property of the suspect."""
+    def _new_run(self, mode: Mode, name: str = "") -> Run:
+        """Return a run that checks only the property *name*, or else that of the suspect."""
         config = self._variant.config
         others = {NO_HANDLER_ERROR, *(one.name for one in every_property(config.properties))}
-        muted = (others | {one.name for one in config.predicates.watched}) - {self.pending.name}
+        muted = (others | {one.name for one in config.predicates.watched}) - {name or self.pending.name}
         run = self._variant.new_run(mode, SLOT, Random(0), muted, self._counts, CoverageCounts())
         self._started_nodes += len(run.states)
         run.checks.is_patient = True

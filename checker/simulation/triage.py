@@ -201,7 +201,12 @@ class Triage:
 
     def warnings(self) -> list[str]:
         """Return a warning for each property whose violation was dropped, and not found again."""
+        shown = {finding.name for finding in self.findings()}
+        hidden = {symptom.name for symptom, bucket in self._buckets.items() if bucket.findings} - shown
         return [
+            f"{name} was violated in a random run too, but its replay meets an exception first: fix that one"
+            for name in sorted(hidden)
+        ] + [
             f"{name} was violated in a random run, but no replay confirmed it: either the nodes share state, as in a "
             "library's global variable, or the property keeps a part of a node that changes later"
             for name in sorted(self._dropped - {symptom.name for symptom in self._buckets})
