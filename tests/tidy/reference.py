@@ -3,6 +3,7 @@
 A part stands between `<!-- begin: NAME -->` and `<!-- end: NAME -->`. `test_reference.py` fails if it is stale.
 """
 
+import tomllib
 from functools import partial
 
 from . import reference_api as api
@@ -10,9 +11,11 @@ from . import reference_cli as cli
 from . import reference_tables as tables
 from .repository import ROOT
 
+JSON_OBJECTS = tomllib.loads((ROOT / "tests/tidy/reference_json.toml").read_text(encoding="utf-8"))
 PARTS = {
     "docs/reference/api.md": {"api": api.packages},
     "docs/reference/cli.md": {"commands": cli.commands, "pytest": cli.pytest_options},
+    "docs/reference/json.md": {name: partial(tables.json_keys, keys) for name, keys in JSON_OBJECTS.items()},
     "docs/reference/opt_ins.md": {"opt-ins": tables.opt_ins},
     "docs/reference/raft.md": {"transitions": tables.transitions},
     "docs/reference/scenarios.md": {

@@ -100,6 +100,14 @@ def opt_ins() -> Iterator[str]:
     return table(("opt-in", "edition", "applies to", "in `features`", "effect"), rows)
 
 
+# --- docs/reference/json.md -------------------------------------------------------------------------------------------
+
+
+def json_keys(keys: dict[str, list[str]]) -> Iterator[str]:
+    """Draw one table of `reference_json.toml`."""
+    return table(("key", "type", "meaning"), ((f"`{key}`", *row) for key, row in keys.items()))
+
+
 # --- writing ----------------------------------------------------------------------------------------------------------
 
 
