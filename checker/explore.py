@@ -115,10 +115,9 @@ def check(
     """Search the runs of *system* that *bounds* allow. Raises UsageError for arguments that do not fit.
 
     *properties* are checked in every state and on every step; a plain function of the actors' states will do. Temporal
-    ones, such as `Eventually(...)`, are checked on every run that *fairness* allows (docs/reference/checking.md).
-    *bounds* say how often each budget may be spent, from *initial* on. *network*, *blocked*, *allow* and
-    *state_constraint* are those of `StateSpace`. A `Service` or `RaftAdapter` brings its properties, and without
-    *initial* its network.
+    ones, such as `Eventually(...)`, are checked on every run that *fairness* allows (see checking.md). *bounds* say
+    how often each budget may be spent, from *initial* on. *network*, *blocked*, *allow* and *state_constraint* restrict
+    the state space. A `Service` or `RaftAdapter` brings its properties, and without *initial* its network.
 
     A state in which *goal* holds ends the search. *sometimes* predicates are counted. The search does not continue from
     states in which a *prune* predicate holds. Unless *stop_at_first*, it continues after a violation. It always

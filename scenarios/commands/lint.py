@@ -22,7 +22,13 @@ skip_others_option = click.option(
 
 @click.command("lint")
 @click.argument("paths", nargs=-1, required=True)
-@click.option("--mode", type=click.Choice(["sim", "threads", "udp"]), default="sim", show_default=True)
+@click.option(
+    "--mode",
+    type=click.Choice(["sim", "threads", "udp"]),
+    default="sim",
+    show_default=True,
+    help="Check the files for this mode.",
+)
 @click.option(
     "--system", metavar="FILE.py:NAME", help="Check against this system. This imports systems, as `run` does."
 )
