@@ -107,7 +107,7 @@ def fold_text(trace: Trace, steps: range, title: str = "recovery phase") -> str:
     texts = {name: f"{count} {name}{'' if count == 1 else 's'}" for name, count in counts.items()}
     if kinds:
         texts["message"] += f" delivered (of type {', '.join(kinds)})"
-    contents = ", ".join(texts.values()) or "time passes"
+    contents = ", ".join(texts.values()) or "only clocks or random seeds change"
     return one_line(f"{title and f'{title}, '}steps {steps.start} to {steps.stop - 1}: {contents}")
 
 

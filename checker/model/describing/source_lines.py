@@ -238,6 +238,8 @@ class LineTracer:
             self._last = PythonLine.of(frame)
             # A function begins or resumes at a line that has no event of its own.
             self._executed[PythonLine.of(frame, self._lines.get(frame))] = self._executed[self._last] = None
+        elif event == "exception":  # A cancelled task can end without reaching another line.
+            self._executed[PythonLine.of(frame)] = None
         if frame.f_code.co_name.endswith(("comp>", "expr>")):  # The line around a comprehension gets its writes.
             return self
         if event == "call" and frame.f_back in self._lines:

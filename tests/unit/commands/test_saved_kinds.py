@@ -131,7 +131,8 @@ def test_a_file_ignores_the_logged_exceptions_that_its_search_has_ignored(call, 
     name = program(SERVICE.replace(", threading", ""))
     save(call, name, f"--invariant={name}.py:below_two", "--bound=add=2", "--bound=divide=0", IGNORE, FORMS[form])
     fails, output = outcome(call, form)
-    assert fails and "below_two" in output and "KeyError" not in output
+    assert fails and "below_two" in output
+    assert "KeyError" not in output.replace('> 10 raise KeyError("statistics")', "")  # The step's source has that line.
     program(SERVICE.replace(", threading", "").replace("+= 1", "= 1"))
 
     assert not outcome(call, form)[0]

@@ -79,6 +79,8 @@ class Follower:
         LINES.note_traced(frame)
         if self._coverage is not None:
             self._coverage(frame, event, argument)
+        elif isinstance(tracer := sys.gettrace(), LineTracer):  # The frame is from an earlier step with a preemption.
+            tracer(frame, event, argument)
         return self.on_line
 
     def follow(self, stack: Any, switch: Callable[[], Any]) -> None:
