@@ -22,7 +22,8 @@ test: $(INSTALLED) ## lint, types and the quick tests
 	@$(MAKE) --no-print-directory --jobs 2 lint types quick
 
 # Files without a quick test are not even imported.
-NOT_QUICK = $(addprefix --ignore=,$(shell grep -E '^(tests|scenarios)[^:]*$$' tests/selection/extended.txt))
+NOT_QUICK = $(addprefix --ignore=,$(shell grep -E '^scenarios[^:]*$$' tests/selection/extended.txt; \
+  grep -rlE --include='test_*.py' '^pytestmark = .*mark\.extended' tests))
 
 quick: $(COMPILED) ## the quick tests alone
 	@$(PYTEST) -m "not slow and not extended" $(NOT_QUICK) $(TESTS)

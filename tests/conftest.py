@@ -55,7 +55,7 @@ def _preemption_stays_on() -> Iterator[None]:
 
 def pytest_configure(config: pytest.Config) -> None:
     """Register the plugins of `tests/selection`. Unlike hooks of this file, they also see the scenario files."""
-    config.pluginmanager.register(Tiers(**{name: read_list(name) for name in ("slow", "extended", "smoke", "long")}))
+    config.pluginmanager.register(Tiers(read_list("extended")))
     config.pluginmanager.register(FileTimes())
     if os.environ.get("CI"):
         config.pluginmanager.register(StrictSkips(read_list("skips")))

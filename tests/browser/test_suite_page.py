@@ -9,6 +9,8 @@ from checker.views import render_html
 from scenarios.commands import run
 from tests.unit.views.test_own_fields import election
 
+pytestmark = pytest.mark.extended
+
 
 def test_the_filters_combine(page, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)

@@ -18,7 +18,8 @@ from checker.model.determinism.second_process import SWITCH
 
 from .idioms import in_objects, on_disk, outside_objects, unique_values
 
-pytestmark = pytest.mark.skipif(not hasattr(os, "fork"), reason="each real run needs a process of its own")
+needs_fork = pytest.mark.skipif(not hasattr(os, "fork"), reason="each real run needs a process of its own")
+pytestmark = [pytest.mark.extended, needs_fork]
 
 IDIOMS = {
     name: function
@@ -121,11 +122,15 @@ def test_each_function_of_the_folder_is_an_idiom_with_a_name_of_its_own():
     assert sorted(re.findall(r"(?m)^def ([a-z]\w*)", "\n".join(texts))) == sorted(IDIOMS)
 
 
+@pytest.mark.long_cases(
+    "context_variable", "module_that_a_step_imports", "pool_submit", "weak_set", "write_that_is_not_flushed"
+)
 @pytest.mark.parametrize("name", QUICK)
 def test_an_idiom_does_what_it_does_in_real_processes(name, tmp_path, monkeypatch):
     compare(IDIOMS[name], tmp_path, monkeypatch)
 
 
+@pytest.mark.long_cases("blocking_queue")
 @pytest.mark.slow
 @pytest.mark.parametrize("name", IDIOMS)
 def test_each_idiom_does_so_and_a_fresh_process_agrees(name, tmp_path, monkeypatch):

@@ -13,17 +13,7 @@ import numpy as np
 import pytest
 from attrs import evolve
 
-from checker import (
-    AlwaysEventually,
-    Bounds,
-    ExactStates,
-    Full,
-    Limits,
-    RandomWalks,
-    Reduced,
-    Spill,
-    check,
-)
+from checker import AlwaysEventually, Bounds, ExactStates, Full, Limits, RandomWalks, Reduced, Spill, check
 from checker.engine.liveness import kernel
 from checker.engine.native import compiled as native
 from checker.engine.native.compiled import FOLDER, KERNELS, compiled
@@ -34,6 +24,8 @@ from examples.raft_core import election_safety, raft_core
 from tests.example_counts import examples
 
 from .random_systems import draw_rules
+
+pytestmark = pytest.mark.extended
 
 
 def without_times(report):

@@ -17,6 +17,8 @@ from tests.example_counts import examples
 
 from .random_systems import Explored, draw_rules, explore_plainly
 
+pytestmark = pytest.mark.extended
+
 DEPTH = 5
 
 
@@ -111,6 +113,8 @@ def test_from_the_middle(seed: int) -> None:
     assert_same_graph(fast, plain)
 
 
+@pytest.mark.slow_cases("fifo-budgets1", "unordered-budgets3")
+@pytest.mark.cheapest_cases("fifo-budgets1")
 @pytest.mark.parametrize(
     ("network", "budgets"),
     [

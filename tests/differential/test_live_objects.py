@@ -137,6 +137,7 @@ def compare_idiom(name):
     assert seen[0] == seen[1]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("name", QUICK)
 def test_an_idiom_counts_the_same(name, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
@@ -170,6 +171,7 @@ def test_each_idiom_counts_the_same(name, tmp_path, monkeypatch):
     assert not list(tmp_path.iterdir())
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("seed", range(3))
 def test_a_random_class(seed):
     compare(random_system(seed))
@@ -232,6 +234,7 @@ class Collector:
         self.writer.write(b"x")
 
 
+@pytest.mark.extended
 def test_data_for_a_reader_of_any_bytes_is_delayed():
     system = ObjectSystem(["a"], lambda _name, _node: Collector().start(), events={"write": Collector.write})
 
@@ -286,6 +289,7 @@ def echoes():
     return ObjectSystem(["a", "b"], lambda _name, _node: Echo().start(), events={"ask": Echo.ask})
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("make", "owner", "name", "twin"),
     [

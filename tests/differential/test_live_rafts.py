@@ -28,6 +28,8 @@ from raftframe import Options
 from tests.differential.sampling import new_run, open_variant
 from tests.unit.exploration.ledgers import Ledger, no_more_than_paid
 
+pytestmark = pytest.mark.extended
+
 STICKY = RaftAdapter(small_raft.cluster, server=small_raft.server, features=["check_quorum"])
 
 
@@ -126,6 +128,7 @@ BUGS = {
 }
 
 
+@pytest.mark.long_cases("keeps_conflicting_entries-state_machine_safety")
 @pytest.mark.parametrize(("bug", "name"), BUGS.items())
 def test_the_watch_objects_at_the_step_at_which_its_property_does(bug, name):
     mutant = find_mutant(bug)

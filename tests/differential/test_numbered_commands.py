@@ -13,6 +13,8 @@ from checker.model.properties import Property
 from checker.model.system import ActorId, Bounds, Event, EventKind, Local, State, Step
 from examples.raft_core import RaftCore, election_safety, raft_core
 
+pytestmark = pytest.mark.extended
+
 NAMES = ("put a", "put b", "put c")
 
 
@@ -39,6 +41,7 @@ def search(system: RaftCore, budgets: dict[str, int], properties: list[Property]
     return check(system, properties=properties, bounds=Bounds({"timeouts": 1, **budgets}), **options)
 
 
+@pytest.mark.long_cases("3-97222-580030")
 @pytest.mark.parametrize(
     ("commands", "numbered", "named"),
     [

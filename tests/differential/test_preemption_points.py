@@ -224,6 +224,7 @@ SEEDS = [
 ]
 
 
+@pytest.mark.long_cases("5")
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_generated_program_has_the_outcomes_of_all_real_orders(seed, load, monkeypatch):
     threads = generated(seed)

@@ -55,6 +55,7 @@ def scenario(tmp_path):
     return write
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_every_portable_file_ends_alike_on_live_nodes():
     assert sum(ends_alike(path, SMALL) for path in sorted(FOLDER.glob("*/*.scenario"))) > 100

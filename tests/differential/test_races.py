@@ -12,6 +12,8 @@ from checker.model.system import as_steps
 from . import classic_faults
 from .every_schedule import endings
 
+pytestmark = pytest.mark.extended
+
 FAULTS = [name for name in vars(classic_faults) if f"{name}Mended" in vars(classic_faults)]
 QUICK = ("LostUpdate", "LockOrder", "LostWakeup", "StaleOperand", "NoLock")
 PROGRAMS = [
@@ -62,6 +64,7 @@ def test_there_are_twenty_faults_or_more():
     assert len(FAULTS) >= 20
 
 
+@pytest.mark.long_cases("NoLockMended", "NoLock")
 @pytest.mark.parametrize("name", PROGRAMS)
 def test_a_search_has_the_endings_of_all_schedules(name):
     kind = getattr(classic_faults, name)

@@ -13,6 +13,8 @@ from checker.model.system import ActorId, Event, EventKind, State, Step, Steps, 
 
 from .test_reduced_with_limits import EACH, draw
 
+pytestmark = pytest.mark.extended
+
 
 @frozen
 class Marked:

@@ -21,6 +21,8 @@ from tests.example_counts import examples
 from .crashing_systems import draw_crashing
 from .random_systems import draw_rules
 
+pytestmark = pytest.mark.extended
+
 REDUCTIONS = [
     ("dead",),
     ("confluent",),
@@ -98,6 +100,7 @@ def _local_events(report: Report) -> set[str]:
     return {name for name in report.happened if not name.startswith("deliver ")}
 
 
+@pytest.mark.long
 @settings(max_examples=examples(60), deadline=None, derandomize=True)
 @given(seed=st.integers(0, 2**32), watched=st.booleans())
 def test_random_systems(seed: int, watched: bool) -> None:
@@ -144,6 +147,7 @@ def test_random_systems_with_queues(seed: int, watched: bool) -> None:
         assert reduced.report.reduced_by == kinds
 
 
+@pytest.mark.slow_cases("0-12-3")
 @pytest.mark.parametrize(("first", "end", "least"), [(0, 12, 3), pytest.param(12, 600, 90, marks=pytest.mark.slow)])
 def test_random_systems_that_crash(first: int, end: int, least: int) -> None:
     """On random systems in which restarts are mostly unseen; in a sixth of them, some are fused."""
@@ -178,6 +182,24 @@ def test_claims_that_are_judged_while_the_search_goes_on(monkeypatch: pytest.Mon
     assert compared >= (end - first) * 3 // 4
 
 
+@pytest.mark.slow_cases(
+    "ever-sent-budgets4-kinds0",
+    "ever-sent-budgets4-kinds1",
+    "ever-sent-budgets4-kinds3",
+    "ever-sent-budgets4-kinds5",
+    "fifo-budgets5-kinds0",
+    "fifo-budgets5-kinds1",
+    "fifo-budgets5-kinds5",
+    "unordered-budgets0-kinds0",
+    "unordered-budgets0-kinds1",
+    "unordered-budgets0-kinds3",
+    "unordered-budgets0-kinds5",
+    "unordered-budgets1-kinds0",
+    "unordered-budgets1-kinds1",
+    "unordered-budgets1-kinds3",
+    "unordered-budgets1-kinds5",
+    "unordered-budgets2-kinds3",
+)
 @pytest.mark.parametrize(
     "kinds", [pytest.param(kinds, marks=pytest.mark.slow if len(kinds) == 2 else ()) for kinds in REDUCTIONS]
 )
@@ -210,6 +232,9 @@ def role_term_log_commit(_actor: ActorId, state: State) -> Hashable:
     return state.role, state.term, state.log, state.commit_index
 
 
+@pytest.mark.slow
+@pytest.mark.long
+@pytest.mark.cheapest
 def test_all_that_safety_speaks_of() -> None:
     """A thousand of 3,378,034 states are left; they show each of the 664 tuples of role, term, log and commit index."""
     asked: dict[str, Any] = {"properties": [election_safety], "bounds": Bounds({"timeouts": 2, "commands": 1})}

@@ -19,6 +19,8 @@ from raftframe.membership import Change
 
 from .test_reduced_is_full import Seen, assert_same_verdicts, explore
 
+pytestmark = pytest.mark.extended
+
 QUIET = {"noop": False, "announce_commit": False}  # no message more than is needed
 ONE_COMMAND = {"timeouts": 1, "commands": 1}
 READS = (Request("c2", "read", "read"),)
@@ -108,6 +110,32 @@ def test_every_option_has_a_case() -> None:
     assert set(CASES) == {field.name for field in attrs.fields(Options)} | {"nothing"}
 
 
+@pytest.mark.slow_cases(
+    "announce_commit",
+    "batch",
+    "batch_bytes",
+    "catch_up",
+    "check_quorum",
+    "disable_conf_change_validation",
+    "forget_leader",
+    "inflight",
+    "lease_reads",
+    "linearizable_reads",
+    "membership",
+    "most_sessions",
+    "noop",
+    "nothing",
+    "pipelining",
+    "prevote",
+    "progress",
+    "reject_hint",
+    "removed_leader_stays",
+    "sessions",
+    "snapshot_every",
+    "snapshot_keeps",
+    "snapshots",
+    "transfer",
+)
 @pytest.mark.parametrize("name", CASES)
 def test_reduced_is_full(name: str) -> None:
     """By each reduction alone and by all of them; symmetry is refused where somebody is named."""
@@ -120,6 +148,7 @@ def test_reduced_is_full(name: str) -> None:
         assert reduced.report.states <= full.report.states
 
 
+@pytest.mark.slow_cases("nothing", "prevote", "snapshots")
 @pytest.mark.parametrize(
     "name", [pytest.param(name, marks=() if name in CRASHING else pytest.mark.slow) for name in CASES]
 )

@@ -20,6 +20,8 @@ from .crashing_systems import draw_crashing
 from .random_systems import draw_rules
 from .test_symmetry import draw as draw_alike
 
+pytestmark = pytest.mark.extended
+
 EACH: tuple[tuple[str, ...] | None, ...] = (*((name,) for name in REDUCTIONS), REDUCTIONS, None)
 ALL_STATES = 20_000
 SEEDS = [(0, 6), pytest.param(6, 12, marks=pytest.mark.slow), pytest.param(12, 400, marks=pytest.mark.slow)]

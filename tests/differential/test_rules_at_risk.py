@@ -21,6 +21,7 @@ BUGS = {
 }
 
 
+@pytest.mark.long_cases("skips_consistency_check-consistency_check")
 @pytest.mark.extended
 @pytest.mark.parametrize(("bug", "name"), BUGS.items())
 def test_each_broken_rule_is_at_risk(bug, name):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
@@ -13,6 +14,7 @@ from .random_systems import draw_rules
 from .test_kernel_is_state_space import DEPTH, explore_fast
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(10), deadline=None, derandomize=True)
 @example(seed=777883266)  # two properties break after equally many events, at states of different owners
 @given(seed=st.integers(0, 2**32))

@@ -20,6 +20,8 @@ from tests.example_counts import examples
 
 from .random_systems import draw_rules
 
+pytestmark = pytest.mark.extended
+
 
 def leads_term_two(states: Mapping[ActorId, State]) -> bool:
     """A predicate that holds in some states."""
@@ -44,6 +46,17 @@ def explore(**options: Any) -> Report:
     return check(raft_core(3), **given)
 
 
+@pytest.mark.slow_cases(
+    "options0-1073741824-1",
+    "options0-400000-2",
+    "options1-400000-2",
+    "options2-400000-2",
+    "options3-400000-2",
+    "options6-1073741824-1",
+    "options6-400000-2",
+    "options7-400000-2",
+    "options8-400000-2",
+)
 @pytest.mark.parametrize(
     ("memory_bytes", "workers"),
     [

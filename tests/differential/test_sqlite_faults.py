@@ -127,6 +127,7 @@ def observe(address, settings, fault, aim):
     return [*seen, rows_after_a_kill()]
 
 
+@pytest.mark.long_cases("write-DELETE-synchronous = FULL-1", "write-PERSIST-synchronous = OFF-2")
 @pytest.mark.parametrize(
     ("kind", "journal", "setting", "count"),
     [

@@ -35,6 +35,7 @@ def test_the_file_fails_at_its_own_check(file):
     assert not own_failure(file, RECORD[file]).is_mistake
 
 
+@pytest.mark.long_cases("elections/half_is_no_majority-most of the basic files")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("file", "reason"),

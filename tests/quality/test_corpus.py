@@ -88,6 +88,7 @@ def test_a_short_search_finds_the_bug(name, bug, runs, tmp_path):
     assert trial.result == "found", trial.remark
 
 
+@pytest.mark.long_cases("locks-20")
 @pytest.mark.extended
 @pytest.mark.parametrize(("name", "runs"), QUIET)
 def test_a_short_search_of_a_correct_program_is_quiet_and_has_a_profile(name, runs, tmp_path):
@@ -101,6 +102,7 @@ def test_a_short_search_of_a_correct_program_is_quiet_and_has_a_profile(name, ru
     assert float(cells[4]) > 0.5  # Nearly every event is a step of a node.
 
 
+@pytest.mark.long_cases("lease-120", "outbox-40")
 @pytest.mark.extended
 @pytest.mark.parametrize(("name", "runs"), [("lease", 120), ("deltaset", 60), ("outbox", 40)])
 def test_most_events_of_a_search_have_faults(name, runs, tmp_path):

@@ -24,6 +24,8 @@ from raftframe.api.app import RecordingInParts
 from raftframe.events import Reconfigure, SendSnapshot
 from raftframe.membership import Change
 
+pytestmark = pytest.mark.extended
+
 
 @frozen(kw_only=True)
 class Explored(Space):
@@ -537,6 +539,34 @@ def _rows() -> list[object]:
     return [pytest.param(row, id=row.name, marks=[slow] if row.is_slow else []) for row in TABLE]
 
 
+@pytest.mark.slow_cases(
+    "3 to 5",
+    "a command that is sent again",
+    "all of three swapped",
+    "async_storage, a crash in the midst of overwriting",
+    "async_storage, one entry, with a crash",
+    "async_storage, one entry",
+    "async_storage, receipts of earlier terms",
+    "async_storage, snapshots, with a crash in the midst of compaction",
+    "async_storage, two elections, with a crash",
+    "both swapped",
+    "one of three swapped, two elections: too large for a test",
+    "one of three swapped",
+    "prevote and check_quorum",
+    "prevote",
+    "reads at leaders and followers, with a crash",
+    "reads inside a lease and outside",
+    "snapshots in parts, with a crash",
+    "snapshots that are stored later, with a crash between any two writes",
+    "snapshots that nobody needs",
+    "snapshots that servers take by themselves",
+    "snapshots, and a command that is sent again",
+    "snapshots, while one of two servers is swapped",
+    "snapshots, with a crash",
+    "snapshots, with flow control",
+    "transfer of a command, with check_quorum and a forgotten leader",
+    "transfer",
+)
 @pytest.mark.parametrize("row", _rows())
 def test_the_whole_space_is_sound(row: Explored) -> None:
     """Nothing breaks in any of its states, what makes the row interesting happens in some, and the size is the one that

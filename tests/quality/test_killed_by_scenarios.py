@@ -152,6 +152,15 @@ KILLED_BY: Final = {
 """Mutant: the file that finds it, and one of the checks that fail in it."""
 
 
+@pytest.mark.extended
+@pytest.mark.slow_cases(
+    "commits_old_term_by_counting",
+    "counts_the_union",
+    "overwrites_its_own_log",
+    "skips_consistency_check",
+    "truncates_always",
+)
+@pytest.mark.long_cases("keeps_conflicting_entries", "never_sends_the_first_entry")
 @pytest.mark.parametrize("mutant", KILLED_BY)
 def test_the_scenario_fails_with_the_bug(mutant: str) -> None:
     """For the reason that is named here, among others that may follow from it."""

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import pytest
+
 from checker.raft.mutants import MUTANTS, Mutant
 from tests.unit.distributed.shares import check_in_shares
 
 from .test_reduced_mutants import by_name
 
 
+@pytest.mark.slow_cases("forgets_term_on_restart", "forgets_vote_on_restart", "forgets_vote_on_step_down")
 @by_name(mutant for mutant in MUTANTS if mutant.goal is None)  # the others break nothing
 def test_the_shortest_run_is_found(mutant: Mutant) -> None:
     """The same property falls, after as many events as for one engine."""

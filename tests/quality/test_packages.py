@@ -101,6 +101,7 @@ def test_a_failed_installation_is_not_cached(tmp_path: Path, monkeypatch: pytest
     assert not list(tmp_path.rglob("site-packages"))
 
 
+@pytest.mark.long_cases("pickle_db-no_handler_error", "redis_async-linearizable")
 @pytest.mark.extended
 @pytest.mark.parametrize(("name", "violated"), [("pickle_db", "no_handler_error"), ("redis_async", "linearizable")])
 def test_the_known_bug_is_found_and_its_fix_passes(name: str, violated: str, tmp_path: Path) -> None:

@@ -11,14 +11,7 @@ from checker.engine.watchdog import Limits
 from checker.errors import UsageError
 from checker.model.temporal import AlwaysEventually, EventuallyAlways
 from checker.raft.mutants import find_mutant
-from checker.raft.recovery import (
-    EQUAL_LOGS,
-    LEADER,
-    MAJORITY,
-    RecoveryProperty,
-    check_recovery,
-    cluster_condition,
-)
+from checker.raft.recovery import EQUAL_LOGS, LEADER, MAJORITY, RecoveryProperty, check_recovery, cluster_condition
 from checker.raft.synchronous import FinalNetwork, SynchronousRaft, isolating, leaders, only
 from checker.raft.system import RaftSystem
 from raftframe import Options, StandardStateMap
@@ -44,6 +37,7 @@ def _raft(options: Options, servers: int = 3) -> RaftSystem:
     return RaftSystem(StandardStateMap(RecordingApp(), options), servers=servers)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "options",
     [
@@ -110,6 +104,8 @@ def test_livelocks_are_found_from_a_new_cluster(name: str) -> None:
     assert report.verdict == "fail"
 
 
+@pytest.mark.slow_cases("options0-fail")
+@pytest.mark.cheapest_cases("options0-fail")
 @pytest.mark.parametrize(("options", "verdict"), [(PLAIN, "fail"), (BOTH, "pass")])
 def test_a_leader_lasts_though_some_reach_only_some(options: Options, verdict: str) -> None:
     """Of five servers, s4 and s5 reach one other each. Without pre-votes and the check of the quorum, they depose every

@@ -11,6 +11,8 @@ from checker.engine.reductions.choice import REDUCTIONS
 from checker.explore import Limits, Reduced, Report, check
 from checker.raft.mutants import MUTANTS, Mutant
 
+pytestmark = pytest.mark.extended
+
 QUICK = ("forgets_vote_on_step_down", "forgets_vote_on_restart", "forgets_term_on_restart", "never_hands_over")
 EVERY = REDUCTIONS
 

@@ -32,6 +32,7 @@ def site(tmp_path_factory):
     return folder
 
 
+@pytest.mark.slow_cases("java", "rust")
 @pytest.mark.parametrize("name", SOURCES)
 def test_a_new_project_passes_and_is_built_again_after_a_change(name, site, tmp_path, monkeypatch):
     monkeypatch.setenv("PYTHONPATH", str(site))
@@ -62,6 +63,7 @@ def test_the_servers_of_a_new_project_end_a_split_vote(name, tmp_path):
     assert len(set(waits[-3:])) == 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("members", "start"), [('"store"', "."), ('"store"', "store"), ('"store", "sim*"', "."), ('"store"', "new")]
 )

@@ -118,6 +118,7 @@ def open_and_die(folder, moment):
     os._exit(0)
 
 
+@pytest.mark.slow_cases("bank_stopped.tar.xz-3")
 @pytest.mark.filterwarnings("ignore:.*multi-threaded:DeprecationWarning")
 @pytest.mark.parametrize(
     ("name", "stride"), [(SAMPLES[0], 3), *(pytest.param(name, 1, marks=pytest.mark.slow) for name in SAMPLES)]

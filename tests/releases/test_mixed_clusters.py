@@ -15,6 +15,8 @@ from raftframe.release import RELEASE
 
 from .support import RELEASES, each_release, source_of
 
+pytestmark = pytest.mark.extended
+
 NAMES = ("s1", "s2", "s3")
 
 
@@ -80,6 +82,7 @@ def cluster(tmp_path):
         process.communicate()
 
 
+@pytest.mark.slow_cases("0.2.0")
 @each_release
 def test_a_rolling_upgrade_keeps_the_state(cluster, release):
     for name in NAMES:
@@ -126,6 +129,7 @@ def test_servers_agree_on_late_first_commands_during_an_upgrade_from_0_7(cluster
     cluster.wait_for_value("bs3")
 
 
+@pytest.mark.slow_cases("0.3.0-None", "None-0.3.0", "0.4.0-None", "None-0.4.0")
 @pytest.mark.parametrize(
     ("majority", "latecomer"),
     [pair for release in [*RELEASES][1:] for pair in ((release, None), (None, release))],

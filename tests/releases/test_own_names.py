@@ -146,6 +146,7 @@ with_values, with_other_methods, with_private_hooks = WithValues(), WithOtherMet
 WITH_OWN_ATTRIBUTES = ("with_values", "with_other_methods", "with_private_hooks")
 
 
+@pytest.mark.extended
 def test_the_hooks_are_found_in_the_source():
     assert {"live", "take_warnings", "crash_effects", "counts_writes", "APPLICATION_SEARCH", "read"} <= {*hook_names()}
 

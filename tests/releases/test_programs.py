@@ -4,6 +4,8 @@ import pytest
 
 from .programs import assert_program_works, programs
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.mark.parametrize(("commit", "line"), programs(needs_toolchain=False))
 def test_a_program_of_a_release_works(commit, line, tmp_path):

@@ -62,6 +62,7 @@ def contents(folder):
     return {path.name: path.read_bytes() for path in folder.iterdir() if path.is_file()}
 
 
+@pytest.mark.extended
 @each_release
 @pytest.mark.parametrize("name", ["bank_stopped.tar.xz", "bank_killed.tar.xz"])
 def test_a_bank_has_its_logs_balance_and_sessions(release, name, tmp_path):
@@ -91,6 +92,7 @@ def test_a_bank_has_its_logs_balance_and_sessions(release, name, tmp_path):
         assert outcome == Done(Balance(last["answer"]))
 
 
+@pytest.mark.extended
 @each_release
 def test_the_folder_of_a_bank_cluster_has_its_balance(release, tmp_path):
     expected = sample(release, "bank_cluster.tar.xz", tmp_path)
@@ -110,6 +112,7 @@ def test_a_key_is_written_as_it_was(release, tmp_path):
     assert (tmp_path / "again.key").read_text() == (tmp_path / "cluster.key").read_text()
 
 
+@pytest.mark.extended
 @each_release
 def test_a_checkpoint_of_raft_is_resumed_or_left_alone(release, tmp_path, caplog, each_kernel):
     expected = sample(release, "checkpoint.tar.xz", tmp_path)
@@ -204,6 +207,7 @@ def test_a_recorded_scenario_passes(release, tmp_path):
     assert raftframe("run", "recorded.scenario")[0] == 0
 
 
+@pytest.mark.extended
 @since("0.2.0")
 def test_a_history_and_event_logs_are_judged(release, tmp_path):
     sample(release, "records.tar.xz", tmp_path)
@@ -211,6 +215,7 @@ def test_a_history_and_event_logs_are_judged(release, tmp_path):
     assert (raftframe("linearize", "history.jsonl", "--model", "bank")[0], raftframe("validate", "events")[0]) == (0, 0)
 
 
+@pytest.mark.extended
 @since("0.3.0")
 @pytest.mark.parametrize("name", ["shop", "tokens", "raft"])
 def test_a_counterexample_of_a_users_system_still_fails(release, name, tmp_path):
@@ -345,6 +350,7 @@ def test_init_updates_the_sdk_of_a_crate_and_keeps_its_own_files(release, tmp_pa
     assert {path: path.read_text() for path in expected} == expected
 
 
+@pytest.mark.extended
 def test_a_trace_of_a_stuck_cluster_that_names_no_demand_still_fails(tmp_path):
     sample("0.3.0", "unfinished.tar.xz", tmp_path)
 

@@ -49,6 +49,26 @@ def _folders() -> list[str]:
     return sorted({path.parent.name for path in LIBRARY.glob("*/*.scenario")})  # `portable` is in the slow test
 
 
+@pytest.mark.extended
+@pytest.mark.slow_cases(
+    "clients",
+    "commit",
+    "crashes",
+    "elections",
+    "etcd",
+    "log_repair",
+    "membership",
+    "partitions",
+    "portable/clients",
+    "portable/commit",
+    "portable/elections",
+    "portable/membership",
+    "portable/partitions",
+    "portable/replication",
+    "reads",
+    "replication",
+    "snapshots",
+)
 @pytest.mark.parametrize("folder", _folders())
 def test_the_library_happens_again(folder: str) -> None:
     """Of each file the first instance; all others are a slow test."""

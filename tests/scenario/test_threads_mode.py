@@ -65,6 +65,7 @@ def no_thread_is_left() -> Iterator[None]:
     assert not left
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("name", FILES)
 def test_a_file_of_the_library_passes(name: str) -> None:
     """Every instance, as it stands in the library."""
@@ -82,6 +83,8 @@ def test_these_files_use_every_verb_of_the_mode() -> None:
     assert unused == {"use", "define", "note", "wipe"}  # the first three act on no cluster
 
 
+@pytest.mark.extended
+@pytest.mark.slow_cases("elections/e14_higher_term_demotes", "log_repair/l03_extra_suffix")
 @pytest.mark.parametrize("name", SCRIPTED)
 def test_a_scripted_run_leaves_the_very_trace_that_sim_leaves(name: str) -> None:
     """Threads or not: the same lines, the same steps, step by step, with the same messages and states."""
@@ -216,6 +219,7 @@ def test_a_file_may_say_that_it_is_not_for_threads() -> None:
     assert run_loaded(loaded).instances[0].verdict is Verdict.SKIP
 
 
+@pytest.mark.slow
 def test_the_command_line_skips_what_cannot_run_and_refuses_to_compare_bytes() -> None:
     """A folder runs, the rest of it is skipped; `--check-determinism` asks for what threads cannot promise."""
     folder = CliRunner().invoke(command, [str(LIBRARY / "reads"), "--mode", "threads", "-v"])

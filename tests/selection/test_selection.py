@@ -8,15 +8,14 @@ import sys
 import pytest
 
 from .changed import EVERYTHING, ROOT, TESTS_OF, changed_files, folders_for
-from .tiers import names_of, read_list
+from .tiers import read_list
 
 CONFTEST = """
 from tests.selection.reports import FileTimes, StrictSkips
 from tests.selection.tiers import Tiers
 
 def pytest_configure(config):
-    slow, smoke = ["test_a.py::test_slow", "test_b.py"], ["test_b.py::test_slow[2]"]
-    config.pluginmanager.register(Tiers(slow=slow, extended=["test_a.py::test_case[2]", "test_b.py"], smoke=smoke))
+    config.pluginmanager.register(Tiers(["test_b.py"]))
     config.pluginmanager.register(FileTimes())
     config.pluginmanager.register(StrictSkips(["test_a.py | no printer"]))
 """
@@ -29,6 +28,17 @@ def test_slow(number): pass
 """
 
 
+def marked(text, **markers):
+    """Return *text* with a marker on each function that *markers* names."""
+    for function, marker in markers.items():
+        text = text.replace(f"def {function}", f"@pytest.mark.{marker}\ndef {function}")
+    return text
+
+
+MIXED = marked(TESTS, test_case="extended_cases('2')", test_slow="slow")
+ALL_SLOW = "pytestmark = pytest.mark.slow" + marked(TESTS, test_slow="cheapest_cases('2')")
+
+
 def run_pytest(folder, *arguments, **files):
     for name, text in {"conftest": CONFTEST, **files}.items():
         (folder / f"{name}.py").write_text(f"import pytest\n{text}")
@@ -38,7 +48,7 @@ def run_pytest(folder, *arguments, **files):
 
 
 def test_the_extended_tier_has_its_list_and_one_slow_test_of_each_file(tmp_path):
-    output = run_pytest(tmp_path, "-m", "extended or smoke", test_a=TESTS, test_b=TESTS).stdout
+    output = run_pytest(tmp_path, "-m", "extended or smoke", test_a=MIXED, test_b=ALL_SLOW).stdout
 
     passed = re.findall(r"PASSED (\S+)", output)
     assert passed == ["test_a.py::test_case[2]", "test_a.py::test_slow[1]", "test_b.py::test_slow[2]"]
@@ -46,14 +56,14 @@ def test_the_extended_tier_has_its_list_and_one_slow_test_of_each_file(tmp_path)
 
 
 def test_a_long_test_leaves_the_extended_tier_and_stands_for_no_file(tmp_path):
-    long = ["test_a.py::test_case[2]", "test_a.py::test_slow[1]"]
-    conftest = CONFTEST.replace("smoke=smoke", f"smoke=smoke, long={long}")
+    long = marked(MIXED, test_case="long_cases('2')", test_slow="long_cases('1')")
 
-    output = run_pytest(tmp_path, "-m", "extended or smoke", conftest=conftest, test_a=TESTS, test_b=TESTS).stdout
+    output = run_pytest(tmp_path, "-m", "extended or smoke", test_a=long, test_b=ALL_SLOW).stdout
 
     assert re.findall(r"PASSED (\S+)", output) == ["test_b.py::test_slow[2]"]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("file", "text", "code"),
     [
@@ -70,7 +80,7 @@ def test_only_an_unlisted_skip_fails_the_run(file, text, code, tmp_path):
     assert (done.returncode, "skips.txt" in done.stdout) == (code, bool(code))
 
 
-@pytest.mark.parametrize("name", ["slow", "extended", "smoke", "long", "skips"])
+@pytest.mark.parametrize("name", ["extended", "skips"])
 def test_every_line_of_a_list_names_a_test(name):
     named = {re.split(r"\[| \| ", line)[0].partition("::") for line in read_list(name)}
 
@@ -80,15 +90,15 @@ def test_every_line_of_a_list_names_a_test(name):
 
 def test_every_folder_that_needs_only_python_has_a_quick_file():
     files = [path.relative_to(ROOT) for path in (ROOT / "tests").rglob("test_*.py") if "files" not in path.parts]
-    left_out = {*read_list("extended"), *read_list("slow")}
+    left_out = re.compile(r"^pytestmark = .*mark\.(extended|slow)", re.MULTILINE)
 
-    quick = {file.parent.name for file in files if not names_of(file.as_posix()) & left_out}
+    quick = {file.parent.parts[:4] for file in files if not left_out.search((ROOT / file).read_text())}
 
-    assert {file.parent.name for file in files} - quick == {"browser"}
+    assert {file.parent.parts[:4] for file in files} - quick == {("tests", "browser")}
 
 
 def test_no_program_of_a_release_is_left_to_the_slow_tests():
-    assert [line for line in read_list("slow") if line.startswith("tests/releases/test_programs.py")] == []
+    assert "mark.slow" not in (ROOT / "tests/releases/test_programs.py").read_text()
 
 
 @pytest.mark.parametrize(

@@ -1,8 +1,18 @@
-"""Gives each test the markers of its tier, from the lists in this folder."""
+"""Completes the markers that put each test into a tier.
+
+A test is `slow` if it takes half a second or more, and quicker tests find the same faults. All searches by several
+machines are slow too, because `make test` does not install Ray. A seeded bug needs a test that is not slow.
+
+A test is `long` if CI has no time for it. On a slow machine, that is a test over 12 s, a case over 1.5 s beside a
+cheaper one, or a test over 5 s that would stand for its file. Tests of releases, documents, browsers and several
+machines are never long.
+"""
 
 from pathlib import Path
 
 import pytest
+
+TIERS = ("extended", "slow", "long", "cheapest")
 
 
 def read_list(name):
@@ -21,28 +31,34 @@ def names_of(nodeid):
     return {nodeid, nodeid.partition("[")[0], file.as_posix(), *(folder.as_posix() for folder in file.parents)}
 
 
+def tiers_of(item):
+    """Return the tiers that the markers of *item* name. A marker such as `slow_cases` names the ids of parameters."""
+    case = item.callspec.id if hasattr(item, "callspec") else None
+    marks = [mark.name for mark in item.iter_markers() if not mark.name.endswith("_cases") or case in mark.args]
+    return {name.removesuffix("_cases") for name in marks}.intersection(TIERS)
+
+
 class Tiers:
     """A plugin that sets the markers `slow`, `extended` and `smoke` before `-m` selects by them.
 
-    A *long* test is slow, and never stands for its file. No other test takes its place, since that may be longer still.
+    A long test is slow, and never stands for its file. No other test takes its place, since that may be longer still.
     """
 
-    def __init__(self, *, slow, extended, smoke, long=()):
-        self.slow, self.extended, self.smoke, self.long = set(slow), set(extended), set(smoke), set(long)
+    def __init__(self, extended_scenarios):
+        self.extended_scenarios = set(extended_scenarios)
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_collection_modifyitems(self, items):
         slow_by_file = {}
         for item in items:
-            names = names_of(item.nodeid)
-            if names & self.slow or item.get_closest_marker("slow"):
-                item.add_marker(pytest.mark.slow)
+            tiers = tiers_of(item)
+            if "slow" in tiers:
                 slow_by_file.setdefault(file_of(item.nodeid), []).append(item)
-            elif names & self.long:
+            if tiers & {"slow", "long"}:
                 item.add_marker(pytest.mark.slow)
-            elif names & self.extended:
+            elif "extended" in tiers or names_of(item.nodeid) & self.extended_scenarios:
                 item.add_marker(pytest.mark.extended)
         for tests in slow_by_file.values():
-            for item in [item for item in tests if names_of(item.nodeid) & self.smoke] or tests[:1]:
-                if not names_of(item.nodeid) & self.long:
+            for item in [item for item in tests if "cheapest" in tiers_of(item)] or tests[:1]:
+                if "long" not in tiers_of(item):
                     item.add_marker(pytest.mark.smoke)

@@ -32,6 +32,7 @@ def test_choices_are_repeatable() -> None:
     assert {step.network for step in first} == set(Network)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_a_bank_comes_through_a_short_soak() -> None:
     """Six kills, the last three at once; a full disk, a leader cut off, losses."""

@@ -64,6 +64,7 @@ def _named_somewhere(module: str) -> bool:
     return any(module in text and dotted.search(text) for path, text in text_files() if path != modules()[module])
 
 
+@pytest.mark.slow
 def test_no_module_is_dead() -> None:
     """Every module is imported, named by dotted path, found by its package, or an entry point; packages are exempt."""
     imported = {name for path in python_files() for name in imports(path)}

@@ -75,6 +75,7 @@ def exit_codes(system: str, folder: Path, *commands: str) -> tuple[list[int], st
     return [int(line[5:]) for line in done.stdout.splitlines() if line.startswith("exit ")], done.stdout + done.stderr
 
 
+@pytest.mark.long_cases("macos")
 @pytest.mark.slow
 @pytest.mark.parametrize("system", MISSING)
 def test_scenarios_searches_and_histories_work_without_the_names_of_linux(system: str, tmp_path: Path) -> None:

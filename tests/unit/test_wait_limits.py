@@ -90,6 +90,9 @@ def test_a_worker_that_hangs_ends_the_search(monkeypatch):
         check(HangsInWorkers(), bounds=Bounds({"go": 2}), strategy=Unbounded(runs=1, workers=2))
 
 
+@pytest.mark.long_cases(
+    "check --system own.py:Plain --bound go=1 --invariant own.py:endless-2-endless", "run . --workers 2-3-Plain.step"
+)
 @pytest.mark.parametrize(
     ("line", "code", "name"),
     [
@@ -108,6 +111,7 @@ def test_a_call_of_the_user_that_never_returns_ends_the_command(line, code, name
     assert (done.returncode, f"error: {name} has not returned for 0.3 s" in done.stderr) == (code, True), done.stderr
 
 
+@pytest.mark.long_cases("check --system server.py:system-the import of server has not ended for 0.3 s")
 @pytest.mark.parametrize(
     ("line", "message"),
     [

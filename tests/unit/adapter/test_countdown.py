@@ -48,6 +48,7 @@ def handled(monkeypatch):
     return events
 
 
+@pytest.mark.extended
 def test_a_countdown_gives_the_steps_of_looking_ahead():
     system = small_raft.cluster(("s1", "s2", "s3"))
     told, asked = (

@@ -92,6 +92,7 @@ def test_a_sound_raft_passes_the_whole_suite(run, name):
     assert failures_of(run(getattr(rafts, name))) == {}
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("pair", "servers", "bounds", "broken"),
     [

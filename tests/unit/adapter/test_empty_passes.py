@@ -11,6 +11,8 @@ from examples.small_raft import Server, server
 from raftframe import Options
 from tests.unit.adapter import unusual_rafts
 
+pytestmark = pytest.mark.extended
+
 
 def with_events(program, *events, unbounded=(), fields=server, **arguments):
     handlers = {"tick": program.tick, "command": program.propose} | {name: getattr(program, name) for name in events}

@@ -117,6 +117,7 @@ def test_the_suite_stops_waiting_for_an_asyncio_raft_that_keeps_raising(result_o
     assert sum("raised" in step.marks for step in result.trace.steps) < 100
 
 
+@pytest.mark.long_cases("200")
 @pytest.mark.parametrize("steps", [18, 200])
 def test_the_suite_pauses_event_loops_only_early_in_a_run(result_of, monkeypatch, steps):
     async def receive(server, sender, message):

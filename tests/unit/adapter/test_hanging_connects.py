@@ -75,6 +75,7 @@ def adapt(program):
 CRASH = "timing/crashed_leader_is_replaced"
 
 
+@pytest.mark.long_cases("partitions/leader_in_the_minority")
 @pytest.mark.parametrize("name", [CRASH, "partitions/leader_in_the_minority", "replication/empty_follower_catches_up"])
 def test_the_suite_ends_a_connect_that_blocks_a_server(result_of, name):
     result = result_of(adapt(OneSender), name)

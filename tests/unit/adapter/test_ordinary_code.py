@@ -71,6 +71,20 @@ class ReadsTheClock(Server):
             super().tick()
 
 
+@pytest.mark.long_cases(
+    "AsksAgain-elections/split_vote",
+    "Greeting-elections/first_election",
+    "GreetsFromItsStart-elections/two_servers_need_both_votes",
+    "GreetsUntilAnswered-persistence/whole_cluster_restarts",
+    "HasDeadlines-elections/heartbeat_restarts_the_timer",
+    "HasLongDeadlines-elections/heartbeat_restarts_the_timer",
+    "NamedTupleCommands-persistence/acknowledged_entry_survives",
+    "PacesHeartbeatsByTheClock-elections/first_election",
+    "ReadsTheClock-elections/first_election",
+    "SilentAfterStart-elections/first_election",
+    "TupleCommands-persistence/acknowledged_entry_survives",
+    "WaitsAfterItsStart-persistence/candidate_restarts",
+)
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("program", "file"),
@@ -122,6 +136,7 @@ def test_no_time_passes_for_a_raft_that_counts_its_ticks():
     assert "tick" in adapt(ReadsTheClock).system.wrappers
 
 
+@pytest.mark.long_cases("CrashesOnReads-causes2", "RaisesOnReads-causes0")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("program", "causes"),

@@ -125,6 +125,7 @@ def test_random_simulation_deposes_a_leader_with_a_queued_command(program, viola
     assert search(adapt(program), 300).violations[0].property == violated
 
 
+@pytest.mark.long_cases("raft1", "raft2")
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "raft", [adapt(GroupCommit), adapt(KeepsItsQueue, "forward_only"), adapt(CampaignsAfterItsWrite, "forward_only")]
@@ -167,6 +168,7 @@ def test_a_scenario_can_leave_a_command_in_the_queue(tmp_path):
     assert "no attribute 'reject'" in str(run_file(file))
 
 
+@pytest.mark.long_cases("raft0-True")
 @pytest.mark.parametrize(("raft", "is_listed"), [(raising, True), (small_raft.raft, False)])
 def test_an_exhaustive_search_reports_that_it_queues_no_command(raft, is_listed):
     bounds = Bounds({"timeouts": 1, "commands": 1})

@@ -69,6 +69,7 @@ class RaisesUnlessItLeads(small_raft.Server):
         super().propose(command)
 
 
+@pytest.mark.extended
 def test_a_follower_that_never_restarts_its_timer_fails(result_of):
     name = "elections/heartbeat_restarts_the_timer"
 
@@ -89,6 +90,7 @@ def test_a_follower_that_never_restarts_its_timer_fails_with_any_kind_of_timer(r
     assert "the election timer of s2 was not reset" in repr(wrong.failures[0].diagnostic)
 
 
+@pytest.mark.extended
 def test_a_follower_that_stands_with_its_first_tick_fails_if_the_timeout_has_an_event_of_its_own(result_of):
     def time_out(server):
         server.ticks = small_raft.ELECTION_TICKS
@@ -114,6 +116,7 @@ def test_the_file_about_the_timer_is_skipped_if_one_event_is_a_whole_timeout(res
     assert result_of(adapt(), "elections/heartbeat_restarts_the_timer").reason.startswith("requires ticks")
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("program", "habits", "verdict"),
     [

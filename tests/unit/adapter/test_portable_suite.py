@@ -104,6 +104,7 @@ def test_lint_knows_each_event_that_a_run_of_the_named_raft_knows():
     assert NAMED_RAFT.events == AdaptedRaft.vocabulary_of(imported(NAMED_SYSTEMS["raft"][1])).events
 
 
+@pytest.mark.long_cases("default")
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "features"),
@@ -182,6 +183,8 @@ def test_an_unusual_raft_passes_all_files_but_those_about_its_habit(run, name):
     assert (failures_of(results), skipped) == ({}, SKIPPED_FOR_A_HABIT[name])
 
 
+@pytest.mark.extended
+@pytest.mark.long_cases("asks_before_it_stores-persistence/candidate_restarts")
 @pytest.mark.parametrize(
     ("name", "file"),
     [
@@ -207,6 +210,7 @@ def test_a_raft_on_blocking_calls_passes(run, name):
     assert failures_of(run(getattr(calling_rafts, name))) == {}
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "file", ["elections/candidate_concedes", "elections/split_vote", "persistence/leader_crashes_with_an_open_command"]
 )
@@ -214,6 +218,7 @@ def test_a_candidate_gets_past_the_call_to_a_silent_voter(run, file):
     assert run(calling_rafts.calls_in_turn, [FOLDER / f"{file}.scenario"])[file].verdict == "pass"
 
 
+@pytest.mark.extended
 def test_a_command_waits_until_the_calls_of_a_leader_that_holds_its_lock_have_ended(run):
     file = "elections/three_of_four_elect"
 
@@ -230,6 +235,7 @@ class Talkative(small_raft.CarelessServer):
         super().receive(sender, message)
 
 
+@pytest.mark.extended
 def test_neither_the_start_of_a_server_nor_the_search_for_its_lines_shows_its_logs(run, caplog):
     raft = RaftAdapter(lambda names: small_raft.cluster(names, Talkative), server=small_raft.server)
 
@@ -238,6 +244,7 @@ def test_neither_the_start_of_a_server_nor_the_search_for_its_lines_shows_its_lo
     assert (bool(result.origins), caplog.messages) == (True, [])
 
 
+@pytest.mark.extended
 def test_a_second_change_before_the_first_is_committed_fails_its_file(run):
     name = "membership/one_change_at_a_time"
     programs = unusual_rafts.ChangesWhenCommitted, unusual_rafts.ChangesTwiceAtOnce
@@ -247,6 +254,7 @@ def test_a_second_change_before_the_first_is_committed_fails_its_file(run):
     assert (sound[name].verdict, "state_machine_safety" in failures_of(faulty).get(name, ())) == ("pass", True)
 
 
+@pytest.mark.extended
 def test_a_file_about_slow_disks_is_skipped_without_one(run):
     files = [FOLDER / "persistence" / "leader_with_a_slow_disk.scenario"]
 
@@ -445,6 +453,7 @@ def test_a_failure_has_the_short_name_that_commands_take(tmp_path):
     assert (replayed.returncode, "older log" in replayed.stdout) == (1, True)
 
 
+@pytest.mark.extended
 def test_the_help_of_pytest_lists_the_options_of_the_plugin(tmp_path):
     done = subprocess.run([sys.executable, "-m", "pytest", "--help"], cwd=tmp_path, capture_output=True, text=True)
 

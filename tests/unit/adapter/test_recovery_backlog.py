@@ -99,6 +99,7 @@ def recover(tmp_path, monkeypatch):
     return recover
 
 
+@pytest.mark.long_cases("3-elect s1\\nflood s1\\nflood s2\\nflood s3")
 @pytest.mark.parametrize(("servers", "lines"), [(1, "flood s1"), (3, "elect s1\nflood s1\nflood s2\nflood s3")])
 def test_a_cluster_recovers_after_its_backlog(recover, servers, lines):
     assert recover("queues", lines, servers).verdict == "pass"

@@ -113,6 +113,7 @@ def test_a_pattern_for_heartbeats_selects_only_the_raft_s_own_type(run):
     assert instance.verdict == "pass", instance.failures[0]
 
 
+@pytest.mark.extended
 def test_a_client_finds_a_leader_that_only_a_majority_follows(run):
     text = "campaign s3\nelect s1 by s2\nclient c1 write as x => ok"
 

@@ -91,6 +91,7 @@ def test_a_candidate_that_gives_up_does_so_in_its_next_timeout():
     assert raft.step("s1", candidate, Local("timeout")).state.term == 2
 
 
+@pytest.mark.extended
 def test_elections_and_heartbeats_have_bounds_of_their_own():
     raft = small_raft.raft.with_servers(2)
 
@@ -264,6 +265,7 @@ def search(raft, **budgets):
     return check(raft, properties=raft.properties, bounds=Bounds(budgets))
 
 
+@pytest.mark.extended
 def test_a_feature_that_was_never_exercised_is_a_warning():
     raft = adapt(Options(snapshots=True, transfer=True)).with_servers(2)
 
@@ -273,6 +275,7 @@ def test_a_feature_that_was_never_exercised_is_a_warning():
     assert report.warnings == ("feature snapshots was never exercised; try --bound snapshots=1 --bound commands=1",)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("name", "given", "advice"),
     [
@@ -294,6 +297,7 @@ def test_an_event_that_the_adapter_leaves_out_is_a_warning(name, given, advice):
     assert [text for text in report.warnings if f"event {name}" in text and advice in text]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("raft", "unchecked"),
     [
@@ -309,6 +313,7 @@ def test_a_property_that_cannot_fail_is_not_listed_as_checked(raft, unchecked):
     assert {name.split()[1] for name in report.not_exercised if name.startswith("property ")} == unchecked
 
 
+@pytest.mark.extended
 def test_a_candidate_that_asks_before_it_stores_may_vote_again_after_a_crash():
     assert search(unusual_rafts.asks_before_it_stores.with_servers(2), timeouts=2, restarts=1).verdict == "pass"
 

@@ -12,6 +12,8 @@ from tests.unit.adapter import socket_rafts
 from tests.unit.adapter.socket_rafts import connects_for_each_message, keeps_connections
 from tests.unit.adapter.test_portable_suite import failures_of
 
+pytestmark = pytest.mark.extended
+
 ONE_WAY = "elections/leader_yields_to_a_later_leader"
 
 
@@ -52,6 +54,7 @@ class LeadsAlone(socket_rafts.KeepsConnections):
         return self.role == "candidate"
 
 
+@pytest.mark.cheapest
 @pytest.mark.slow
 def test_a_violated_property_fails_a_file_that_would_be_skipped(result_of):
     result = result_of(socket_rafts.adapt(LeadsAlone, "tcp", trial=False), ONE_WAY)

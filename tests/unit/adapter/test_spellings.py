@@ -124,6 +124,7 @@ def test_an_adapter_whose_votes_have_grant_reads_no_further_spelling():
     assert raft.read_message({"type": "append_reply", "term": 1, "grant": True, "match_index": 4}).index is None
 
 
+@pytest.mark.long_cases("SendsDataclasses")
 @pytest.mark.extended
 @pytest.mark.parametrize("program", [ordinary_rafts.SendsDataclasses, ordinary_rafts.SendsJson])
 def test_the_rules_see_spelled_fields(result_of, program):

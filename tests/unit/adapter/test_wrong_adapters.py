@@ -84,6 +84,7 @@ def test_a_wrong_adapter_is_told_its_mistake(error):
         RaftAdapter(**arguments).validate()
 
 
+@pytest.mark.extended
 def test_a_search_tests_the_adapter_first():
     raft = RaftAdapter(cluster, **servers_with(commit=lambda s: 0))
 
@@ -156,6 +157,7 @@ class NeverCommits(Server):
 under_test = None
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("program", "trial", "file", "reason"),
     [

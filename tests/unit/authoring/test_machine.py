@@ -11,6 +11,8 @@ from scenarios import ClusterMachine, machine
 from scenarios.runner import run_file
 from scenarios.runner.next_events import next_events
 
+pytestmark = pytest.mark.extended
+
 CODE = '''
 from checker import ClientCommand, EventKind, Send, Step
 from raftframe import Applied
@@ -116,6 +118,7 @@ def test_a_bug_of_an_application_becomes_a_short_scenario_that_passes_after_the_
     assert run_file(path.rename(tmp_path / "mended" / path.name)).instances[0].ok
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_the_commands_of_any_system_are_shrunk(run, tmp_path, monkeypatch):
     monkeypatch.setattr(machine, "SHRINKING_S", 1000.0)

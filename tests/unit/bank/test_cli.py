@@ -110,6 +110,7 @@ def test_outcomes_in_words() -> None:
     assert "may or may not take effect" in describe_outcome(Unknown())
 
 
+@pytest.mark.extended
 def test_a_cluster_and_its_teller(tmp_path: Path) -> None:
     """The tour: credit, kill, restart, partition, mistakes, quit."""
     script = [
@@ -166,6 +167,7 @@ def serving(*arguments: object) -> Iterator[subprocess.Popen[str]]:
             process.kill()
 
 
+@pytest.mark.extended
 def test_a_server_that_is_served_from_one_start_to_the_next(tmp_path: Path, key_file: Path) -> None:
     """A cluster of one: credit, stop in good order, start again, query."""
     (host, port) = loopback_addresses(["s1"])["s1"]

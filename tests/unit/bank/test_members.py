@@ -22,6 +22,8 @@ from tests.unit.server.support import PATIENCE_S, eventually
 
 from .test_cli import bank
 
+pytestmark = pytest.mark.extended
+
 NO_ELECTIONS = Timing((600.0, 600.0), 0.02)  # so each change of the leader is one that the test has caused
 
 

@@ -45,6 +45,8 @@ def followers_that_acted(cluster: PausingCluster, serial: int) -> int:
     return stored
 
 
+@pytest.mark.extended
+@pytest.mark.long_cases("1000")
 @pytest.mark.parametrize("rounds", [100, pytest.param(1000, marks=pytest.mark.slow)])
 @pytest.mark.usefixtures("switching_often")
 def test_no_follower_handles_the_message_that_everybody_is_stopped_before(rounds: int) -> None:

@@ -126,6 +126,13 @@ def save(call, flags, *, with_pytest=False):
     return write_files(call, Case(Path("program.py").read_text() if with_pytest else "", "", tuple(flags)))
 
 
+@pytest.mark.long_cases(
+    "more lost retries",
+    "more refused retries",
+    "more ticks before a message",
+    "more writes before recovery",
+    "more writes in a call",
+)
 @pytest.mark.extended
 @pytest.mark.parametrize("name", CASES)
 def test_saved_files_survive_a_changed_count(call, tmp_path, name):
@@ -167,6 +174,7 @@ def test_a_scenario_does_not_pass_if_its_search_raises(call, tmp_path, monkeypat
     assert code == 3 and "the search near the saved run has no result" in out
 
 
+@pytest.mark.long_cases("recovery")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     "flags",
@@ -298,6 +306,7 @@ WAITS = {
 }
 
 
+@pytest.mark.long_cases("five sleeps")
 @pytest.mark.slow
 @pytest.mark.parametrize("name", WAITS)
 def test_a_saved_race_survives_a_new_wait(call, tmp_path, name):

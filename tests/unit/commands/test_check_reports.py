@@ -48,6 +48,7 @@ def check(call):
     return lambda *flags, orders=2: call(*words, f"--bound=order={orders}", *flags)
 
 
+@pytest.mark.extended
 def test_a_failure_names_its_source_line_and_can_be_replayed(check, call):
     code, output, _ = check()
 
@@ -64,6 +65,7 @@ def test_a_failure_names_its_source_line_and_can_be_replayed(check, call):
     assert call("replay", str(SCENARIO))[0] == 1
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("file", [SCENARIO, PAGE], ids=str)
 def test_only_an_unedited_report_is_replaced(check, file):
     check()

@@ -42,6 +42,11 @@ def in_a_folder(tmp_path, monkeypatch):
     Path("begin.scenario").write_text(BEGINNING)
 
 
+@pytest.mark.extended
+@pytest.mark.slow_cases(
+    "--state-map planted_rules.py:Trusting --lost-disks", "begin.scenario --mutant ignores_candidate_log"
+)
+@pytest.mark.long_cases("--state-map planted_rules.py:Trusting --lost-disks")
 @pytest.mark.parametrize(
     "words",
     [
@@ -73,6 +78,7 @@ def test_the_written_scenario_fails_with_the_bug_and_passes_without(call, words)
     assert code == 0, output + Path("found.scenario").read_text()
 
 
+@pytest.mark.extended
 def test_a_pass_exits_with_0_and_says_what_was_sampled(call):
     code, output, _ = call("check", "--runs", "5", "--seed", "7", "--format", "json")
 
@@ -114,6 +120,7 @@ def test_a_scenario_that_fails_is_no_beginning(call):
     assert "see `raftframe run begin.scenario`" in errors
 
 
+@pytest.mark.extended
 def test_explore_without_vary_lets_everything_happen(call):
     Path("open.scenario").write_text(BEGINNING + "explore\n  limit time 300s\n  never s3.term == 4\n")
 
@@ -123,6 +130,7 @@ def test_explore_without_vary_lets_everything_happen(call):
     assert "timeout" in output
 
 
+@pytest.mark.extended
 def test_explore_without_vary_keeps_its_limits_and_passes(call):
     Path("open.scenario").write_text(BEGINNING + "explore\n  limit runs 10, timeouts 0\n  never s3.term == 2\n")
 
@@ -144,6 +152,7 @@ def test_a_limit_on_runs_that_cannot_hold_is_refused(call, block, error):
     assert (code, error in out) == (1, True)
 
 
+@pytest.mark.extended
 def test_an_explore_with_too_few_runs_says_so(call):
     Path("open.scenario").write_text(BEGINNING + "explore\n  limit runs 100000, time 1ms\n")
 

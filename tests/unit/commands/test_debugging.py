@@ -326,6 +326,7 @@ raft = RaftAdapter(lambda names: cluster(names, Loud), server=server)
 """
 
 
+@pytest.mark.extended
 def test_the_suite_repeats_only_the_shortest_file_of_a_cause_for_its_output(call):
     Path("loud_raft.py").write_text(LOUD_RAFT)
     files = [f"portable/elections/{name}_loses" for name in ("missing_entry", "shorter_log_of_the_same_term")]
@@ -365,6 +366,7 @@ waits = RaftAdapter(on_asyncio, server=small_raft.server, trial=False)
 """
 
 
+@pytest.mark.long_cases("waits-False")
 @pytest.mark.extended
 @pytest.mark.parametrize(("system", "is_whole"), [("plain", True), ("waits", False)])
 def test_a_long_suite_failure_has_all_output_or_says_which_it_has(call, monkeypatch, system, is_whole):

@@ -15,6 +15,8 @@ from checker import Bounds, EventKind, Full, Invariant, Reduced, Step, Unbounded
 from scenarios.commands.check import command as check_command
 from scenarios.commands.run import command as run_command
 
+pytestmark = pytest.mark.extended
+
 RECORD, KNOWN = "--record-failures=known.json", "--known-failures=known.json"
 
 ACCOUNT = """

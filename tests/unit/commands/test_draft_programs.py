@@ -80,6 +80,7 @@ def test_a_program_may_sleep_at_its_start_and_poll(call):
     assert '{"81": "s1", "85": "s2", "82": "s3"}[' in inferred
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("wait", "words"), [("100", "ValueError: ready"), ("'long'", "a number of seconds")])
 def test_a_hint_sets_the_wait_at_the_start(wait, words, call, monkeypatch):
     monkeypatch.setattr(drafter, "BLIND_CPU_S", -1)
@@ -351,6 +352,7 @@ def test_draft_gives_up_within_a_start_that_never_ends(call, monkeypatch):
     assert code == 2 and "shown no role" in errors and "servers: 3" in errors, errors
 
 
+@pytest.mark.extended
 def test_pickled_classes_of_a_program_are_read(monkeypatch):
     text = """import enum
 class Kind(enum.Enum): APPEND = "append"
@@ -407,6 +409,7 @@ def test_without_a_client_call_the_summary_has_the_printed_log(call):
     assert "log: s.server.log\n" in errors, errors
 
 
+@pytest.mark.long_cases("a_commit_of_leaders", "a_log_of_leaders", "no_commit_at_first")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("edits", "line"),

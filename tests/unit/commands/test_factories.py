@@ -53,6 +53,7 @@ CASES = {
 }
 
 
+@pytest.mark.long_cases("objects", "pipe", "raft", "service with messages", "service with start")
 @pytest.mark.parametrize("name", [pytest.param(name, marks=[pytest.mark.slow] * (name == "raft")) for name in CASES])
 def test_the_files_of_a_factory_fail_until_the_fix(call, tmp_path, name):
     case = CASES[name]
@@ -60,6 +61,7 @@ def test_the_files_of_a_factory_fail_until_the_fix(call, tmp_path, name):
     check_round_trip(call, tmp_path, case._replace(flags=(*case.flags, "--workers=1")))
 
 
+@pytest.mark.long_cases("objects", "raft", "service with messages")
 @pytest.mark.parametrize("name", ["objects", "service with messages", "service with start", "raft"])
 def test_workers_call_a_factory(call, tmp_path, name):
     case = CASES[name]

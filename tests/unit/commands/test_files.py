@@ -38,6 +38,8 @@ def _on_a_full_disk(folder: Path, *words: str) -> subprocess.CompletedProcess[st
     )
 
 
+@pytest.mark.extended
+@pytest.mark.slow_cases("words1")
 @pytest.mark.parametrize("words", [("fmt",), ("run", "--update")])
 def test_a_full_disk_leaves_the_file_as_it_was(tmp_path: Path, words: tuple[str, ...]) -> None:
     """The command says in one line what is wrong, and nothing stays beside the file."""
@@ -95,6 +97,8 @@ def test_a_folder_is_no_file(tmp_path: Path) -> None:
         write_file(tmp_path, "text")
 
 
+@pytest.mark.extended
+@pytest.mark.slow_cases("words0-files0")
 @pytest.mark.parametrize(
     ("words", "files"),
     [

@@ -132,6 +132,7 @@ def test_github_shows_a_broken_property_at_the_line_that_breaks_it(call: Call, s
     assert rf"| no\_ball | pong.py:{line} | a, b \| c has it |" in summary.read_text(encoding="utf-8")
 
 
+@pytest.mark.extended
 def test_a_search_that_was_cut_is_a_warning(call: Call) -> None:
     """No property is broken, and none is shown to hold."""
     code, output, _ = call("check", "--bound", "timeouts=2", "--limit", "depth=2", "--format", "github")
@@ -223,6 +224,7 @@ def test_two_formats_are_refused(call: Call) -> None:
     assert code == 2 and "leave out --json or --format github" in errors
 
 
+@pytest.mark.long_cases("check --bound timeouts=2 --bound commands=1-github")
 @pytest.mark.slow
 @pytest.mark.parametrize("form", ["github", "sarif"])
 @pytest.mark.parametrize(

@@ -154,6 +154,17 @@ def processes_left(variable: bytes) -> bool:
     return True
 
 
+@pytest.mark.long_cases(
+    "confirming",
+    "exhaustive step",
+    "own handler",
+    "program",
+    "run: end of step",
+    "run: summary",
+    "shrinking",
+    "stubborn import",
+    "writing",
+)
 @pytest.mark.parametrize(("words", "code", "text"), CASES)
 def test_ctrl_c_ends_a_command_with_its_results(words, code, text, interrupt):
     ended, output, errors = interrupt(*words)
@@ -161,6 +172,7 @@ def test_ctrl_c_ends_a_command_with_its_results(words, code, text, interrupt):
     assert (ended, text in output + errors) == (code, True), output + errors
 
 
+@pytest.mark.long_cases("2-swallows")
 @pytest.mark.extended
 @pytest.mark.parametrize(("number", "then"), [(signal.SIGINT, "swallows"), (signal.SIGTERM, "hangs")])
 def test_check_prints_its_json_without_a_report(number, then, interrupt):

@@ -44,6 +44,7 @@ def _raft(call):
     Path("case.scenario").write_text(f"{HEADER}settings: checks=false, votes=once\n\nelect s1\n", encoding="utf-8")
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("flags", "sizes", "drawn"),
     [(("--setting", "votes=once"), [3], ["checks"]), (("--servers", "4"), [4], ["checks", "votes"])],
@@ -54,6 +55,7 @@ def test_check_draws_only_what_no_flag_names(call, flags, sizes, drawn):
     assert (sampling["sizes"], sorted(sampling["settings"])) == (sizes, drawn)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_the_files_of_check_have_the_kept_settings_and_the_drawn_ones(call):
     words = "--setting", "checks=false", "--runs", "200", "--write", "found.scenario", "--trace", "found.json"
@@ -77,6 +79,7 @@ def test_the_written_test_has_the_size_and_the_settings_of_the_flags(call, monke
         test()
 
 
+@pytest.mark.extended
 def test_a_failing_explore_writes_the_settings_of_the_flag(call):
     block = 'explore\n  vary deliver, timeout s1 s2\n  limit timeouts 2\n  on violation write "found"\n'
     Path("search.scenario").write_text(f"{HEADER}settings: checks=false\n\n{block}", encoding="utf-8")

@@ -9,6 +9,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from .calling import Call
 
 DOORS = '''
@@ -45,6 +47,8 @@ def pytest_on(file: str) -> tuple[int, str]:
     return done.returncode, done.stdout
 
 
+@pytest.mark.slow
+@pytest.mark.long
 def test_a_written_test_fails_until_the_code_is_mended(call: Call) -> None:
     """The system is in another folder than the test."""
     code = Path("code/doors.py")
@@ -77,6 +81,7 @@ def test_a_trace_of_any_system_is_replayed(call: Call) -> None:
     assert as_json["verdict"] == "fail" and as_json["trace"]["schedule"] == ["knock a", "deliver knock a -> b"]
 
 
+@pytest.mark.extended
 def test_a_trace_of_raft_is_replayed(call: Call) -> None:
     """With other rules too."""
     call("check", "--bound", "timeouts=2", "--mutant", "votes_for_everybody", "--trace", "found.json")

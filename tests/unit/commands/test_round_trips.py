@@ -213,6 +213,7 @@ def drawn(count):
     return settings(max_examples=examples(count), phases=phases, suppress_health_check=list(HealthCheck))
 
 
+@pytest.mark.long
 @drawn(28)
 @example(relay("class", "ever-sent", "result", workload="unique-ids"))
 @example(relay("pipe", "tcp", "invariant", ("disconnect",), workload="counter", search="unshrunk"))
@@ -227,6 +228,7 @@ def test_the_files_of_a_mutant_fail_until_the_fix(call, tmp_path, case):
     check_round_trip(call, tmp_path, case)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @drawn(7)
 @given(st.builds(adapted, st.sampled_from(list(RAFT_BUGS)), *raft_searches))

@@ -215,6 +215,7 @@ system = Gossip()
 '''
 
 
+@pytest.mark.long_cases("ever-sent", "fifo", "unordered")
 @pytest.mark.parametrize("network", FAULTS)
 def test_the_lines_of_a_random_run_lead_to_its_state(network):
     Path("contract_gossip.py").write_text(GOSSIP)

@@ -56,6 +56,7 @@ FROM_ZERO = [
 ]
 
 
+@pytest.mark.long_cases("first index 0", "numbers and a placeholder")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     "changes",
@@ -81,6 +82,9 @@ def test_a_bug_of_the_program_is_found(run):
     assert code == 1 and "election_restriction" in text, text
 
 
+@pytest.mark.long_cases(
+    "changes1-appends no entry", "changes5-`commit` is not that of", 'changes8-events={"restart": None}'
+)
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("changes", "words"),
@@ -118,6 +122,7 @@ def test_a_wrong_argument_is_refused_at_once(system, arguments, words):
         RaftAdapter(system, **{"command": print, "server": server, **arguments})
 
 
+@pytest.mark.long_cases("command", "server", "type")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     "changes",
@@ -139,6 +144,7 @@ def test_a_late_error_of_the_adapter_is_no_violation(run, changes):
     assert code == 2 and "the adapter's" in text and "no_handler_error" not in text, text
 
 
+@pytest.mark.long_cases("changes1")
 @pytest.mark.extended
 @pytest.mark.parametrize(
     "changes", [{"servers": "3"}, {"edits": [("    udp = ", "    assert len(ports) < 5\n    udp = ")]}]
@@ -153,6 +159,7 @@ IGNORES = 'if kind == "request_vote" and self.term and self.role == "follower" a
 STICKY = [("if term > self.term:", f"{IGNORES}\n        if term > self.term:")]
 
 
+@pytest.mark.long_cases("edits1-False")
 @pytest.mark.extended
 @pytest.mark.parametrize(("edits", "is_eager"), [([], True), (STICKY, False)])
 def test_time_passes_at_voters_only_if_they_need_it(run, edits, is_eager):

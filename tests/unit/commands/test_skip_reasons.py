@@ -49,6 +49,7 @@ def test_run_prints_each_reason_once(paths, lines):
     assert (result.exit_code, skips) == (0, lines)
 
 
+@pytest.mark.long_cases("paths0-True")
 @pytest.mark.parametrize(
     ("paths", "is_explained"), [(["portable/elections/first_election"], True), (["plain.scenario"], False)]
 )

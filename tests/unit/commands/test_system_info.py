@@ -152,6 +152,7 @@ def test_a_brief_summary_leaves_out_the_edition_and_keeps_the_users_name():
     assert lines == ["system: old; edition 0.6", "fault model: no crashes"]
 
 
+@pytest.mark.long_cases("tests/good.scenario")
 @pytest.mark.extended
 @pytest.mark.parametrize("test", ["tests/good.scenario", "test_fixture.py"])
 def test_pytest_names_the_system_in_its_summary_and_in_junit(project, test):

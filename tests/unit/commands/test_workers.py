@@ -83,6 +83,8 @@ def instances_in(output):
     return [instance for file in json.loads(output)["results"] for instance in file["instances"]]
 
 
+@pytest.mark.extended
+@pytest.mark.long_cases("github", "sarif", "text")
 @pytest.mark.parametrize("form", ["text", "json", "github", "sarif"])
 def test_workers_change_no_report(call, form):
     write_suite("go", "fail", "go", "fail", "go")
@@ -94,6 +96,7 @@ def test_workers_change_no_report(call, form):
     assert {"1.html", "3_no_handler_error.scenario"} <= files.keys()
 
 
+@pytest.mark.extended
 def test_workers_record_the_same_failures_of_a_program(call):
     write_suite("go", "fail", "go", "fail", system=PIPE)
     Path("node.py").write_text(PROGRAM)
@@ -104,6 +107,7 @@ def test_workers_record_the_same_failures_of_a_program(call):
     assert list(json.loads(files["known.json"])["failures"]) == ["1.scenario", "3.scenario"]
 
 
+@pytest.mark.long_cases("class")
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "words",
@@ -133,6 +137,7 @@ def test_workers_run_real_servers(call, mode):
     assert "2 passed" in run_both_ways(call, ".", "--mode", mode)[1]
 
 
+@pytest.mark.extended
 def test_a_dead_worker_loses_only_its_file(call):
     write_suite("die", "leave", "go", "go")
 
@@ -144,6 +149,7 @@ def test_a_dead_worker_loses_only_its_file(call):
     assert "exited with code 0" in exited["reason"]
 
 
+@pytest.mark.extended
 def test_ctrl_c_keeps_the_results_so_far(call, monkeypatch):
     monkeypatch.setattr("scenarios.commands.processes.signals.CTRL_C_S", 600)  # no worker is killed for being slow
     write_suite("hang", "go", "interrupt", "go")
@@ -173,6 +179,7 @@ def test_hanging_workers_end_with_a_killed_parent(call):
     assert done.returncode == -9
 
 
+@pytest.mark.extended
 def test_an_error_ends_the_run_after_the_earlier_files(call, monkeypatch):
     write_suite("go", "go", "hang")
     differences = {"1.scenario": "a difference"}
@@ -198,6 +205,7 @@ def test_an_internal_error_keeps_its_traceback():
         list(run_in_workers(lambda job: [1 / job], [1, 0], 2, pytest.fail))
 
 
+@pytest.mark.extended
 def test_workers_replay_steps_in_the_fresh_process_of_their_parent(monkeypatch):
     monkeypatch.delenv(SWITCH)
     state = ["fresh"]

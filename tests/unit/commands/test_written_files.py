@@ -17,6 +17,8 @@ import pytest
 from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
+pytestmark = pytest.mark.extended
+
 PIECES = [*"\"'#$()[]{}\\ \n\t,.:=|*-é\u2028", "  ", " -> ", "=>", '"""', " #2", " (x)", "$x", "x", "y", "007", "1"]
 PIECES += ["to", " to s1", " at ", " as ", "all", "any", "nth 2", "again ", "try", "deliver", "crash", "s1.term", "x=1"]
 texts = st.lists(st.sampled_from(PIECES), min_size=1, max_size=4).map("".join)
@@ -298,6 +300,9 @@ def holds(nodes):
 """
 
 
+@pytest.mark.long_cases(
+    "seen1---bound go=2", "seen3---bound go=1 --bound restarts=1", "seen6---bound go=1 --bound duplicates=1"
+)
 @pytest.mark.parametrize(
     ("seen", "flags"),
     [

@@ -8,6 +8,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.extended
+
 RULES = """
 from raftframe import Command, StandardStateMap
 
@@ -33,6 +35,7 @@ class Rules(StandardStateMap):
 """
 
 
+@pytest.mark.long_cases("StaysJoint-options1-joint")
 @pytest.mark.parametrize(
     ("mixin", "options", "demand"),
     [
@@ -102,6 +105,7 @@ def test_a_test_and_a_trace_fail_until_the_raft_is_mended(call):
     runpy.run_path(str(test))["test_recovers"]()
 
 
+@pytest.mark.long_cases("LosesItsTimerInARestart-flags1")
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("program", "flags"),

@@ -42,6 +42,7 @@ def found(call, name, file):
     return trace
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("name", ["configured", pytest.param("sized", marks=pytest.mark.slow)])
 def test_the_test_and_the_trace_repeat_the_run(call, monkeypatch, name):
     violated = found(call, name, "test_found.py")["violation"]["property"]

@@ -48,6 +48,7 @@ def on_ray(workers: int, **options: Any) -> Report:
     return check(raft_core(3), strategy=Distributed(workers), **options)
 
 
+@pytest.mark.slow_cases("2")
 @pytest.mark.parametrize(
     "workers", [pytest.param(1, marks=pytest.mark.slow), 2, pytest.param(3, marks=pytest.mark.slow)]
 )
@@ -94,6 +95,7 @@ def test_whoever_asks_for_the_end_is_told_what_was_found() -> None:
     assert report.states > 1
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("cluster")
 def test_a_worker_that_dies_is_missed(monkeypatch: pytest.MonkeyPatch) -> None:
     """The search ends with a sentence that says who died, what is lost with it, and what to do."""
@@ -133,6 +135,7 @@ def test_a_worker_that_never_answers_ends_the_search(cluster: RayCluster, monkey
         on_ray(1, **TWO_TIMEOUTS)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("cluster")
 def test_more_workers_than_processors_are_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     """Else the search would wait for ever."""
@@ -226,6 +229,7 @@ def test_a_local_cluster_listens_on_loopback_only() -> None:
     assert hosts <= {"0100007F", "0000000000000000FFFF00000100007F", "00000000000000000000000001000000"}
 
 
+@pytest.mark.extended
 def test_a_ray_without_tokens_starts_no_cluster(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("RAY_ADDRESS", raising=False)
     monkeypatch.setattr(ray_pool, "load_ray", lambda: SimpleNamespace(__version__="2.51.1", is_initialized=bool))

@@ -18,6 +18,8 @@ from scenarios.editor.document import ScenarioDocument
 
 from .client import PATIENCE_S, WHOLE, Editor
 
+pytestmark = pytest.mark.extended
+
 VOTE = "scenario: a vote\nformat: 3\n\ntimeout s1\nsettle\n\ncrash s2\nexpect s1 is leader\n"
 LAMPS = """
 import pathlib

@@ -97,6 +97,7 @@ PAIR = Pair(np.arange(6, dtype=np.int32).reshape(2, 3), np.array([10, 20]), 100)
 LINE = np.array([3, -1, 7])
 
 
+@pytest.mark.extended
 def test_machine_code_does_what_the_function_says() -> None:
     """Arrays of one and two dimensions, numbers and truths go in, also within tuples, and results of each kind come
     back: the same as from the function as it is written."""
@@ -112,6 +113,7 @@ def test_machine_code_does_what_the_function_says() -> None:
     assert total(PAIR._replace(line=np.empty(0, np.int64)), False) == 15 + 100 + STEP
 
 
+@pytest.mark.extended
 def test_a_packed_tuple_shows_the_current_content_of_its_arrays() -> None:
     """Several times, and what is in its arrays by then is what counts."""
     grid = PAIR.grid.copy()
@@ -176,6 +178,7 @@ print(explore(TlaSpace(3, 1, 0, 0, 0), 1).states, "numba" in sys.modules, "check
 """
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_a_second_process_loads_the_cached_code(tmp_path: Path) -> None:
     """The first process compiles; the next one finds the same, and does not even load what compiles. Neither loads what
@@ -285,6 +288,7 @@ def test_a_file_is_private_if_only_the_user_and_root_can_change_it(
     assert is_private(about, sticky=sticky) is private
 
 
+@pytest.mark.extended
 def test_a_full_disk_leaves_no_file_behind(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """A limit on the size of files stands for the disk."""
     monkeypatch.setenv(FOLDER, str(tmp_path))

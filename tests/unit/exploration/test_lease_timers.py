@@ -14,6 +14,8 @@ from raftframe import Options, StandardStateMap
 from raftframe.api.app import RecordingApp
 from raftframe.effects import Timer
 
+pytestmark = pytest.mark.extended
+
 OPTIONS = Options(announce_commit=False, linearizable_reads=True, check_quorum=True, lease_reads=True)
 LEASED = Space(
     options=OPTIONS,
@@ -49,6 +51,7 @@ def search(mixin=None, *, start=None):
     )
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_correct_leases_pass() -> None:
     report = search()

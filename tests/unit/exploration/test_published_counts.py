@@ -9,25 +9,16 @@ import pytest
 from checker import Full, Report, check
 from checker.model.state_space import LocalEvent
 from checker.search.strategy import Strategy
-from examples.alternating_bit import (
-    FAIRNESS,
-    all_arrive,
-    alternating_bit,
-    bits_differ_for_ever,
-    has_short_channels,
-)
+from examples.alternating_bit import FAIRNESS, all_arrive, alternating_bit, bits_differ_for_ever, has_short_channels
 from examples.lamport_mutex import lamport_mutex, mutual_exclusion, within
 from examples.paxos import paxos
 from examples.quorum_register import quorum_register
 from examples.register_clients import RegisterSystem, one_value, recorder
-from examples.simple_allocator import (
-    all_returned_again,
-    clients_will_obtain,
-    is_satisfied_again,
-    simple_allocator,
-)
+from examples.simple_allocator import all_returned_again, clients_will_obtain, is_satisfied_again, simple_allocator
 from examples.single_copy_register import single_copy_register
 from examples.transaction_commit import consistent, transaction_commit
+
+pytestmark = pytest.mark.extended
 
 DEFAULT_AND_FULL = pytest.mark.parametrize("options", [{}, {"strategy": Full()}], ids=["default", "full"])
 
@@ -67,6 +58,7 @@ def test_tla_two_phase_commit() -> None:
     assert (report.verdict, report.states, report.transitions + 1, report.depth) == ("pass", 288, 1_146, 11)
 
 
+@pytest.mark.slow_cases("6-724274")
 @pytest.mark.parametrize(("latest", "states"), [(3, 10_209), (6, 724_274)])
 def test_tla_lamport_mutex(latest: int, states: int) -> None:
     """The larger number is published."""

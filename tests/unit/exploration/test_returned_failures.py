@@ -219,6 +219,7 @@ SHOPS = ObjectSystem(["ann", "bob"], Shop, events={"lose": Shop.lose, "delay": S
 SERVICE = Service(SHOPS, KeyValue(), start=Shop.start, clients=1)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("system", "checked", "strategy"),
     [

@@ -183,6 +183,7 @@ def test_raft_warns_about_commands_and_options_that_were_asked_for(system, budge
     assert all(map(str.startswith, report.warnings, warned))
 
 
+@pytest.mark.slow_cases("reject_hint")
 @pytest.mark.parametrize("name", [one.name.split()[1] for one in option_features(Options())])
 def test_the_flags_for_an_option_exercise_it(name: str) -> None:
     needs = {"lease_reads": {"check_quorum": True, "linearizable_reads": True}}.get(name, {})

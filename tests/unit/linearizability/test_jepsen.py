@@ -128,6 +128,8 @@ def test_an_ambiguous_history_is_refused(tmp_path: Path, form: str, events: str,
         run(tmp_path, written(form, events))
 
 
+@pytest.mark.extended
+@pytest.mark.slow_cases("Counter-events0-0-edn")
 @pytest.mark.parametrize("form", ["edn", "json"])
 @pytest.mark.parametrize(
     ("name", "events", "code"),
@@ -200,6 +202,7 @@ def test_unknown_lines_and_second_runs_are_errors() -> None:
         read_history(written("log", calls("write 1")) + "INFO jepsen.core: Running test:\n")
 
 
+@pytest.mark.extended
 @settings(max_examples=examples(400), derandomize=True, deadline=None)
 @given(
     st.lists(

@@ -19,6 +19,8 @@ from checker.model.determinism.second_process import SWITCH
 from checker.workloads import Service
 from tests.open_files import open_files
 
+pytestmark = pytest.mark.extended
+
 SERVER = "server", 7000
 
 
@@ -84,6 +86,7 @@ def endings(system, **bounds):
     return found
 
 
+@pytest.mark.long_cases("threads")
 @pytest.mark.parametrize("server", [Server, lambda: AioServer().start()], ids=["threads", "asyncio"])
 def test_a_timeout_passes_before_or_after_the_server_has_the_request(server):
     found = endings(system_of(lambda: ask(timeout=1), server))
@@ -91,6 +94,8 @@ def test_a_timeout_passes_before_or_after_the_server_has_the_request(server):
     assert found == {(b"1\n", (b"x\n",)), ("TimeoutError", ()), ("TimeoutError", (b"x\n",))}
 
 
+@pytest.mark.slow
+@pytest.mark.long
 def test_an_answer_can_come_after_a_timer_that_is_later_than_the_timeout():
     def ask_while_time_passes():
         start = time.monotonic()
@@ -100,6 +105,7 @@ def test_an_answer_can_come_after_a_timer_that_is_later_than_the_timeout():
     assert (math.nextafter(10, math.inf), (b"x\n",)) in endings(system_of(ask_while_time_passes))
 
 
+@pytest.mark.long_cases("restarts")
 @pytest.mark.parametrize("fault", ["disconnects", "restarts"])
 def test_a_connection_breaks(fault):
     seen = {seen for seen, _ in endings(system_of(ask), **{fault: 1})}
@@ -298,6 +304,15 @@ def connect_for_http():
     http.client.HTTPConnection(*SERVER).connect()
 
 
+@pytest.mark.long_cases(
+    "http-exhaustive",
+    "http-random",
+    "lost asyncio-random",
+    "lost socket-exhaustive",
+    "lost socket-random",
+    "socket-exhaustive",
+    "socket-random",
+)
 @pytest.mark.extended
 @pytest.mark.parametrize("strategy", [{}, {"strategy": Unbounded(runs=100)}], ids=["exhaustive", "random"])
 @pytest.mark.parametrize(

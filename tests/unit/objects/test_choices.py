@@ -53,6 +53,7 @@ def handed_in_reverse(nodes: Mapping[Any, Any]) -> bool:
     return bool(nodes["a"].handed == ["cy", "bob", "ann"])
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("kind", [Dispatcher, WaitingDispatcher])
 def test_each_option_is_explored_from_the_same_state(kind: type[Dispatcher]) -> None:
     system = dispatchers(kind)
@@ -69,6 +70,7 @@ def test_each_option_is_explored_from_the_same_state(kind: type[Dispatcher]) -> 
 dispatcher = dispatchers(Dispatcher)
 
 
+@pytest.mark.extended
 def test_choices_are_repeated_in_another_process(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv(SWITCH, raising=False)
     report = check(dispatcher, bounds=Bounds({"job": 3}))

@@ -82,6 +82,7 @@ CHANGES = {
 }
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("name", CHANGES)
 def test_a_change_reaches_the_copy_of_the_node_only(name, folder):
     report, _ = run(CHANGES[name], files=["data", "real.db"])
@@ -145,6 +146,7 @@ def test_a_real_database_that_was_open_before_is_refused(folder):
         assert database.execute("SELECT count(*) FROM log").fetchone() == (0,)
 
 
+@pytest.mark.extended
 def test_a_real_socket_that_was_open_before_is_refused():
     one, other = socket.socketpair()
     with one, other:

@@ -11,6 +11,8 @@ import pytest
 from checker import Bounds, Full, Local, ObjectSystem, check
 from checker.model.system import as_steps
 
+pytestmark = pytest.mark.extended
+
 LOCK = threading.Lock()
 
 

@@ -221,10 +221,12 @@ def test_a_counter_of_a_library_is_named(payments):
     assert "steps have changed payments.NUMBERS" in check(system, bounds=Bounds({"pay": 1})).not_explored
 
 
+@pytest.mark.extended
 def test_a_library_in_control_belongs_to_each_node(payments, fresh_process):
     assert check_shop(payments, control=["payments"]).violations[0].property == "paid_first"
 
 
+@pytest.mark.extended
 def test_objects_that_are_nested_too_deeply_are_refused():
     def add(items):
         for _ in range(5_000):

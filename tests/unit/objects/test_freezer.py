@@ -14,6 +14,8 @@ from checker.engine import garbage
 from checker.engine.garbage import FREEZER
 from checker.objects.ground.redirects import referrers
 
+pytestmark = pytest.mark.extended
+
 
 class Cycle:
     def __init__(self):
@@ -70,6 +72,7 @@ def marks_of(events, context):
         return [live.step(0, "a", None, Local(event), "").marks for event in events]
 
 
+@pytest.mark.long
 @pytest.mark.extended
 def test_finalizers_run_in_the_same_steps_as_without_freezing():
     events = ["take", "take", "drop", "collect", "take"]
@@ -79,6 +82,7 @@ def test_finalizers_run_in_the_same_steps_as_without_freezing():
     assert frozen == marks_of(events, nullcontext()) == [(), (), (), ("released", "released"), ()]
 
 
+@pytest.mark.long_cases("False")
 @pytest.mark.extended
 @pytest.mark.parametrize("is_frozen", [False, True])
 def test_a_search_leaves_frozen_only_what_its_caller_has_frozen(is_frozen):

@@ -139,6 +139,7 @@ def command(line):
     return done.returncode, done.stdout + done.stderr
 
 
+@pytest.mark.long_cases("callback-False", "callback-True", "library-False", "task-True")
 @pytest.mark.parametrize("is_fixed", [False, True])
 @pytest.mark.parametrize("way", REQUESTS)
 def test_an_exhaustive_search_tells_a_race_from_its_fix(way, is_fixed):
@@ -277,6 +278,7 @@ def test_a_wrapper_that_would_never_resume_a_thread_is_refused():
         check(Wrapper(), properties=[app.seats], bounds=TWO)
 
 
+@pytest.mark.long_cases("library", "task")
 @pytest.mark.slow
 @pytest.mark.parametrize("way", ["library", "task"])
 def test_saved_counterexamples_fail_in_a_fresh_process_until_the_fix(way):

@@ -13,9 +13,12 @@ from examples.http_payments import booked_once, mended_payments, payments  # noq
 
 from .web_services import PAIRS, locks, one_holder  # noqa: E402
 
+pytestmark = pytest.mark.extended
+
 ONE_TIMEOUT = Bounds({"order": 1, "timeouts": 1})
 
 
+@pytest.mark.slow_cases("httpx and uvicorn")
 @pytest.mark.parametrize("pair", PAIRS)
 def test_a_client_gets_its_answer_and_equal_states_are_recognised(pair):
     system = locks(pair, is_broken=False)

@@ -40,6 +40,13 @@ def with_loop(box):
     return box
 
 
+@pytest.mark.long_cases(
+    "False-with_loop-False",
+    "False-with_thread-False",
+    "True-with_loop-False",
+    "True-with_loop-True",
+    "True-with_thread-False",
+)
 @pytest.mark.parametrize("is_random", [False, True])
 @pytest.mark.parametrize("start", [with_thread, with_loop])
 @pytest.mark.parametrize("wakes_first", [False, True])

@@ -10,6 +10,8 @@ from checker import Bounds, Full, check
 
 from .scribbler import random_system
 
+pytestmark = pytest.mark.extended
+
 BOUNDS = Bounds({"go": 3, "tell": 1, "restarts": 1})
 
 

@@ -10,18 +10,10 @@ from checker.model.state_space import EventFilter
 
 pytest.importorskip("pysyncobj", reason="pip install pysyncobj==0.3.17")
 
-from examples.pysyncobj.store import (
-    committed_entries_are_on_a_majority,
-    servers_keep_the_same_values,
-    stores,
-)
-from examples.pysyncobj.variants import (
-    committed_entries_are_applied,
-    journals,
-    large_commands,
-    members,
-    snapshots,
-)
+from examples.pysyncobj.store import committed_entries_are_on_a_majority, servers_keep_the_same_values, stores
+from examples.pysyncobj.variants import committed_entries_are_applied, journals, large_commands, members, snapshots
+
+pytestmark = pytest.mark.extended
 
 
 def test_a_committed_entry_is_lost_if_batches_arrive_twice() -> None:
@@ -66,6 +58,7 @@ def test_a_snapshot_of_several_members_does_not_depend_on_the_hash_seed(monkeypa
     assert report.steps_compared
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_two_members_are_removed_at_once() -> None:
     events = [("timeout", "s1"), ("timeout", "s2"), ("remove", "s1"), ("command", "s1"), ("command", "s2")]

@@ -92,6 +92,7 @@ def search(kind, write=Store.write, properties=(unwritten,), strategy=None, **op
     return check(system, properties=properties, bounds=Bounds({"write": 1}), strategy=strategy or Full())
 
 
+@pytest.mark.long_cases("in_repr-exits", "in_repr-raises")
 @pytest.mark.parametrize(
     ("place", "trouble"),
     [
@@ -115,6 +116,7 @@ def test_random_simulation_reports_it_too(trouble):
     assert "writes: 0 -> 1" in str(report)
 
 
+@pytest.mark.long_cases("write_with_error-KeyError")
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("write", "words"),

@@ -40,6 +40,7 @@ def printed(result):
     return [step.get("printed") for step in json.loads(result.stdout)["trace"]["steps"]]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("version", ["1", "replay", "2"])
 def test_each_step_shows_its_own_lines_once(version, replay):
     result = replay("count a", "count b", "count a", version=version)

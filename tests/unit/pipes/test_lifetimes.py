@@ -94,6 +94,7 @@ def test_a_program_that_a_second_scenario_needs_stays_for_the_third(folder):
     assert (len(_started(folder)), _running(folder)) == (2, 1)
 
 
+@pytest.mark.extended
 def test_only_a_few_shared_programs_stay(folder):
     with programs_of("first"):
         systems = [_system(folder) for _ in range(MAX_SHARED + 1)]
@@ -105,6 +106,7 @@ def test_only_a_few_shared_programs_stay(folder):
     assert _running(folder) == MAX_SHARED
 
 
+@pytest.mark.extended
 def test_a_child_that_has_outlived_its_program_is_ended(folder):
     system = PipeSystem(["sh", "-c", """yes '"hang"' | "$0" -S "$1" &""", sys.executable, f"{folder}/node.py"])
 

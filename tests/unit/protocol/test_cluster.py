@@ -19,6 +19,8 @@ from .cluster import Cluster
 from .support import ask
 from .walk import walk
 
+pytestmark = pytest.mark.extended
+
 some_options = st.builds(
     Options,
     noop=st.booleans(),

@@ -10,14 +10,7 @@ from raftframe import Command, Entry, Log, Options, StandardStateMap, step
 from raftframe.api.app import RecordingApp
 from raftframe.configuration import Configuration
 from raftframe.effects import SendMessage
-from raftframe.events import (
-    ClientRequest,
-    ElectionTimeout,
-    Event,
-    HeartbeatTimeout,
-    MessageReceived,
-    ReportUnreachable,
-)
+from raftframe.events import ClientRequest, ElectionTimeout, Event, HeartbeatTimeout, MessageReceived, ReportUnreachable
 from raftframe.marks import Mark
 from raftframe.messages import AppendEntries, AppendEntriesResponse, RequestVoteResponse, problem_with
 from raftframe.protocol import StepResult, recover
@@ -133,6 +126,7 @@ def of_terms(*terms: int) -> Log:
     return Log(tuple(Entry(term, Command("c", at, "x")) for at, term in enumerate(terms, start=1)))
 
 
+@pytest.mark.extended
 def test_the_hint_never_skips_an_entry_that_both_logs_hold() -> None:
     """On a thousand pairs of logs that match as logs of Raft do."""
     rng = random.Random(7)

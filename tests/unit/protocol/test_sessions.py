@@ -220,6 +220,7 @@ def applied_in_a_random_run(seed, mixin=None):
     return cluster.running(leader).app_state
 
 
+@pytest.mark.long_cases("0")
 @pytest.mark.extended
 @pytest.mark.parametrize("seed", range(12))
 def test_each_command_is_applied_at_most_once(seed) -> None:

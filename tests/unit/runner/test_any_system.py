@@ -35,6 +35,8 @@ def run(tmp_path):
     return run
 
 
+@pytest.mark.extended
+@pytest.mark.slow_cases("header0-steps0")
 @pytest.mark.parametrize(
     ("header", "steps"),
     [
@@ -91,6 +93,7 @@ def test_a_scenario_passes_and_lint_accepts_it(run, header, steps):
     assert load(result.path).ok
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("header", "steps", "check", "words"),
     [
@@ -184,6 +187,8 @@ def test_the_option_system_replaces_the_header(call, tmp_path):  # noqa: F811
         assert code == (0 if command == "show" else 1)
 
 
+@pytest.mark.extended
+@pytest.mark.long_cases("--eventually-served-jobs=1")
 @pytest.mark.parametrize(
     ("option", "name", "bounds"), [("--invariant", "in_order", "jobs=2"), ("--eventually", "served", "jobs=1")]
 )
@@ -195,6 +200,7 @@ def test_a_counterexample_is_a_scenario_that_fails(call, tmp_path, option, name,
     assert run_file(tmp_path / "out" / "found.scenario").instances[0].failures[0].check == name
 
 
+@pytest.mark.extended
 def test_a_counterexample_passes_with_a_warning_when_its_run_is_impossible(call, tmp_path):  # noqa: F811
     words = ("--system", f"{SYSTEMS}:dispatcher", "--invariant", f"{SYSTEMS}:in_order", "--bound", "jobs=2")
     call("check", *words, "--write", "found.scenario")
@@ -207,6 +213,7 @@ def test_a_counterexample_passes_with_a_warning_when_its_run_is_impossible(call,
     assert "the run diverges from the counterexample here" in result.warnings[0].message
 
 
+@pytest.mark.extended
 def test_a_session_executes_every_line_that_it_offers():
     session = ScenarioSession.of_system(f"{SYSTEMS}:dispatcher")
     session.execute('hand out at "to" (to 10.0.0.1:80)')
@@ -256,6 +263,7 @@ def test_a_system_that_takes_commands_gets_their_text():
     assert session.cluster.servers["ann"] == (("c2", 'move 007 to bob 7 {"a": "b  c"}'),)
 
 
+@pytest.mark.extended
 @settings(max_examples=60, derandomize=True, deadline=None)
 @given(st.lists(st.sampled_from([*'"#$()[{\\ \n,é', "to", " to ", " at ann", "x", "=>"]), max_size=6).map("".join))
 def test_the_recorded_line_of_a_command_sends_the_same_command(text):

@@ -131,6 +131,19 @@ def test_a_finding_of_random_simulation_is_saved_and_fails_until_the_fix(call, t
     check_round_trip(call, tmp_path, Case(program("in_place"), program("atomically"), (*FLAGS, "--runs=100")))
 
 
+@pytest.mark.long_cases(
+    "atomically-pass-crash-asyncio",
+    "atomically-pass-crash-threads",
+    "atomically-pass-fail-asyncio",
+    "atomically-pass-fail-threads",
+    "atomically-pass-power_failure-asyncio",
+    "atomically-pass-power_failure-threads",
+    "in_place-fail-crash-asyncio",
+    "in_place-fail-crash-threads",
+    "in_place-fail-fail-threads",
+    "in_place-fail-power_failure-asyncio",
+    "in_place-fail-power_failure-threads",
+)
 @pytest.mark.extended
 @pytest.mark.parametrize("runtime", MAKES)
 @pytest.mark.parametrize("fault", ["crash", "power_failure", "fail"])

@@ -39,6 +39,8 @@ from tests.unit.adapter import calling_rafts
 from tests.unit.exploration.ledgers import Ledger
 from tests.unit.pipes import gossip
 
+pytestmark = pytest.mark.extended
+
 
 def adapted(program=Server, **arguments):
     return RaftAdapter(lambda names: small_raft.cluster(names, program), server=server, **arguments)
@@ -107,6 +109,7 @@ def with_settings():
     return RaftAdapter(cluster, server=server, servers=3, settings={"careless": [False, True], "label": ["a", "b"]})
 
 
+@pytest.mark.slow
 def test_a_bug_that_needs_a_setting_is_found_without_the_other_settings():
     raft, strategy = with_settings(), Unbounded(runs=400, seed=3, workers=1)
 

@@ -14,6 +14,8 @@ from checker.raft.properties import RAFT_PROPERTIES
 from checker.raft.simulation.cluster import open_cluster
 from raftframe import Applied, Options, StandardStateMap
 
+pytestmark = pytest.mark.extended
+
 CODE = "abacab"
 
 
@@ -77,6 +79,7 @@ def test_the_run_has_one_election_the_fewest_commands_and_one_follower():
     assert "application alone" in report.summary()
 
 
+@pytest.mark.long_cases("5")
 @pytest.mark.parametrize(
     "arguments",
     [
@@ -96,6 +99,7 @@ def test_any_cluster_repeats_the_finding(arguments):
     assert (report.application.has_found, "".join(commands_in(report.violations[0]))) == (True, CODE)
 
 
+@pytest.mark.long_cases("False")
 @pytest.mark.parametrize("has_reads", [False, True])
 def test_an_exception_is_found_without_an_invariant(has_reads):
     report = search(Lock(), commands=[*"abc", "look"], options=Options(linearizable_reads=has_reads), servers=1)

@@ -52,6 +52,7 @@ def simulate(system=plain, *, clock=None, **strategy):
     return check(system, strategy=Unbounded(**strategy), stop_at_first=False, clock=clock)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("system", [plain, pytest.param(live, marks=pytest.mark.extended)])
 def test_each_exception_is_shrunk_without_turning_into_the_other(system):
     report = simulate(system, runs=80)
@@ -69,6 +70,7 @@ def test_a_bounded_search_tells_exceptions_apart(strategy):
     assert signatures(report) == EXCEPTIONS
 
 
+@pytest.mark.extended
 def test_each_failing_run_counts_once():
     def never(states):
         return False
@@ -86,6 +88,7 @@ def fake_ray_cluster(*_):
     return cluster
 
 
+@pytest.mark.long_cases("False")
 @pytest.mark.extended
 @pytest.mark.parametrize("ray", [False, True])
 def test_the_counts_of_workers_add_up(ray, monkeypatch):
@@ -98,6 +101,7 @@ def test_the_counts_of_workers_add_up(ray, monkeypatch):
     assert [found.count for found in report.violations] == [a.count + b.count for a, b in zip(*alone, strict=True)]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("stop_at_first", [True, False])
 def test_a_finding_is_announced_before_it_is_shrunk(monkeypatch, stop_at_first):
     events, shrink = [], Shrinker.finding
@@ -123,6 +127,7 @@ def test_an_interrupt_loses_no_finding():
     assert "shrinking ran out of time" in str(report)
 
 
+@pytest.mark.extended
 def test_without_a_time_limit_the_speed_of_the_machine_changes_no_finding():
     fast, slow = (simulate(runs=20, clock=ticking_clock(tick_s)) for tick_s in (0.0, 1_000.0))
 
@@ -177,6 +182,7 @@ def test_the_time_limit_covers_many_findings_that_are_slow_to_confirm(monkeypatc
     assert report.seconds <= 30 * 1.05
 
 
+@pytest.mark.long_cases("search0")
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "search", [{"strategy": Unbounded(runs=300, recovery=False)}, {"bounds": Bounds({"timeouts": 2})}]
@@ -189,6 +195,7 @@ def test_two_bugs_of_a_raft_behind_one_property_are_two_findings(search):
     assert {*signatures(report)} == ELECTIONS
 
 
+@pytest.mark.long
 @pytest.mark.extended
 def test_a_rule_that_every_run_breaks_first_absorbs_no_bug():
     properties = [checked for checked in boastful.properties if checked.name == "election_safety"]
@@ -236,6 +243,7 @@ def baseline(folder, findings):
     return path
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "search", [{"strategy": Unbounded(runs=20)}, {"bounds": Bounds({"add": 3, "withdraw": 1, "share": 1})}]
 )
@@ -279,6 +287,7 @@ def test_the_time_limit_leaves_time_for_the_files_of_each_finding(writes_files, 
     assert report.seconds == pytest.approx(10 - left_s, abs=0.3)
 
 
+@pytest.mark.extended
 def test_the_index_links_a_page_for_each_finding_and_escapes_reasons(tmp_path):
     def marked_up(states):
         return "<script>"

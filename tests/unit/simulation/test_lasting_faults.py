@@ -57,6 +57,9 @@ def test_a_raft_without_pre_vote_is_timed_and_meets_no_disruptive_server():
     assert problems(correct) == (set(), {"election", "repair", "step_down", "transfer"})
 
 
+@pytest.mark.long_cases(
+    "NeedsEveryFollower-command-False", "NeverGivesUpATransfer-command-False", "NeverStepsDown-step_down-False"
+)
 @pytest.mark.parametrize(
     ("program", "demand", "is_warning"),
     [

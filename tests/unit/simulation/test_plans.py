@@ -36,6 +36,7 @@ def test_a_line_that_plans_cannot_express_is_refused(line):
         compile_plan("x", instance)
 
 
+@pytest.mark.long
 @pytest.mark.extended
 def test_each_plan_ends_with_the_leaders_logs_and_members_of_its_scenario():
     compared, different = differences()
@@ -44,6 +45,7 @@ def test_each_plan_ends_with_the_leaders_logs_and_members_of_its_scenario():
     assert compared > 250
 
 
+@pytest.mark.extended
 def test_a_plan_that_skips_a_verb_ends_differently(monkeypatch):
     monkeypatch.setattr(PlanRunner, "restart", lambda *_: None)
 

@@ -13,16 +13,7 @@ from checker.raft.simulation.guide import RaftGuide
 from checker.raft.simulation.plain import OverlapStrategy
 from checker.raft.simulation.plans.plan import PlanStep, RunPlan, conformance_plans
 from checker.raft.simulation.plans.runner import PlanRunner
-from checker.raft.simulation.portfolio import (
-    FAILOVERS,
-    FIRST_RUNS,
-    OVERLAPS,
-    PLAIN,
-    PLANS,
-    PURSUIT,
-    SCENARIOS,
-    TERMS,
-)
+from checker.raft.simulation.portfolio import FAILOVERS, FIRST_RUNS, OVERLAPS, PLAIN, PLANS, PURSUIT, SCENARIOS, TERMS
 from checker.runs.replaying import repeat_move
 from checker.runs.run import Found
 from checker.simulation.portfolio import TIMED, portfolio_of
@@ -179,6 +170,7 @@ class CommitsOlderTerms(small_raft.Server):
                 self.commit = index
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_a_broken_rule_is_pursued_until_a_property_fails(monkeypatch):
     monkeypatch.setattr("checker.raft.simulation.portfolio.conformance_plans", tuple)  # one of them shows this bug

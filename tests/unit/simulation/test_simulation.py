@@ -31,6 +31,8 @@ from tests.clocks import ticking_clock
 from tests.differential.sampling import new_run, open_variant
 from tests.unit.exploration.ledgers import Ledger, no_more_than_paid
 
+pytestmark = pytest.mark.extended
+
 
 def less_than_twelve(states):
     return states["b"] < 12
@@ -237,6 +239,9 @@ class NeverStands(FollowerState):
         return super().on_election_timeout(step) if step.term == 0 else step
 
 
+@pytest.mark.slow_cases("membership")
+@pytest.mark.long_cases("membership")
+@pytest.mark.cheapest_cases("membership")
 @pytest.mark.parametrize("options", [Options(), Options(membership=True)], ids=["plain", "membership"])
 def test_a_cluster_that_elects_nobody_does_not_recover(options):
     found = search_raft(options, mixin=NeverStandsAgain).violations[0]
@@ -292,6 +297,8 @@ LEASES = Options(check_quorum=True, linearizable_reads=True, lease_reads=True, p
 EVERYTHING = evolve(LEASES, sessions=True, membership=True, snapshots=True, async_storage=True, pipelining=True)
 
 
+@pytest.mark.slow_cases("all-briefly")
+@pytest.mark.long_cases("leases-briefly")
 @pytest.mark.parametrize("runs", [8, pytest.param(600, marks=pytest.mark.slow)], ids=["briefly", "at length"])
 @pytest.mark.parametrize(
     ("options", "lost_disks"), [(Options(), True), (LEASES, False), (EVERYTHING, False)], ids=["disks", "leases", "all"]

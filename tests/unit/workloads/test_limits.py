@@ -22,6 +22,7 @@ class Leaderless:
         request.unknown("no leader")
 
 
+@pytest.mark.long_cases("refuse-UniqueIds")
 @pytest.mark.parametrize("workload", [UniqueIds, GrowingSet])
 @pytest.mark.parametrize("start", [Leaderless.refuse, Leaderless.shrug])
 def test_a_service_that_answers_without_success_violates_recovers(workload, start, monkeypatch) -> None:

@@ -80,6 +80,7 @@ def test_a_scenario_fails_with_the_cause(call: Call, system: str, body: str, mes
     assert message in out
 
 
+@pytest.mark.extended
 def test_recovers_fails_if_its_reads_show_a_lost_write(call: Call) -> None:
     body = (
         "client c1 get x to a\ndeliver replicate\nduplicate ack\ndeliver ack\nclient c2 put x 5 to a\ndrop replicate\n"
@@ -110,6 +111,7 @@ def test_a_search_continues_the_history_of_its_scenario(call: Call, options: str
     assert "no order of the calls explains that" in out
 
 
+@pytest.mark.long_cases("stale_read-expect linearizable")
 @pytest.mark.extended
 @pytest.mark.parametrize(("system", "check"), [("stale_read", "expect linearizable"), ("hang", "recovers losing")])
 def test_a_counterexample_is_a_scenario_that_passes_after_the_fix(call: Call, system: str, check: str) -> None:
@@ -123,6 +125,7 @@ def test_a_counterexample_is_a_scenario_that_passes_after_the_fix(call: Call, sy
     assert call("run", "found.scenario", "--system", f"{EXAMPLE}:fixed")[0] == 0
 
 
+@pytest.mark.extended
 def test_the_page_of_a_scenario_has_a_bar_for_each_call(call: Call) -> None:
     run(call, "stale_read", f"client c3 get k to b => failed\nclient c1 get k via b\nhold get to b\n{FAILOVER}")
 

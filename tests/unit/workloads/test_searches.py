@@ -26,6 +26,8 @@ def simulate(service, runs=20, recovery=True, **options):
     return check(service, strategy=Unbounded(runs=runs, recovery=recovery, workers=1), **options)
 
 
+@pytest.mark.extended
+@pytest.mark.long_cases("growing_set-recovers", "on_threads-linearizable")
 @pytest.mark.parametrize(
     ("make", "violated"),
     [
@@ -49,6 +51,7 @@ def test_a_search_finds_the_bug_and_passes_without_it(make, violated) -> None:
     assert correct.sampling.recoveries > 0
 
 
+@pytest.mark.long_cases("applied_twice-linearizable-7", "lost_write-linearizable-4")
 @extended
 @pytest.mark.parametrize(
     ("name", "violated", "most_calls"),
@@ -71,6 +74,7 @@ def test_the_fixed_example_passes() -> None:
     assert (report.verdict, report.properties) == ("pass", ("linearizable",))
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("network", ["tcp", "fifo", "ever-sent"])
 def test_a_correct_service_that_restarts_passes_on_each_network(network) -> None:
     report = simulate(services.unique_ids(False), runs=5, network=network, bounds=Bounds({"power_failures": 0}))
@@ -141,6 +145,7 @@ def test_a_search_without_a_successful_operation_is_no_pass(is_sampled) -> None:
     assert "no operation has succeeded" in str(report)
 
 
+@pytest.mark.extended
 def test_a_known_hang_does_not_excuse_a_search_without_a_successful_operation() -> None:
     report = simulate(refusing(), 3, stop_at_first=False)
     known = {str(found.signature()): "accepted" for found in report.violations}
@@ -176,6 +181,7 @@ def answered(nodes):
     return not nodes["a"].is_waiting
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("repeats", "reasons"), [(False, ["answered does not hold"]), (True, [])])
 def test_a_condition_must_hold_after_the_faults(repeats, reasons) -> None:
     service = Service(askers(repeats), recovered=answered, timers=["retry"], recovery_rounds=5)
@@ -201,6 +207,7 @@ def test_only_the_named_nodes_restart(faults_at, restarted) -> None:
     assert {name for place, name in enumerate(service.actors) if run.fire(place, "restart")} == restarted
 
 
+@pytest.mark.extended
 def test_an_invariant_sees_only_the_nodes() -> None:
     def is_small(nodes):
         return all(total < 3 for total, _ in nodes.values())

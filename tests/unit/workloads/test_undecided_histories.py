@@ -41,6 +41,7 @@ class Orders:
         return sorted(self.placed)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_many_calls_without_a_result_do_not_stall_the_judge_of_a_model():
     workload = Linearizable(Orders, ["place {new}", "orders"])
