@@ -13,7 +13,7 @@ from checker.simulation import findings, shrink
 from checker.traces.replay import Properties, replay_in_space
 from examples.small_raft import Server, cluster, server
 
-from .test_races import system_of
+from .race_systems import system_of
 
 pytestmark = pytest.mark.extended
 

@@ -11,7 +11,7 @@ import pytest
 from checker import Local
 
 from . import documented_programs
-from .test_threads import real_result, system_of
+from .real_threads import real_result, system_of
 
 PROGRAMS = {
     name: function

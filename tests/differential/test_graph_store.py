@@ -13,8 +13,8 @@ from checker.explore import ExactStates, Full, Limits, check
 from checker.search.strategy import EveryTransition
 from tests.example_counts import examples
 
+from .fast_search import explore_fast
 from .random_systems import draw_rules
-from .test_kernel_is_state_space import explore_fast
 
 pytestmark = pytest.mark.extended
 

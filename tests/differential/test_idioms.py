@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import inspect
 import itertools
 import os
 import pickle
@@ -16,36 +15,13 @@ import pytest
 from checker import Bounds, Local, ObjectSystem, check
 from checker.model.determinism.second_process import SWITCH
 
-from .idioms import in_objects, on_disk, outside_objects, unique_values
+from .idiom_subjects import IDIOMS, QUICK, Subject
+from .idioms import in_objects
 
 needs_fork = pytest.mark.skipif(not hasattr(os, "fork"), reason="each real run needs a process of its own")
 pytestmark = [pytest.mark.extended, needs_fork]
 
-IDIOMS = {
-    name: function
-    for module in (in_objects, outside_objects, on_disk, unique_values)
-    for name, function in vars(module).items()
-    if inspect.isfunction(function) and function.__module__ == module.__name__ and not name.startswith("_")
-}
-QUICK = (
-    *("weak_set", "pool_submit", "module_that_a_step_imports", "stale_cache", "context_variable"),
-    "write_that_is_not_flushed",
-)
 BUDGETS = ({"add": 2, "look": 2}, {"add": 2, "look": 1, "restart": 1})
-
-
-class Subject:
-    """Uses an idiom. `seen` has what it has counted since its start."""
-
-    def __init__(self, idiom):
-        self._add, self._count = idiom()
-        self.seen = ()
-
-    def add(self):
-        self._add()
-
-    def look(self):
-        self.seen += (self._count(),)
 
 
 def run_process(idiom, events, folder):

@@ -8,33 +8,17 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from checker.explore import ExactStates, Full, Limits, Report, check
+from checker.explore import ExactStates, Full, Limits, Report
 from checker.model.state_space import StateSpace
 from checker.model.system import Bounds
 from checker.traces.replay import Properties, replay
 from examples.raft_core import election_safety, raft_core
 from tests.example_counts import examples
 
+from .fast_search import DEPTH, explore_fast
 from .random_systems import Explored, draw_rules, explore_plainly
 
 pytestmark = pytest.mark.extended
-
-DEPTH = 5
-
-
-def explore_fast(rules: StateSpace, properties: tuple[object, ...], **options: object) -> Report:
-    """The same exploration by the kernel."""
-    return check(
-        rules.system,
-        properties=properties,  # type: ignore[arg-type]
-        bounds=rules.bounds,
-        network=rules.network,
-        blocked=rules.blocked,
-        allow=rules.allow,
-        state_constraint=rules.state_constraint,
-        stop_at_first=False,
-        **options,  # type: ignore[arg-type]
-    )
 
 
 def assert_same_graph(fast: Report, plain: Explored) -> None:

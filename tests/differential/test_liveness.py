@@ -17,9 +17,9 @@ from checker.model.state_space import Delivery, GlobalState, LocalEvent, StateSp
 from checker.model.temporal import Fairness
 from tests.example_counts import examples
 
+from .fast_search import explore_fast
 from .plain_liveness import PlainGraph
 from .random_systems import draw_rules
-from .test_kernel_is_state_space import explore_fast
 
 STATES, EVENTS = 6, 4
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import random
 from collections.abc import Hashable, Iterable, Iterator
-from functools import partial
 
 import numpy as np
 import pytest
@@ -12,49 +11,27 @@ import pytest
 from checker.engine.layout import IMPOSSIBLE, SEEN
 from checker.engine.proofs import network_abstraction
 from checker.engine.proofs.network_abstraction import NetworkAbstraction, why_not_abstract
-from checker.engine.reductions.choice import REDUCTIONS
 from checker.engine.reductions.steps import LocalSteps
 from checker.engine.reductions.symmetry import ReducedState, reduced_state
-from checker.engine.watchdog import Limits, Watchdog
+from checker.engine.watchdog import Limits
 from checker.explore import Full, Report, check
 from checker.model import sample
-from checker.model.properties import AnyProperty, Invariant, Monitor, StepRule
+from checker.model.properties import Invariant, Monitor, StepRule
 from checker.model.state_space import DROPS, DUPLICATES, GlobalState, StateSpace
 from checker.model.system import Bounds
 from checker.raft.spaces import Space
 from checker.raft.system import RaftSystem
-from checker.search.problem import Predicates, SearchProblem
-from checker.search.slices import search_slice
-from checker.traces.replay import Properties, replay_in_space
+from checker.traces.replay import Properties
 from raftframe import Options
 
+from .abstractions import abstraction
 from .crashing_systems import draw_crashing
+from .option_cases import CASES
 from .plain_abstraction import Sent, abstract_plainly
 from .random_systems import draw_rules
-from .test_reduced_options import CASES
-from .test_symmetry import draw as draw_alike
-
-WITHOUT_SYMMETRY = tuple(name for name in REDUCTIONS if name != "symmetry")
+from .symmetric_systems import draw as draw_alike
 
 Asked = tuple[StateSpace, tuple[Invariant | Monitor | StepRule, ...]]
-
-
-def abstraction(
-    rules: StateSpace, properties: Iterable[AnyProperty], *, with_symmetry: bool = False, work: int = 1 << 62
-) -> NetworkAbstraction:
-    """Return the attempt to prove *properties* after so much *work*."""
-    checked = Properties.by_shape(properties)
-    problem = SearchProblem(rules, checked, Predicates.of(None, (), ()), Watchdog(Limits()), True, 1)
-    proof = NetworkAbstraction(
-        *problem.make_tables(),
-        watch=problem.watch,
-        with_symmetry=with_symmetry,
-        discoveries=problem.new_discoveries(),
-        replay=lambda actions: replay_in_space(rules, checked, actions, tolerant=True),
-        search_slice=partial(search_slice, problem, REDUCTIONS if with_symmetry else WITHOUT_SYMMETRY),
-    )
-    proof.advance(work)
-    return proof
 
 
 def _networks_in_numbers(proof: NetworkAbstraction) -> Iterator[tuple[ReducedState, set[int]]]:

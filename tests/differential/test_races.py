@@ -6,11 +6,12 @@ import threading
 
 import pytest
 
-from checker import Bounds, Full, Local, ObjectSystem, Unbounded, check
+from checker import Bounds, Full, Local, Unbounded, check
 from checker.model.system import as_steps
 
 from . import classic_faults
 from .every_schedule import endings
+from .race_systems import system_of
 
 pytestmark = pytest.mark.extended
 
@@ -21,22 +22,6 @@ PROGRAMS = [
     for name in FAULTS
     for twin in ("", "Mended")
 ]
-
-
-class Process:
-    def __init__(self, kind):
-        self.program = kind()
-
-    def go(self):
-        for method in self.program.THREADS:
-            threading.Thread(target=getattr(self.program, method)).start()
-
-
-def system_of(name, interleave):
-    kind = getattr(classic_faults, name)
-    return ObjectSystem(
-        ["it"], lambda _name, _node: Process(kind), events={"go": Process.go}, interleave=interleave, timer_budget="t"
-    )
 
 
 def searched_endings(system):

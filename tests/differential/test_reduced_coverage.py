@@ -11,7 +11,7 @@ from attrs import evolve, frozen
 from checker.explore import Full, Limits, Reduced, check
 from checker.model.system import ActorId, Event, EventKind, State, Step, Steps, System, as_result, as_steps
 
-from .test_reduced_with_limits import EACH, draw
+from .limited_systems import EACH, draw
 
 pytestmark = pytest.mark.extended
 

@@ -2,24 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Mapping
 from typing import Any
 
 import pytest
-from attrs import frozen
 from hypothesis import assume, given, settings
 from hypothesis import strategies as st
 
 from checker.engine.reductions import search
-from checker.explore import Full, Limits, Reduced, Report, check
-from checker.model.properties import Invariant, Monitor, Predicate, StepRule
+from checker.explore import Full, Limits, Reduced, check
+from checker.model.properties import Invariant, Monitor, StepRule
 from checker.model.state_space import StateSpace
-from checker.model.system import ActorId, Bounds, State, System
-from examples.raft_core import Server, election_safety, raft_core
+from checker.model.system import Bounds
+from examples.raft_core import election_safety, raft_core
 from tests.example_counts import examples
 
 from .crashing_systems import draw_crashing
 from .random_systems import draw_rules
+from .same_verdicts import Seen, assert_same_verdicts, explore, role_term_log_commit
 
 pytestmark = pytest.mark.extended
 
@@ -33,37 +32,6 @@ REDUCTIONS = [
 ]
 QUEUES = ("fifo", "tcp")
 FUSING = [("fused",), ("dead", "fused"), ("confluent", "fused"), ("dead", "confluent", "covered", "fused")]
-
-
-@frozen
-class Seen:
-    """The part of a search's result that a reduction must preserve."""
-
-    report: Report
-    views: frozenset[Hashable]
-
-    @property
-    def broken(self) -> set[str]:
-        """The properties that broke."""
-        return {failure.property for failure in self.report.violations}
-
-    @property
-    def lengths(self) -> dict[str, int]:
-        """Return how long the run to each violation is."""
-        return {failure.property: len(failure.schedule) for failure in self.report.violations}
-
-
-def explore(system: System, view: Any, **options: Any) -> Seen:
-    """Explore, and collect every tuple of views."""
-    views: set[Hashable] = set()
-
-    def note(shown: Mapping[ActorId, Hashable], _history: object) -> bool:
-        views.add(tuple(shown.values()))
-        return True
-
-    collector = Predicate("collector", note, view=view)
-    report = check(system, sometimes=[collector], stop_at_first=False, **options)
-    return Seen(report, frozenset(views))
 
 
 def explore_rules(
@@ -82,22 +50,6 @@ def explore_rules(
         limits=Limits(states=40_000),
         strategy=Reduced(reduce),
     )
-
-
-def assert_same_verdicts(reduced: Seen, full: Seen) -> None:
-    """Same verdict, same broken properties, each replayed in the full space; same views."""
-    assert (reduced.report.verdict, reduced.report.complete) == (full.report.verdict, full.report.complete)
-    assert reduced.broken == full.broken
-    assert reduced.views == full.views
-    if full.report.complete:
-        assert _local_events(reduced.report) == _local_events(full.report)
-        assert set(reduced.report.happened) <= set(full.report.happened)
-        assert set(reduced.report.marks) <= set(full.report.marks)
-        assert reduced.report.warnings == full.report.warnings
-
-
-def _local_events(report: Report) -> set[str]:
-    return {name for name in report.happened if not name.startswith("deliver ")}
 
 
 @pytest.mark.long
@@ -224,12 +176,6 @@ def test_raft_core(network: str, budgets: dict[str, int], kinds: tuple[str, ...]
     reduced = explore(raft_core(), role_term_log_commit, strategy=Reduced(kinds), **options)
 
     assert_same_verdicts(reduced, full)
-
-
-def role_term_log_commit(_actor: ActorId, state: State) -> Hashable:
-    """Return what Raft's safety speaks of."""
-    assert isinstance(state, Server)
-    return state.role, state.term, state.log, state.commit_index
 
 
 @pytest.mark.slow

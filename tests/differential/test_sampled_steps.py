@@ -15,7 +15,7 @@ from raftframe import Options
 from tests.example_counts import examples
 
 from .random_systems import draw_rules
-from .test_symmetry import draw as draw_alike
+from .symmetric_systems import draw as draw_alike
 
 
 @pytest.fixture(autouse=True)

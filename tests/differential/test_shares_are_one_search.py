@@ -10,8 +10,8 @@ from checker.explore import Full, Limits
 from tests.example_counts import examples
 from tests.unit.distributed.shares import check_in_shares, everything, summary
 
+from .fast_search import DEPTH, explore_fast
 from .random_systems import draw_rules
-from .test_kernel_is_state_space import DEPTH, explore_fast
 
 
 @pytest.mark.slow

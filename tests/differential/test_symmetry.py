@@ -18,19 +18,7 @@ from checker.explore import ExactStates, Full, Limits, Reduced, check
 from checker.model.properties import StepRule
 from checker.model.sample import Sample
 from checker.model.state_space import NETWORKS, Content, EventFilter, Fifo, GlobalState, StateSpace
-from checker.model.system import (
-    ActorId,
-    Bounds,
-    Deliver,
-    Disconnected,
-    Event,
-    EventKind,
-    Local,
-    Send,
-    State,
-    Step,
-    Steps,
-)
+from checker.model.system import ActorId, Bounds, Deliver, Disconnected, Event, EventKind, Local, State, Step, Steps
 from checker.raft.properties import RAFT_PROPERTIES
 from checker.raft.spaces import Space
 from checker.raft.system import RaftSystem
@@ -40,48 +28,11 @@ from raftframe import Options, StandardStateMap
 from raftframe.api.app import RecordingApp
 from raftframe.states import FollowerState
 
-from .test_reduced_is_full import assert_same_verdicts, explore, role_term_log_commit
+from .same_verdicts import assert_same_verdicts, explore, role_term_log_commit
+from .symmetric_systems import Alike, draw
 
 DOWN = 10
 KINDS = [("symmetry",), ("dead", "symmetry"), ("dead", "confluent", "symmetry"), REDUCTIONS]
-
-
-@frozen
-class Alike:
-    """Three actors that all step alike, as drawn. A state is a number and a friend; a message can only cause smaller
-    ones.
-    """
-
-    table: Mapping[Hashable, tuple[int, tuple[tuple[str, int], ...]]]
-    actors: tuple[str, ...] = ("a", "b", "c")
-    local_kinds: tuple[EventKind, ...] = (EventKind("tick", "ticks"),)
-
-    def initial(self, actor: ActorId) -> State:
-        """Nobody has a friend yet."""
-        return 0, None
-
-    def step(self, actor: ActorId, state: State, event: Event) -> Step | None:
-        """Return who sent the last message is the new friend."""
-        assert isinstance(state, tuple)
-        number, friend = state
-        if isinstance(event, Deliver):
-            after, sends = self.table[number, event.message]
-            return Step((after, event.source), self._sent(sends, actor, event.source))
-        after, sends = self.table[number, "tick"]
-        return Step((after, friend), self._sent(sends, actor, friend))
-
-    def rename(self, thing: Hashable, names: Mapping[ActorId, ActorId]) -> Hashable:
-        """The friend is another."""
-        if isinstance(thing, tuple):
-            return thing[0], None if thing[1] is None else names[thing[1]]
-        return thing
-
-    def _sent(self, sends: tuple[tuple[str, int], ...], me: ActorId, friend: ActorId) -> tuple[Send, ...]:
-        found: list[Send] = []
-        for to, message in sends:
-            targets = [friend] if to == "friend" else [one for one in self.actors if one != me]
-            found += [Send(target, message) for target in targets if target is not None]
-        return tuple(found)
 
 
 @frozen
@@ -117,18 +68,6 @@ class Choosing(Alike):
         (after, sends), me = self.table[state[0], "tick"], self.actors.index(actor)
         others = (*self.actors[me + 1 :], *self.actors[:me])
         return tuple(Step((after, friend), self._sent(sends, actor, friend), choice=friend) for friend in others)
-
-
-def draw(seed: int) -> Alike:
-    """A system of actors that are alike."""
-    chance = random.Random(seed)
-    table: dict[Hashable, tuple[int, tuple[tuple[str, int], ...]]] = {}
-    for number in range(3):
-        for event, limit in ((0, 0), (1, 1), (2, 2), ("tick", 3)):
-            many = chance.choice((0, 1, 1)) if limit else 0
-            sends = tuple((chance.choice(("friend", "all")), chance.randrange(limit)) for _ in range(many))
-            table[number, event] = chance.randrange(3), sends
-    return Alike(table)
 
 
 def orbits_of(system: Alike, states: frozenset[GlobalState]) -> int:

@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-import contextvars
 import inspect
-import threading
 from contextlib import closing
 
 import pytest
 
-from checker import Bounds, Full, Local, ObjectSystem, check
+from checker import Bounds, Full, Local, check
 from checker.model.determinism.second_process import SWITCH
 
 from . import threaded_programs
+from .real_threads import real_result, system_of
 
 PROGRAMS = {
     name: function
@@ -20,27 +19,6 @@ PROGRAMS = {
     if inspect.isfunction(function) and function.__module__ == threaded_programs.__name__ and not name.startswith("_")
 }
 pytestmark = pytest.mark.filterwarnings("ignore::pytest.PytestUnhandledThreadExceptionWarning")  # for `sys.exit()`
-
-
-class Process:
-    """Runs a program on a thread, once."""
-
-    def __init__(self, program):
-        self.program, self.result = program, None
-        self.go = threading.Event()
-        threading.Thread(target=self.run).start()
-
-    def run(self):
-        self.go.wait()
-        self.result = repr(self.program())
-
-
-def system_of(program, **named):
-    return ObjectSystem(["it"], lambda _name, _node: Process(program), events={"go": lambda it: it.go.set()}, **named)
-
-
-def real_result(program):
-    return repr(contextvars.copy_context().run(program))
 
 
 @pytest.mark.parametrize("name", PROGRAMS)

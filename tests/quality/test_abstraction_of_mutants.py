@@ -9,9 +9,9 @@ from checker.engine.proofs.network_abstraction import NetworkAbstraction, why_no
 from checker.model.state_space import StateSpace
 from checker.raft.mutants import MUTANTS, Mutant, find_mutant
 from checker.traces.replay import Properties
-from tests.differential.test_network_abstraction import abstraction
+from tests.differential.abstractions import abstraction
 
-from .test_reduced_mutants import by_name
+from .mutant_cases import by_name
 
 WORK = 20_000_000  # look-ups; without an alarm so far, nothing is proven either
 

@@ -16,7 +16,7 @@ from checker.traces.minimise import Attempt, minimise
 from checker.traces.replay import replay
 from checker.traces.trace import Trace
 
-from .test_reduced_mutants import by_name
+from .mutant_cases import by_name
 
 BREAKING = tuple(mutant for mutant in MUTANTS if mutant.goal is None)
 HINDERING = tuple(mutant for mutant in MUTANTS if mutant.goal is not None)

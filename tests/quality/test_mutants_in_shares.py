@@ -7,7 +7,7 @@ import pytest
 from checker.raft.mutants import MUTANTS, Mutant
 from tests.unit.distributed.shares import check_in_shares
 
-from .test_reduced_mutants import by_name
+from .mutant_cases import by_name
 
 
 @pytest.mark.slow_cases("forgets_term_on_restart", "forgets_vote_on_restart", "forgets_vote_on_step_down")

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from itertools import combinations
 
 import pytest
@@ -11,21 +10,11 @@ from checker.engine.reductions.choice import REDUCTIONS
 from checker.explore import Limits, Reduced, Report, check
 from checker.raft.mutants import MUTANTS, Mutant
 
+from .mutant_cases import by_name
+
 pytestmark = pytest.mark.extended
 
-QUICK = ("forgets_vote_on_step_down", "forgets_vote_on_restart", "forgets_term_on_restart", "never_hands_over")
 EVERY = REDUCTIONS
-
-
-def by_name(mutants: Iterable[Mutant]) -> pytest.MarkDecorator:
-    """A test of each of *mutants*, slow but for a few."""
-    return pytest.mark.parametrize(
-        "mutant",
-        [
-            pytest.param(mutant, id=mutant.name, marks=() if mutant.name in QUICK else pytest.mark.slow)
-            for mutant in mutants
-        ],
-    )
 
 
 BY_NAME = by_name(mutant for mutant in MUTANTS if mutant.goal is None)  # the others break nothing

@@ -13,7 +13,7 @@ from examples.etcd_raft import cluster
 from examples.etcd_raft.adapter import build
 from scenarios.raft.adapter.portable import FOLDER
 from scenarios.runner.files import run_file
-from tests.unit.adapter.test_countdown import compare_with_look_ahead
+from tests.unit.adapter.look_ahead import compare_with_look_ahead
 from tests.unit.pipes.walks import compare_runs
 from tests.unit.simulation.plan_ends import differences
 

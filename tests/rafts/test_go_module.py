@@ -12,8 +12,8 @@ from click.testing import CliRunner
 from checker import UsageError
 from scenarios.cli import raftframe
 from scenarios.commands.projects import go_module
-from tests.rafts.test_init import ACTIONLINT
 from tests.rafts.tools import run
+from tests.rafts.workflows import ACTIONLINT
 
 OLD_MODULE = Path(__file__).with_name("gomodule")  # it has go 1.16 and hashicorp/raft 1.3
 WORKFLOW = Path(".github/workflows/raftframe-simtest.yml")

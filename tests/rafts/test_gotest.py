@@ -14,19 +14,13 @@ from checker import PipeSystem, UsageError, build_program
 from checker.model.describing.source_lines import PythonLine
 from checker.pipes.build import build_go_tests
 from scenarios.gotest import _line_of_error
+from tests.rafts.go_testing import go_test
 from tests.rafts.tools import BIN, run
 from tests.tidy.repository import ROOT
 
 STORE = ROOT / "examples" / "hashicorp_store"
 TALLY = Path(__file__).with_name("gotest") / "cmd" / "tally"
 OLDEST_GO = os.environ.get("RAFTFRAME_OLDEST_GO")
-
-
-def go_test(folder, pattern, *, code):
-    try:
-        return run(folder, build_go_tests(folder), "-test.v", f"-test.run={pattern}", code=code)
-    finally:
-        shutil.rmtree(folder / "reports", ignore_errors=True)
 
 
 def test_a_program_below_its_module_is_built():

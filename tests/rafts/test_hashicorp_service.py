@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from scenarios import check_scenario, gotest
-from tests.rafts.test_gotest import go_test
+from tests.rafts.go_testing import go_test
 
 SERVICE = Path(__file__).with_name("hashicorp_service")
 

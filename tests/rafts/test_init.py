@@ -7,10 +7,10 @@ import sys
 import pytest
 
 from tests.rafts.tools import BIN, check_sources, run
+from tests.rafts.workflows import ACTIONLINT
 from tests.tidy.repository import ROOT
 
 SOURCES = {"go": "*.go", "rust": "src/*.rs", "java": "src/main/**/*.java"}
-ACTIONLINT = "github.com/rhysd/actionlint/cmd/actionlint@v1.7.12"
 # Prints the ticks that each server needs for two campaigns. `split_votes` does not check a program.
 CANDIDATES = """
 from adapter import raft

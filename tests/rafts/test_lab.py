@@ -2,7 +2,6 @@
 
 import runpy
 import sys
-from pathlib import Path
 
 import pytest
 
@@ -11,10 +10,10 @@ from checker.raft.lab import build_solution
 from scenarios.commands import lab
 from scenarios.raft.adapter.portable import FOLDER
 from scenarios.runner import run_file
+from tests.rafts.lab_projects import COPIER, write
 from tests.rafts.tools import BIN, run
 from tests.unit.pipes.walks import compare_runs
 
-COPIER = Path(__file__).with_name("copier.go.txt").read_text(encoding="utf-8")
 APPLY_MESSAGE = """
 type ApplyMsg struct {
 	CommandValid, SnapshotValid bool
@@ -94,12 +93,6 @@ def before_2025(prefix):
     """Return the copier with its own ApplyMsg and Persister, and with this prefix in its imports."""
     without = [(text, "") for text in ('\t"6.5840/raftapi"\n\t"6.5840/tester1"\n', "raftapi.", "tester.")]
     return changed(COPIER, ("raftapi.Raft", "*Raft"), *without, ("6.5840/", prefix)) + APPLY_MESSAGE
-
-
-def write(folder, files):
-    for name, text in files.items():
-        (folder / name).parent.mkdir(parents=True, exist_ok=True)
-        (folder / name).write_text(text, encoding="utf-8")
 
 
 def contents(folder):

@@ -6,7 +6,7 @@ import shutil
 import pytest
 
 from checker import PipeSystem, build_program, lab_adapter
-from tests.rafts.test_lab import COPIER, write
+from tests.rafts.lab_projects import COPIER, write
 from tests.rafts.tools import BIN, PROBE, run, steps
 from tests.tidy.repository import ROOT
 

@@ -8,7 +8,7 @@ import pytest
 from checker.raft.reference import TABLES
 
 from .repository import ROOT, files, modules, shown, tree
-from .test_terminology import STANDARD_TERMS
+from .terms import STANDARD_TERMS
 
 TERMS = STANDARD_TERMS | {
     r"storms?": "fault phase",

@@ -8,27 +8,11 @@ import pytest
 from scenarios.cli import COMMANDS, raftframe
 
 from .repository import ROOT, shown
+from .terms import STANDARD_TERMS
 
 MANUAL = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
 PAGES = [*MANUAL, ROOT / "ARCHITECTURE.md", *sorted((ROOT / "examples").glob("*/README.md"))]
 CODE_OR_LINK_TARGET = re.compile(r"^ *```.*?^ *```|`[^`]*`|\]\([^)]*\)", re.MULTILINE | re.DOTALL)
-STANDARD_TERMS = {
-    r"mend(s|ed|ing)?": "fix",
-    r"without bounds|sampled runs?": "random simulation",
-    r"complete search(es)?": "exhaustive search",
-    r"portable suite": "conformance suite",
-    r"plant(s|ed)?": "seed",
-    r"habits?": "deviation",
-    r"depart(s|ures?)?": "divergence",
-    r"reigns?": "term",
-    r"(stands?|stood) for election": "campaign",
-    r"state maps?": "protocol variant",
-    r"machine code": "JIT compilation",
-    r"changes? of members": "membership change",
-    r"background (work|writes?)": "asynchronous storage",
-    r"open (calls?|commands?|entry)": "pending",
-    r"texts": "strings",
-}
 
 
 def corrections(text):

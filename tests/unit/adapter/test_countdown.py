@@ -1,44 +1,21 @@
 """A server can tell how far its election timer has run. Firing the timer ahead is the slow twin."""
 
-from random import Random
-
 import pytest
 
 from checker import RaftAdapter, UsageError
 from checker.model.lanes import shared_nodes
 from checker.model.preemption import HELD
-from checker.model.system import Local, as_steps
+from checker.model.system import Local
 from checker.objects.steps.driver import NodeDriver
 from checker.raft.features import PASS_TIME
 from checker.runs.run import Run
 from examples import small_raft, threaded_raft
 
+from .look_ahead import compare_with_look_ahead
+
 
 def adapt(ticks_left):
     return RaftAdapter(small_raft.cluster, server=small_raft.server, ticks_left=ticks_left)
-
-
-def compare_with_look_ahead(told, asked, kinds, *, seed, steps):
-    """Walk at random, and compare both adapters in each state. Return the answers about pending elections."""
-    random, run, answers = Random(seed), Run.of(asked, live=False), set()
-    for _ in range(steps):
-        place = random.randrange(len(run.states))
-        if run.flight and random.random() < 0.7:
-            packet = random.choice([*run.flight][:4])
-            place = packet.target
-            run.deliver(packet)
-        else:
-            run.fire(place, random.choice(kinds))
-        name, server = asked.actors[place], run.states[place]
-        if server.is_up:
-            answers.add(is_pending := told.stepper.is_election_pending(server))
-            assert is_pending == bool(as_steps(asked.step(name, server, Local("timeout"))))
-            assert told.ticker.pass_time(name, server) == asked.ticker.pass_time(name, server)
-            if asked.stepper.timer is not None:
-                assert told.stepper.step(name, server, Local("expire")) == asked.stepper.step(
-                    name, server, Local("expire")
-                )
-    return answers
 
 
 @pytest.fixture

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 from attrs import evolve
 
+from benchmarks.killers.mutants.snapshots import IgnoresASnapshotThatOmitsIt
 from checker import AdapterError, Bounds, Local, RaftAdapter, Unbounded, check
 from checker.raft.adapter.builtin import adapt
 from checker.raft.adapter.fault_free import first_leader
@@ -13,8 +14,7 @@ from examples import small_raft
 from raftframe import Configuration, Options
 from raftframe.states.base_state import BaseState
 from tests.unit.adapter import deployed_rafts as rafts
-from tests.unit.adapter.test_portable_killers import IgnoresASnapshotThatOmitsIt
-from tests.unit.adapter.test_portable_suite import failures_of
+from tests.unit.adapter.suite_failures import failures_of
 from tests.unit.adapter.unusual_rafts import LeadsAfterRestart
 from tests.unit.adapter.unusual_rafts import adapt as adapt_class
 

@@ -1,7 +1,6 @@
 """With `forward_only`, no event that a server has executed is discarded. The slow twin looks ahead on saved states."""
 
 from functools import partial
-from random import Random
 
 import pytest
 
@@ -15,10 +14,9 @@ from checker.runs.run import Run
 from examples import small_raft
 from scenarios.raft.adapter.cluster import AdaptedCluster
 from scenarios.runner import run_file
+from tests.unit.adapter.forward_walks import KINDS, walk
 from tests.unit.adapter.ordinary_rafts import AsksAgain
-from tests.unit.adapter.test_searches import Stubborn
-
-KINDS = ["timeout", "heartbeat", "heartbeat", "command", "command", "command", "expire"]
+from tests.unit.adapter.stubborn_raft import Stubborn
 
 
 class BusyServer(small_raft.Server):
@@ -107,17 +105,6 @@ def ticks_left(server):
 busy, confirming, queueing = adapt(), adapt(ConfirmsRefusals), adapt(QueuesCommands)
 answering = adapt(features=["forward_only", "answers"], server=lambda one: fields(one) | {"open_requests": []})
 busy_with_look_ahead, confirming_with_look_ahead = adapt(features=()), adapt(ConfirmsRefusals, features=())
-
-
-def walk(run, kinds=KINDS, steps=120):
-    """Make random moves, and yield after each."""
-    random = Random(1)
-    for _ in range(steps):
-        if run.flight and random.random() < 0.6:
-            run.deliver(next(iter(run.flight)))
-        else:
-            run.fire(random.choice([0, 0, 0, 0, 1, 2]), random.choice(kinds))
-        yield
 
 
 def replays_in_a_walk(raft, monkeypatch, kinds=KINDS):

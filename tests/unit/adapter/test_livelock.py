@@ -4,7 +4,7 @@ import pytest
 
 from checker import RaftAdapter
 from examples.small_raft import Server, cluster, server
-from tests.unit.simulation.test_recovery_demands import UNTIMED, recover_after_faults
+from tests.unit.simulation.recovery_runs import UNTIMED, recover_after_faults
 
 
 class RetriesAtOnce(Server):

@@ -18,7 +18,7 @@ from checker.raft.operations.scheduler import RunScheduler
 from checker.raft.simulation.adapted import AdapterGuide
 from checker.runs.replaying import repeat_move
 from checker.runs.run import Run
-from tests.unit.adapter.test_forward_only import walk
+from tests.unit.adapter.forward_walks import walk
 
 pytestmark = pytest.mark.extended
 

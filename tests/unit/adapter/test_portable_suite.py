@@ -25,14 +25,11 @@ from scenarios.raft.adapter.vocabulary import NAMED_RAFT, RULE_NAMES
 from scenarios.raft.words import BEHAVIOURS
 from tests.unit.adapter import calling_rafts, unusual_rafts
 from tests.unit.adapter.conftest import FILES
+from tests.unit.adapter.suite_failures import failures_of
 
 ROOT = Path(__file__).parents[3]
 SHOWN_BY_THE_SYSTEM = {"slow_disks", "confirmed_reads", "ticks", "forgetting", "sent_snapshots"}
 OPT_IN_CLIENTS = 3  # files of the topic `clients` that require any_role, answers or slow_apply
-
-
-def failures_of(results):
-    return {name: [failure.check for failure in result.failures] for name, result in results.items() if not result.ok}
 
 
 def files_in(topic):

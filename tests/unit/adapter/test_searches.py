@@ -17,6 +17,7 @@ from checker.raft.mutants import find_mutant
 from examples import small_raft
 from raftframe import Options
 from tests.unit.adapter import unusual_rafts
+from tests.unit.adapter.stubborn_raft import Stubborn
 
 
 def test_idle_ticks_are_part_of_the_timeout():
@@ -194,17 +195,6 @@ def test_no_rule_objects_to_a_correct_raft(options):
     report = check(raft, properties=[*raft.properties, *raft.rules], bounds=bounds, network="fifo")
 
     assert report.verdict == "pass", report.violations[0].reason
-
-
-class Stubborn(small_raft.Server):
-    """A candidate that asks again in the same term."""
-
-    def tick(self):
-        if self.role == "candidate":
-            for peer in self.peers:
-                self.send(peer, {"type": "RequestVote", "term": self.term, "index": 0, "log_term": 0})
-        else:
-            super().tick()
 
 
 def test_a_candidate_may_ask_again_in_the_same_term():

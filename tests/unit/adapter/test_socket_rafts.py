@@ -10,7 +10,7 @@ from checker.model.system import as_steps
 from scenarios.raft.adapter.portable import FOLDER
 from tests.unit.adapter import socket_rafts
 from tests.unit.adapter.socket_rafts import connects_for_each_message, keeps_connections
-from tests.unit.adapter.test_portable_suite import failures_of
+from tests.unit.adapter.suite_failures import failures_of
 
 pytestmark = pytest.mark.extended
 

@@ -10,21 +10,17 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from click.testing import CliRunner, Result
 
 from bank_app.app import Balance, Overdrawn
-from bank_app.cli import main, parse_servers
+from bank_app.cli import parse_servers
 from bank_app.client import describe_outcome
 from raftframe.comms.keys import ClusterKey
 from raftframe.comms.udp import loopback_addresses
 from raftframe.effects import Done, Refused, Unknown
 
+from .calling import bank
+
 NOBODY = "s1=127.0.0.1:9"
-
-
-def bank(*arguments: object, typed: str = "") -> Result:
-    """Return what `bank` does with *arguments*."""
-    return CliRunner().invoke(main, [str(argument) for argument in arguments], input=typed)
 
 
 @pytest.fixture

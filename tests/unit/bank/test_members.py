@@ -20,7 +20,7 @@ from raftframe.membership import Change
 from raftframe.server import Timing
 from tests.unit.server.support import PATIENCE_S, eventually
 
-from .test_cli import bank
+from .calling import bank
 
 pytestmark = pytest.mark.extended
 

@@ -8,20 +8,9 @@ from urllib.parse import unquote
 
 import pytest
 
+from .losing_rafts import LOSERS
+
 pytestmark = pytest.mark.extended
-
-UP_TO_DATE = "return (log_term, index) >= (self.term_at(len(self.log)), len(self.log))"
-LOSERS = [f"portable/elections/{name}" for name in ("longer_log_of_an_older_term_loses", "missing_entry_loses")]
-
-
-@pytest.fixture
-def source(call):
-    """The lines of a Raft that votes for every log."""
-    call("init", "--for", "raft")
-    text = Path("my_raft.py").read_text()
-    assert UP_TO_DATE in text
-    Path("my_raft.py").write_text(text.replace(UP_TO_DATE, "return True"))
-    return Path("my_raft.py").read_text().splitlines()
 
 
 @pytest.mark.long_cases("run")

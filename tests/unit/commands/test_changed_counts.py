@@ -11,7 +11,7 @@ import pytest
 from checker.traces.counts import CountVariants
 from checker.traces.matching import DROP, EVENT, SavedStep
 
-from .test_round_trips import Case, expect_failures, expect_passes, in_folder, write_files
+from .round_trips import Case, expect_failures, expect_passes, in_folder, write_files
 
 STORE = """
 from pathlib import Path

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from .calling import Call
-from .test_regression_tests import pytest_on
+from .pytest_runs import pytest_on
 
 ASKERS = """
 from checker import AlwaysEventually, EventKind, Step

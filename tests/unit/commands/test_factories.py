@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from .test_round_trips import Case, adapted, check_round_trip, in_folder, relay
+from .round_trips import Case, adapted, check_round_trip, in_folder, relay
 
 pytestmark = pytest.mark.extended
 

@@ -5,33 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from .test_causes import LOSERS, source  # noqa: F401  # a fixture
+from .ignored_failures import IGNORE, SERVICE
+from .losing_rafts import LOSERS
 
-SERVICE = """
-import asyncio, threading
-from checker import ObjectSystem
-
-class Counter:
-    count = 0
-
-    async def log(self):
-        raise KeyError("statistics")
-
-    async def add(self):
-        asyncio.create_task(self.log())
-        self.count += 1
-
-    def divide(self):
-        self.count = 1 // self.count
-
-async def make(name, node):
-    return Counter()
-
-def below_two(nodes):
-    return nodes["a"].count < 2
-
-system = ObjectSystem(["a"], make, events={"add": Counter.add, "divide": Counter.divide})
-"""
 IN_A_THREAD = """
 async def serve(counter):
     await counter.add()
@@ -42,7 +18,6 @@ def add(counter):
 
 system = ObjectSystem(["a"], lambda name, node: Counter(), events={"add": add}, interleave="locks")
 """
-IGNORE = "--ignore=no_handler_error"
 
 
 def result_of(call, *words):

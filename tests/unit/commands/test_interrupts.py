@@ -13,7 +13,7 @@ import pytest
 
 from checker import ObjectSystem
 from scenarios.commands.processes.signals import ended_by_ctrl_c, sigterm_as_ctrl_c
-from tests.unit.validation.test_etcd import trace
+from tests.unit.validation.etcd_traces import trace
 
 PASSING = "scenario: one\nservers:   3\n\nelect s1\nexpect s1 is leader\n"
 

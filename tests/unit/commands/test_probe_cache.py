@@ -9,7 +9,7 @@ import pytest
 from checker import probe_cache
 from checker.raft.adapter import system
 from checker.raft.adapter.inference.drafter import Drafter
-from tests.unit.commands.test_draft_programs import NODE
+from tests.unit.commands.raft_program import NODE
 
 FORM = """\
 from pathlib import Path

@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 import json
-import os
 import re
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
 from .calling import Call
+from .pytest_runs import pytest_on
 
 DOORS = '''
 from checker.objects import ObjectSystem
@@ -38,13 +36,6 @@ def stays_closed(nodes):
     return "a door is open" if any(node.is_open for node in nodes.values()) else None
 '''
 CHECK = ("check", "--system", "code/doors.py:doors", "--invariant", "code/doors.py:stays_closed", "--bound", "knock=1")
-
-
-def pytest_on(file: str) -> tuple[int, str]:
-    """Return exit code and output of pytest in a process of its own."""
-    words = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", "--scenario-pages", "pages", file]
-    done = subprocess.run(words, capture_output=True, text=True, env={**os.environ, "PYTHONDONTWRITEBYTECODE": "1"})
-    return done.returncode, done.stdout
 
 
 @pytest.mark.slow

@@ -10,7 +10,7 @@ SYSTEM = "--system", "examples.small_raft:raft"
 @pytest.mark.extended
 @pytest.mark.parametrize("source", ["found.json", "found.scenario"])
 def test_the_page_of_a_replay_has_own_fields(call, source):
-    invariant = "--invariant", "tests.unit.views.test_own_fields:nobody_leads"
+    invariant = "--invariant", "tests.unit.views.adapted_election:nobody_leads"
     call("check", *SYSTEM, *invariant, "--bound", "timeouts=1", "--trace", "found.json", "--write", "found.scenario")
 
     code, _, errors = call("replay", source, "--html", "page.html")

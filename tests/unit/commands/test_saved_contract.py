@@ -2,9 +2,7 @@
 
 import itertools
 import random
-import runpy
 import sys
-import warnings
 from pathlib import Path
 
 import pytest
@@ -15,6 +13,8 @@ from scenarios.language.loaded import Header
 from scenarios.runner.counterexamples.counterexample import replay, replayable_events_of
 from scenarios.runner.files import run_file
 from scenarios.runner.setting_up import own_dialect
+
+from .saved_forms import FORMS, outcome
 
 pytestmark = pytest.mark.extended
 
@@ -42,7 +42,6 @@ def small(sold):
     return sum(sold.values()) < THIRD and sold["b"] < OF_B
 """
 NEVER = {"first": -1, "second": -1, "third": 999, "of_b": 999}
-FORMS = {"scenario": "--write=saved.scenario", "pytest": "--write=test_saved.py", "trace": "--trace=saved.json"}
 _numbers = itertools.count()
 
 
@@ -64,22 +63,6 @@ def shop(*edit, **bugs):
 
 def save(call, name, *flags, invariant="sound"):
     assert call("check", f"--system={name}.py:system", f"--invariant={name}.py:{invariant}", *flags)[0] == 1
-
-
-def outcome(call, form):
-    """Return whether the saved file fails, and its output."""
-    if form != "pytest":
-        code, output, *_ = call(*(("run", "saved.scenario") if form == "scenario" else ("replay", "saved.json")))
-        assert code in (0, 1), output
-        return bool(code), " ".join(output.split())
-    (test,) = (value for name, value in runpy.run_path("test_saved.py").items() if name.startswith("test_"))
-    with warnings.catch_warnings(record=True) as caught:
-        warnings.simplefilter("always")
-        try:
-            test()
-        except AssertionError as error:
-            return True, str(error)
-    return False, " ".join(str(one.message) for one in caught)
 
 
 @pytest.mark.parametrize("form", FORMS)

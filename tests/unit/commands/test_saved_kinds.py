@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from .test_ignore import IGNORE, SERVICE
-from .test_saved_contract import FORMS, outcome
+from .ignored_failures import IGNORE, SERVICE
+from .saved_forms import FORMS, outcome
 
 pytestmark = pytest.mark.extended
 

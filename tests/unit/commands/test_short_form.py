@@ -11,7 +11,7 @@ from checker import AdapterError, RaftAdapter
 from checker.objects.steps.runner import ObjectRunner
 from checker.raft.adapter.trial import votes_at_once
 from examples.small_raft import cluster, server
-from tests.unit.commands.test_draft_programs import NODE
+from tests.unit.commands.raft_program import NODE
 
 LINE = "python node.py 800{number} {all:800{number} }"
 FORM = {

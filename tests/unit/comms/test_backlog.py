@@ -11,7 +11,7 @@ from raftframe import Command, Configuration, Entry
 from raftframe.comms import pacing
 from raftframe.messages import AppendEntries, InstallSnapshot
 
-from .test_peers import acquainted
+from .acquaintance import acquainted
 
 LARGE = AppendEntries("s1", "s2", 2, 4, 1, (Entry(2, Command("c", 1, "x" * 10_000)),), 3)
 HEARTBEAT = AppendEntries("s1", "s2", 2, 5, 2, (), 4, read_round=7)

@@ -29,8 +29,8 @@ from raftframe import StandardStateMap
 from raftframe.comms.udp import loopback_addresses
 from scenarios.cli import main
 
+from .raft_spaces import OPTIONS, TWO_TIMEOUTS
 from .shares import check_in_shares, everything
-from .test_shares import OPTIONS, TWO_TIMEOUTS
 
 PROCESSORS = 3
 

@@ -9,37 +9,14 @@ from attrs import frozen
 
 from checker.explore import Full, check
 from checker.model.state_space import Delivery, Disconnect, LocalEvent
-from checker.model.system import ActorId, Bounds, Deliver, Disconnected, Event, EventKind, Local, Send, State, Step
+from checker.model.system import ActorId, Bounds, Disconnected, Event, State, Step
 from checker.traces.replay import replay
+
+from .talkers import Talkers
 
 SAY_A, SAY_B = LocalEvent("a", "say"), LocalEvent("b", "say")
 LOSE = Disconnect("a", "b")
 TELL_A, TELL_B = Delivery("b", "a", Disconnected("b")), Delivery("a", "b", Disconnected("a"))
-
-
-@frozen
-class Talkers:
-    """Each remembers the words that it heard, and numbers its own. It hears "lost" when a connection is lost."""
-
-    actors: tuple[str, ...] = ("a", "b")
-    local_kinds: tuple[EventKind, ...] = (EventKind("say", "words"), EventKind("crash", "crashes"))
-
-    def initial(self, actor: ActorId) -> State:
-        """Nothing was said."""
-        return 0, ()
-
-    def step(self, actor: ActorId, state: State, event: Event) -> Step | None:
-        """See the class."""
-        assert isinstance(state, tuple)
-        said, heard = state
-        match event:
-            case Deliver(_, word):
-                return Step((said, (*heard, word)))
-            case Disconnected():
-                return Step((said, (*heard, "lost")))
-            case Local("crash"):
-                return Step((said, ("crashed",)), disconnects=True)
-        return Step((said + 1, heard), (Send("b" if actor == "a" else "a", said + 1),))
 
 
 def heard(*events: Any) -> list[Any]:

@@ -24,8 +24,8 @@ from examples.lock_server import LockServer, mutual_exclusion
 from examples.mutex import mutexes, one_holder
 from examples.two_phase_commit import TwoPhaseCommit, atomic
 
-from .test_choices import Dispatcher, bob_has_no_job
-from .test_connections import Talkers
+from .dispatchers import Dispatcher, bob_has_no_job
+from .talkers import Talkers
 
 
 def somebody_lost_a_connection(states: Mapping[ActorId, Any]) -> bool:

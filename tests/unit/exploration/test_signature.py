@@ -9,8 +9,10 @@ from checker.model.step_runner import HandlerError
 from checker.model.system import Local
 from checker.pipes.program import failure_text
 from checker.pipes.stacks import exception_in_log
-from checker.traces.signature import FIGURE_2, Signature
-from checker.traces.trace import Departure, ResultDifference, StepKind, Trace, TraceStep, Violation
+from checker.traces.signature import Signature
+from checker.traces.trace import Violation
+
+from .broken_traces import trace_that_breaks
 
 CODE = """
 import json
@@ -85,12 +87,6 @@ def test_the_exception_of_a_program_has_no_value_path_or_generated_name(error, s
 )
 def test_the_exception_that_ends_a_program_is_read_from_its_log(log, expected):
     assert exception_in_log(log.split("|")) == expected
-
-
-def trace_that_breaks(*rules, reference=FIGURE_2, **about):
-    departures = [rule and Departure(reference, (ResultDifference(rule, "", ""),)) for rule in rules]
-    steps = tuple(TraceStep(StepKind.LOCAL, "tick", departure=departure) for departure in departures)
-    return Trace("", (), {}, steps, about=about)
 
 
 @pytest.mark.parametrize(

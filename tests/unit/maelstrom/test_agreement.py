@@ -10,7 +10,7 @@ import pytest
 
 from checker.errors import UsageError
 from checker.workloads.maelstrom import MaelstromTest
-from tests.unit.maelstrom.test_command import _in_empty_folder, invoke  # noqa: F401  # a fixture
+from tests.unit.maelstrom.invoking import _in_empty_folder, invoke  # noqa: F401  # a fixture
 
 pytestmark = pytest.mark.extended
 

@@ -9,20 +9,10 @@ from click.testing import CliRunner
 from checker.errors import UsageError
 from scenarios.cli import raftframe
 
+from .invoking import _in_empty_folder, invoke  # noqa: F401  # a fixture
+
 NODE = Path(__file__).with_name("node.py")
 EXAMPLE = Path(__file__).parents[3] / "examples" / "maelstrom_broadcast.py"
-
-
-@pytest.fixture(autouse=True)
-def _in_empty_folder(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    monkeypatch.delenv("PYTHONHASHSEED", raising=False)
-    monkeypatch.delenv("PYTHONUNBUFFERED", raising=False)
-
-
-def invoke(*words):
-    result = CliRunner().invoke(raftframe, [*map(str, words)], catch_exceptions=False)
-    return result.exit_code, " ".join(result.output.split())
 
 
 def run_node(arguments, flags="", runs=100):

@@ -8,7 +8,7 @@ import pytest
 from checker import ObjectSystem
 from checker.model.system import MESSAGE_DISCARDED, Deliver
 from tests.differential.network.runs import Run
-from tests.unit.objects.test_grpc import Bank, pay, system_of
+from tests.unit.objects.grpc_bank import Bank, pay, system_of
 
 
 def is_next_message_discarded(run):

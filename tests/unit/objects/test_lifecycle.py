@@ -18,7 +18,7 @@ from checker.runs.run import Run
 from checker.workloads import Service
 from scenarios.runner import run_file
 
-from .test_programs import after, programs, write
+from .launching import after, programs, write
 
 pytestmark = pytest.mark.extended
 

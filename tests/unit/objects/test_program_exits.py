@@ -9,7 +9,7 @@ import pytest
 
 from checker import Bounds, ObjectSystem, Unbounded, check
 
-from .test_programs import after, write
+from .launching import after, write
 
 START = """
 import asyncio, atexit, os, sys, tempfile, threading, weakref

@@ -7,7 +7,7 @@ import pytest
 from checker import Bounds, Unbounded, check
 from checker.model.environment import SEED_PREFIX
 
-from .test_programs import WAIT, after, programs, write
+from .launching import WAIT, after, programs, write
 
 
 @pytest.fixture(autouse=True)

@@ -13,7 +13,7 @@ import pytest
 from checker import UsageError, check
 from checker.model.describing.description import describe
 
-from .test_programs import WAIT, after, programs, write
+from .launching import WAIT, after, programs, write
 
 START = """
 import atexit, os, signal, sys, threading, time

@@ -27,26 +27,13 @@ from checker.model.exclusive import without_logs
 from checker.objects.memory.messages import pack
 from checker.objects.world.network.packets import Segment
 
-WAIT = "\nimport threading\nthreading.Event().wait()\n"
+from .launching import WAIT, after, programs, write
 
 
 @pytest.fixture(autouse=True)
 def _in_empty_folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("RAFTFRAME_SECOND_PROCESS", "off")
-
-
-def write(text, name="main.py"):
-    Path(name).parent.mkdir(exist_ok=True)
-    Path(name).write_text(dedent(text))
-
-
-def programs(command="main.py {}", names="ab", **named):
-    return ObjectSystem(list(names), lambda name, node: node.run_program(command.format(name)), **named)
-
-
-def after(system, *kinds, name="a"):
-    return system.state_after(name, map(Local, kinds))
 
 
 def import_for_test(name, monkeypatch):

@@ -17,7 +17,7 @@ from checker import Bounds, Local, ObjectSystem, UsageError, check
 from checker.objects.ground.redirects import outside
 from checker.objects.world.output import OUTPUT
 
-from .test_threads import plain_step, workers
+from .thread_systems import plain_step, workers
 
 ticks = 0
 

@@ -25,7 +25,8 @@ from checker.model.preemption import PREEMPTION
 from checker.objects.steps.driver import NodeDriver
 from checker.objects.world import boundary
 from checker.objects.world.guard import GUARD, BlockingCallError
-from tests.differential.test_live_objects import compare
+from tests.differential.live_comparison import compare
+from tests.unit.objects.thread_systems import Worker, plain_step, workers
 from tests.unit.runner.support import passes
 
 
@@ -88,16 +89,6 @@ def banks(is_careful, **named):
 careful_banks = banks(True)
 
 
-def plain_step(system, name, *kinds):
-    """Return the last step of *kinds*, in which no thread is held."""
-    state = system.initial(name)
-    with PREEMPTION.only_if(False):
-        for kind in kinds:
-            step = system.step(name, state, Local(kind))
-            state = step and step.state
-    return step
-
-
 def no_debt(nodes):
     return nodes["bank"].balance >= 0
 
@@ -145,20 +136,6 @@ def test_a_property_sees_that_a_lock_is_taken_and_need_not_wait_for_it():
 
     assert (careful_banks.initial("bank").lock.locked(), waiting.lock.locked()) == (False, True)
     assert waiting.locked_balance() == 1
-
-
-class Worker:
-    """Starts its first thread in an event."""
-
-    def __init__(self, work):
-        self.work, self.log = work, []
-
-    def go(self):
-        threading.Thread(target=self.work, args=(self.log,)).start()
-
-
-def workers(work):
-    return ObjectSystem(["it"], lambda _name, _node: Worker(work), events={"go": Worker.go})
 
 
 def in_a_for_loop(log):

@@ -6,6 +6,7 @@ from raftframe import Options
 from raftframe import effects as fx
 from raftframe.effects import Apply, Done, Effect, Reply, SendMessage, StartTimer, StopTimer, Sync, Timer, Unknown
 
+from .durable_steps import STEPS
 from .support import (
     ELECTION_TIMEOUT,
     append,
@@ -21,7 +22,6 @@ from .support import (
     take,
     vote,
 )
-from .test_persistence import STEPS
 
 ORDER = (
     (fx.WriteTermAndVote, fx.TruncateLog, fx.AppendToLog),

@@ -15,8 +15,8 @@ from raftframe.events import Event
 from raftframe.marks import Mark
 from raftframe.messages import Message
 
+from .marked_steps import TABLE
 from .support import leader, states_of, take
-from .test_marks import TABLE
 from .walk import LENGTH, digest, walk
 
 UNIT = Path(__file__).resolve().parents[1]

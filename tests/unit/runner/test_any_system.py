@@ -17,7 +17,7 @@ from scenarios.runner.counterexamples.counterexample import counterexample_of
 from scenarios.runner.verbs import HANDLERS
 from scenarios.session import LineError, ScenarioSession
 from tests.unit.commands.conftest import call  # noqa: F401  # a fixture
-from tests.unit.pipes.test_pipe_system import TOKENS
+from tests.unit.pipes.token_program import TOKENS
 
 SYSTEMS = Path(__file__).with_name("systems.py")
 LOCK = f"system: {SYSTEMS}:workers\ninvariant: {SYSTEMS}:mutual_exclusion"

@@ -7,7 +7,7 @@ import pytest
 from checker.objects.world.write_faults import FIRST_START_GAP, RESTART_GAP
 from scenarios.runner import run_file
 from tests.unit.commands.conftest import call as call
-from tests.unit.commands.test_round_trips import TEMPLATES, Case, check_round_trip
+from tests.unit.commands.round_trips import TEMPLATES, Case, check_round_trip
 
 STORE = """
 import os

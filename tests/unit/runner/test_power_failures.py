@@ -13,7 +13,7 @@ from scenarios.cli import raftframe
 from scenarios.runner import run_file
 from tests.quality import storage_mutants
 from tests.unit.adapter import deployed_rafts
-from tests.unit.runner.test_sweep import PendingJournal
+from tests.unit.runner.journals import PendingJournal
 
 
 def sync(path):

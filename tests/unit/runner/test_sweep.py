@@ -6,12 +6,10 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from attrs import evolve, frozen
 from click.testing import CliRunner
 
 from checker import ObjectSystem
 from checker.errors import UsageError
-from checker.model.system import EventKind, Step
 from checker.raft.adapter.builtin import adapt
 from checker.raft.adapter.errors import AdapterError
 from raftframe import Options
@@ -20,6 +18,7 @@ from scenarios.cli import raftframe
 from scenarios.runner import run_file
 from tests.quality import storage_mutants
 from tests.unit.adapter import deployed_rafts
+from tests.unit.runner.journals import PendingJournal
 
 
 class Journal:
@@ -66,31 +65,6 @@ class Database:
 def system_of(program, **arguments):
     events = {name: getattr(program, name) for name in ("write", "retry") if hasattr(program, name)}
     return ObjectSystem(["ann", "bob"], program, lambda *_: None, events=events, **arguments)
-
-
-@frozen
-class Disk:
-    found: str = ""
-    stored: str = ""
-    pending: str = ""
-
-
-class PendingJournal:
-    """The same journal as an SDK shows it."""
-
-    actors = ("ann", "bob")
-    local_kinds = (*(EventKind(name, name) for name in ("write", "restart", "fail write")), EventKind("finish_write"))
-
-    def initial(self, _actor):
-        return Disk()
-
-    def step(self, _actor, disk, event):
-        if event.kind == "restart":
-            return Step(Disk(disk.stored, disk.stored))
-        if event.kind == "write":
-            return Step(evolve(disk, pending=disk.pending + "abc"))
-        written = disk.pending[: event.kind == "finish_write"]
-        return Step(Disk(disk.found, disk.stored + written, disk.pending[1:])) if disk.pending else None
 
 
 class StopsOnAFailedWrite(BaseState):

@@ -30,7 +30,7 @@ from checker.simulation.findings import WRITING_S
 from checker.simulation.shrink import Shrinker
 from checker.simulation.workers import RemoteSampler, pack
 from tests.clocks import ticking_clock
-from tests.unit.exploration.test_signature import trace_that_breaks
+from tests.unit.exploration.broken_traces import trace_that_breaks
 from tests.unit.exploration.two_bugs import (
     BOASTFUL_ELECTIONS,
     ELECTIONS,

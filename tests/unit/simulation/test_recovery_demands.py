@@ -17,27 +17,9 @@ from examples import small_raft, threaded_raft
 from scenarios.cli import raftframe
 from scenarios.runner import run_file
 from tests.unit.adapter import slow_rafts as rafts
+from tests.unit.simulation.recovery_runs import ABSENCE, FAILOVER, LONG_ABSENCE, UNTIMED, recover_after_faults
 
-UNTIMED, FAILOVER, LONG_ABSENCE, ABSENCE = range(4)  # the seeds that select them
 pytestmark = pytest.mark.extended
-
-
-def recover_after_faults(raft, seed, *, deposes=False):
-    """Commit a command, and restart the followers. With *deposes*, s1 then loses a command and its leadership."""
-    run = Run.of(raft)
-    try:
-        for server, event in (0, "timeout"), (0, "command"), (1, "restart"), (2, "restart"):
-            assert run.fire(server, event)
-            while run.sent:
-                run.deliver(run.pop_sent())
-        if deposes:
-            run.fire(0, "command")
-            run.fire(1, "timeout")
-            run.deliver(run.pop_sent(-1))
-            run.deliver(run.pop_sent(-1))
-        return AdapterGuide(raft).recovery_problem(run, FaultEnding(True, None, seed)), run.counts.times
-    finally:
-        run.nodes.close()
 
 
 @pytest.mark.parametrize(

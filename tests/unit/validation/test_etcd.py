@@ -6,7 +6,6 @@ import json
 import os
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any
 
 import pytest
 from hypothesis import given, settings
@@ -17,51 +16,13 @@ from checker.raft.validation.etcd_lines import read_etcd_line
 from checker.raft.validation.files import validate_files
 from checker.raft.validation.results import LogFormatError, LogPlace
 from tests.example_counts import examples
+from tests.unit.validation.etcd_traces import BEGIN, Line, line, trace, vote
 
 TRACE = Path(os.environ.get("RAFTFRAME_HISTORIES", "histories")) / "etcd-raft" / "example.ndjson"
-Line = dict[str, Any]  # JSON
-ROLES = {"F": "StateFollower", "P": "StatePreCandidate", "C": "StateCandidate", "L": "StateLeader"}
-BEGIN = [("InitState", server, "F", 0, 0, 0, 0) for server in (1, 2, 3)]
-BEGIN += [("Ready", server, "F", 1, 0, 3, 3) for server in (1, 2, 3)]
 FIELDS = ["name", "nid", "role", "log", "conf", "state", "state.term", "state.vote", "state.commit", "msg"]
 FIELDS += [f"msg.{key}" for key in ("type", "from", "to", "term", "entries", "logTerm", "index", "commit", "reject")]
 WORDS = st.sampled_from(["", "1", "4", "InitState", "BecomeCandidate", "SendSnapshot", "MsgSnap", "StateLeader"])
 JSON = st.recursive(st.none() | st.booleans() | st.integers(-1, 5) | st.just(10**18) | WORDS, st.lists, max_leaves=3)
-
-
-def line(
-    name: str, server: int, role: str, term: int, vote: int, commit: int, length: int, /, **message: object
-) -> Line:
-    """Return an event of one of three servers."""
-    event: Line = {"name": name, "nid": str(server), "role": ROLES[role], "log": length}
-    event |= {"state": {"term": term, "vote": str(vote), "commit": commit}, "conf": [["1", "2", "3"], []]}
-    if message:
-        event["msg"] = {"term": 2, "entries": 0, "logTerm": 0, "index": 0, "commit": 0, "reject": False, **message}
-    return event
-
-
-def vote(name: str, server: int, vote_of: int, **message: object) -> Line:
-    """Return an event in which a follower of term 2 deals with a request for its vote."""
-    return line(name, server, "F", 2, vote_of, 3, 3, **message)
-
-
-def trace(*, second: bool) -> list[Line]:
-    """Return a trace in which server 2 votes for 1, and then answers 3: *second* says whether with another vote."""
-    asked = {"type": "MsgVote", "to": "2", "logTerm": 1, "index": 3}
-    answered = {"type": "MsgVoteResp", "from": "2"}
-    by_1, by_3 = {**asked, "from": "1"}, {**asked, "from": "3"}
-    return [
-        *(line(*begin) for begin in BEGIN),
-        line("BecomeCandidate", 1, "C", 2, 1, 3, 3),
-        line("SendRequestVoteRequest", 1, "C", 2, 1, 3, 3, **by_1),
-        line("BecomeCandidate", 3, "C", 2, 3, 3, 3),
-        line("SendRequestVoteRequest", 3, "C", 2, 3, 3, 3, **by_3),
-        line("ReceiveRequestVoteRequest", 2, "F", 1, 0, 3, 3, **by_1),
-        vote("BecomeFollower", 2, 0),
-        vote("SendRequestVoteResponse", 2, 0, to="1", **answered),
-        vote("ReceiveRequestVoteRequest", 2, 1, **by_3),
-        vote("SendRequestVoteResponse", 2, 1, to="3", reject=not second, **answered),
-    ]
 
 
 def found_in(events: list[Line]) -> tuple[int, str] | None:

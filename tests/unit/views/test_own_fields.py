@@ -4,32 +4,12 @@ import pickle
 
 import pytest
 
-from checker import Bounds, RaftAdapter, check
 from checker.model.describing.description import Description
 from checker.traces.trace import OwnFields
 from checker.views import render_html, render_text
 from checker.views.own_fields import field_texts, with_own_fields
-from examples.small_raft import Server, cluster, server
 
-
-class Marked(Server):
-    note = "none"
-
-    def tell(self, peer, kind, **fields):
-        super().tell(peer, kind, stamp="<i>stamp</i>", **fields)
-
-    def receive(self, sender, message):
-        self.note = message.pop("stamp")
-        super().receive(sender, message)
-
-
-def nobody_leads(servers):
-    return all(one.role != "leader" for one in servers.values())
-
-
-def election():
-    raft = RaftAdapter(lambda names: cluster(names, Marked), server=server)
-    return check(raft, properties=[nobody_leads], bounds=Bounds({"timeouts": 1})).violations[0].trace
+from .adapted_election import election
 
 
 @pytest.mark.extended

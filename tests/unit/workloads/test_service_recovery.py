@@ -11,9 +11,11 @@ import pytest
 from checker import Bounds, ObjectSystem, Unbounded, check
 from checker.runs.run import Run
 from checker.simulation.recovery import FaultEnding
-from checker.workloads import Bank, GrowingSet, KeyValue, Service, UniqueIds
+from checker.workloads import Bank, KeyValue, Service, UniqueIds
 from checker.workloads.recovery import ServiceRecovery
 from scenarios.runner.files import run_file
+
+from .recovering_services import Front, front_service, gossip, service_of
 
 pytestmark = pytest.mark.extended
 
@@ -27,19 +29,6 @@ def recover(service, *faults, live=True):
         return stuck and stuck.demand, [(move.verb, move.actor, move.kind, move.choice) for move in run.moves]
     finally:
         run.nodes.close()
-
-
-def service_of(make, workload, names=("a",), events=(), **arguments):
-    handlers = {name: lambda node, name=name: getattr(node, name)() for name in events}
-    system = ObjectSystem(names, make, lambda node, *given: node.receive(*given), events=handlers)
-    return Service(
-        system,
-        workload,
-        start=lambda node, request: node.start(request),
-        faults_at=[],
-        timers=[name for name in events if name == "tick"] if events else None,
-        **arguments,
-    )
 
 
 class Store:
@@ -98,29 +87,6 @@ def test_a_refusal_counts_although_a_backup_is_silent():
     assert recover(service)[0] is None
 
 
-class Front:
-    """Waits *patience_s* for a store that sleeps thirty times for 10 ms."""
-
-    def __init__(self, node, patience_s):
-        self.send, self.patience_s, self.answered = node.send, patience_s, {}
-
-    async def start(self, request):
-        event = self.answered[request.id] = asyncio.Event()
-        self.send("store", request.id)
-        try:
-            await asyncio.wait_for(event.wait(), self.patience_s)
-            request.ok(request.id)
-        except TimeoutError:
-            request.unknown()
-
-    async def receive(self, sender, number):
-        if sender == "store":
-            return self.answered[number].set()
-        for _ in range(30):
-            await asyncio.sleep(0.01)
-        return self.send(sender, number)
-
-
 class ThreadedFront(Front):
     def start(self, request):
         event = self.answered[request.id] = threading.Event()
@@ -134,16 +100,6 @@ class ThreadedFront(Front):
         for _ in range(30):
             time.sleep(0.01)
         self.send("front", number)
-
-
-def front_service(kind, patience_s, timers="in order"):
-    def make(_name, node):
-        if kind is not Front:
-            threading.Thread(target=int).start()
-        return kind(node, patience_s)
-
-    system = ObjectSystem(["front", "store"], make, kind.receive, timers=timers)
-    return Service(system, UniqueIds(), start=kind.start, nodes=["front"], recovery_rounds=40)
 
 
 @pytest.mark.long_cases("ThreadedFront-in order")
@@ -479,25 +435,6 @@ def test_a_hang_after_earlier_message_loss_is_shrunk(seed, monkeypatch):
 
     assert violation.property == "recovers"
     assert len(violation.trace.steps) < 50
-
-
-class Gossip:
-    def __init__(self, name, node):
-        self.send, self.peers, self.items = node.send, [peer for peer in "abc" if peer != name], set()
-
-    def tick(self):
-        self.send(random.choice(self.peers), sorted(self.items))
-
-    def receive(self, _sender, items):
-        self.items.update(items)
-
-    def start(self, request):
-        self.items.update(request.args)
-        request.ok(sorted(self.items))
-
-
-def gossip():
-    return service_of(Gossip, GrowingSet(), names=[*"abc"], events=["tick"])
 
 
 def test_random_gossip_converges():

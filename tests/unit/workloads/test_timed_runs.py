@@ -12,7 +12,7 @@ from checker.errors import NondeterminismError
 from checker.runs.run import Found, Run
 from checker.simulation.portfolio import QUORUMS, RANDOM, TIMED
 from checker.workloads import Linearizable, Service, UniqueIds
-from tests.unit.workloads.test_service_recovery import Front, front_service, gossip
+from tests.unit.workloads.recovering_services import Front, front_service, gossip
 
 pytestmark = pytest.mark.extended
 NAMES = ["a", "b", "c"]

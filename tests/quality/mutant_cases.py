@@ -1,0 +1,22 @@
+"""The mutants as parameters of tests."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+import pytest
+
+from checker.raft.mutants import Mutant
+
+QUICK = ("forgets_vote_on_step_down", "forgets_vote_on_restart", "forgets_term_on_restart", "never_hands_over")
+
+
+def by_name(mutants: Iterable[Mutant]) -> pytest.MarkDecorator:
+    """A test of each of *mutants*, slow but for a few."""
+    return pytest.mark.parametrize(
+        "mutant",
+        [
+            pytest.param(mutant, id=mutant.name, marks=() if mutant.name in QUICK else pytest.mark.slow)
+            for mutant in mutants
+        ],
+    )
