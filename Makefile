@@ -47,7 +47,7 @@ $(COMPILED): $(INSTALLED) $(shell find checker/engine -name '*.py')
 not-slow: $(INSTALLED)
 	$(PYTEST) -m "not slow" $(TESTS)
 
-test-python: ## all but the slow tests with another interpreter: make test-python PYTHON=python3.14 [TESTS=tests/unit/objects]
+test-python: ## all but the slow tests with another interpreter: make test-python PYTHON=python3.14 [TESTS=tests/unit/checker/objects]
 	@$(MAKE) --no-print-directory not-slow VENV=$(VENV)/other/$$($(PYTHON) -c 'import sys; print(sys.implementation.cache_tag)')
 
 test-lowest: ## all but the slow tests with the lowest version of each dependency that pyproject.toml allows

@@ -7,7 +7,7 @@ import pytest
 from checker.traces.trace import Trace
 from checker.views import render_html
 from scenarios.commands import run
-from tests.unit.views.adapted_election import election
+from tests.unit.checker.views.adapted_election import election
 
 pytestmark = pytest.mark.extended
 

@@ -13,8 +13,8 @@ from checker.model.describing.tracebacks import with_details
 from checker.traces.trace import Trace, Violation
 from checker.views import render_html
 from examples.mutex import mutexes, one_holder
-from tests.unit.views.applications import overbooked
-from tests.unit.views.samples import SAMPLES, departing, hostile, long_run
+from tests.unit.checker.views.applications import overbooked
+from tests.unit.checker.views.samples import SAMPLES, departing, hostile, long_run
 
 from .looks import DRAWN, WIDTHS, accessibility_faults, cut_texts, overlapping_texts
 

@@ -17,7 +17,7 @@ from checker.model.properties import Invariant, Monitor, MonitorMove, Predicate,
 from checker.raft.properties import RAFT_PROPERTIES
 from checker.raft.spaces import Space
 from checker.search import methods, portfolio, stored_steps
-from tests.unit.exploration.toys import Counters
+from tests.unit.checker.toys import Counters
 
 from .random_systems import draw_rules
 

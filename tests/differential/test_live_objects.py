@@ -17,10 +17,10 @@ from checker.model.live import SteppedNodes
 from checker.objects.memory.variables import Variables
 from checker.objects.runtimes.aio.event_loop import VirtualLoop
 from checker.objects.steps.live import LiveNode
-from tests.unit.objects import services
-from tests.unit.objects.accounts import WAITS, Account
-from tests.unit.objects.busy import Busy
-from tests.unit.objects.scribbler import random_system
+from tests.unit.checker.objects import services
+from tests.unit.checker.objects.busy import Busy
+from tests.unit.checker.objects.runtimes.aio.accounts import WAITS, Account
+from tests.unit.checker.objects.scribbler import random_system
 
 from .idiom_subjects import IDIOMS, QUICK, Subject
 from .live_comparison import Run, compare, outcome
@@ -258,7 +258,7 @@ def test_long_runs_of_an_example(place, library):
 def test_services_on_libraries():
     for name in ("aiohttp", "httpx", "kademlia", "starlette", "uvicorn", "websockets"):
         pytest.importorskip(name)
-    from tests.unit.objects.web_services import PAIRS, locks
+    from tests.unit.checker.objects.web_services import PAIRS, locks
 
     for pair in PAIRS:
         compare(locks(pair, is_broken=False), length=14)

@@ -26,7 +26,7 @@ from checker.simulation.variants import Mode
 from examples import small_raft
 from raftframe import Options
 from tests.differential.sampling import new_run, open_variant
-from tests.unit.exploration.ledgers import Ledger, no_more_than_paid
+from tests.unit.checker.ledgers import Ledger, no_more_than_paid
 
 pytestmark = pytest.mark.extended
 

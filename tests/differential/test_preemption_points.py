@@ -18,7 +18,7 @@ from checker.objects.ground import choices
 from checker.objects.runtimes.threads import locks, loop, scheduler
 from checker.objects.runtimes.threads.thread import NodeThread
 from checker.objects.runtimes.threads.usage import ThreadUsage
-from tests.unit.objects import socket_nodes as sockets
+from tests.unit.checker.objects.runtimes.blocking import socket_nodes as sockets
 
 MODULE = """
 import os, queue, socket, sqlite3, threading, time

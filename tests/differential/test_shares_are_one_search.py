@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from checker.explore import Full, Limits
 from tests.example_counts import examples
-from tests.unit.distributed.shares import check_in_shares, everything, summary
+from tests.unit.checker.engine.distributed.shares import check_in_shares, everything, summary
 
 from .fast_search import DEPTH, explore_fast
 from .random_systems import draw_rules

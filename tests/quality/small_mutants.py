@@ -2,7 +2,7 @@
 
 from checker import ObjectSystem, RaftAdapter
 from examples import small_raft
-from tests.unit.adapter import deployed_rafts as rafts
+from tests.unit.checker.raft.adapter import deployed_rafts as rafts
 
 
 class KeepsItsTimerRunning(small_raft.Server):

@@ -4,7 +4,7 @@ import json
 from contextlib import suppress
 
 from examples import small_raft
-from tests.unit.adapter import deployed_rafts as rafts
+from tests.unit.checker.raft.adapter import deployed_rafts as rafts
 
 
 class Durable(small_raft.Server):

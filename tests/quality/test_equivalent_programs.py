@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from scenarios.runner import run_file
-from tests.unit.commands.conftest import call as call
+from tests.unit.conftest import call as call
 
 from .equivalent_stores import BUGS, VARIANTS
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from checker.raft.mutants import MUTANTS, Mutant
-from tests.unit.distributed.shares import check_in_shares
+from tests.unit.checker.engine.distributed.shares import check_in_shares
 
 from .mutant_cases import by_name
 

@@ -13,9 +13,9 @@ from examples.etcd_raft import cluster
 from examples.etcd_raft.adapter import build
 from scenarios.raft.adapter.portable import FOLDER
 from scenarios.runner.files import run_file
-from tests.unit.adapter.look_ahead import compare_with_look_ahead
-from tests.unit.pipes.walks import compare_runs
-from tests.unit.simulation.plan_ends import differences
+from tests.unit.checker.pipes.walks import compare_runs
+from tests.unit.checker.raft.adapter.look_ahead import compare_with_look_ahead
+from tests.unit.checker.raft.simulation.plan_ends import differences
 
 
 def test_a_server_that_stores_entries_before_it_sends_is_safe() -> None:

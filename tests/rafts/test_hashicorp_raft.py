@@ -11,7 +11,7 @@ from checker.model.system import MESSAGE_DISCARDED, Local
 from examples.hashicorp_raft import adapter
 from scenarios import check_scenario
 from scenarios.runner.files import load_to_run, run_loaded
-from tests.unit.pipes.walks import compare_runs
+from tests.unit.checker.pipes.walks import compare_runs
 
 
 @pytest.fixture

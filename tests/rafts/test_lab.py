@@ -12,7 +12,7 @@ from scenarios.raft.adapter.portable import FOLDER
 from scenarios.runner import run_file
 from tests.rafts.lab_projects import COPIER, write
 from tests.rafts.tools import BIN, run
-from tests.unit.pipes.walks import compare_runs
+from tests.unit.checker.pipes.walks import compare_runs
 
 APPLY_MESSAGE = """
 type ApplyMsg struct {

@@ -3,7 +3,7 @@
 from checker import PipeSystem, build_program
 from scenarios.runner import run_file
 from tests.tidy.repository import ROOT
-from tests.unit.pipes.walks import compare_runs
+from tests.unit.checker.pipes.walks import compare_runs
 
 
 def test_live_servers_answer_like_stepped_ones():

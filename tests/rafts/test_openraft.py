@@ -4,7 +4,7 @@ import pytest
 
 from checker import PipeSystem, build_program
 from tests.tidy.repository import ROOT
-from tests.unit.pipes.walks import compare_runs
+from tests.unit.checker.pipes.walks import compare_runs
 
 pytestmark = pytest.mark.slow
 

@@ -19,7 +19,7 @@ from scenarios.raft.builtin import threads
 from scenarios.runner import Verdict, run_instance, run_loaded
 from tests.scenario import support
 from tests.scenario.support import LIBRARY, only_failure, verbs_of_mode, verbs_used
-from tests.unit.runner.pause_points import POINTS
+from tests.unit.scenarios.runner.pause_points import POINTS
 
 FILES = (
     support.PORTABLE_VERBS,

@@ -6,49 +6,50 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 EVERYTHING = ["scenarios/library", "tests"]
-_SEARCH = "unit/exploration unit/runs unit/simulation differential quality"
-_SCENARIOS = "unit/language unit/runner unit/authoring unit/commands scenario library"
+_SEARCH = """differential quality unit/checker/engine unit/checker/model unit/checker/raft unit/checker/runs
+    unit/checker/search unit/checker/simulation unit/checker/traces unit/checker/test_explore.py"""
+_SCENARIOS = "unit/scenarios scenario library"
 
 # The test folders for each folder of the repository. The longest match counts. A file without one runs everything.
 TESTS_OF = {
-    "bank_app": "unit/bank unit/processes contract soak releases",
+    "bank_app": "unit/bank_app unit/raftframe contract soak releases",
     "benchmarks": "quality",
     "checker/deprecated": "releases",
-    "checker/engine/distributed": "unit/distributed",
-    "checker/engine": f"{_SEARCH} unit/spilling releases",
-    "checker/linearizability": "unit/linearizability differential",
+    "checker/engine/distributed": "unit/checker/engine/distributed",
+    "checker/engine": f"{_SEARCH} releases",
+    "checker/linearizability": "unit/checker/linearizability differential",
     "checker/engine/liveness": _SEARCH,
-    "checker/objects": "unit/objects unit/adapter differential",
-    "checker/pipes": "unit/pipes contract",
+    "checker/objects": "unit/checker/objects unit/checker/raft/adapter differential",
+    "checker/pipes": "unit/checker/pipes contract",
     "checker/engine/proofs": _SEARCH,
-    "checker/raft": f"{_SEARCH} unit/adapter unit/validation",
+    "checker/raft": _SEARCH,
     "checker/engine/reductions": _SEARCH,
-    "checker/runs": f"{_SEARCH} unit/adapter unit/runner",
-    "checker/search": f"{_SEARCH} unit/commands",
-    "checker/simulation": f"{_SEARCH} unit/commands unit/workloads",
-    "checker/engine/spilling": "unit/spilling differential",
-    "checker/traces": "unit/views unit/commands releases",
-    "checker/views": "unit/views browser",
-    "docs": "unit/pages",
-    "editors": "unit/editor",
-    "raftframe/client": "unit/processes unit/bank unit/server",
-    "raftframe/clusters": "unit/clusters unit/processes scenario",
-    "raftframe/comms": "unit/comms unit/server unit/processes contract releases",
+    "checker/runs": f"{_SEARCH} unit/scenarios",
+    "checker/search": f"{_SEARCH} unit/scenarios/commands",
+    "checker/simulation": f"{_SEARCH} unit/scenarios/commands unit/checker/workloads",
+    "checker/engine/spilling": "unit/checker/engine/spilling differential",
+    "checker/traces": "unit/checker/views unit/checker/traces unit/scenarios/commands releases",
+    "checker/views": "unit/checker/views unit/checker/traces browser",
+    "docs": "unit/docs unit/examples",
+    "editors": "unit/scenarios/editor",
+    "raftframe/client": "unit/raftframe unit/bank_app",
+    "raftframe/clusters": "unit/raftframe scenario",
+    "raftframe/comms": "unit/raftframe contract releases",
     "raftframe/deprecated": "releases",
-    "raftframe/states": "unit/protocol unit/server quality library",
-    "raftframe/storage": "unit/storage unit/server contract releases",
-    "scenarios/raft/adapter": "unit/adapter",
-    "scenarios/commands": "unit/commands unit/authoring unit/installation unit/pages releases",
+    "raftframe/states": "unit/raftframe quality library",
+    "raftframe/storage": "unit/raftframe contract releases",
+    "scenarios/raft/adapter": "unit/scenarios/raft unit/checker/raft/adapter",
+    "scenarios/commands": "unit/scenarios/commands unit/test_other_projects.py unit/docs unit/examples releases",
     "scenarios/deprecated": "releases",
-    "scenarios/editor": "unit/editor",
-    "scenarios/explorer": "unit/explorer browser",
-    "scenarios/language": f"{_SCENARIOS} unit/editor",
+    "scenarios/editor": "unit/scenarios/editor",
+    "scenarios/explorer": "unit/scenarios/explorer browser",
+    "scenarios/language": _SCENARIOS,
     "scenarios/library": "library scenario quality",
-    "scenarios/library/portable": "library unit/adapter",
-    "scenarios/raft": f"{_SCENARIOS} unit/adapter",
-    "scenarios/runner": f"{_SCENARIOS} unit/adapter",
-    "scenarios/templates": "unit/authoring",
-    "sdk": "unit/pipes releases",
+    "scenarios/library/portable": "library unit/checker/raft/adapter",
+    "scenarios/raft": f"{_SCENARIOS} unit/checker/raft/adapter",
+    "scenarios/runner": f"{_SCENARIOS} unit/checker/raft/adapter",
+    "scenarios/templates": "unit/scenarios/commands/projects",
+    "sdk": "unit/checker/pipes releases",
     "tests/rafts": "",
 }
 
@@ -61,11 +62,12 @@ def folders_for(files):
         if known:
             names.update(TESTS_OF[known[0]].split())
         elif file.parts[0] == "tests" and len(file.parts) > 2:
-            names.add("/".join(file.parts[1 : 3 if file.parts[1] == "unit" else 2]))
+            names.add("/".join(file.parts[1:-1][: 3 if file.parts[1] == "unit" else 1]))
         elif file.suffix == ".md":
-            names.add(TESTS_OF["docs"])
+            names.update(TESTS_OF["docs"].split())
         else:
             return EVERYTHING
+    names = {name for name in names if not any(name.startswith(f"{other}/") for other in names)}
     return sorted("scenarios/library" if name == "library" else f"tests/{name}" for name in names)
 
 

@@ -105,9 +105,18 @@ def test_no_program_of_a_release_is_left_to_the_slow_tests():
     ("files", "folders"),
     [
         ([], []),
-        (["README.md", "scenarios/editor/lexer.py"], ["tests/tidy", "tests/unit/editor", "tests/unit/pages"]),
-        (["scenarios/library/portable/a/b.scenario"], ["scenarios/library", "tests/tidy", "tests/unit/adapter"]),
-        (["tests/unit/bank/a.py", "tests/releases/files/a.py"], ["tests/releases", "tests/tidy", "tests/unit/bank"]),
+        (
+            ["README.md", "scenarios/editor/lexer.py"],
+            ["tests/tidy", "tests/unit/docs", "tests/unit/examples", "tests/unit/scenarios/editor"],
+        ),
+        (
+            ["scenarios/library/portable/a/b.scenario"],
+            ["scenarios/library", "tests/tidy", "tests/unit/checker/raft/adapter"],
+        ),
+        (
+            ["tests/unit/bank_app/a.py", "tests/releases/files/a.py"],
+            ["tests/releases", "tests/tidy", "tests/unit/bank_app"],
+        ),
         (["docs/guides/ci.md", "checker/model/system.py"], EVERYTHING),
         (["tests/conftest.py"], EVERYTHING),
     ],
@@ -119,7 +128,7 @@ def test_a_change_selects_the_tests_of_its_folder(files, folders):
 def test_the_table_of_changes_names_folders_that_exist():
     folders = [*TESTS_OF, *folders_for([f"{folder}/file" for folder in TESTS_OF])]
 
-    assert [folder for folder in folders if not (ROOT / folder).is_dir()] == []
+    assert [folder for folder in folders if not (ROOT / folder).exists()] == []
 
 
 def test_committed_edited_and_new_files_count_as_changed(tmp_path):

@@ -126,6 +126,6 @@ def test_the_time_to_a_bug_ends_before_the_run_is_minimised(method):
 def test_the_findings_of_one_search_are_listed_by_signature(monkeypatch):
     monkeypatch.setattr("benchmarks.public_rafts.Unbounded", lambda seed: Unbounded(seed=seed, runs=25))
 
-    lines = distinct_findings("tests.unit.exploration.two_bugs:raft", seed=0, seconds=600)
+    lines = distinct_findings("tests.unit.checker.two_bugs:raft", seed=0, seconds=600)
 
     assert {line.partition(", ")[0] for line in lines} >= {"one_vote_per_term [after one_vote]"}

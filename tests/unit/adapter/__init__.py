@@ -1,1 +1,0 @@
-"""Tests of `RaftAdapter` and the portable suite."""

@@ -1,1 +1,0 @@
-"""A new project: its files, its settings, and Hypothesis."""

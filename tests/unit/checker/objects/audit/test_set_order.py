@@ -1,0 +1,158 @@
+"""A choice by the order of a set fails under every hash seed."""
+
+import enum
+import os
+import subprocess
+import sys
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+from checker import Bounds, ObjectSystem, Unbounded, check
+from checker.engine.watchdog import Watchdog
+from checker.model.determinism import second_process
+from checker.model.determinism.second_process import SWITCH
+from checker.search import hash_seeds
+from checker.simulation.search import _UnboundedSearch
+
+pytestmark = pytest.mark.extended
+BOUNDS = Bounds({"go": 2})
+Side = enum.Enum("Side", "LEFT RIGHT")
+
+
+@dataclass(frozen=True)
+class Peer:
+    name: str
+
+
+class Chooser:
+    def __init__(self, _name, _node):
+        self.peers = {"p", "q"}
+
+
+def system_with(choose):
+    return ObjectSystem(["a"], Chooser, events={"go": lambda self: setattr(self, "chosen", choose(set("pq")))})
+
+
+first = system_with(lambda peers: next(iter(peers)))
+hashing = system_with(lambda peers: hash(min(peers)) % 2)
+sorting = system_with(lambda peers: (sorted(peers), max(peers), list({1, 2})))
+looping = system_with(lambda peers: sum(len(peer) for peer in peers))
+refusing = ObjectSystem(["a"], Chooser, events={"go": lambda self: {"p", "q"}.pop() == "p" and self.peers.clear()})
+
+
+@pytest.fixture(autouse=True)
+def _on(monkeypatch):
+    monkeypatch.delenv(SWITCH)
+
+
+def failed(system, **how):
+    return [one.property for one in check(system, bounds=BOUNDS, **how).violations]
+
+
+@pytest.mark.parametrize(
+    "choose",
+    [
+        lambda peers: peers.pop(),
+        lambda peers: next(iter(frozenset(peers))),
+        lambda peers: list(peers),
+        lambda peers: min(peers, key=len),
+        lambda peers: next(iter(dict.fromkeys(peers))),
+        lambda peers: {(peer, 80) for peer in peers}.pop(),
+        lambda peers: set(map(Peer, peers)).pop(),
+        lambda _: set(Side).pop(),
+    ],
+)
+def test_a_choice_is_found_in_a_system_without_a_name(choose):
+    assert failed(system_with(choose)) == ["deterministic_step"]
+
+
+def test_a_loop_whose_order_does_not_matter_passes_in_a_system_without_a_name():
+    assert failed(system_with(lambda peers: dict.fromkeys(peers, 0))) == []
+
+
+@pytest.mark.long_cases("700001", "700002")
+@pytest.mark.parametrize("seed", hash_seeds.SEEDS[:2])
+def test_a_choice_is_found_even_with_the_seed_of_another_process(seed):
+    program = "from tests.unit.checker.objects.audit.test_set_order import *; print(*failed(first), *failed(refusing))"
+    environment = os.environ | {"PYTHONHASHSEED": seed}
+
+    output = subprocess.check_output([sys.executable, "-c", program], cwd=Path(__file__).parents[5], env=environment)
+
+    assert output.split() == [b"deterministic_step"] * 2
+
+
+@pytest.mark.long
+def test_a_choice_by_one_bit_of_a_hash_is_found():
+    assert failed(hashing) == ["deterministic_step"]
+
+
+def test_further_processes_start_only_for_code_that_sees_an_order():
+    hash_seeds._end()
+
+    assert [(failed(one), len(hash_seeds._SHARED)) for one in (sorting, looping)] == [([], 1), ([], 2)]
+
+
+def test_a_simulation_compares_steps_after_its_time_is_up(monkeypatch):
+    monkeypatch.setattr("checker.simulation.sampler.FIRST_AUDIT_AFTER_MOVES", 10**9)
+    monkeypatch.setattr(_UnboundedSearch, "_limit_hit", lambda self: "max_time_s" if self._tally().runs > 9 else None)
+
+    assert failed(first, strategy=Unbounded(workers=1)) == ["deterministic_step"]
+
+
+def test_a_complete_search_compares_steps_after_its_time_is_up(monkeypatch):
+    def run_out(_system):
+        monkeypatch.setattr(Watchdog, "check_time", lambda _self: "max_time_s")
+
+    monkeypatch.setattr(ObjectSystem, "not_explored", run_out)  # A search calls it after its last level.
+
+    assert failed(first) == ["deterministic_step"]
+
+
+def test_a_failed_simulation_says_why_it_has_compared_nothing():
+    report = check(system_with(lambda _: 1 / 0), strategy=Unbounded(runs=9, workers=1))
+
+    assert (report.steps_compared, report.not_compared) == (0, "the search has ended before that test")
+
+
+def test_a_slow_comparison_suggests_a_longer_time_limit(monkeypatch):
+    def time_out(*_):
+        raise TimeoutError
+
+    monkeypatch.setattr(second_process.SecondProcess, "ask", time_out)
+
+    assert "longer time limit" in check(sorting, bounds=BOUNDS).not_compared
+
+
+def test_a_report_names_the_set_of_a_pop(monkeypatch):
+    monkeypatch.setenv(SWITCH, "off")
+    system = ObjectSystem(["a"], lambda *_: {"free": {1, 2, 3}}, events={"go": lambda own: own["free"].pop()})
+
+    (failure,) = check(system, bounds=BOUNDS).violations
+
+    assert "likely cause: the order of the set dict['free']" in failure.reason
+
+
+def make_with_a_choice(_name, _node):
+    return {"first": next(iter({"p", "q"})), "count": 0}
+
+
+def count_up(own):
+    own["count"] += 1
+
+
+starting = ObjectSystem(["a"], make_with_a_choice, events={"go": count_up})
+
+
+@pytest.mark.long_cases("True-full", "True-random")
+@pytest.mark.parametrize("how", [{}, {"strategy": Unbounded(runs=9, workers=1)}], ids=["full", "random"])
+@pytest.mark.parametrize("is_named", [True, False])
+def test_a_choice_in_make_is_not_blamed_on_an_event(is_named, how):
+    system = starting if is_named else ObjectSystem(["a"], make_with_a_choice, events={"go": count_up})
+
+    (failure,) = check(system, bounds=BOUNDS, **how).violations
+
+    assert (failure.property, failure.schedule) == ("deterministic_step", ())
+    assert failure.reason.startswith("a begins differently")
+    assert "first" in failure.reason

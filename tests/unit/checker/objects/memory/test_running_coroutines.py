@@ -1,0 +1,76 @@
+"""A coroutine that is running awaits nothing, wherever in its code it stands.
+
+Python 3.11 and 3.12 take the counter of an inline cache for an instruction here, and then read outside of the stack.
+The counter changes with each execution, so the tests repeat a call. A failure kills the process, so they start one.
+"""
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+pytestmark = pytest.mark.extended
+
+ROOT = Path(__file__).parents[5]
+PROGRAM = """
+import asyncio, threading
+class Flusher:
+    def __init__(self, path):
+        threading.Thread(target=int, daemon=True).start()
+async def main(first, second, third):
+    for count in range(40):
+        flusher = Flusher(path=count)
+        count.bit_length()
+    await asyncio.sleep(100)
+asyncio.run(main(1, 2, 3))
+"""
+START = """
+import sys
+from checker import ObjectSystem
+system = ObjectSystem(["a"], lambda name, node: node.run_program(sys.argv[1]))
+print(system.read(system.initial("a"), lambda program: program.count))
+"""
+READ = """
+import sys, types
+from checker.objects.memory.awaitables import frames_of_task, reader_of
+class Reader:
+    def __init__(self, number):
+        reader_of(type(thing))(thing)
+        answers.extend(inner for _, _, inner in frames_of_task(task))
+@types.coroutine
+def pause():
+    yield
+exec('''
+{} work(first, second, third):
+    for number in range(300):
+        reader = Reader(number=number)
+    {} pause()
+    {}
+''')
+thing, answers = work(1, 2, 3), []
+task = types.SimpleNamespace(get_coro=lambda: thing)
+(thing.asend(None) if hasattr(thing, "asend") else thing).send(None)
+print(set(answers), [frame.f_code.co_name for _, frame, _ in frames_of_task(task)])
+"""
+
+
+def output_of(code, *arguments):
+    result = subprocess.run([sys.executable, "-c", code, *arguments], cwd=ROOT, capture_output=True, text=True)
+    assert result.returncode == 0, result.stderr
+    return result.stdout.strip()
+
+
+def test_the_main_coroutine_of_a_program_starts_threads(tmp_path):
+    (tmp_path / "main.py").write_text(PROGRAM)
+
+    assert output_of(START, tmp_path / "main.py") == "39"
+
+
+@pytest.mark.parametrize(
+    "words",
+    [("async def", "await", ""), ("def", "yield from", ""), ("async def", "await", "yield")],
+    ids=["coroutine", "generator", "async_generator"],
+)
+def test_only_a_suspended_frame_awaits_another(words):
+    assert output_of(READ.format(*words)) == "{None} ['work', 'pause']"

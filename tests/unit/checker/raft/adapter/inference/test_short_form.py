@@ -1,0 +1,226 @@
+"""A `RaftAdapter` of a command line infers its conventions, and its errors name the way out."""
+
+import runpy
+import sys
+from pathlib import Path
+from types import ModuleType
+
+import pytest
+
+from checker import AdapterError, RaftAdapter
+from checker.objects.steps.runner import ObjectRunner
+from checker.raft.adapter.trial import votes_at_once
+from examples.small_raft import cluster, server
+from tests.unit.checker.raft.drafting.raft_program import NODE
+
+LINE = "python node.py 800{number} {all:800{number} }"
+FORM = {
+    "system": repr(LINE),
+    "command": "lambda s, n: s.server.propose(n)",
+    "server": "lambda s: dict(role=s.server.role, term=s.server.term, log=s.server.log, commit=s.server.commit)",
+    "edition": '"0.8"',
+    "opt_out": '["power_failures"]',
+}
+FIRST = "portable/elections/first_election"
+
+
+@pytest.fixture
+def run(call):
+    """Return a function that runs scenarios on the form with other arguments, for a program with *edits*."""
+
+    def run(*scenarios, edits=(), **arguments):
+        program = NODE
+        for old, new in edits:
+            assert old in program
+            program = program.replace(old, new)
+        Path("node.py").write_text(program)
+        given = ", ".join(f"{name}={code}" for name, code in (FORM | arguments).items() if code)
+        Path("form.py").write_text(f"import json\nfrom checker import RaftAdapter\nraft = RaftAdapter({given})\n")
+        code, output, errors = call("run", *(scenarios or [FIRST]), "--system", "form.py:raft", "--workers", "1")
+        return code, " ".join((output + errors).split())
+
+    return run
+
+
+ODD_FIELDS = """lambda s: dict(
+    role=["follower", "candidate", "leader"].index(s.server.role), term=s.server.term, vote=s.server.vote,
+    log=[{"t": t, "op": op} for t, op in [(0, None), *s.server.log]], commit=s.server.commit)"""
+NEXT_INDEX = [
+    ("index=index + len(entries), grant=True", "index=index + len(entries) + 1, grant=True"),
+    ("            self.match[sender] = max(", "            index -= grant\n            self.match[sender] = max("),
+]
+SHIFTED = '**{k: v %s (k in ("index", "commit")) if type(v) is int else v for k, v in %s.items()}'
+FROM_ZERO = [
+    ("self.term, **fields}", f"self.term, {SHIFTED % ('-', 'fields')}}}"),
+    ("(sender, **message)", f"(sender, {SHIFTED % ('+', 'message')})"),
+]
+
+
+@pytest.mark.long_cases("first index 0", "numbers and a placeholder")
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    "changes",
+    [
+        {"server": ODD_FIELDS},
+        {"edits": NEXT_INDEX},
+        {"edits": FROM_ZERO, "server": FORM["server"].replace("server.commit", "server.commit - 1")},
+    ],
+    ids=["numbers and a placeholder", "next index", "first index 0"],
+)
+def test_conventions_are_inferred(run, changes):
+    code, text = run("portable/commit/figure_8", **changes)
+
+    assert code == 0 and "1 passed" in text, text
+
+
+@pytest.mark.extended
+def test_a_bug_of_the_program_is_found(run):
+    careless = "return (log_term, index) >= (self.term_at(len(self.log)), len(self.log))", "return True"
+
+    code, text = run("portable/elections/longer_log_of_an_older_term_loses", edits=[careless])
+
+    assert code == 1 and "election_restriction" in text, text
+
+
+@pytest.mark.long_cases(
+    "changes1-appends no entry", "changes5-`commit` is not that of", 'changes8-events={"restart": None}'
+)
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    ("changes", "words"),
+    [
+        ({"command": "lambda s, n: s.node.propose(n)"}, "client call raised AttributeError"),
+        ({"command": "lambda s, n: None"}, "appends no entry"),
+        ({"command": "lambda s, n: s.server.log.append([s.server.term, n])"}, 'habits=["unguarded_commands"]'),
+        ({"server": "lambda s: dict(role=s.role)"}, "has no variable 'role'"),
+        ({"server": FORM["server"].replace("role=", "state=")}, "server= returns no 'role'"),
+        ({"server": FORM["server"].replace("server.commit", "server.commit + 2")}, "`commit` is not that of"),
+        ({"system": repr(LINE.replace("node", "absent"))}, "absent.py"),
+        ({"decode": "lambda data: {}"}, "message_aliases"),
+        ({"edits": [("if self.file.exists()", "if False")]}, 'events={"restart": None}'),
+    ],
+)
+def test_a_mistake_is_named_with_its_way_out(run, changes, words):
+    code, text = run(**changes)
+
+    assert code == 2 and words in text, text
+
+
+@pytest.mark.parametrize(
+    ("system", "arguments", "words"),
+    [
+        (LINE, {"command": None}, "needs the client call and the fields"),
+        (LINE, {"server": None}, "needs the client call and the fields"),
+        ("node.py {index}", {}, "as in servers=3"),
+        (["a.py", "b.py", "c.py"], {"servers": 4}, "there are 3 command lines"),
+        (LINE, {"decode": "json"}, "write a function"),
+        (cluster, {}, "command= belongs to a command line"),
+    ],
+)
+def test_a_wrong_argument_is_refused_at_once(system, arguments, words):
+    with pytest.raises(AdapterError, match=words):
+        RaftAdapter(system, **{"command": print, "server": server, **arguments})
+
+
+@pytest.mark.long_cases("command", "server", "type")
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    "changes",
+    [
+        {"decode": "lambda data: json.loads(data) if json.loads(data)['term'] < 3 else 1 / 0"},
+        {"server": FORM["server"].replace("term=s.server.term", "term=[0, 1, 2][s.server.term]")},
+        {"server": FORM["server"].replace("term=s.server.term", "term=s.server.term if s.server.term < 3 else '3'")},
+        {"command": "lambda s, n: s.server.propose(n) if s.server.term < 3 else 1 / 0"},
+    ],
+    ids=["decode", "server", "type", "command"],
+)
+def test_a_late_error_of_the_adapter_is_no_violation(run, changes):
+    Path("late.scenario").write_text(
+        "scenario: late\nformat: 3\n\nelect s1\nelect s2\nelect s3\nclient c1 write to s3\n"
+    )
+
+    code, text = run("late.scenario", **changes)
+
+    assert code == 2 and "the adapter's" in text and "no_handler_error" not in text, text
+
+
+@pytest.mark.long_cases("changes1")
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    "changes", [{"servers": "3"}, {"edits": [("    udp = ", "    assert len(ports) < 5\n    udp = ")]}]
+)
+def test_the_scenarios_of_other_sizes_are_counted(run, changes):
+    code, text = run(FIRST, "portable/replication/five_servers", **changes)
+
+    assert code == 0 and "loses 1 of these 2 scenarios" in text and "1 passed, 1 skipped" in text, text
+
+
+IGNORES = 'if kind == "request_vote" and self.term and self.role == "follower" and self.ticks < 2: return'
+STICKY = [("if term > self.term:", f"{IGNORES}\n        if term > self.term:")]
+
+
+@pytest.mark.long_cases("edits1-False")
+@pytest.mark.extended
+@pytest.mark.parametrize(("edits", "is_eager"), [([], True), (STICKY, False)])
+def test_time_passes_at_voters_only_if_they_need_it(run, edits, is_eager):
+    code, text = run("portable/commit/committed_entry_outlives_its_leader", edits=edits)
+
+    assert (code, runpy.run_path("form.py")["raft"].shows(votes_at_once)) == (0, is_eager), text
+
+
+@pytest.mark.extended
+def test_the_suite_takes_few_snapshots_of_a_program(run, monkeypatch):
+    skipped, decide = [], ObjectRunner._needs_no_snapshot
+    monkeypatch.setattr(
+        ObjectRunner, "_needs_no_snapshot", lambda *given: skipped.append(decide(*given)) or skipped[-1]
+    )
+    run(FIRST)
+    skipped.clear()
+
+    code, text = run("portable/commit/figure_8")
+
+    assert code == 0 and sum(skipped) > len(skipped) / 2, text
+
+
+SCHEMA = """import fastapi
+field = fastapi.ModelField()
+field.ref = str(id(field))
+main(*sys"""
+
+
+@pytest.mark.extended
+def test_an_address_in_a_schema_of_fastapi_is_no_nondeterminism(run, monkeypatch):
+    monkeypatch.setenv("RAFTFRAME_SECOND_PROCESS", "on")
+    kind = type("ModelField", (), {"__module__": "fastapi._compat.v2"})
+    monkeypatch.setitem(sys.modules, "fastapi", library := ModuleType("fastapi"))  # the tests do not install it
+    library.ModelField = kind
+
+    code, text = run(edits=[("main(*sys", SCHEMA)])
+
+    assert code == 0, text
+
+
+@pytest.mark.extended
+def test_the_advice_about_random_numbers_can_be_followed(run):
+    edits = [("            server.tick()", "            __import__('random').random()\n            server.tick()")]
+
+    advised, followed = run(edits=edits), run(edits=edits, explore_random="True")
+
+    assert "explore_random=True" in advised[1] and "ObjectSystem" not in advised[1]
+    assert followed[0] == 0 and "the same in every step" not in followed[1], followed[1]
+
+
+@pytest.mark.extended
+def test_the_error_for_an_unknown_address_fits_a_command_line(run):
+    code, text = run(command="lambda s, n: s.udp.sendto(b'done', ('client', 9))")
+
+    assert code == 2 and "client:9" in text and "make=" not in text, text
+
+
+@pytest.mark.extended
+def test_a_skip_says_why_an_adapter_lacks_a_feature_that_nobody_declares(run):
+    scenarios = "portable/messages/conceding_keeps_the_vote", "portable/commit/figure_8"
+
+    _, text = run(*scenarios, network='"fifo"', events='{"restart": None}', opt_out=None)
+
+    assert '`reordering` of network="unordered"' in text and "`persistence` of servers that restart" in text, text

@@ -1,0 +1,111 @@
+"""A pass on a Raft rests on what its runs have reached, and the work beside the runs keeps to its share."""
+
+import math
+from types import SimpleNamespace
+
+import pytest
+
+from checker import Bounds, RaftAdapter, Unbounded, check
+from checker.raft.simulation.adapted import AdapterGuide
+from checker.raft.simulation.hints import CRASHES, LATER_COMMITS, LEADER_CHANGES
+from checker.search.facts import Shortfall
+from checker.simulation.rounds import Rounds
+from checker.simulation.sampler import FIRST_TIMED_RUN, TIMED_CHECKS, Sampler
+from checker.simulation.triage import TimeBudget
+from examples import small_raft
+from tests.clocks import ticking_clock
+from tests.unit.checker.ledgers import Ledger
+
+
+def adapted(**arguments):
+    return RaftAdapter(small_raft.cluster, server=small_raft.server, servers=3, **arguments)
+
+
+def search_until(runs, raft, monkeypatch, **arguments):
+    """Search without a number of runs, and let the time end after so many."""
+    take_run, taken = Sampler._take_run, []
+    monkeypatch.setattr(Sampler, "_take_run", lambda *given: taken.append(take_run(*given)))
+    return check(raft, strategy=Unbounded(workers=1), clock=lambda: 0.0 if len(taken) < runs else 99.0, **arguments)
+
+
+@pytest.mark.parametrize(
+    ("marks", "counts"),
+    [
+        ("became_leader crashed became_leader restarted committed committed", (0, 0, 0)),
+        ("became_leader committed committed crashed restarted became_leader", (1, 0, 1)),
+        ("became_leader committed became_leader committed restarted became_leader committed", (2, 2, 1)),
+    ],
+)
+def test_only_events_after_the_first_commit_count(marks, counts):
+    coverage = AdapterGuide(adapted()).coverage_of(SimpleNamespace(marks=marks.split()))
+
+    assert (coverage[LEADER_CHANGES], coverage[LATER_COMMITS], coverage[CRASHES]) == counts
+
+
+def test_a_raft_passes_with_fewer_than_100_runs_and_the_report_says_what_they_reached(monkeypatch):
+    report = search_until(70, adapted(), monkeypatch)
+
+    assert (report.verdict, report.sampling.runs) == ("pass", 70)
+    assert f"reached: leader changes {report.sampling.coverage[LEADER_CHANGES]}, " in str(report)
+
+
+def test_many_short_runs_are_no_pass(monkeypatch):
+    def elect_once(_sampler, _blank, strategy):
+        strategy.run.fire(0, "timeout")
+        strategy.run.settle(100)
+        strategy.run.fire(0, "command")
+        strategy.run.settle(100)
+
+    monkeypatch.setattr(Sampler, "_follow", elect_once)
+
+    report = search_until(120, adapted(), monkeypatch)
+
+    assert (report.verdict, report.sampling.shortfall) == ("unknown", Shortfall.FEW_RUNS)
+    assert "too little for a pass: leader changes 0 of 30" in " ".join(str(report).split())
+
+
+@pytest.mark.parametrize(
+    ("budgets", "demanded"),
+    [({"timeouts": 1}, set()), ({"crashes": 0}, {LEADER_CHANGES, LATER_COMMITS})],
+)
+def test_a_pass_needs_nothing_that_the_bounds_rule_out(monkeypatch, budgets, demanded):
+    report = search_until(1, adapted(), monkeypatch, bounds=Bounds(budgets))
+
+    assert (report.verdict, {*report.sampling.least_coverage}) == ("unknown", demanded)
+
+
+def test_a_raft_with_a_clock_needs_a_timed_recovery_check(monkeypatch):
+    monkeypatch.setattr("checker.raft.simulation.hints.LEAST_COVERAGE", 0)
+    monkeypatch.setattr(AdapterGuide, "timed", lambda _guide, ending, _number: ending)
+
+    report = search_until(FIRST_TIMED_RUN - 1, adapted(), monkeypatch)
+
+    assert (report.verdict, report.sampling.coverage[TIMED_CHECKS]) == ("unknown", 0)
+
+
+def test_overhead_may_take_a_quarter_of_the_time():
+    times = iter([0, 0, 3, 20])
+    budget = TimeBudget(lambda: next(times), float, math.inf, total_s=30, end_s=30)
+
+    with budget.overhead():
+        pass
+
+    assert budget.spare_s == 20 / 4 - 3
+
+
+def test_an_exhaustive_search_happens_once_although_other_overhead_has_used_up_the_share(monkeypatch):
+    take_next, taken = Rounds.take_next, []
+    monkeypatch.setattr(Rounds, "take_next", lambda *given: taken.append(given) or take_next(*given))
+    monkeypatch.setattr(TimeBudget, "spare_s", -1)
+
+    check(Ledger(), strategy=Unbounded(workers=1), clock=ticking_clock(0.002))
+
+    assert len(taken) == 1
+
+
+@pytest.mark.extended
+def test_a_pass_names_the_timed_experiments_that_have_not_run():
+    report = check(adapted(features=small_raft.OPT_INS), strategy=Unbounded(runs=20, workers=1))
+
+    assert report.sampling.coverage[TIMED_CHECKS] == 2
+    assert report.sampling.unchecked["some times"] == "long absence, lasting faults; search longer"

@@ -1,0 +1,89 @@
+"""A majority must make progress while the faults of the other servers last."""
+
+from contextlib import closing
+
+import pytest
+
+from checker.raft.simulation.adapted import AdapterGuide
+from checker.runs.run import Run
+from checker.simulation.recovery import FaultEnding
+from scenarios.runner import run_file
+from tests.unit.checker.raft.adapter import slow_rafts as rafts
+
+pytestmark = pytest.mark.extended
+SEEDS = range(12)
+
+
+class NeedsEveryFollower(rafts.Server):
+    def advance_commit(self):
+        if min(self.match.values()) > self.commit:
+            super().advance_commit()
+
+
+class NeverGivesUpATransfer(rafts.Server):
+    blocked_term = 0
+
+    def transfer(self, position):
+        self.blocked_term = self.term
+        super().transfer(position)
+
+    def propose(self, command):
+        if self.blocked_term != self.term:
+            super().propose(command)
+
+
+def adapt(program, *features):
+    return rafts.adapt(program, (*rafts.OPT_INS, *features), trial=False, edition="0.6", opt_out=["power_failures"])
+
+
+correct, needs_every_follower = adapt(rafts.Server), adapt(NeedsEveryFollower)
+
+
+def problems(raft, seeds=SEEDS):
+    """Return the unmet demands beside a faulty minority, each with whether it only warns, and the measured times."""
+    found, times = set(), set()
+    for seed in seeds:
+        run = Run.of(raft)
+        with closing(run.nodes):
+            run.fire(0, "timeout")
+            run.settle(100)
+            stuck = AdapterGuide(raft).recovery_problem(run, FaultEnding(True, None, seed, keeps_faults=True))
+        found |= {(stuck.demand, stuck.is_excused)} if stuck else set()
+        times |= {name for name, _ in run.counts.times}
+    return found, times
+
+
+def test_a_raft_without_pre_vote_is_timed_and_meets_no_disruptive_server():
+    assert problems(correct) == (set(), {"election", "repair", "step_down", "transfer"})
+
+
+@pytest.mark.long_cases(
+    "NeedsEveryFollower-command-False", "NeverGivesUpATransfer-command-False", "NeverStepsDown-step_down-False"
+)
+@pytest.mark.parametrize(
+    ("program", "demand", "is_warning"),
+    [
+        (NeedsEveryFollower, "command", False),
+        (NeverGivesUpATransfer, "command", False),
+        (rafts.NeverStepsDown, "step_down", False),
+        (rafts.StepsDownLate, "timely step_down", True),
+    ],
+)
+def test_a_seeded_bug_misses_its_demand(program, demand, is_warning):
+    assert (demand, is_warning) in problems(adapt(program))[0]
+
+
+def test_a_raft_that_claims_pre_vote_is_blamed_for_a_disruptive_server():
+    assert ("stable leader", False) in problems(adapt(rafts.Server, "prevote"))[0]
+
+
+def test_it_only_warns_without_the_edition():
+    assert problems(rafts.adapt(NeedsEveryFollower), [0])[0] == {("command", True)}
+
+
+@pytest.mark.parametrize(("system", "is_correct"), [("correct", True), ("needs_every_follower", False)])
+def test_a_scenario_repeats_the_check(tmp_path, system, is_correct):
+    path = tmp_path / "lasting.scenario"
+    path.write_text(f"scenario: lasting\nsystem: {__name__}:{system}\n\nelect s1\nrecovers keeping faults\n")
+
+    assert run_file(path).ok == is_correct

@@ -1,0 +1,98 @@
+"""A later command reuses the probes of an adapter, and a stale result changes no verdict."""
+
+import json
+import math
+from pathlib import Path
+
+import pytest
+
+from checker import probe_cache
+from checker.raft.adapter import system
+from checker.raft.adapter.inference.drafter import Drafter
+from tests.unit.checker.raft.drafting.raft_program import NODE
+
+FORM = """\
+from pathlib import Path
+from checker import RaftAdapter
+
+
+def raft():
+    shift = int(Path("shift.txt").read_text())
+    return RaftAdapter(
+        "python node.py 800{number} {all:800{number} }",
+        command=lambda s, n: s.server.propose(n),
+        server=lambda s: dict(role=s.server.role, term=s.server.term, log=s.server.log, commit=s.server.commit - shift),
+        files={"settings.ini": Path("settings.ini").read_text()},
+        servers=3,
+    )
+"""
+
+
+@pytest.fixture
+def probes(call, tmp_path, monkeypatch):
+    """Write a Raft, and return the list of the probes that run from now on."""
+    for name, text in {"node.py": NODE, "form.py": FORM, "shift.txt": "0", "settings.ini": ""}.items():
+        Path(name).write_text(text)
+    monkeypatch.setenv("RAFTFRAME_PROBE_CACHE", "on")
+    monkeypatch.setenv("RAFTFRAME_CACHE", str(tmp_path / "cache"))
+    monkeypatch.setattr(probe_cache, "_STARTED_NS", math.inf)
+    monkeypatch.setattr(probe_cache, "_UNCONFIRMED", {})
+    ran = []
+    for owner, name in (Drafter, "watch"), (system, "run_trial"):
+        probe = getattr(owner, name)
+        monkeypatch.setattr(owner, name, lambda *given, name=name, probe=probe: ran.append(name) or probe(*given))
+    return ran
+
+
+def command(call, *words):
+    return call(*words, "--system", "form.py:raft", "--workers", "1")
+
+
+def run(call, scenario="portable/elections/first_election"):
+    code, output, errors = command(call, "run", scenario)
+    return code, " ".join((output + errors).split())
+
+
+def test_a_second_command_runs_no_probe(call, probes):
+    assert [run(call)[0], run(call)[0], probes] == [0, 0, ["watch", "run_trial"]]
+
+
+@pytest.mark.extended
+def test_cached_probes_give_the_same_runs(call, probes):
+    cold, warm = (json.loads(command(call, "check", "--runs", "3", "--json")[1]) for _ in range(2))
+
+    assert probes == ["watch", "run_trial"]
+    assert cold | {"seconds": 0} == warm | {"seconds": 0}
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("changed", ["node.py", "form.py", "settings.ini", "environment", "cache"])
+def test_a_change_repeats_the_smoke_test(call, probes, monkeypatch, changed):
+    run(call)
+    if changed == "environment":
+        monkeypatch.setenv("ELECTION_TIMEOUT", "5")
+    else:
+        for path in Path("cache").glob("probes-*") if changed == "cache" else [Path(changed)]:
+            path.write_bytes(path.read_bytes() + b"\n")
+
+    assert (run(call)[0], probes.count("run_trial")) == (0, 2)
+
+
+@pytest.mark.extended
+def test_probes_are_not_kept_if_a_file_changed_during_the_command(call, probes, monkeypatch):
+    monkeypatch.setattr(probe_cache, "_STARTED_NS", 0)
+    run(call)
+    first = [*probes]
+
+    assert (run(call)[0], probes) == (0, first * 2)
+
+
+@pytest.mark.extended
+def test_a_failure_from_a_stale_probe_is_not_reported(call, probes):
+    command(call, "check", "--runs", "1")
+    Path("shift.txt").write_text("1")
+
+    (code, _, stale), (_, _, fresh) = (command(call, "check", "--runs", "3") for _ in range(2))
+
+    assert code == 2 and "so run this one again" in " ".join(stale.split()), stale
+    assert "so run this one again" not in " ".join(fresh.split()) and probes.count("watch") == 3

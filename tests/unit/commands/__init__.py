@@ -1,1 +1,0 @@
-"""The command line: verdicts, exit codes, and what it says about mistakes."""

@@ -1,1 +1,0 @@
-"""Keys, bytes, frames and sockets."""

@@ -1,1 +1,0 @@
-"""Exploration: states, tables, kernel, reports, graphs, replay."""

@@ -1,1 +1,0 @@
-"""Tests of raftframe as others install it."""

@@ -1,1 +1,0 @@
-"""Tests of the scenario language: text in, trees and diagnostics out."""

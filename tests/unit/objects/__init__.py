@@ -1,1 +1,0 @@
-"""Tests of mutable classes as systems."""

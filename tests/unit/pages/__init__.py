@@ -1,1 +1,0 @@
-"""Tests of the examples, and of the pages that are drawn from the code."""

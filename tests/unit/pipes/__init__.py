@@ -1,1 +1,0 @@
-"""Tests of nodes that run in other programs."""

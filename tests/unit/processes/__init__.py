@@ -1,1 +1,0 @@
-"""Servers as processes, their clients, and the streams between them."""

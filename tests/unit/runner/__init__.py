@@ -1,1 +1,0 @@
-"""Tests of the scenario runner, the mode `sim`."""

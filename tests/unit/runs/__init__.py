@@ -1,1 +1,0 @@
-"""One forward run."""

@@ -1,1 +1,0 @@
-"""Tests of running servers, their timers, and the network in memory."""

@@ -1,1 +1,0 @@
-"""Searches that are larger than memory."""

@@ -1,1 +1,0 @@
-"""Tests how traces look: golden files, promises of the page, geometry, and the JSON form."""

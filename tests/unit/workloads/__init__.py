@@ -1,1 +1,0 @@
-"""Tests of ready workloads: `checker.workloads`, and the scenarios of a service."""
