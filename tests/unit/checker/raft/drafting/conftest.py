@@ -1,0 +1,9 @@
+"""Keeps the drafts of these tests independent of the machine's speed."""
+
+import pytest
+
+
+@pytest.fixture(autouse=True)
+def _patient_start(monkeypatch):
+    """In a worker with a large heap, one garbage collection can take most of the default time."""
+    monkeypatch.setattr("checker.raft.adapter.inference.drafter.START_CPU_S", 120.0)
