@@ -16,7 +16,6 @@ from scenarios.language.loader import load
 from scenarios.runner.files import run_loaded
 
 LIBRARY: Final = Path(__file__).parents[2] / "scenarios" / "library"
-SLOW: Final = Path(__file__).parents[1] / "selection" / "slow.txt"
 
 KILLED_BY: Final = {
     # elections
@@ -178,8 +177,10 @@ def test_every_mutant_is_killed_by_a_scenario() -> None:
 
 
 def test_no_mutant_is_left_to_the_slow_tests() -> None:
-    """`slow.txt` lists the scenario that finds a bug, or the search that does, but not both."""
-    tests = re.findall(r"(killed_by_scenarios|counterexamples)\.py::\w+\[(\w+)\]", SLOW.read_text(encoding="utf-8"))
+    """The scenario that finds a bug may be slow, or the search that does, but not both."""
+    files = Path(__file__), Path(__file__).with_name("test_counterexamples.py")
+    markers = (re.findall(r"mark\.slow_cases\(([^)]*)\)", file.read_text(encoding="utf-8")) for file in files)
+    scenarios, searches = (set(re.findall(r"\w+", " ".join(arguments))) for arguments in markers)
 
-    assert tests
-    assert len(tests) == len({mutant for _file, mutant in tests})
+    assert scenarios and searches
+    assert not scenarios & searches
