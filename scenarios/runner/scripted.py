@@ -38,6 +38,11 @@ class Script:
     def __init__(self, path: Path, header: str) -> None:
         self.path, self.header = path, f"{header}\n"
         self.instance = self._load("").instances[0]
+        read = self.instance.header
+        if read.behaviours.is_portable and read.system and "system" not in read.texts:
+            # Lines select messages by their indexes, which only a file that names its system may do.
+            self.header = f"{header}system: {read.system}\n\n"
+            self.instance = self._load("").instances[0]
         self.statements = lru_cache(maxsize=4096)(self._read)
         self.folders = code_folders(self.instance)
         with self.importing():

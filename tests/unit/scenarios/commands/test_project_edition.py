@@ -207,6 +207,20 @@ def test_a_machine_reads_a_key(project, tmp_path_factory, monkeypatch, has_proje
     assert machine.cluster.setup.header.behaviours.is_portable == has_project
 
 
+@pytest.mark.parametrize("table", [f'{EDITION}\nsystem = "examples.small_raft:raft"'])
+def test_a_machine_selects_a_message_of_the_projects_raft_by_its_index(project, monkeypatch):
+    monkeypatch.chdir(project)
+    machine = type("Machine", (ClusterMachine,), {"__module__": "typed"})()
+    for line in "elect s1", "client c1 write to s1 => ok", "settle", "heartbeat s1":
+        machine.execute(line)
+    before = machine.cluster.step_count
+
+    machine.execute("try deliver AppendEntries s1 -> s2 commit>=1")
+    machine.teardown()
+
+    assert machine.cluster.step_count == before + 1
+
+
 @pytest.mark.parametrize("table", ["edition = 0.8", 'edition = "9.9"', 'edition = "0.8'])
 def test_a_wrong_edition_is_refused(project):
     with pytest.raises(UsageError, match=r"pyproject\.toml"):
