@@ -115,14 +115,14 @@ def check(
     """Search the runs of *system* that *bounds* allow. Raises UsageError for arguments that do not fit.
 
     *properties* are checked in every state and on every step; a plain function of the actors' states will do. Temporal
-    ones, such as `Eventually(...)`, are checked on every run that *fairness* allows (see checking.md). *bounds* say
-    how often each budget may be spent, from *initial* on. *network*, *blocked*, *allow* and *state_constraint* restrict
-    the state space. A `Service` or `RaftAdapter` brings its properties, and without *initial* its network.
-
-    A state in which *goal* holds ends the search. *sometimes* predicates are counted. The search does not continue from
-    states in which a *prune* predicate holds. Unless *stop_at_first*, it continues after a violation. It always
-    finishes a level before a violation or a goal ends it. *known_failures* names a baseline (docs/guides/ci.md). Its
-    findings never end the search, and the report has them as `known` and not as `violations`.
+    ones, such as `Eventually(...)`, are checked on every run that *fairness* allows (see checking.md). *bounds* say how
+    often each budget may be spent, from *initial* on. *network*, *blocked*, *allow* and *state_constraint* restrict the
+    state space. A `Service` or `RaftAdapter` brings its properties, and without *initial* its network. Without an
+    edition, *properties* replace those of an adapter, and with *initial* also those of a service. A state in which
+    *goal* holds ends the search. *sometimes* predicates are counted. The search does not continue from states in which
+    a *prune* predicate holds. Unless *stop_at_first*, it continues after a violation. It always finishes a level before
+    a violation or a goal ends it. *known_failures* names a baseline (docs/guides/ci.md). Its findings never end the
+    search, and the report has them as `known` and not as `violations`.
 
     *limits* stop the search early. The limit on time does not count the time before JIT compilation ends. *strategy*
     is `Reduced(...)`, `Full(...)`, `RandomWalks(...)`, `Distributed(...)`, or `Unbounded(...)`, for which a budget that

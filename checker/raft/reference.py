@@ -110,7 +110,8 @@ def _mutants_text() -> Iterator[str]:
 
 
 def _options_text() -> Iterator[str]:
-    yield "The options of Raft, for --option NAME=VALUE and the header `options:`.\n"
+    yield "The options of Raft, for --option NAME=VALUE and the header `options:`."
+    yield "In a scenario on the key-value store, linearizable_reads is on by default.\n"
     for row in option_rows():
         default, real = (_spelling(row[key]) for key in ("default", "real_servers"))
         yield from _entry(f"{row['option']}={default}", row["meaning"], **{"in real servers": real != default and real})

@@ -14,6 +14,7 @@ from scenarios.language.vocabulary import MODES, SEARCH_LIMITS, STAGES, Vocabula
 from scenarios.raft import words as features
 from scenarios.raft.verb_table import ONLY_BUILT_IN
 from scenarios.raft.vocabulary import BUILT_IN_RAFT
+from scenarios.services import vocabulary as services
 
 # --- docs/reference/scenarios.md --------------------------------------------------------------------------------------
 
@@ -21,14 +22,21 @@ from scenarios.raft.vocabulary import BUILT_IN_RAFT
 def verbs() -> Iterator[str]:
     """Draw one table for each group of verbs."""
     every = [*{**Vocabulary().verbs, **BUILT_IN_RAFT.verbs}.values(), Vocabulary().verbs["elapse"]]
+    every += filter(_is_for_services, services.SERVICE.verbs.values())
     for group in dict.fromkeys(verb.group for verb in BUILT_IN_RAFT.verbs.values()):
         yield from table((group, "effect"), (_verb_row(verb) for verb in every if verb.group == group))
+
+
+def _is_for_services(verb: Verb) -> bool:
+    return verb.node.__module__ == services.__name__
 
 
 def _verb_row(verb: Verb) -> tuple[str, ...]:
     possible = BUILT_IN_RAFT.verbs["explore"].modes if verb.place == "option" else verb.modes
     notes = [] if len(possible) == len(MODES) else list(possible)
-    if verb.node not in {general.node for general in by_name(GROUPS).values()}:
+    if _is_for_services(verb):
+        notes.insert(0, "service")
+    elif verb.node not in {general.node for general in by_name(GROUPS).values()}:
         notes.insert(0, "built-in" if verb.name in ONLY_BUILT_IN else "Raft")
     return f"`{verb.syntax}`", verb.help + (f" (*{', '.join(notes)}*)" if notes else "")
 
@@ -43,7 +51,12 @@ def topic(name: str) -> Iterator[str]:
 
 def headers() -> Iterator[str]:
     """Draw the table of header keys."""
-    return table(("key", "value"), ((f"`{key}:`", text) for key, text in KEYS.items()))
+    keys = {
+        **KEYS,
+        "section": "the section of the Raft paper or of Ongaro's dissertation that a Raft's scenario tests",
+        "source": "the bug in a real implementation that a Raft's scenario reproduces",
+    }
+    return table(("key", "value"), ((f"`{key}:`", text) for key, text in keys.items()))
 
 
 def lists() -> Iterator[str]:

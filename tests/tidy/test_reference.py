@@ -4,6 +4,10 @@ import re
 
 import pytest
 
+from scenarios.raft.vocabulary import BUILT_IN_RAFT
+from scenarios.services.vocabulary import SERVICE
+
+from . import reference_tables as tables
 from .reference import PARTS, generated
 from .reference_api import markdown, signature
 from .repository import ROOT, shown
@@ -20,6 +24,15 @@ def test_each_marked_part_has_a_generator():
     for path in (ROOT / "docs").rglob("*.md"):
         marked = re.findall(r"<!-- begin: (.+?) -->", path.read_text(encoding="utf-8"))
         assert sorted(marked) == sorted(PARTS.get(shown(path), ())), path
+
+
+def test_the_table_of_headers_has_those_of_a_raft():
+    assert set(BUILT_IN_RAFT.headers) <= set(re.findall(r"\| `(\S+):` \|", "\n".join(tables.headers())))
+
+
+@pytest.mark.parametrize("verb", ["client", "await", "recovers"])
+def test_the_table_of_verbs_has_the_form_for_a_service(verb):
+    assert any(f"{SERVICE.verbs[verb].help} (*service" in row for row in tables.verbs())
 
 
 def test_a_signature_shows_no_address_and_no_hash_order():
