@@ -24,6 +24,13 @@ class Habit:
         return self.text + f"; not checked: {', '.join(self.unchecked)}" * bool(self.unchecked)
 
 
+# These deviations need no declaration, so the rules and the conformance suite must accept them:
+# * A leader omits the no-op, batches entries, delays them until a heartbeat, or rejects commands for a while.
+# * A server ignores a request instead of rejecting it, or handles messages at its next tick.
+# * A server calls its peers one after the other, retries RPCs, forwards reads, or starts with a handshake.
+# * A voter ignores candidates after its start or until its timer expires, or repeats a vote without comparing logs.
+# * A candidate waits for all its RPCs before it counts votes or answers. If one write stores its term and its vote, it
+#   may send RequestVote before that write.
 HABITS: Final[Mapping[str, Habit]] = {
     "leads_after_restart": Habit("a leader stays leader after a restart", "follower_after_restart"),
     "own_commit_quorum": Habit("fewer servers than a majority can commit", "majority_commits", ("commit_on_majority",)),
