@@ -1,6 +1,7 @@
 """Further workers of a random simulation, as processes of this machine or of a Ray cluster.
 
 Workers share nothing but their task. Each samples with a seed of its own, and reports twice a second.
+Workers use real time, even if the caller of `check` passes a clock.
 """
 
 from __future__ import annotations

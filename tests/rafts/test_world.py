@@ -1,4 +1,4 @@
-"""The simulated world is alike in Python, Go, Rust and Java. docs/reference/world.md has the expected results.
+"""The simulated world is alike in Python, Go, Rust and Java.
 
 Each language has one ticket office in `world/`. A row seeds a bug in it, which sells a ticket twice.
 """
@@ -18,7 +18,6 @@ from checker.model.system_info import describe_crashes, describe_fault_model
 from checker.model.write_faults import CRASH, CRASHED_IN_WRITE, arming_kind
 from checker.objects.ground.values import freeze
 from tests.rafts.world import shop
-from tests.tidy.repository import ROOT
 
 WORLD = Path(__file__).with_name("world")
 SOURCES = {"go": "main.go", "rust": "src/main.rs", "java": "src/main/java/world/Main.java"}
@@ -53,16 +52,11 @@ REAL_CALLS = {  # a part of the line that a warning or a refusal must name
     "blocking_task": "spawn_blocking",
 }
 SELL = Deliver("ann", freeze({"call": "0.1", "method": "sell", "args": 0}, lambda part: part))
-
-
-def documented_cells():
-    table = re.search(r"(?m)(^\|.*\n)+", (ROOT / "docs/reference/world.md").read_text(encoding="utf-8"))[0]
-    header, _, *rows = [[cell.strip() for cell in line.strip("|").split("|")] for line in table.splitlines()]
-    return [
-        (name.lower(), re.sub(r"\W", "_", row[0].partition(":")[0]), row[column])
-        for column, name in enumerate(header[1:], 1)
-        for row in rows
-    ]
+REAL_RESULTS = {  # in every other row, a search finds the bug
+    "real_file": {"python": "simulated", "go": "warning", "rust": "warning", "java": "refused"},
+    "real_socket": {"python": "simulated", "go": "refused", "rust": "refused", "java": "refused"},
+}
+CELLS = [(name, row, REAL_RESULTS.get(row, {}).get(name, "found")) for name in ("python", *SOURCES) for row in FAULTS]
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -156,15 +150,11 @@ def line_of(name, row):
     return f"({source.name}:{number} in "
 
 
-def test_the_table_has_every_row_in_every_language():
-    assert [cell[:2] for cell in documented_cells()] == [(name, row) for name in ("python", *SOURCES) for row in FAULTS]
-
-
 @pytest.mark.filterwarnings("ignore::checker.errors.EmptyPassWarning")
 @pytest.mark.parametrize(
     ("name", "row", "expected"),
     [
-        *documented_cells(),
+        *CELLS,
         ("java", "explicit_lock", "found"),
         ("java", "atomics", "found"),
         ("java", "identity_hashes", "found"),

@@ -13,38 +13,19 @@ import attrs
 import pytest
 
 from checker import Bounds, Checkpoint, Full, check
-from checker.engine.store import checkpoints
-from checker.pipes import protocol
 from checker.traces import baseline, json_format
 from examples.two_phase_commit import TwoPhaseCommit
-from raftframe import Codec, Command, Configuration, Entry, SqliteLogStore, event_log
+from raftframe import Codec, Command, Configuration, Entry, SqliteLogStore
 from raftframe.client import requests, stream
 from raftframe.comms import frames, wire
 from raftframe.effects import Done
 from raftframe.server_state import Snapshot
 from raftframe.sessions import NO_SESSIONS
-from raftframe.storage import sqlite_file
-from scenarios.commands.projects.go_module import LOCK_FORMAT
-from scenarios.language.formats import NEWEST_FORMAT
 
 from .interface import PACKAGES
 from .support import FILES, ROOT
+from .versions import VERSIONS
 
-VERSIONS = {
-    "log": sqlite_file.FORMAT,
-    "log with a protocol variant's fields or with addresses": sqlite_file.EXTENDED_FORMAT,
-    "checkpoint": checkpoints.FORMAT,
-    "trace": json_format.VERSION,
-    "scenario": NEWEST_FORMAT,
-    "JSON of commands": 1,  # `test_interfaces.py` has its keys
-    "known failures": baseline.FORMAT,
-    "`raftframe.lock` of a Go test module": LOCK_FORMAT,
-    "event log": event_log.REVISION,
-    "frames between servers": frames.VERSION,
-    "protocol between servers": frames.PROTOCOL,
-    "client protocol": stream.VERSION,
-    "[pipe to a program](../reference/pipes.md)": max(protocol.VERSIONS),  # `tests/contract/pipes` has its transcripts
-}
 MEMBERS = Configuration(("s1", "s2"))
 COMMAND = Command("ann", 2, ("put", {"a": [1.5, None]}, b"x", 1 << 70))
 
@@ -105,14 +86,6 @@ def test_a_format_has_the_recorded_shape_of_its_version(name, tmp_path):
     recorded = json.loads((FILES / "formats.json").read_text(encoding="utf-8"))
 
     assert SHAPES[name](tmp_path) == recorded[f"{name} {VERSIONS[name]}"]
-
-
-def test_the_manual_names_each_version():
-    rows = re.findall(
-        r"^\| ([^|]+) \| (\d+) \|", (ROOT / "docs/project/upgrading.md").read_text(encoding="utf-8"), re.M
-    )
-
-    assert {name: int(version) for name, version in rows} == VERSIONS
 
 
 @pytest.mark.parametrize("package", PACKAGES)

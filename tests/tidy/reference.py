@@ -13,6 +13,12 @@ from .repository import ROOT
 
 JSON_OBJECTS = tomllib.loads((ROOT / "tests/tidy/reference_json.toml").read_text(encoding="utf-8"))
 PARTS = {
+    "docs/project/upgrading.md": {"formats": tables.formats},
+    "docs/reference/adapter.md": {
+        "deviations": tables.deviations,
+        "rules": tables.rules,
+        "suite results": tables.suite_results,
+    },
     "docs/reference/api.md": {"api": api.packages},
     "docs/reference/cli.md": {"commands": cli.commands, "pytest": cli.pytest_options},
     "docs/reference/json.md": {name: partial(tables.json_keys, keys) for name, keys in JSON_OBJECTS.items()},
@@ -25,6 +31,7 @@ PARTS = {
         "headers": tables.headers,
         "lists": tables.lists,
     },
+    "docs/reference/search.md": {"measurements": tables.measurements},
 }
 
 

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Iterable, Iterator
 
 from checker.model.editions import NODES, OPT_INS, RAFT, SERVICE
+from checker.raft.adapter.rules import RULES
+from checker.raft.deadlines import METRICS
+from checker.raft.habits import HABITS
 from raftframe.states.state_map import TRANSITIONS
 from scenarios.language.header import KEYS
 from scenarios.language.help_text import topics_of
@@ -15,6 +19,9 @@ from scenarios.raft import words as features
 from scenarios.raft.verb_table import ONLY_BUILT_IN
 from scenarios.raft.vocabulary import BUILT_IN_RAFT
 from scenarios.services import vocabulary as services
+from tests.releases.versions import VERSIONS
+
+from .repository import ROOT
 
 # --- docs/reference/scenarios.md --------------------------------------------------------------------------------------
 
@@ -96,6 +103,51 @@ def transitions() -> Iterator[str]:
     for (before, cause), after in TRANSITIONS.items():
         roles.setdefault((cause.value, str(after)), []).append(str(before))
     yield from table(("role", "cause", "new role"), ((", ".join(before), *rest) for rest, before in roles.items()))
+
+
+# --- docs/reference/adapter.md ----------------------------------------------------------------------------------------
+
+
+def deviations() -> Iterator[str]:
+    """Draw the table of `HABITS`."""
+    rows = ((f"`{name}`", row.text, _code(row.unchecked), f"`{row.usual}`") for name, row in HABITS.items())
+    return table(("deviation", "meaning", "not checked", "skips scenarios that require"), rows)
+
+
+def rules() -> Iterator[str]:
+    """Draw the rules of Figure 2."""
+    return table(("rule", "meaning"), ((f"`{name}`", rule.demand) for name, rule in RULES.items()))
+
+
+def suite_results() -> Iterator[str]:
+    """Draw the results that `make record-rafts` has recorded. Only an exercised scenario counts as passed."""
+    runs = json.loads((ROOT / "tests/rafts/runs.json").read_bytes())
+    rows = []
+    for path in sorted((ROOT / "examples").glob("*/*known_failures.json")):
+        prefix, baseline = path.name.removesuffix("known_failures.json"), json.loads(path.read_bytes())
+        name, adapter = prefix.rstrip("_") or path.parent.name, f"{path.parent.name}/{prefix}adapter.py"
+        ran = sum(name in rafts.split() for rafts in runs.values())
+        failed, not_exercised = len(baseline["failures"]), len(baseline["not_exercised"])
+        counts = ran - failed - not_exercised, failed, not_exercised, len(runs) - ran
+        rows.append((f"[{adapter}](../../examples/{adapter})", *map(str, counts)))
+    return table(("file", "passed", "failed", "not exercised", "skipped"), rows)
+
+
+# --- docs/reference/search.md -----------------------------------------------------------------------------------------
+
+
+def measurements() -> Iterator[str]:
+    """Draw the table of `METRICS`."""
+    rows = ((f"`{name}`", metric.activity, str(metric.warning)) for name, metric in METRICS.items())
+    return table(("name", "measures the time for", "warns if the time exceeds"), rows)
+
+
+# --- docs/project/upgrading.md ----------------------------------------------------------------------------------------
+
+
+def formats() -> Iterator[str]:
+    """Draw the version of each format."""
+    return table(("format", "version"), ((name, str(version)) for name, version in VERSIONS.items()))
 
 
 # --- docs/reference/opt_ins.md ----------------------------------------------------------------------------------------

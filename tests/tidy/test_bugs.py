@@ -78,16 +78,3 @@ def test_the_stated_totals_match_the_tables() -> None:
     assert f"{total}, and separately {len(_rows('Pitfalls'))} [pitfalls]" in page
     assert f"reported {sum(row['upstream'] != 'unknown' for row in bugs)} of the bugs" in page
     assert f"found {len(found)} of the bugs, {found.count('yes, with bounds')} of them" in page
-
-
-def test_the_table_of_public_rafts_counts_only_exercised_scenarios_as_passed():
-    page = (ROOT / "docs/reference/adapter.md").read_text(encoding="utf-8")
-    rows = re.findall(r"`(\S+)adapter\.py` \| (\d+) \| (\d+) \| (\d+) \|", page)
-    runs = json.loads((ROOT / "tests" / "rafts" / "runs.json").read_bytes())
-
-    assert len(rows) == len(list((ROOT / "examples").glob("*/*known_failures.json")))
-    for prefix, *counts in rows:
-        baseline = json.loads((ROOT / "examples" / f"{prefix}known_failures.json").read_bytes())
-        ran = sum(Path(prefix).name.rstrip("_") in rafts.split() for rafts in runs.values())
-        failed, not_exercised = len(baseline["failures"]), len(baseline["not_exercised"])
-        assert list(map(int, counts)) == [ran - failed - not_exercised, failed, not_exercised], prefix

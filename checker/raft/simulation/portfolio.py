@@ -28,7 +28,7 @@ from checker.simulation.strategy import RandomStrategy
 from checker.simulation.variants import SimulationConfig, Variation
 
 SCENARIOS, TERMS, PLAIN, PLANS, PURSUIT = "scenarios", "leader terms", "plain random", "sampled plans", "pursuit"
-OVERLAPS, FAILOVERS = "overlapping requests", "failovers"
+OVERLAPS, FAILOVERS = "overlapping requests", "failovers"  # failovers cut off one leader after another
 FIRST_PASS_WEIGHT: Final = 2  # of the scenarios until each has run once, against all other strategies together
 USUAL_EVENTS: Final = {
     SCENARIOS: 100,
