@@ -19,7 +19,6 @@ from checker.engine.layout import (
     COUNTS,
     EXPANDING,
     N_CANDIDATES,
-    N_MISSES,
     N_RETRY,
     N_TAKEN,
     PHASES,
@@ -82,13 +81,12 @@ def new_sorted(capacity: int) -> Sorted:
 
 @define(eq=False)
 class Chunk:
-    """One chunk, whose arrays are part of the memory of its round. `todo` lists the states to expand."""
+    """One chunk, whose arrays are part of the memory of its round."""
 
     found: Candidates
     by_region: Sorted
     fresh: UInt8s
     notes: Notes
-    todo: Int64s
 
     @classmethod
     def of(cls, whole: RoundBuffers, number: int) -> Chunk:
@@ -104,25 +102,12 @@ class Chunk:
                 whole.counts[number],
                 whole.state[number],
             ),
-            np.empty(0, np.int64),
         )
 
     @property
     def candidates(self) -> int:
         """Return the number of successors listed."""
         return int(self.notes.counts[N_CANDIDATES])
-
-    @property
-    def misses(self) -> list[list[int]]:
-        """Return the table entries that were unknown."""
-        entries: list[list[int]] = self.notes.misses[: self.notes.counts[N_MISSES]].tolist()
-        return entries
-
-    @property
-    def unfinished(self) -> Int64s:
-        """Return the states to expand again: those with misses, and those that no place was left for."""
-        retry = self.notes.retry[: self.notes.counts[N_RETRY]]
-        return np.concatenate([retry, self.todo[self.notes.counts[N_TAKEN] :]])
 
 
 class Chunks(Sequence[Chunk]):
@@ -132,18 +117,14 @@ class Chunks(Sequence[Chunk]):
 
     def __init__(self, width: int, capacity: int = CANDIDATES) -> None:
         self._count = 0
-        self._sizes: Int64s = np.empty(0, np.int64)  # the number of states in each chunk
         self._packed_look: tuple[Lookup, Lookup] | None = None  # the latest tables, and the same packed
-        self.all: list[Chunk] = []
+        self._todo: list[Int64s] = []  # the states of each chunk
         self._lay_out(new_round(width, capacity))
 
     def _lay_out(self, whole: RoundBuffers) -> None:
-        todo = [chunk.todo for chunk in self.all]
         self.buffers = whole
         self._packed_round = packed(whole)
         self.all = [Chunk.of(whole, number) for number in range(CHUNKS)]
-        for chunk, kept in zip(self.all, todo, strict=False):
-            chunk.todo = kept
 
     def __len__(self) -> int:
         return self._count
@@ -169,10 +150,8 @@ class Chunks(Sequence[Chunk]):
 
         The calling thread runs *first* before it joins the workers.
         """
-        self._count = -(-len(todo) // size)
-        self._sizes = np.minimum(size, len(todo) - size * np.arange(self._count))
-        for number, chunk in enumerate(self):
-            chunk.todo = todo[number * size : (number + 1) * size]
+        self._todo = [todo[begin : begin + size] for begin in range(0, len(todo), size)]
+        self._count = len(self._todo)
         job = call(
             rounds.expand_chunks,
             self.pack_tables(look),
@@ -198,8 +177,9 @@ class Chunks(Sequence[Chunk]):
     def unfinished(self) -> Int64s:
         """Return the states of all chunks that must be expanded again."""
         counts = self.buffers.counts[: self._count]
-        left = np.flatnonzero((counts[:, N_RETRY] > 0) | (counts[:, N_TAKEN] < self._sizes))
-        return np.concatenate([np.empty(0, np.int64), *(self.all[number].unfinished for number in left.tolist())])
+        left = np.flatnonzero((counts[:, N_RETRY] > 0) | (counts[:, N_TAKEN] < [*map(len, self._todo)]))
+        parts = (self.all[number].notes.unfinished(self._todo[number]) for number in left.tolist())
+        return np.concatenate([np.empty(0, np.int64), *parts])
 
     @property
     def has_overflow(self) -> bool:

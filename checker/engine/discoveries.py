@@ -58,6 +58,3 @@ class Discoveries:
         """Return the violations, sorted by the depth at which they were found."""
         broken = (discovery for discovery in self.by_name.values() if discovery.reason is not None)
         return sorted(broken, key=lambda violation: violation.depth)
-
-
-__all__ = ["Discoveries", "Discovery"]

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import re
+from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cached_property
 from io import BytesIO
@@ -114,13 +115,10 @@ class Graph:
         """Return the states whose local states satisfy *holds*, which is called once for each distinct tuple of local
         states.
         """
-        actors = len(self.tables.actors)
-        tuples, inverse = np.unique(self.rows[:, :actors], axis=0, return_inverse=True)
-        states = self.tables.states
-        verdicts = [
-            bool(holds({actor: states[number][1] for actor, number in zip(self.tables.actors, row, strict=True)}))
-            for row in tuples.tolist()
-        ]
+        _tuples, examples, inverse = np.unique(
+            self.rows[:, : len(self.tables.actors)], axis=0, return_index=True, return_inverse=True
+        )
+        verdicts = [bool(holds(self.actor_states(ordinal))) for ordinal in examples.tolist()]
         return np.flatnonzero(np.array(verdicts, np.bool_)[inverse.reshape(-1)])
 
     def shortest_path(self, to: StatesPredicate | int, start: int = 0) -> list[Action] | None:
@@ -132,31 +130,22 @@ class Graph:
         goal = np.zeros(self.states, np.bool_)
         goal[self.where(to) if callable(to) else self._numbered(to)] = True
         entered = np.full(self.states, -1, np.int64)  # the edge by which each state was first reached
-        seen = np.zeros(self.states, np.bool_)
-        seen[start] = True
-        level = [start]
-        while level:
-            for ordinal in level:
-                if goal[ordinal]:
-                    return self._path(start, ordinal, entered)
-            level = self._next_level(level, seen, entered)
+        queue = deque([start])
+        while queue:
+            ordinal = queue.popleft()
+            if goal[ordinal]:
+                return self._path(start, ordinal, entered)
+            for edge in self.edges_from(ordinal):
+                target = int(self.target[edge])
+                if entered[target] < 0:
+                    entered[target] = edge
+                    queue.append(target)
         return None
 
     def _numbered(self, ordinal: int) -> int:
         if not 0 <= ordinal < self.states:
             raise UsageError(f"there is no state {ordinal}: the graph has the states 0 to {self.states - 1}")
         return ordinal
-
-    def _next_level(self, level: list[int], seen: NDArray[np.bool_], entered: NDArray[np.int64]) -> list[int]:
-        following = []
-        for ordinal in level:
-            for edge in self.edges_from(ordinal):
-                target = int(self.target[edge])
-                if not seen[target]:
-                    seen[target] = True
-                    entered[target] = edge
-                    following.append(target)
-        return following
 
     def _path(self, start: int, end: int, entered: NDArray[np.int64]) -> list[Action]:
         events = []
@@ -226,11 +215,8 @@ class Graph:
                 f"a drawing of {self.states:,} states is unreadable, and the limit is {state_graph.MAX_STATES}: lower "
                 "the bounds, or write .graphml or .dot for a program that draws large graphs"
             )
-        system, edges = self.tables.system, [state_graph.GraphEdge(*edge) for edge in self._edge_texts()]
-        states = [
-            {str(actor): describe_state(system, actor, state) for actor, state in self.actor_states(ordinal).items()}
-            for ordinal in range(self.states)
-        ]
+        edges = [state_graph.GraphEdge(*edge) for edge in self._edge_texts()]
+        states = [self._fields(ordinal) for ordinal in range(self.states)]
         marked = [] if mark is None else [edges[edge] for edge in self.edges_of(mark.schedule)]
         caption = "" if mark is None else f"{mark.property}: {mark.reason}".partition("\n")[0]
         texts = state_graph.GraphTexts(states, edges, marked, caption)
@@ -271,11 +257,16 @@ class Graph:
                 f"lower the bounds, or use the arrays rows, source, target and code"
             )
 
-    def _node(self, ordinal: int) -> dict[str, Any]:
-        system = self.tables.system
-        texts = {
-            str(actor): ", ".join(f"{name} {text}" for name, text in describe_state(system, actor, state).items())
+    def _fields(self, ordinal: int) -> dict[str, Mapping[str, str]]:
+        return {
+            str(actor): describe_state(self.tables.system, actor, state)
             for actor, state in self.actor_states(ordinal).items()
+        }
+
+    def _node(self, ordinal: int) -> dict[str, Any]:
+        texts = {
+            actor: ", ".join(f"{name} {text}" for name, text in fields.items())
+            for actor, fields in self._fields(ordinal).items()
         }
         return {"label": "\n".join(f"{actor}: {text}" for actor, text in texts.items()), **texts}
 
@@ -294,7 +285,7 @@ class Graph:
         if isinstance(event, Disconnect):
             return f"disconnect {event.source} {event.target}"
         choice = choice_text(event.choice) if isinstance(event, Delivery) else ""
-        verb = {"Delivery": "deliver"}.get(type(event).__name__, type(event).__name__.lower())
+        verb = "deliver" if isinstance(event, Delivery) else type(event).__name__.lower()
         return f"{verb} {describe_message(self.tables.system, event.message)} {event.source} -> {event.target}{choice}"
 
 

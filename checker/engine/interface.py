@@ -97,7 +97,7 @@ class Search(Protocol):
     @property
     def handled(self) -> Iterable[tuple[int, int]]:
         """The actor and the event column of each event that was possible in one of these steps."""
-        states, columns, numbers = self.tables.sparse[0].known_cells()
+        states, columns, numbers = self.tables.steps.known_cells()
         actors = np.array([actor for actor, _state in self.tables.states], np.int64)[states]
         return (divmod(key, 1 << 32) for key in np.unique((actors << 32 | columns)[numbers != IMPOSSIBLE]).tolist())
 
@@ -135,6 +135,3 @@ class Search(Protocol):
     def worker_stats(self) -> tuple[WorkerStats, ...]:
         """The memory and traffic of each worker process."""
         return ()
-
-
-__all__ = ["Search", "SearchCounts"]

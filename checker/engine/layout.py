@@ -117,6 +117,20 @@ class Notes(NamedTuple):
     counts: Int64s  # [COUNTS] by the names below
     state: Int32s  # [slots or more] scratch memory for one row
 
+    @property
+    def noted_misses(self) -> Int64s:
+        """Return the part of `misses` that is in use."""
+        return self.misses[: self.counts[N_MISSES]]
+
+    @property
+    def noted_alarms(self) -> Int64s:
+        """Return the part of `alarms` that is in use."""
+        return self.alarms[: self.counts[N_ALARMS]]
+
+    def unfinished(self, todo: Int64s) -> Int64s:
+        """Return the states of *todo* that must be expanded again: those with misses, and those not begun."""
+        return np.concatenate([self.retry[: self.counts[N_RETRY]], todo[self.counts[N_TAKEN] :]])
+
 
 N_CANDIDATES, N_MISSES, N_ALARMS, N_RETRY, N_DEADLOCKS, N_TAKEN, N_TRANSITIONS = 0, 1, 2, 3, 4, 5, 6
 COUNTS = 16  # padded to two cache lines: workers count in neighbouring chunks at the same time

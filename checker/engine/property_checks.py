@@ -28,7 +28,7 @@ from checker.model.properties import Invariant, Monitor, Predicate, PropertyMist
 from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, State
 
-_NO_SOURCE = np.empty(0, np.int32)
+_NO_ROWS, _NO_SOURCE = np.empty((0, 0), np.int32), np.empty(0, np.int32)
 ViewKey: TypeAlias = tuple[Callable[[ActorId, State], Hashable], str | None]
 
 
@@ -91,7 +91,6 @@ class PropertyChecker:
         self.checked_rows = 0  # for which properties were called; `reset` keeps the count
         self.log: list[CheckedRows] | None = None  # if it is a list, all calls of properties are appended
         self._groups = groups
-        self._out: Int64s = np.empty(4096, np.int64)
         self.match_counts: dict[str, int] = {predicate.name: 0 for group in groups for predicate in group.predicates}
 
     def reset(self) -> None:
@@ -122,21 +121,17 @@ class PropertyChecker:
     def compile(self, rows: Int32s) -> None:
         """Compile the kernels, or load them, by calling them without work."""
         none, known = np.empty(0, np.int32), Fingerprints(8).slots
-        kernel.find_new_views(none, 0, -1, rows, 0, 0, rows, none, known, self._out)
+        kernel.find_new_views(none, 0, -1, rows, 0, 0, rows, none, known, np.empty(1, np.int64))
         mark_new_views(none, 0, -1, rows[:0], rows, none, known, np.empty(0, np.uint8), np.zeros(1, np.int64))
 
     def check_level(
-        self, rows: Int32s, count: int, before: Int32s, source: Int32s, workers: Workers = ONE_WORKER
+        self, rows: Int32s, before: Int32s = _NO_ROWS, source: Int32s = _NO_SOURCE, workers: Workers = ONE_WORKER
     ) -> list[PropertyResult]:
-        """Return what the properties say about rows[:count], the children of before[source]. At the start of a search
-        *before* is empty.
-        """
+        """Return what the properties say about *rows*. If their parents are known, they are before[source]."""
         found: list[PropertyResult] = []
         for number, group in enumerate(self._groups):
             if group.invariants or group.predicates:
-                marked = self._mark_candidates(number, rows[:count], before, source, workers)
-                for indices in self._find_new_views(number, rows[marked]):
-                    states = marked[indices]
+                for states in self._states_with_new_views(number, rows, before, source, workers):
                     results = self.check_rows(number, rows[states, : self.tables.first_channel])
                     found += [PropertyResult(one.name, int(states[one.state]), one.reason) for one in results]
         return found
@@ -151,37 +146,30 @@ class PropertyChecker:
             self.log.append(CheckedRows(number, rows, found))
         return found
 
-    def _mark_candidates(self, number: int, rows: Int32s, before: Int32s, source: Int32s, workers: Workers) -> Int64s:
-        """Return the indices of *rows* whose tuple of views no earlier call has seen."""
+    def _states_with_new_views(
+        self, number: int, rows: Int32s, before: Int32s, source: Int32s, workers: Workers
+    ) -> Iterator[Int64s]:
+        """Yield the indices of the states whose views are new to the group *number*, in portions.
+
+        All workers first mark the candidates, which only reads the set of known views. One thread then inserts them.
+        """
         group, views = self._groups[number], self.tables.view_column(number)
         marks, actors, history = np.empty(len(rows), np.uint8), len(self.tables.actors), self._history_slot(group)
         turns = np.zeros(1, np.int64)
         job = call(mark_new_views, views, actors, history, rows, before, source, group.seen.slots, marks, turns)
         workers.run(job, -(-len(rows) // PIECE))
-        return np.flatnonzero(marks)
+        marked = np.flatnonzero(marks)
+        for indices in find_new_views(views, actors, history, group.seen, rows[marked], _NO_ROWS, _NO_SOURCE):
+            yield marked[indices]
 
-    def _find_new_views(self, number: int, rows: Int32s) -> Iterator[Int64s]:
-        """Yield the indices of *rows* that are the first with their tuple of views, many at a time."""
-        group, views = self._groups[number], self.tables.view_column(number)
-        actors, history = len(self.tables.actors), self._history_slot(group)
-        start = 0
-        while start < len(rows):
-            group.seen.reserve(len(self._out))
-            fresh, start = kernel.find_new_views(
-                views, actors, history, rows, start, len(rows), rows[:0], _NO_SOURCE, group.seen.slots, self._out
-            )
-            group.seen.count += fresh
-            yield self._out[:fresh]
-
-    def find_pruned(self, rows: Int32s, count: int) -> NDArray[np.bool_]:
-        """Return a mask of the states rows[:count] that must not be expanded."""
-        mask = np.zeros(count, np.bool_)
+    def find_pruned(self, rows: Int32s) -> NDArray[np.bool_]:
+        """Return a mask of the states in *rows* that must not be expanded."""
+        mask = np.zeros(len(rows), np.bool_)
         for number, group in enumerate(self._groups):
             if not group.prunes:
                 continue
-            words, first, inverse = np.unique(
-                self._view_keys(number, group, rows[:count]), return_index=True, return_inverse=True
-            )
+            keys = view_keys(self.tables.view_column(number), len(self.tables.actors), self._history_slot(group), rows)
+            words, first, inverse = np.unique(keys, return_index=True, return_inverse=True)
             for word, index in zip(words.tolist(), first.tolist(), strict=True):
                 if word not in group.pruned:
                     [(views, history)] = self._views(number, rows[index : index + 1])
@@ -224,13 +212,22 @@ class PropertyChecker:
         return zip(views, [tables.monitor_states[state][1] for state in rows[:, slot].tolist()], strict=True)
 
     def _history_slot(self, group: ViewGroup) -> int:
-        if group.monitor is None:
-            return -1
-        names = [monitor.name for monitor in self.tables.space.monitors]
-        return len(self.tables.actors) + 1 + names.index(group.monitor.name)
+        return -1 if group.monitor is None else self.tables.slot_of_monitor(group.monitor.name)
 
-    def _view_keys(self, number: int, group: ViewGroup, rows: Int32s) -> NDArray[np.uint64]:
-        return view_keys(self.tables.view_column(number), len(self.tables.actors), self._history_slot(group), rows)
+
+def find_new_views(
+    views: Int32s, actors: int, history: int, seen: Fingerprints, rows: Int32s, before: Int32s, source: Int32s
+) -> Iterator[Int64s]:
+    """Add the tuples of views in *rows* to *seen*. Yield the index of the first row with each new one, in portions."""
+    start = 0
+    while start < len(rows):
+        out = np.empty(4096, np.int64)
+        seen.reserve(len(out))
+        fresh, start = kernel.find_new_views(
+            views, actors, history, rows, start, len(rows), before, source, seen.slots, out
+        )
+        seen.count += fresh
+        yield out[:fresh]
 
 
 def view_keys(views: Int32s, actors: int, history: int, rows: Int32s) -> NDArray[np.uint64]:

@@ -131,8 +131,7 @@ class FullSearch(Search):
 
     def _first_level(self) -> None:
         rows, _fingerprints, count = self.store.frontier
-        none, no_sources = np.empty((0, rows.shape[1]), np.int32), np.empty(0, np.int32)
-        self._check_states(rows[:count], none, no_sources, self.store.depth)
+        self._check_states(rows[:count], rows[:0], np.empty(0, np.int32), self.store.depth)
 
     def _sum_counts(self) -> None:
         counts = self._kernel_counts()
@@ -241,7 +240,7 @@ class FullSearch(Search):
             rows, _fingerprints, count = self.store.frontier
             if self._listed < count:
                 begin, self._listed = self._listed, min(count, self._listed + LISTED_TOGETHER)
-                pruned = self.property_checker.find_pruned(rows[begin:], self._listed - begin)
+                pruned = self.property_checker.find_pruned(rows[begin : self._listed])
                 self.counts.pruned += int(pruned.sum())
                 wanted = np.concatenate([wanted, begin + np.flatnonzero(~pruned)])
             elif self.store.waiting:
@@ -268,14 +267,14 @@ class FullSearch(Search):
         if chunks.has_overflow:
             chunks.enlarge()
         again = chunks.unfinished
-        room = 1 << 62 if self.watch.limits.states is None else self.watch.limits.states - self.store.states
+        room = self.watch.room_after(self.store.states)
         full = self.store.add_candidates(chunks, lambda: self.tables.lookup, self._fill_tables, room, self.workers)
         self._check_new_states()
         return None if full else again
 
     def _fill_tables(self, chunks: Sequence[Chunk]) -> None:
         """Fill the table entries that *chunks* missed, until the time is up."""
-        misses = [miss for chunk in chunks for miss in chunk.misses]
+        misses = [miss for chunk in chunks for miss in chunk.notes.noted_misses.tolist()]
         if not misses:
             return
         known = self.tables.width
@@ -287,14 +286,10 @@ class FullSearch(Search):
     def _check_alarms(self, chunk: Chunk) -> None:
         """Record the violations on transitions that the kernel marked."""
         rows, _fingerprints, _count = self.store.frontier
-        for source, code in chunk.notes.alarms[: chunk.notes.counts[N_ALARMS]].tolist():
-            row = rows[source].tolist()
-            transition = self.tables.transition_of(row, code)
-            assert transition is not None
-            for violation in self.tables.violations_in(row, transition):
+        for source, code in chunk.notes.noted_alarms.tolist():
+            for violation in self.tables.answer_alarm(rows[source].tolist(), code):
                 ordinal, depth = self.store.first + source, self.store.depth + 1
                 self.discoveries.record(Discovery(violation.property, ordinal, code, violation.reason, depth))
-            self.tables.mute_alarm(transition)
 
     def _check_new_states(self) -> None:
         """Check the newest states of the next level, while they and their parents are still in memory."""
@@ -306,8 +301,5 @@ class FullSearch(Search):
     def _check_states(self, rows: Int32s, before: Int32s, source: Int32s, depth: int) -> None:
         """Check the properties on *rows*, the latest states, which are at *depth*."""
         first = self.store.total - len(rows)
-        for result in self.property_checker.check_level(rows, len(rows), before, source, self.workers):
+        for result in self.property_checker.check_level(rows, before, source, self.workers):
             self.discoveries.record(Discovery(result.name, first + result.state, None, result.reason, depth))
-
-
-__all__ = ["FullSearch"]

@@ -33,7 +33,6 @@ from checker.engine.store.stores import Fill, HashStore, Links, Look
 from checker.engine.tables.tables import Tables
 from checker.engine.walk_settings import RandomWalks
 from checker.engine.workers import Workers
-from checker.model.system import Local
 
 BATCH: Final = 4096  # walks in parallel
 WEIGHT_SPREAD: Final = 2.0  # standard deviation of the weights' logarithms: some are 50 times as large as others
@@ -84,10 +83,7 @@ class WalkStore(HashStore):
         taken = np.array([chunk.candidates for chunk in chunks], np.int64)
         for chunk in chunks:
             chunk.fresh[: chunk.candidates] = FRESH
-        ends = self._new_fill + taken.cumsum()
-        self._new.reserve(self._new_fill, int(taken.sum()))
-        self._build(chunks, (ends - taken).tolist(), look, fill, workers, marked=True)
-        self._keep(int(taken.sum()))
+        self._keep(self._build(chunks, taken, look, fill, workers, marked=True))
         return fresh > room
 
     def _pick(self, chunk: Chunk, look: Lookup) -> None:
@@ -112,13 +108,6 @@ class WalkStore(HashStore):
         kernel.sort(chunk.found, len(won), chunk.by_region)
         self._walker_new.append(walker[won])
 
-    def _keep(self, added: int) -> None:
-        fresh = slice(self._new_fill, self._new_fill + added)
-        level = self._new.level
-        self.links.append(level.source[fresh].astype(np.int64) + self.first, level.code[fresh])
-        self._new_fill += added
-        self.total += added
-
     def advance(self, workers: Workers) -> None:
         """Move every walk to its next state. Walks without a successor have ended."""
         super().advance(workers)
@@ -140,10 +129,7 @@ class ActionClasses:
     @classmethod
     def of(cls, tables: Tables) -> ActionClasses:
         """Return the classes for the system of *tables*."""
-        kinds = [kind.name for kind in tables.kinds]
-        columns = tables.columns[0][: tables.local_columns]
-        kind_of = [kinds.index(event.kind) for event in columns if isinstance(event, Local)]
-        return cls(np.array(kind_of, np.int64), len(tables.actors), tables.first_channel)
+        return cls(np.array(tables.kinds_of_columns(), np.int64), len(tables.actors), tables.first_channel)
 
     @property
     def count(self) -> int:

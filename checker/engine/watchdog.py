@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import pairwise
+from statistics import linear_regression
 from typing import Final, TypeAlias, TypeVar
 
 from attrs import Factory, define, field, frozen
@@ -99,6 +100,10 @@ class Watchdog:
         """Return the seconds that count for the limit on time."""
         return self.clock.warm() - self.call_time
 
+    def room_after(self, states: int) -> int:
+        """Return how many more states the limit allows a search that has found *states*."""
+        return 1 << 62 if self.limits.states is None else self.limits.states - states
+
     def check_limits(self, states: int, depth: int, left: int, memory_bytes: Callable[[], int]) -> str | None:
         """Return the limit that ends the search now, "interrupted" on request, or None. Report progress if it is due.
 
@@ -157,23 +162,15 @@ def expected_states(levels: Sequence[int]) -> int | None:
     if len(recent) < 4 or not all(recent):
         return None
     growth = [math.log(later / earlier) for earlier, later in pairwise(recent)]
-    slope = _slope(growth)
+    slope, intercept = linear_regression(range(len(growth)), growth)
     if slope >= 0:
         return None
-    middle = sum(growth) / len(growth)
     size, total = float(levels[-1]), sum(levels)
     for ahead in range(MAX_LEVELS_AHEAD):
-        size *= math.exp(middle + slope * ((len(growth) + 1) / 2 + ahead))
+        size *= math.exp(intercept + slope * (len(growth) + ahead))
         if size < 1:
             return total
         if size == math.inf:
             break
         total += int(size)
     return None
-
-
-def _slope(values: Sequence[float]) -> float:
-    """Return the slope of the least-squares line through *values*."""
-    middle = (len(values) - 1) / 2
-    spread = sum((place - middle) ** 2 for place in range(len(values)))
-    return sum((place - middle) * value for place, value in enumerate(values)) / spread

@@ -20,7 +20,6 @@ from typing import NamedTuple
 from attrs import evolve, frozen
 
 from checker.engine.garbage import relaxed_gc
-from checker.engine.layout import IMPOSSIBLE
 from checker.engine.property_checks import CheckedRows, PropertyChecker
 from checker.engine.tables.tables import Tables
 from checker.model.identity import is_same
@@ -98,14 +97,13 @@ def _scope_of(problem: SearchProblem) -> object:
 
 def _calls_of(property_checker: PropertyChecker) -> PropertyCalls:
     tables = property_checker.tables
-    _steps, _additions, moves = tables.sparse
     assert property_checker.log is not None
     return PropertyCalls(
         states=tables.states,
         view_numbers=tables.view_numbers,
         monitor_states=tables.monitor_states,
         observations=tables.observations,
-        moves=list(zip(*(part.tolist() for part in moves.known_cells()), strict=True)),
+        moves=list(tables.moves.items()),
         steps=list(_answered_steps(tables)),
         group_shapes=property_checker.group_shapes(),
         checked_rows=property_checker.log,
@@ -115,12 +113,11 @@ def _calls_of(property_checker: PropertyChecker) -> PropertyCalls:
 
 def _answered_steps(tables: Tables) -> Iterator[tuple[StoredStep, list[StepAnswer]]]:
     """Yield each step of *tables* with the answers of step rules and monitors. They do not see a step that raised."""
-    for state, column, first in zip(*(part.tolist() for part in tables.sparse[0].known_cells()), strict=True):
+    for state, column, first in tables.steps.items():
         if any(violation.property == NO_HANDLER_ERROR for violation in tables.violations.get(first, ())):
             continue
-        numbers = () if first == IMPOSSIBLE else tuple(tables.outcomes(first))
-        actor, value = tables.states[state]
-        step = StoredStep(actor, value, tables.columns[actor][column], tuple(map(tables.rebuild_step, numbers)))
+        numbers = tables.outcomes(first)
+        step = StoredStep(*tables.input_of(state, column), tables.rebuild_steps(first))
         yield step, [(tables.transitions[one].observed, tables.violations.get(one, ())) for one in numbers]
 
 
@@ -168,6 +165,3 @@ def _answers_to(step: StoredStep, tables: Tables, observers: StepObservers) -> l
     monitors = range(len(observers.monitors))
     outcomes = observe_steps(tables.actors[step.actor], step.state, step.event, step.steps, observers)
     return [(tuple(map(tables.observation_id, monitors, one.observations)), one.violations) for one in outcomes]
-
-
-__all__ = ["CertificateFile", "has_same_answers"]

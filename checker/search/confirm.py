@@ -8,9 +8,8 @@ from attrs import evolve, frozen
 
 from checker.engine.discoveries import Discovery
 from checker.model.describing.tracebacks import failure_kind
-from checker.model.properties import Invariant
 from checker.model.state_space import Action, StateSpace
-from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT
+from checker.model.step_runner import DETERMINISTIC_STEP, UNCHANGED_INPUT
 from checker.search.report import Counterexample, Witness
 from checker.traces.minimise import minimise
 from checker.traces.replay import Execution, Properties, ReplayError, all_violations, first_violations, replay_in_space
@@ -45,9 +44,8 @@ class CounterexampleReplay:
         """Return *failure* without needless events, as far as they are found before *stop* returns True."""
         if failure.property in FOUND_BY_COMPARING or stop():
             return failure
-        rules, monitors, name = self.properties.step_rules, self.properties.monitors, failure.property
-        others = {NO_HANDLER_ERROR, *(rule.name for rule in rules), *(monitor.name for monitor in monitors)}
-        only = evolve(self.properties, silent=frozenset(others - {name}), invariants=self._invariants(name))
+        name = failure.property
+        only = self.properties.only([name])
 
         def attempt(schedule: Sequence[Action]) -> tuple[Action, ...] | None:
             again = replay_in_space(self.space, only, schedule, tolerant=True)
@@ -70,9 +68,6 @@ class CounterexampleReplay:
             if reason is not None and failure_kind(reason) == failure_kind(failure.reason):
                 return part.schedule
         return None
-
-    def _invariants(self, name: str) -> tuple[Invariant, ...]:
-        return tuple(invariant for invariant in self.properties.invariants if invariant.name == name)
 
     def witness(self, discovery: Discovery, schedule: Iterable[Action]) -> Witness:
         """Return the run to the goal, to which *schedule* leads."""
@@ -98,6 +93,3 @@ class CounterexampleReplay:
     def _about(self) -> dict[str, str]:
         bounds = ", ".join(f"{name}={amount}" for name, amount in sorted(self.space.bounds.budgets.items()))
         return {"network": self.space.network, "bounds": bounds or "none"}
-
-
-__all__ = ["CounterexampleReplay"]

@@ -11,7 +11,6 @@ from functools import partial
 
 from attrs import evolve
 
-from checker.engine.interface import Search
 from checker.engine.proofs.network_abstraction import NetworkAbstraction, why_not_abstract
 from checker.engine.reductions.choice import ReductionChoice
 from checker.engine.reductions.normal import FUSED, SYMMETRY
@@ -35,7 +34,7 @@ class Method(ABC):
     """One way to answer a problem. All methods of a problem share the results of steps."""
 
     name: str
-    search: Search
+    search: FullSearch | ReducedSearch | NetworkAbstraction
 
     def __init__(self, problem: SearchProblem) -> None:
         self.problem, self.watch = problem, evolve(problem.watch, level_sizes=[])
@@ -44,11 +43,6 @@ class Method(ABC):
     @abstractmethod
     def work(self) -> float:
         """Return the work done so far."""
-
-    @property
-    @abstractmethod
-    def bytes(self) -> int:
-        """Return the memory of the states and the tables."""
 
     @abstractmethod
     def advance(self, work: float) -> None:
@@ -105,10 +99,6 @@ class FullMethod(Method):
         )  # the next level grows alike
 
     @property
-    def bytes(self) -> int:
-        return self.search.memory()
-
-    @property
     def runs_mostly_steps(self) -> bool:
         """Check whether running the system's code has taken longer than everything else."""
         return self.work < 2 * WORK_OF_A_STEP * self.search.tables.distinct_steps
@@ -139,10 +129,6 @@ class ReducedMethod(Method):
     @property
     def work(self) -> float:
         return self.search.work
-
-    @property
-    def bytes(self) -> int:
-        return self.search.memory()
 
     @property
     def has_ended(self) -> bool:
@@ -192,10 +178,6 @@ class ProofMethod(Method):
     @property
     def work(self) -> float:
         return self.search.work
-
-    @property
-    def bytes(self) -> int:
-        return self.search.memory()
 
     @property
     def share(self) -> float:

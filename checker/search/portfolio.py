@@ -115,7 +115,7 @@ class Portfolio:
         limits = self._problem.watch.limits
         if limits.memory_bytes is not None:
             in_use = {id(one.search.tables) for one in self._open}
-            taken = sum(one.bytes for one in self._open if one is not method)
+            taken = sum(one.search.memory() for one in self._open if one is not method)
             taken += sum(bytes_of_tables(tables) for tables in self._problem.tables if id(tables) not in in_use)
             method.watch.limits = evolve(limits, memory_bytes=limits.memory_bytes - taken)
 

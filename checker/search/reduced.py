@@ -101,6 +101,3 @@ def _names(report: Report) -> set[str]:
     """Return the names of the violations, with their kinds, and of the goal that were found."""
     found = {f"{failure.property} {failure_kind(failure.reason)}" for failure in report.violations}
     return found if report.reached is None else {*found, report.reached.name}
-
-
-__all__ = ["explore_reduced"]

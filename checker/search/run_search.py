@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from attrs import evolve
 
 from checker.engine.garbage import relaxed_gc
@@ -94,8 +92,14 @@ def report_after(stop: ForcedStop, problem: SearchProblem) -> Report:
         raise stop
     (report,) = problem.reports
     verdict: Verdict = "fail" if report.violations else "unknown"
-    ending: dict[str, Any] = {"complete": False, "limits_hit": ("interrupted",), "reached": None}
-    return evolve(report, verdict=verdict, seconds=problem.watch.elapsed_s, **ending)
+    return evolve(
+        report,
+        verdict=verdict,
+        seconds=problem.watch.elapsed_s,
+        complete=False,
+        limits_hit=("interrupted",),
+        reached=None,
+    )
 
 
 def _depth(search: Search, name: str) -> int | None:
@@ -124,6 +128,3 @@ def _verdict(broken: bool, wanted: bool, reached: bool, complete: bool) -> Verdi
     if wanted:
         return "pass" if reached else "fail" if complete else "unknown"
     return "pass" if complete else "unknown"
-
-
-__all__ = ["Stopwatch", "report_after", "report_of", "run_search", "shortened"]

@@ -44,6 +44,3 @@ def search_slice(
         runs = [search.schedule(violation) for violation in search.discoveries.violations]
         work = WORK_OF_A_STATE * (search.states + tables.distinct_steps)  # other searches have run most of the steps
         return SliceResult(min(runs, key=len, default=None), search.complete, work)
-
-
-__all__ = ["search_slice"]

@@ -20,7 +20,7 @@ from checker.model.determinism.second_process import (
 )
 from checker.model.properties import StepRule
 from checker.model.step_runner import DETERMINISTIC_STEP, describe_event
-from checker.model.system import Step, System
+from checker.model.system import Step, System, as_result
 from checker.search.confirm import FOUND_BY_COMPARING, CounterexampleReplay
 from checker.search.hash_seeds import find_difference
 from checker.search.problem import SearchProblem
@@ -60,15 +60,13 @@ def sample_steps(report: Report, problem: SearchProblem) -> list[RecordedStep]:
     """
     many = report.distinct_steps  # of the search that has the answer; others may have run more
     tables = max(problem.tables, key=lambda known: (known.distinct_steps == many, known.distinct_steps))
-    rows, columns, numbers = (of_each.tolist() for of_each in tables.sparse[0].known_cells())
+    known = list(tables.steps.items())
     steps: list[RecordedStep] = []
-    for place in range(0, len(rows), max(1, -(-len(rows) // MAX_STEPS))):
-        number = numbers[place]
+    for state, column, number in known[:: max(1, -(-len(known) // MAX_STEPS))]:
         if number in tables.violations or _may_lack_outcomes(tables, number):
             continue
-        actor, state = tables.states[rows[place]]
-        result = tables.rebuild_result(number)
-        steps.append((tables.actors[actor], state, tables.columns[actor][columns[place]], result))
+        actor, value, event = tables.input_of(state, column)
+        steps.append((tables.actors[actor], value, event, as_result(tables.rebuild_steps(number))))
     return steps
 
 
@@ -129,6 +127,3 @@ def _report_difference(
         Discovery(DETERMINISTIC_STEP, 0, None, reason, depth=1), ()
     )
     return evolve(report, verdict="fail", violations=(*report.violations, failure))
-
-
-__all__ = ["compared", "rule_against"]

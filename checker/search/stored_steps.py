@@ -23,7 +23,6 @@ from attrs import define, field, frozen
 
 from checker.disk_cache import cache_folders, delete_oldest, read_cached, write_cached
 from checker.engine.garbage import relaxed_gc
-from checker.engine.layout import IMPOSSIBLE
 
 # The rules for the folder are those of machine code. They stay there, because a change there compiles all kernels anew.
 from checker.engine.tables.tables import Tables
@@ -138,8 +137,7 @@ class StoredSteps:
             self._has_missed = True
             return None
         self.recalled += 1
-        actor, value = tables.states[state]
-        event = tables.columns[actor][column]
+        actor, value, event = tables.input_of(state, column)
         return observe_steps(tables.actors[actor], value, event, steps, tables.space.observers)
 
     def _key(self, tables: Tables, state: int, column: int) -> StepKey:
@@ -165,18 +163,12 @@ class StoredSteps:
             self._cache.write(ALL_STEPS, (self._kept, self._compared, self.tested_all and tested_all))
 
     def _add_steps(self, tables: Tables) -> None:
-        rows, columns, numbers = (of_each.tolist() for of_each in tables.sparse[0].known_cells())
-        for state, column, number in zip(rows, columns, numbers, strict=True):
+        for state, column, number in tables.steps.items():
             key = self._key(tables, state, column)
             if key in self._steps or (key[1] | key[2]) & MUTABLE:
                 continue
-            outcomes = () if number == IMPOSSIBLE else tuple(tables.outcomes(number))
-            if any(one in tables.violations for one in outcomes):
+            if any(one in tables.violations for one in tables.outcomes(number)):
                 continue
-            actor, value = tables.states[state]
-            steps = self._steps[key] = tuple(map(tables.rebuild_step, outcomes))
-            self._kept.append(StoredStep(actor, value, tables.columns[actor][column], steps))
+            steps = self._steps[key] = tables.rebuild_steps(number)
+            self._kept.append(StoredStep(*tables.input_of(state, column), steps))
             self._has_news = True
-
-
-__all__ = ["StoredStep", "StoredSteps", "SystemCache"]

@@ -325,7 +325,7 @@ def test_a_single_asymmetric_step_is_found(actors: str, strategy: Reduced, monke
     for seed in range(8):
         system = OneFlaw(draw(seed).table, tuple(actors))
         tables = check(system, **asked, limits=Limits(depth=4), strategy=Full(ExactStates(graph=True))).graph.tables
-        state, column, _number = random.Random(seed).choice([*zip(*tables.sparse[0].known_cells(), strict=True)])
+        state, column, _number = random.Random(seed).choice([*tables.steps.items()])
         actor, value = tables.states[state]
         flawed = evolve(system, flaw=(actors[actor], value, tables.columns[actor][column]))
 

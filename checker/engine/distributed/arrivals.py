@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from checker.engine.distributed.exchange import OWNER_BITS, SHARDS, RepairedRows, States, shards_of
+from checker.engine.distributed.exchange import OWNER_BITS, RepairedRows, States, shards_of, with_slots
 from checker.engine.layout import Int32s, Int64s, UInt64s
 
 
@@ -16,7 +16,6 @@ class ArrivedLevel(NamedTuple):
 
     rows: Int32s
     fingerprints: UInt64s
-    start: Int64s  # [SHARDS + 1] where each shard begins
     parents: Int64s  # numbers of states: ordinal << OWNER_BITS | owner
     codes: Int32s
 
@@ -50,11 +49,9 @@ class Arrivals:
 
     def widen(self, empty: Sequence[int]) -> None:
         """Give all states slots for new channels, which hold *empty*."""
-        added = np.array(empty, np.int32)
         for parts in self._parts:
             for batch, part in enumerate(parts):
-                rows = np.concatenate([part.rows, np.broadcast_to(added, (len(part.rows), len(empty)))], axis=1)
-                parts[batch] = part._replace(rows=rows)
+                parts[batch] = part._replace(rows=with_slots(part.rows, empty))
 
     @property
     def bytes(self) -> int:
@@ -66,8 +63,7 @@ class Arrivals:
     def level(self, width: int) -> ArrivedLevel:
         """Return the arrived states as a level of *width* slots."""
         fingerprints = np.concatenate([np.empty(0, np.uint64), *self._fingerprints])
-        shards = shards_of(fingerprints)
-        order = np.argsort(shards, kind="stable")
+        order = np.argsort(shards_of(fingerprints), kind="stable")
         place = np.empty(len(order), np.int64)
         place[order] = np.arange(len(order))
         rows = np.empty((len(order), width), np.int32)
@@ -81,5 +77,4 @@ class Arrivals:
             parents[here] = (part.source.astype(np.int64) + part.first) << OWNER_BITS | owner
             codes[here] = part.code
         assert begin == len(order), "every claimed state came"
-        start = np.concatenate([[0], np.bincount(shards, minlength=SHARDS).cumsum()])
-        return ArrivedLevel(rows, fingerprints[order], start, parents, codes)
+        return ArrivedLevel(rows, fingerprints[order], parents, codes)

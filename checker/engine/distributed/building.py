@@ -9,6 +9,7 @@ import numpy as np
 from numpy.typing import DTypeLike, NDArray
 
 from checker.engine import kernel
+from checker.engine.chunks import new_candidates
 from checker.engine.distributed.exchange import (
     CurrentLevel,
     Outbox,
@@ -16,6 +17,7 @@ from checker.engine.distributed.exchange import (
     ReportedSteps,
     Shape,
     States,
+    concatenate,
     empty_report,
     merge_misses,
     select,
@@ -33,6 +35,7 @@ from checker.engine.layout import (
     UInt8s,
     new_notes,
 )
+from checker.engine.property_checks import find_new_views
 from checker.engine.store.visited import Fingerprints, new_level
 
 STEP = 1 << 12  # candidates in one call of the kernel: each has one miss at most, so the list of misses suffices
@@ -55,8 +58,7 @@ class Builder:
 
     def __init__(self, shape: Shape, owners: int) -> None:
         self._shape, self._owners = shape, owners
-        self._seen = [Fingerprints() for _ in shape.groups]
-        self._out: Int64s = np.empty(4096, np.int64)
+        self._seen = [Fingerprints() for _ in shape.histories]
         self._notes = new_notes(0)
         self.unbuilt = _none_unbuilt()
         self.begin_level()
@@ -79,13 +81,15 @@ class Builder:
     @property
     def views(self) -> ReportedSteps:
         """Return the states with new tuples of views."""
-        return ReportedSteps(*(np.concatenate([part[column] for part in self._views]) for column in range(3)))
+        return concatenate(self._views)
 
     def compile(self, look: Lookup, level: CurrentLevel) -> None:
         """Compile the loops, or load them, by calling them without work."""
         found, none = self.unbuilt.found, np.empty(0, np.int32)
         kernel.build(look, found, np.empty(0, np.uint8), 0, level.rows, new_level(0, 0), 0, self._notes)
-        kernel.find_new_views(none, 0, -1, level.rows, 0, 0, level.rows, none, Fingerprints(8).slots, self._out)
+        kernel.find_new_views(
+            none, 0, -1, level.rows, 0, 0, level.rows, none, Fingerprints(8).slots, np.empty(1, np.int64)
+        )
 
     def build(
         self, look: Lookup, level: CurrentLevel, views: Sequence[Int32s], outbox: Outbox, answers: Sequence[UInt8s]
@@ -129,7 +133,7 @@ class Builder:
             here = fresh[begin : begin + STEP]
             kernel.build(look, part, here, len(here), level.rows, new, begin, self._notes)
             if self._notes.counts[N_MISSES]:
-                self._misses.append(unique_misses(self._notes.misses[: self._notes.counts[N_MISSES]]))
+                self._misses.append(unique_misses(self._notes.noted_misses))
         return new, fresh == BUILT
 
     def _keep(self, found: Candidates, owner: Int64s, missing: NDArray[np.bool_]) -> None:
@@ -148,24 +152,8 @@ class Builder:
         if not built.all():
             rows[~built] = level.rows[source[~built]]  # equal to its parent, so `find_new_views` skips it
         found: list[Int64s] = []
-        for seen, group, view in zip(self._seen, self._shape.groups, views, strict=True):
-            start = 0
-            while start < len(rows):
-                seen.reserve(len(self._out))
-                count, start = kernel.find_new_views(
-                    view,
-                    self._shape.actors,
-                    group.history,
-                    rows,
-                    start,
-                    len(rows),
-                    level.rows,
-                    source,
-                    seen.slots,
-                    self._out,
-                )
-                seen.count += count
-                found.append(self._out[:count].copy())
+        for seen, history, view in zip(self._seen, self._shape.histories, views, strict=True):
+            found += find_new_views(view, self._shape.actors, history, seen, rows, level.rows, source)
         if found:
             index = np.unique(np.concatenate(found))
             sources = source[index].astype(np.int64) + level.first
@@ -175,17 +163,13 @@ class Builder:
 def parcels(new: Level, owner: NDArray[np.uint8], owners: int, first: int, dtype: DTypeLike) -> list[States]:
     """Divide the states *new* among *owners*, in order. Parents count from *first*."""
     order = np.argsort(owner, kind="stable")
-    bounds = np.searchsorted(owner[order], np.arange(owners + 1))
-    found: list[States] = []
-    for begin, end in zip(bounds[:-1].tolist(), bounds[1:].tolist(), strict=True):
-        mine = order[begin:end]
-        found.append(States(new.rows[mine].astype(dtype), new.source[mine], new.code[mine], first))
-    return found
+    by_owner = np.split(order, np.searchsorted(owner[order], np.arange(1, owners)))
+    return [States(new.rows[mine].astype(dtype), new.source[mine], new.code[mine], first) for mine in by_owner]
 
 
 def _none_unbuilt() -> Unbuilt:
     none = np.empty(0, np.int64)
-    return Unbuilt(Candidates(np.empty(0, np.uint64), np.empty(0, np.int32), np.empty(0, np.int32)), none, none, none)
+    return Unbuilt(new_candidates(0), none, none, none)
 
 
 def _waiting(states: Unbuilt, which: NDArray[np.bool_]) -> Unbuilt:
@@ -193,11 +177,5 @@ def _waiting(states: Unbuilt, which: NDArray[np.bool_]) -> Unbuilt:
 
 
 def _concatenate(some: Unbuilt, more: Unbuilt) -> Unbuilt:
-    both = (some, more)
-    found = Candidates(
-        np.concatenate([part.found.fingerprint for part in both]),
-        np.concatenate([part.found.source for part in both]),
-        np.concatenate([part.found.code for part in both]),
-    )
-    owner, batch, place = (np.concatenate([part[column] for part in both]) for column in (1, 2, 3))
-    return Unbuilt(found, owner, batch, place)
+    owner, batch, place = map(np.concatenate, zip(some[1:], more[1:], strict=True))
+    return Unbuilt(concatenate([some.found, more.found]), owner, batch, place)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple, TypeAlias, TypeVar
 
 import numpy as np
 from numpy.typing import NDArray
@@ -37,19 +37,12 @@ def shards_of(fingerprints: UInt64s) -> UInt8s:
 Field: TypeAlias = tuple[str, str]  # a field of `Lookup`, and the field of `Cells` within it or ""
 
 
-class GroupShape(NamedTuple):
-    """A group of properties as owners see it: the slot of its monitor, or -1, and whether it prunes."""
-
-    history: int
-    prunes: bool
-
-
 class Shape(NamedTuple):
     """The layout of rows and properties, which owners must know first."""
 
     actors: int
     monitors: int
-    groups: tuple[GroupShape, ...]
+    histories: tuple[int, ...]  # of each group of properties: the slot of the monitor that it reads, or -1
 
     @property
     def head(self) -> int:
@@ -176,9 +169,23 @@ class CurrentLevel(NamedTuple):
     first: int
 
 
-def make_level(rows: Int32s, fingerprints: UInt64s, start: Int64s, first: int) -> CurrentLevel:
-    """Return a level, with the shard of each state computed."""
-    return CurrentLevel(rows, fingerprints, start, np.repeat(np.arange(SHARDS, dtype=np.uint8), np.diff(start)), first)
+def make_level(rows: Int32s, fingerprints: UInt64s, first: int) -> CurrentLevel:
+    """Return the level of these states, which must be sorted by shard."""
+    shards = shards_of(fingerprints)
+    return CurrentLevel(rows, fingerprints, np.searchsorted(shards, np.arange(SHARDS + 1)), shards, first)
+
+
+Arrays = TypeVar("Arrays", Candidates, ReportedSteps)
+
+
+def concatenate(parts: Sequence[Arrays]) -> Arrays:
+    """Join *parts*, array by array. There must be at least one."""
+    return type(parts[0])(*map(np.concatenate, zip(*parts, strict=True)))
+
+
+def with_slots(rows: Rows, empty: Sequence[int]) -> Int32s:
+    """Return *rows* with a further slot for each of the contents *empty*."""
+    return np.hstack([rows, np.broadcast_to(np.array(empty, np.int32), (len(rows), len(empty)))])
 
 
 def select(found: Candidates, which: Any) -> Candidates:

@@ -15,6 +15,7 @@ from checker.engine.distributed.exchange import (
     Outbox,
     ReportedSteps,
     compact,
+    concatenate,
     deal,
     empty_report,
     merge_misses,
@@ -25,10 +26,8 @@ from checker.engine.distributed.exchange import (
 )
 from checker.engine.layout import (
     LOCAL,
-    N_ALARMS,
     N_CANDIDATES,
     N_DEADLOCKS,
-    N_MISSES,
     N_RETRY,
     N_TAKEN,
     N_TRANSITIONS,
@@ -103,8 +102,7 @@ class Expander:
 
     def alarms(self, first: int) -> ReportedSteps:
         """Return the transitions that may violate a property. States are numbered from *first*."""
-        parts = [empty_report(self._head), *self._alarms]
-        heads, sources, codes = (np.concatenate([part[column] for part in parts]) for column in range(3))
+        heads, sources, codes = concatenate([empty_report(self._head), *self._alarms])
         return ReportedSteps(heads, sources + first, codes)
 
     def compile(self, look: Lookup, level: CurrentLevel) -> None:
@@ -128,7 +126,8 @@ class Expander:
             todo = np.concatenate([again, todo[taken:]])
             self._report_alarms(look, level)
             candidates = int(counts[N_CANDIDATES])
-            self._make_room(fill, candidates)
+            if fill + candidates > len(self._kept.code):
+                self._kept = concatenate([self._kept, new_candidates(fill + candidates)])
             recent, latest = self._recent, self._latest
             fill = int(sift(self._found, candidates, level.shards, recent, latest, self._batch, self._kept, fill))
             self.taken += taken - len(again)
@@ -142,7 +141,7 @@ class Expander:
         """
         notes = self._notes
         retry = notes.retry[: notes.counts[N_RETRY]].copy()
-        misses = notes.misses[: notes.counts[N_MISSES]]
+        misses = notes.noted_misses
         if not len(misses):
             return _NONE
         self._misses.append(unique_misses(misses))
@@ -155,7 +154,7 @@ class Expander:
 
     def _report_alarms(self, look: Lookup, level: CurrentLevel) -> None:
         """Report each alarming transition once for each state of the monitors."""
-        alarms = self._notes.alarms[: self._notes.counts[N_ALARMS]]
+        alarms = self._notes.noted_alarms
         if not len(alarms):
             return
         sources, codes = alarms[:, 0].copy(), alarms[:, 1].astype(np.int32)
@@ -170,14 +169,6 @@ class Expander:
                 self._alarmed.add(key)
                 new.append(index)
         self._alarms.append(ReportedSteps(heads[new], sources[new], codes[new]))
-
-    def _make_room(self, fill: int, more: int) -> None:
-        if fill + more > len(self._kept.code):
-            grown = new_candidates(2 * (fill + more))
-            grown.fingerprint[:fill] = self._kept.fingerprint[:fill]
-            grown.source[:fill] = self._kept.source[:fill]
-            grown.code[:fill] = self._kept.code[:fill]
-            self._kept = grown
 
     def _dealt(self, level: CurrentLevel, fill: int) -> Outbox:
         """Sort the first *fill* candidates by owner."""

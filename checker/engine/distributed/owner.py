@@ -11,6 +11,7 @@ from typing import Any
 import numpy as np
 
 from checker.engine import kernel
+from checker.engine.chunks import new_sorted
 from checker.engine.distributed.arrivals import Arrivals
 from checker.engine.distributed.broadcast import look_of
 from checker.engine.distributed.building import Builder, parcels
@@ -32,10 +33,11 @@ from checker.engine.distributed.exchange import (
     owners_of_shards,
     shards_of,
     turns_of,
+    with_slots,
 )
 from checker.engine.distributed.expanding import Expander, batch_of
 from checker.engine.interface import WorkerStats
-from checker.engine.layout import FRESH, REGIONS, Candidates, Int32s, Int64s, Sorted, UInt8s, UInt64s
+from checker.engine.layout import FRESH, REGIONS, Candidates, Int32s, Int64s, UInt8s, UInt64s
 from checker.engine.property_checks import view_keys
 from checker.engine.store.stores import LINK, Links
 from checker.engine.store.visited import Fingerprints
@@ -70,25 +72,20 @@ class Owner:
         """
         self._visited = Fingerprints(large=True, sharers=sharers)
         self._links = Links(roots=0 if root is None else 1)
-        nothing = np.empty((0, width), np.int32), np.empty(0, np.uint64), np.zeros(SHARDS + 1, np.int64)
-        self._level = make_level(*nothing, 0)
+        self._level = make_level(np.empty((0, width), np.int32), np.empty(0, np.uint64), 0)
         self._expander = Expander(width, self._shape.head, self._owners)
         self._builder = Builder(self._shape, self._owners)
         self._update(update._replace(empty=()))
         self._compile()
         if root is not None:
             self._visited.add_first(root[1])
-            self._arrivals = Arrivals(self._owners)
             self._total = 1
-            fingerprint = np.array([root[1]], np.uint64)
-            start = np.concatenate([[0], np.bincount(shards_of(fingerprint), minlength=SHARDS).cumsum()])
-            self._level = make_level(root[0].reshape(1, -1).copy(), fingerprint, start, 0)
+            self._level = make_level(np.array([root[0]]), np.array([root[1]], np.uint64), 0)
             self._expander.begin_pass(np.zeros(1, np.int64))
 
     def _compile(self) -> None:
         """Compile every loop, or load it, by calling it without work."""
         self._claim(np.empty(0, np.uint64))
-        self._arrivals = Arrivals(self._owners)
         self._expander.compile(self._look, self._level)
         self._builder.compile(self._look, self._level)
         Fingerprints(8).reserve(16)
@@ -205,7 +202,7 @@ class Owner:
     def _claim(self, words: UInt64s) -> UInt8s:
         """Insert fingerprints into the visited set. Return a mark for each, FRESH or 0."""
         count, nothing = len(words), np.empty(0, np.int32)
-        by_region = Sorted(np.empty(count, np.uint64), np.empty(count, np.int32), np.zeros(REGIONS + 1, np.int64))
+        by_region = new_sorted(count)
         marks = np.empty(count, np.uint8)
         self._visited.reserve(count)
         kernel.sort(Candidates(words, nothing, nothing), count, by_region)
@@ -237,7 +234,7 @@ class Owner:
         self._arrivals = Arrivals(self._owners)
         self._links.append(arrived.parents, arrived.codes)
         self._total += len(arrived.codes)
-        self._level = make_level(arrived.rows, arrived.fingerprints, arrived.start, first)
+        self._level = make_level(arrived.rows, arrived.fingerprints, first)
         self._builder.begin_level()
         pruned = self._pruned_here()
         self._expander.begin_pass(np.flatnonzero(~pruned))
@@ -246,9 +243,9 @@ class Owner:
     def _pruned_here(self) -> Any:
         """Return a mask of the states of the level that must not be expanded."""
         mask = np.zeros(len(self._level.rows), np.bool_)
-        for group, view, words in zip(self._shape.groups, self._views, self._pruned, strict=True):
+        for history, view, words in zip(self._shape.histories, self._views, self._pruned, strict=True):
             if len(words):
-                mask |= np.isin(view_keys(view, self._shape.actors, group.history, self._level.rows), words)
+                mask |= np.isin(view_keys(view, self._shape.actors, history, self._level.rows), words)
         return mask
 
     def _expand(self, batch: int, size: int, outgoing: list[Mail]) -> None:
@@ -282,8 +279,7 @@ class Owner:
         self._narrow = np.uint16 if update.narrow else np.int32
         if update.empty:
             self._arrivals.widen(update.empty)
-            added = np.broadcast_to(np.array(update.empty, np.int32), (len(self._level.rows), len(update.empty)))
-            self._level = self._level._replace(rows=np.concatenate([self._level.rows, added], axis=1))
+            self._level = self._level._replace(rows=with_slots(self._level.rows, update.empty))
             self._expander.widen(self._level.rows.shape[1])
 
     # --- afterwards ---------------------------------------------------------------------------------------------------

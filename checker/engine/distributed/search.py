@@ -14,11 +14,11 @@ from checker.engine.distributed.broadcast import Broadcast
 from checker.engine.distributed.exchange import (
     OWNER_BITS,
     SHARDS,
-    GroupShape,
     ReportedSteps,
     Shape,
     SuperstepOrder,
     SuperstepResult,
+    concatenate,
     merge_misses,
 )
 from checker.engine.distributed.owner_pool import OwnerPool, Superstep
@@ -67,14 +67,14 @@ class DistributedSearch(Search):
         self._root = row.reshape(1, -1)
         self._sizes[fingerprint & SHARDS - 1] = 1
         self.property_checker.compile(self._root)
-        self.property_checker.find_pruned(self._root, 1)
+        self.property_checker.find_pruned(self._root)
         update = self._broadcast.update()
         assert update is not None, "no table was sent yet"
         self.pool.begin(update, (row, fingerprint), len(row))
 
     def run(self) -> None:
         self.watch.start()
-        for result in self.property_checker.check_level(self._root, 1, self._root[:0], _NO_SOURCE):
+        for result in self.property_checker.check_level(self._root):
             self.discoveries.record(Discovery(result.name, 0, None, result.reason, self.depth))
         while not self._is_finished():
             self.watch.level_sizes.append(self.size)
@@ -173,7 +173,7 @@ class DistributedSearch(Search):
             self._check_alarms(owner, result.alarms)
         self._check_views([result.views for result in results])
         fresh = sum(int(result.fresh.sum()) for result in results)
-        room = fresh if self.watch.limits.states is None else self.watch.limits.states - self.states
+        room = self.watch.room_after(self.states)
         self.states += min(fresh, room)
         self._check_limits(results, fresh > room)
         return results
@@ -195,22 +195,18 @@ class DistributedSearch(Search):
     def _check_alarms(self, owner: int, alarms: ReportedSteps) -> None:
         """Record the violations on transitions that an owner reported."""
         for head, source, code in zip(*(column.tolist() for column in alarms), strict=True):
-            transition = self.tables.transition_of(head, code)
-            assert transition is not None
-            for violation in self.tables.violations_in(head, transition):
+            for violation in self.tables.answer_alarm(head, code):
                 number, depth = source << OWNER_BITS | owner, self.depth + 1
                 self.discoveries.record(Discovery(violation.property, number, code, violation.reason, depth))
-            self.tables.mute_alarm(transition)
 
     def _check_views(self, views: Sequence[ReportedSteps]) -> None:
         """Check the properties on tuples of views that an owner had not seen before, for all owners together."""
-        heads = np.concatenate([report.heads for report in views])
-        codes = np.concatenate([report.codes for report in views])
+        heads, _sources, codes = concatenate(views)
         numbers = np.concatenate([report.sources << OWNER_BITS | owner for owner, report in enumerate(views)])
-        for result in self.property_checker.check_level(heads, len(heads), heads[:0], _NO_SOURCE):
+        for result in self.property_checker.check_level(heads):
             number, code = int(numbers[result.state]), int(codes[result.state])
             self.discoveries.record(Discovery(result.name, number, code, result.reason, self.depth + 1))
-        self.property_checker.find_pruned(heads, len(heads))
+        self.property_checker.find_pruned(heads)
 
 
 def shape_of(tables: Tables, property_checker: PropertyChecker) -> Shape:
@@ -218,8 +214,5 @@ def shape_of(tables: Tables, property_checker: PropertyChecker) -> Shape:
     return Shape(
         len(tables.actors),
         len(tables.space.monitors),
-        tuple(GroupShape(*shape) for shape in property_checker.group_shapes()),
+        tuple(history for history, _prunes in property_checker.group_shapes()),
     )
-
-
-_NO_SOURCE = np.empty(0, np.int32)

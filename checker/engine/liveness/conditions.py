@@ -25,16 +25,13 @@ def states_where(graph: Graph, condition: Predicate) -> Mask:
     slots = [numbers[rows[:, actor]] for actor in range(len(tables.actors)) if np.ptp(numbers[owners == actor])]
     history = None
     if condition.monitor is not None:
-        names = [monitor.name for monitor in tables.space.monitors]
-        history = rows[:, len(tables.actors) + 1 + names.index(condition.monitor.name)]
+        history = rows[:, tables.slot_of_monitor(condition.monitor.name)]
         slots.append(history.astype(np.int64))
     keys, count = _numbered(slots, len(rows))
-    example = np.zeros(count, np.int64)
+    example = np.full(count, -1, np.int64)
     example[keys[::-1]] = np.arange(len(keys))[::-1]  # the first state with each key
-    used = np.zeros(count, np.bool_)
-    used[keys] = True
     holds = np.zeros(count, np.bool_)
-    for key in np.flatnonzero(used).tolist():
+    for key in np.flatnonzero(example >= 0).tolist():
         state = int(example[key])
         seen = {actor: views[numbers.item(rows.item(state, index))] for index, actor in enumerate(tables.actors)}
         past = None if history is None else tables.monitor_states[history.item(state)][1]

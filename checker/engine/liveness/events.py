@@ -22,7 +22,6 @@ from checker.engine.liveness.fair_graph import FREE, OUTSIDE, STRONG, WEAK, Fair
 from checker.engine.tables.tables import Tables
 from checker.model.identity import MUTABLE
 from checker.model.step_runner import StepObservers, StepRunner, run_step
-from checker.model.system import Local
 from checker.model.temporal import Fairness
 
 STRENGTHS = {"none": FREE, "weak": WEAK, "strong": STRONG}
@@ -41,27 +40,22 @@ class GraphEvents:
 
     def of_edges(self) -> Int32s:
         """Return the number of the event on each edge."""
-        tables, kinds = self.tables, self._kinds()
-        actors = np.repeat(np.arange(len(tables.actors)), len(kinds))
-        local = self.of_local(actors, np.tile(kinds, len(tables.actors))).astype(np.int32)
-        option = self.of_message(np.array(tables.option_message, np.int64)).astype(np.int32)
+        tables, kinds = self.tables, self.tables.kinds_of_columns()
+        local = np.array(
+            [self.of_local(actor, kind) for actor in range(len(tables.actors)) for kind in kinds], np.int32
+        )
+        option = np.array([*map(self.of_message, tables.option_message)], np.int32)
         events = np.empty(len(self.graph.code), np.int32)
         kernel.find_events(self.graph.code, local, option, events)
         return events
 
-    def of_local(self, actor: Int64s, kind: Int64s) -> Int64s:
-        """Return the events of the kinds with these numbers at these actors."""
+    def of_local(self, actor: int, kind: int) -> int:
+        """Return the event of the kind with this number at this actor."""
         return 1 + actor * len(self.tables.kinds) + kind
 
-    def of_message(self, message: Int64s) -> Int64s:
-        """Return the events that deliver these messages."""
+    def of_message(self, message: int) -> int:
+        """Return the event that delivers this message."""
         return 1 + len(self.tables.actors) * len(self.tables.kinds) + message
-
-    def _kinds(self) -> Int64s:
-        """Return the number of the local kind of each event column."""
-        names = [kind.name for kind in self.tables.kinds]
-        columns = self.tables.columns[0][: self.tables.local_columns]
-        return np.array([names.index(event.kind) for event in columns if isinstance(event, Local)], np.int64)
 
     def strengths(self, fairness: Fairness) -> NDArray[np.uint8]:
         """Return the fairness of each event."""
@@ -104,12 +98,12 @@ def _cut_events(events: GraphEvents) -> Iterator[tuple[Int64s, int]]:
                 column = budgets[:, kind]
                 states = np.flatnonzero((column != IMPOSSIBLE) & local[rows[:, actor], column])
                 if len(states):
-                    yield states, int(events.of_local(np.array([actor]), np.array([kind]))[0])
+                    yield states, events.of_local(actor, kind)
     for message, steps in messages.items():
         slot, target = tables.messages[message][0], tables.message_ends[message][1]
         states = np.flatnonzero(steps[rows[:, target]] & _holding(tables, message)[rows[:, slot]])
         if len(states):
-            yield states, int(events.of_message(np.array([message]))[0])
+            yield states, events.of_message(message)
 
 
 def _cut_steps(tables: Tables) -> tuple[Mask, dict[int, Mask]]:
@@ -121,7 +115,7 @@ def _cut_steps(tables: Tables) -> tuple[Mask, dict[int, Mask]]:
     if tables.space.state_constraint is None:
         return local, messages
     runner = StepRunner(tables.system, StepObservers())
-    for state, column, number in zip(*(each.tolist() for each in tables.sparse[0].known_cells()), strict=True):
+    for state, column, number in tables.steps.items():
         if number == IMPOSSIBLE and _is_possible(runner, tables, state, column):
             if column < tables.local_columns:
                 local[state, column] = True
@@ -133,7 +127,7 @@ def _cut_steps(tables: Tables) -> tuple[Mask, dict[int, Mask]]:
 
 def _is_possible(runner: StepRunner, tables: Tables, state: int, column: int) -> bool:
     """Check whether the system itself allows the event."""
-    (actor, value), event = tables.states[state], tables.columns[tables.states[state][0]][column]
+    actor, value, event = tables.input_of(state, column)
     if tables.state_keys[state][1] & MUTABLE:
         return bool(run_step(tables.system, tables.actors[actor], value, event, StepObservers()))
     return bool(runner.run_in_place(tables.actors[actor], (value, event)))

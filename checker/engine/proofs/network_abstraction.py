@@ -30,10 +30,9 @@ from attrs import Factory, define, field
 from numpy.typing import NDArray
 
 from checker.engine.codes import parse_code
-from checker.engine.coverage import Coverage
 from checker.engine.discoveries import Discoveries, Discovery
 from checker.engine.interface import Search, SearchCounts
-from checker.engine.layout import DELIVER, IMPOSSIBLE, N_ALARMS, N_MISSES, Int32s, Notes, new_notes
+from checker.engine.layout import DELIVER, N_ALARMS, Int32s, Notes, new_notes
 from checker.engine.proofs import abstraction_kernel as kernel
 from checker.engine.proofs.abstraction_kernel import EDGES, LATE, LOOK_UPS, QUEUED, STATES, AbstractSpace
 from checker.engine.proofs.asked_pairs import AskedPairs
@@ -163,19 +162,12 @@ class NetworkAbstraction(Search):
         """Return True: abstract states are compared as a whole."""
         return True
 
-    @property
-    def coverage(self) -> Coverage:
-        """Return the events and marks of all abstract steps. Some of them may happen in no run."""
-        return self.tables.coverage
-
     def runs_towards(self, name: str) -> Iterator[Execution]:
         """Yield a few real runs that follow abstract paths to the result of a step with the mark or event *name*."""
         tables = self.tables
-        steps = zip(*(part.tolist() for part in tables.sparse[0].known_cells()), strict=True)
         results = {
             tables.transitions[one].after
-            for state, column, number in steps
-            if number != IMPOSSIBLE
+            for state, column, number in tables.steps.items()
             for one in tables.outcomes(number)
             if name in (tables.name_of_event(state, column), *tables.transitions[one].marks)
         }
@@ -222,7 +214,7 @@ class NetworkAbstraction(Search):
         many = min(self._left, max(0, most - int(space.counts[LATE])))
         self._left -= many
         kernel.expand(self.pairs.packed, space, new_room(self._width), many, notes)
-        if self.watch.limits.states is not None and self.states > self.watch.limits.states:
+        if self.watch.room_after(self.states) < 0:
             self.why_open = "max_states"
             return
         new = space.rows[self._checked : self.states]
@@ -232,7 +224,7 @@ class NetworkAbstraction(Search):
             if not self._replay(alarms) and not self._search_slice(alarms):
                 self._refine(alarms)
             return
-        misses = dict.fromkeys(map(tuple, notes.misses[: notes.counts[N_MISSES]].tolist()))
+        misses = dict.fromkeys(map(tuple, notes.noted_misses.tolist()))
         if misses:
             self.pairs.fill(misses)
         self._make_room()
@@ -308,30 +300,19 @@ class NetworkAbstraction(Search):
         if many > len(alarms):
             raise LimitError("there are too many alarms")
         for source, code in alarms[:many].tolist():
-            _message, step = self._step(source, code)
+            step = self._step(source, code)
             violations = self.tables.violations_in(self.space.rows[source].tolist(), step.transition)
             if any(violation.property not in self.discoveries.silent for violation in violations):
                 yield source, code
 
     def _broken_invariants(self, rows: Int32s) -> Iterator[tuple[int, int | None]]:
         """Yield the new states, *rows*, in which an invariant does not hold."""
-        for state, _image, _result in self._image_checker.check(rows, len(rows)):
+        for state, _image, _result in self._image_checker.check(rows):
             yield self._checked + state, None
 
-    def _step(self, source: int, code: int) -> tuple[int | None, LocalStep]:
-        """Return the message that an event delivers, if any, and the step of its actor in the state *source*."""
-        operation, choice, number = parse_code(code)
-        _actor, column = self.pairs.delivery(number) if operation == DELIVER else divmod(number, self._local_columns)
-        _pair, step = self.pairs.step(int(self.space.rows[source, self._actor(code)]), column, choice)
-        return number if operation == DELIVER else None, step
-
-    def _actor(self, code: int) -> int:
-        operation, _choice, number = parse_code(code)
-        return self.pairs.delivery(number)[0] if operation == DELIVER else number // self._local_columns
-
-    @property
-    def _local_columns(self) -> int:
-        return self.tables.local_columns
+    def _step(self, source: int, code: int) -> LocalStep:
+        """Return the outcome of the event *code* in the state *source*."""
+        return self.pairs.step(self.space.rows[source].tolist(), code)[1]
 
     def _replay(self, alarms: Sequence[tuple[int, int | None]]) -> bool:
         """Replay the paths to a few of *alarms*. Return True if one of them breaks a property."""
@@ -368,7 +349,7 @@ class NetworkAbstraction(Search):
         space = self.space
         leads = _leading_to(space, [state for state, _code in alarms])
         local = set(np.unique(space.rows[: self.states][leads, : len(self.tables.actors)]).tolist())
-        local.update(self._step(state, code)[1].after for state, code in alarms if code is not None)
+        local.update(self._step(state, code).after for state, code in alarms if code is not None)
         if self.symmetry is None:
             return frozenset(local)
         return frozenset(image for state in local for image in self.symmetry.states[state])
@@ -376,7 +357,7 @@ class NetworkAbstraction(Search):
     def _actions_to(self, state: int, code: int | None) -> list[Action]:
         """Return the actions on the path to an alarm."""
         parts = [
-            ((TakenAction(event, int(self.space.rows[source, self._actor(event)])),), permutation)
+            ((TakenAction(event, int(self.space.rows[source, self.pairs.steps.event_of(event)[0]])),), permutation)
             for source, event, permutation in self._path_to(state, code)
         ]
         return self._forms.run_along(parts)
@@ -409,10 +390,10 @@ class NetworkAbstraction(Search):
         """Return the messages that the path to an alarm delivers, although nobody has sent them on this path."""
         sent, missing = set(self._initial().flight), []
         for source, event, permutation in self._path_to(state, code):
-            message, step = self._step(source, event)
-            if message is not None and message not in sent:
+            operation, _choice, message = parse_code(event)
+            if operation == DELIVER and message not in sent:
                 missing.append(message)
-            sent.update(step.sends)
+            sent.update(self._step(source, event).sends)
             if self.symmetry is not None:
                 sent = {self.symmetry.messages[one][permutation] for one in sent}
         return missing

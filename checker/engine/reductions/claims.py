@@ -216,7 +216,7 @@ class Claims:
         Return None if it is not confluent in any case.
         """
         step = self.steps.at[state][column]
-        if step is None or not step.is_silent or (step.sends and self.steps.may_lose_connections):
+        if step is None or not step.is_silent or (step.sends and self.steps.tables.may_lose_connections):
             return None
         basis = self._bases.get((state, column))
         if basis is None:
@@ -259,7 +259,7 @@ class Claims:
         if then is None or then.alternatives or then.after != late.after:
             return False
         in_order, reordered = step.sends + late.sends, early.sends + then.sends
-        return in_order == reordered or self.steps.in_order(in_order) == self.steps.in_order(reordered)
+        return in_order == reordered or self.steps.tables.in_order(in_order) == self.steps.tables.in_order(reordered)
 
     # --- fused local events -------------------------------------------------------------------------------------------
 

@@ -44,22 +44,19 @@ class ImageChecker:
         kernel.write_images(self._pairs.packed, rows, none, rows)
         self._property_checker.compile(rows)
 
-    def check(self, rows: Int32s, count: int) -> Iterator[tuple[int, int, PropertyResult]]:
-        """Yield what the properties say about rows[:count]: the index of a row, the permutation of the image, and the
-        result.
-        """
+    def check(self, rows: Int32s) -> Iterator[tuple[int, int, PropertyResult]]:
+        """Yield what the properties say about *rows*: a row's index, the image's permutation, and the result."""
         start, out, tables = 0, np.empty(IMAGES_TOGETHER, np.int64), self._pairs.tables
-        group, slots, looks = self._pairs.lookup.places.shape[0], tables.first_channel, self._looks(rows[:count])
-        while start < count:
+        group, slots, looks = self._pairs.lookup.places.shape[0], tables.first_channel, self._looks(rows)
+        while start < len(rows):
             self._seen.reserve(IMAGES_TOGETHER)
-            fresh, start = kernel.unlike(len(tables.actors), slots, looks, start, count, self._seen.slots, out)
+            fresh, start = kernel.unlike(len(tables.actors), slots, looks, start, len(rows), self._seen.slots, out)
             self._seen.count += fresh
             images = rows[out[:fresh], :slots]
             if self._pairs.symmetry is not None:
                 images = np.empty((fresh * group, slots), np.int32)
                 kernel.write_images(self._pairs.packed, rows, out[:fresh], images)
-            no_rows, no_sources = images[:0], np.empty(0, np.int32)
-            for result in self._property_checker.check_level(images, len(images), no_rows, no_sources):
+            for result in self._property_checker.check_level(images):
                 state, image = divmod(result.state, group)
                 yield int(out[state]), image, result
 

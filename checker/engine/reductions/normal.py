@@ -28,13 +28,7 @@ from checker.model.state_space import (
     DROPS,
     DUPLICATES,
     Action,
-    Delivery,
-    Disconnect,
-    Drop,
-    Duplication,
-    LocalEvent,
 )
-from checker.model.system import Local
 
 DEAD, CONFLUENT, SYMMETRY, FUSED = "dead", "confluent", "symmetry", "fused"
 
@@ -91,8 +85,8 @@ class NormalForms:
 
     def _offer(self, global_state: ReducedState) -> None:
         for _option, message in self._options(global_state):
-            if self._is_open(message):
-                self._offer_one(global_state.states[self._target(message)], self.tables.message_column[message])
+            if self.tables.may_arrive(message):
+                self._offer_one(*self._pair(global_state, message))
         for _budget, actor, column in self._local(global_state):
             self._offer_one(global_state.states[actor], column)
 
@@ -101,9 +95,13 @@ class NormalForms:
         for image in images:
             self.claims.offer(*image)
 
+    def _pair(self, global_state: ReducedState, message: int) -> tuple[int, int]:
+        """Return the state of the target of *message*, and the event column of its delivery."""
+        return global_state.states[self._target(message)], self.tables.message_column[message]
+
     def _claimed(self, global_state: ReducedState, message: int) -> tuple[int, int]:
         """Return the pair of state and event that a claim about *message* is made for."""
-        pair = global_state.states[self._target(message)], self.tables.message_column[message]
+        pair = self._pair(global_state, message)
         return pair if self.symmetry is None else self.symmetry.pair(*pair)
 
     def _without_dead(self, global_state: ReducedState) -> ReducedState:
@@ -122,8 +120,8 @@ class NormalForms:
         Return its code and the state after it, or None if there is none.
         """
         for option, message in self._options(global_state):
-            if self._is_open(message) and self._goes_first(global_state, message):
-                step = self._delivery_step(global_state, message)
+            if self.tables.may_arrive(message) and self._goes_first(global_state, message):
+                step = self.steps.of(*self._pair(global_state, message))
                 if step is None:  # a dead message that the actor refuses for ever stops the queue
                     continue
                 after = self._after_step(
@@ -176,8 +174,11 @@ class NormalForms:
         for budget, actor, column in self._local(global_state):
             yield from self._perform_local(global_state, budget, actor, column)
         for option, message in self._options(global_state):
-            if self._is_open(message):
-                step, after = self._delivery_step(global_state, message), self._without_message(global_state, option)
+            if self.tables.may_arrive(message):
+                step, after = (
+                    self.steps.of(*self._pair(global_state, message)),
+                    self._without_message(global_state, option),
+                )
                 yield from self._outcomes(after, self._target(message), step, DELIVER << CODE_BITS | option)
             yield from self._faults(global_state, option)
         yield from self._lost_connections(global_state)
@@ -220,12 +221,6 @@ class NormalForms:
     def _target(self, message: int) -> int:
         return self.tables.message_ends[message][1]
 
-    def _is_open(self, message: int) -> bool:
-        return self.tables.may_arrive(message)
-
-    def _delivery_step(self, global_state: ReducedState, message: int) -> LocalStep | None:
-        return self.steps.of(global_state.states[self._target(message)], self.tables.message_column[message])
-
     def _after_step(
         self, global_state: ReducedState, actor: int, step: LocalStep, monitors: tuple[int, ...]
     ) -> ReducedState:
@@ -242,9 +237,6 @@ class NormalForms:
         for option in (option for parcel in global_state.flight for option in self.tables.options(parcel)):
             if not self.tables.is_loss(option):
                 yield option, self.tables.option_message[option]
-
-    def _message(self, option: int) -> int:
-        return self.tables.option_message[option] if self.tables.has_queues else option
 
     def _without_message(self, global_state: ReducedState, option: int) -> ReducedState:
         if self.tables.has_queues:
@@ -316,8 +308,7 @@ class NormalForms:
 
     def _actor(self, code: int) -> int:
         """Return the actor that acts in an event, or the receiver of a message that is lost or duplicated."""
-        operation, _choice, number = parse_code(code)
-        return number // self.tables.local_columns if operation == LOCAL else self._target(self._message(number))
+        return self.steps.event_of(code)[0]
 
     def _taken_in(self, global_state: ReducedState, code: int) -> TakenAction:
         """Return the action *code* as it is taken in *global_state*."""
@@ -326,11 +317,7 @@ class NormalForms:
 
     def _step_of(self, taken: TakenAction) -> LocalStep:
         """Return the step of an actor's event. It is the first outcome, if there are several."""
-        operation, _choice, number = parse_code(taken.code)
-        if operation == LOCAL:
-            column = number % self.tables.local_columns
-        else:
-            column = self.tables.message_column[self._message(number)]
+        _actor, column = self.steps.event_of(taken.code)
         step = self.steps.run(taken.state, column)
         assert step is not None
         return step
@@ -370,23 +357,14 @@ class NormalForms:
         image = self.tables.options(self.symmetry.parcels[self.tables.option_content(option)][permutation])
         if self.tables.is_loss(option):
             return image[-1]
-        message = self.symmetry.messages[self._message(option)][permutation]
-        return next(one for one in image if self._message(one) == message)
+        message = self.symmetry.messages[self.steps.message_of(option)][permutation]
+        return next(one for one in image if self.steps.message_of(one) == message)
 
     def _event(self, taken: TakenAction) -> Action:
         operation, choice, number = parse_code(taken.code)
         chosen = ""
         if taken.state >= 0:
             chosen = self.tables.transitions[self._step_of(taken).outcomes[choice].transition].choice
-        if operation == LOCAL:
-            actor, column = divmod(number, self.tables.local_columns)
-            event = self.tables.columns[actor][column]
-            assert isinstance(event, Local)
-            return LocalEvent(self.tables.actors[actor], event.kind, chosen)
-        source, target = (self.tables.actors[index] for index in self.tables.message_ends[self._message(number)])
-        message = self.tables.messages[self._message(number)][1]
-        if operation == DISCONNECT:
-            return Disconnect(source, target)
-        if operation == DELIVER:
-            return Delivery(source, target, message, chosen)
-        return Drop(source, target, message) if operation == DROP else Duplication(source, target, message)
+        return self.tables.make_action(
+            operation, number if operation == LOCAL else self.steps.message_of(number), chosen
+        )

@@ -12,8 +12,8 @@ from typing import NamedTuple
 
 import numpy as np
 
-from checker.engine.codes import CHOSEN_MASK
-from checker.engine.layout import ALARM, CODE_MASK, IMPOSSIBLE, MORE, SEEN, UNKNOWN, Int32s, UInt8s
+from checker.engine.codes import CHOSEN_MASK, parse_code
+from checker.engine.layout import ALARM, CODE_MASK, IMPOSSIBLE, MORE, SEEN, UNKNOWN, Int32s
 from checker.engine.native.compiled import packed
 from checker.engine.reductions.claims import Claims
 from checker.engine.reductions.layout import (
@@ -47,14 +47,6 @@ class Orbit(NamedTuple):
     least: tuple[int, int]
     numbers: slice  # the pairs, which are numbered one after another
     begin: int  # the flags of each before anything is claimed
-
-
-class OptionArrays(NamedTuple):
-    """The messages that can arrive next, where each message is an option."""
-
-    target: Int32s
-    column: Int32s
-    is_open: UInt8s
 
 
 ONE: Int32s = np.zeros((1, 1), np.int32)  # the images without symmetry, which the kernel never reads
@@ -102,16 +94,12 @@ class PairTables:
         """Raise no further alarm for *pair*."""
         self._flags[pair] = self._flags.item(pair) & ~ALARM
 
-    def step(self, state: int, column: int, choice: int) -> tuple[int, LocalStep]:
-        """Return the number of a pair, and its step: outcome number *choice* of the event."""
-        step = self.steps.run(state, column)
+    def step(self, row: Sequence[int], code: int) -> tuple[int, LocalStep]:
+        """Return the number of the pair, and the outcome, of the possible event *code* in the state *row*."""
+        actor, column = self.steps.event_of(code)
+        step, choice = self.steps.run(row[actor], column), parse_code(code)[1]
         assert step is not None
-        return self._pair[state, column] + choice, step.outcomes[choice]
-
-    def delivery(self, option: int) -> tuple[int, int]:
-        """Return the actor that receives the message of an option, and the event column of the delivery."""
-        message = self.tables.option_message[option] if self.tables.has_queues else option
-        return self.tables.message_ends[message][1], self.tables.message_column[message]
+        return self._pair[row[actor], column] + choice, step.outcomes[choice]
 
     # --- misses -------------------------------------------------------------------------------------------------------
 
@@ -181,8 +169,8 @@ class PairTables:
         """Give a number to each outcome of an event that has several. No claim is ever made about them."""
         assert step is not None
         self._pair[pair] = len(self._orbits)
-        for left, outcome in reversed(list(enumerate(reversed(step.outcomes)))):
-            flags = self._alarm_flags(outcome) | ALIVE | OTHER | (MORE if left else 0)
+        for count, outcome in enumerate(step.outcomes, 1):
+            flags = self._alarm_flags(outcome) | ALIVE | OTHER | (MORE if count < len(step.outcomes) else 0)
             self._orbits.append(Orbit(pair, slice(len(self._orbits), len(self._orbits) + 1), flags))
             self._flags.append(flags)
         self._add_steps(step.outcomes)
@@ -198,8 +186,7 @@ class PairTables:
     def _may_happen(self, state: int, column: int) -> bool:
         """Check whether an event that is offered can happen. A message on a blocked channel cannot arrive."""
         tables = self.tables
-        actor = tables.states[state][0]
-        event = tables.columns[actor][column]
+        actor, _value, event = tables.input_of(state, column)
         if not isinstance(event, Deliver):
             return True
         blocked = (event.source, tables.actors[actor]) in tables.space.blocked
@@ -214,7 +201,8 @@ class PairTables:
         """Return the flags of a pair before any claim."""
         step, is_local = self.steps.of(state, column), column < self.tables.local_columns
         flags = 0 if step is None else self._alarm_flags(step)
-        if isinstance(self.tables.columns[self.tables.states[state][0]][column], Disconnected):
+        _actor, _value, event = self.tables.input_of(state, column)
+        if isinstance(event, Disconnected):
             return flags | ALIVE | OTHER  # the news changes what the actor can send, whatever it does
         if "dead" not in self._kinds or is_local:
             flags |= ALIVE
@@ -270,12 +258,11 @@ class PairTables:
         self._learn_messages()
         self._pair.cover(len(tables.states), max(map(len, tables.columns)))
         spend, kind_column, allowed, move = tables.local_lookup
-        queues = tables.queue_lookup
-        options = (
-            queues
-            if tables.has_queues
-            else OptionArrays(self._target.values, self._column.values, self._is_open.values)
-        )
+        options = tables.queue_lookup
+        if not tables.has_queues:  # An option is a message then.
+            options = options._replace(
+                target=self._target.values, column=self._column.values, is_open=self._is_open.values
+            )
         return Pairs(
             pair=self._pair.cells,
             after=self._after.values,
@@ -286,12 +273,12 @@ class PairTables:
             target=options.target,
             column=options.column,
             is_open=options.is_open,
-            start=queues.start,
-            left=queues.after,
-            faulty=queues.fault,
+            start=options.start,
+            left=options.after,
+            faulty=options.fault,
             parcel_slot=self._parcel_slot.values,
             message_at=self._message_at.values,
-            sent=queues.add,
+            sent=options.add,
             spend=spend,
             kind_column=kind_column,
             allowed=allowed,

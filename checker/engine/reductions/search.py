@@ -18,14 +18,13 @@ from collections.abc import Collection, Generator, Hashable, Iterable, Iterator,
 import numpy as np
 from attrs import Factory, define, evolve, field
 
-from checker.engine.codes import parse_code
 from checker.engine.coverage import Coverage
 from checker.engine.discoveries import Discoveries, Discovery
 from checker.engine.interface import Search, SearchCounts
 from checker.engine.layout import (
-    DELIVER,
     IMPOSSIBLE,
-    N_ALARMS,
+    N_DEADLOCKS,
+    N_TRANSITIONS,
     UNKNOWN,
     Int32s,
     Int64s,
@@ -51,7 +50,6 @@ from checker.engine.watchdog import Watchdog
 from checker.engine.workers import Workers
 from checker.errors import LimitError
 from checker.model.state_space import DUPLICATES, Action
-from checker.model.system import Mark
 
 STATES = 1 << 10  # that are expanded in one round
 FLIGHT = 16  # messages under way for which a row has place at first
@@ -161,18 +159,15 @@ class ReducedSearch(Search):
         """
         found, tables = Coverage(), self.tables
         for state, column, number in self._met_steps():
-            marks: list[Mark] | None = None
-            if number != IMPOSSIBLE:
-                marks = [mark for one in tables.outcomes(number) for mark in tables.transitions[one].marks]
-            found.note(tables.name_of_event(state, column), marks)
+            marks = [mark for one in tables.outcomes(number) for mark in tables.transitions[one].marks]
+            found.note(tables.name_of_event(state, column), None if number == IMPOSSIBLE else marks)
         return found
 
     @property
     def observations(self) -> Sequence[Sequence[Hashable]]:
         """Return what each monitor has observed, without the steps that ran only to check a claim."""
         tables = self.tables
-        met = (number for _state, _column, number in self._met_steps() if number != IMPOSSIBLE)
-        seen = {tables.transitions[one].observed for number in met for one in tables.outcomes(number)}
+        seen = {tables.transitions[one].observed for one in self._met_transitions()}
         return [
             [known[number] for number in sorted({observed[monitor] for observed in seen} - {-1})]
             for monitor, known in enumerate(tables.observations)
@@ -187,8 +182,12 @@ class ReducedSearch(Search):
     def has_messages(self) -> bool:
         """The tables also have the messages of steps that only a claim has tried."""
         tables = self.tables
-        outcomes = (one for _, _, first in self._met_steps() if first != IMPOSSIBLE for one in tables.outcomes(first))
+        outcomes = self._met_transitions()
         return bool(tables.space.initial().channels) or any(tables.rebuild_step(one).sends for one in outcomes)
+
+    def _met_transitions(self) -> Iterator[int]:
+        for _state, _column, number in self._met_steps():
+            yield from self.tables.outcomes(number)
 
     def _met_steps(self) -> Iterator[tuple[int, int, int]]:
         """Yield the local state, the event column and the first transition of each event that was offered."""
@@ -401,7 +400,7 @@ class ReducedSearch(Search):
 
     def _expand_level(self) -> Generator[None, None, bool]:
         """Expand the level, and yield after each round. Return False if a limit cut it short."""
-        pruned = self.property_checker.find_pruned(self._now.rows, self._size)
+        pruned = self.property_checker.find_pruned(self._now.rows[: self._size])
         self.counts.pruned += int(pruned.sum())
         wanted = np.flatnonzero(~pruned)
         late, start = np.empty(0, np.int64), 0
@@ -426,18 +425,21 @@ class ReducedSearch(Search):
         for share in shares:
             self._check_alarms(share)
             fits = fits and self._insert(share)
-        self.counts.transitions, self.counts.deadlocks = self._shares.transitions, self._shares.deadlocks
+        self.counts.transitions, self.counts.deadlocks = (
+            self._shares.total(N_TRANSITIONS),
+            self._shares.total(N_DEADLOCKS),
+        )
         for share in shares:
             if share.is_stuck:
                 share.renew(share.width, share.capacity * 2)
-        again = np.concatenate([share.again for share in shares])
-        self._fill_tables(dict.fromkeys(miss for share in shares for miss in share.misses))
+        again = np.concatenate([share.notes.unfinished(share.todo) for share in shares])
+        self._fill_tables(dict.fromkeys(tuple(miss) for share in shares for miss in share.notes.noted_misses.tolist()))
         return again, fits
 
     def _insert(self, share: Share) -> bool:
         """Store the new states of *share*. Return whether all of them are within the limit."""
         count = share.count
-        most = 1 << 62 if self.watch.limits.states is None else self.watch.limits.states - self.states
+        most = self.watch.room_after(self.states)
         self._visited.reserve(count)
         self._covering.reserve(count, count * (share.width - self.tables.first_channel))
         stretch(self._new, self._fill + count)
@@ -471,7 +473,7 @@ class ReducedSearch(Search):
 
     def _check_level(self, rows: Int32s, count: int) -> None:
         """Check the properties on every image of *count* states. The first state has the ordinal `_first`."""
-        for state, image, result in self._image_checker.check(rows, count):
+        for state, image, result in self._image_checker.check(rows[:count]):
             discovery = Discovery(result.name, self._first + state, None, result.reason, self.counts.depth)
             self.discoveries.record(discovery)
             if discovery in self.discoveries.by_name.values():
@@ -479,14 +481,9 @@ class ReducedSearch(Search):
 
     def _check_alarms(self, share: Share) -> None:
         """Record the violations of the steps that the kernel marked."""
-        notes = share.notes
-        for source, code in notes.alarms[: notes.counts[N_ALARMS]].tolist():
+        for source, code in share.notes.noted_alarms.tolist():
             row = self._now.rows[source].tolist()
-            operation, choice, number = parse_code(code)
-            actor, column = divmod(number, self.tables.local_columns)
-            if operation == DELIVER:
-                actor, column = self._pairs.delivery(number)
-            pair, step = self._pairs.step(row[actor], column, choice)
+            pair, step = self._pairs.step(row, code)
             for violation in self.tables.violations_in(row, step.transition):
                 ordinal, depth = self._first + source, self.counts.depth + 1
                 self.discoveries.record(Discovery(violation.property, ordinal, code, violation.reason, depth))

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
-from checker.engine.layout import IMPOSSIBLE
+from checker.engine.codes import parse_code
+from checker.engine.layout import IMPOSSIBLE, LOCAL
 from checker.engine.reductions.layout import LocalStep
 from checker.engine.tables.tables import Tables
 from checker.model.system import Mark
@@ -43,20 +44,23 @@ class LocalSteps:
     """
 
     def __init__(self, tables: Tables, symmetry: Symmetry | None = None) -> None:
-        self._tables, self._symmetry = tables, symmetry
+        self.tables, self._symmetry = tables, symmetry
         self._looked: dict[tuple[int, int], LocalStep | None] = {}
         self._derives = True  # while all images had the same marks; others cannot be derived
         self._drawn: set[tuple[int, int]] = set()  # the least pairs of the orbits that the sample has considered
         self.at: LazyDict[Steps] = LazyDict(lambda state: LazyDict(partial(self._find, state)))
 
-    def in_order(self, messages: Iterable[int]) -> tuple[int, ...]:
-        """Return *messages*, which one actor sends, as `LocalStep.sends` has them."""
-        return self._tables.in_order(messages)
+    def message_of(self, option: int) -> int:
+        """Return the message that *option* delivers. Without queues, a reduced search's option is the message."""
+        return self.tables.option_message[option] if self.tables.has_queues else option
 
-    @property
-    def may_lose_connections(self) -> bool:
-        """Check whether a connection can be lost, judging by the steps taken so far."""
-        return self._tables.may_lose_connections
+    def event_of(self, code: int) -> tuple[int, int]:
+        """Return the actor and the event column of *code*. For a fault, return those of the message's delivery."""
+        operation, _choice, number = parse_code(code)
+        if operation == LOCAL:
+            return divmod(int(number), self.tables.local_columns)
+        message = self.message_of(number)
+        return self.tables.message_ends[message][1], self.tables.message_column[message]
 
     def of(self, state: int, column: int) -> LocalStep | None:
         """Return the step of *state* on the event in *column*, or None if the event is impossible."""
@@ -71,13 +75,13 @@ class LocalSteps:
 
         If the sample has this orbit, some of its images are compared first.
         """
-        first, sample = self._look(least), self._tables.sample
+        first, sample = self._look(least), self.tables.sample
         assert self._symmetry is not None
         if self._symmetry.runs_every_image or (first is not None and (first.broken or first.alternatives)):
             return False
         if least not in self._drawn:
             self._drawn.add(least)
-            kind = "image", self._tables.name_of_event(*pair)
+            kind = "image", self.tables.name_of_event(*pair)
             if sample.has_next(kind, cost=self._symmetry.tested_images):
                 self._test(least, self._symmetry)
         return self._derives
@@ -85,7 +89,7 @@ class LocalSteps:
     def _test(self, least: tuple[int, int], symmetry: Symmetry) -> None:
         """Run the code for a few images of the pair *least*, and compare them."""
         step, images = self._look(least), symmetry.images_of(*least)
-        self._tables.sample.has_all &= symmetry.tested_images == len(images) - 1
+        self.tables.sample.has_all &= symmetry.tested_images == len(images) - 1
         for permutation in symmetry.next_tested():
             self._compare_image(symmetry, permutation, step, images[permutation])
 
@@ -127,30 +131,30 @@ class LocalSteps:
         return step
 
     def _marks(self, step: LocalStep | None) -> tuple[Mark, ...]:
-        return () if step is None else self._tables.transitions[step.transition].marks
+        return () if step is None else self.tables.transitions[step.transition].marks
 
     def _look(self, pair: tuple[int, int], *, again: bool = False) -> LocalStep | None:
         """Return the step without a test of symmetry. *again* has the same meaning as in `Tables.step`."""
         known = self._looked.get(pair)
         if known is None:
-            known = self._looked[pair] = self._made(self._tables.step(*pair, once=again))
+            known = self._looked[pair] = self._made(self.tables.step(*pair, once=again))
         return known
 
     def _made(self, number: int) -> LocalStep | None:
         if number == IMPOSSIBLE:
             return None
         first = self._outcome(number)
-        if not self._tables.transitions[number].left:
+        if not self.tables.transitions[number].left:
             return first
-        _first, *others = map(self._outcome, self._tables.outcomes(number))
+        _first, *others = map(self._outcome, self.tables.outcomes(number))
         return first._replace(is_silent=False, is_no_op=False, alternatives=tuple(others))
 
     def _outcome(self, number: int) -> LocalStep:
-        state, after, sends, observed = self._tables.transitions[number][:4]
-        findings = self._tables.violations.get(number)
+        state, after, sends, observed = self.tables.transitions[number][:4]
+        findings = self.tables.violations.get(number)
         broken = frozenset(finding.property for finding in findings) if findings else NOTHING_BROKEN
         silent = not findings and (not observed or max(observed) < 0)
-        sends = self._tables.in_order(sends)
+        sends = self.tables.in_order(sends)
         return LocalStep(number, after, sends, observed, broken, silent, silent and after == state and not sends)
 
     def same_views(self, one: int, other: int) -> bool:
@@ -161,4 +165,4 @@ class LocalSteps:
         return all(map(self._look_alike, states[one], states[other]))
 
     def _look_alike(self, one: int, other: int) -> bool:
-        return self._tables.view_numbers[one] == self._tables.view_numbers[other]
+        return self.tables.view_numbers[one] == self.tables.view_numbers[other]

@@ -198,7 +198,6 @@ class Symmetry:
     _rename_kind: Callable[[str, Mapping[ActorId, ActorId]], str] | None = field(init=False)
     _pairs: dict[tuple[int, int], tuple[int, int]] = Factory(dict)
     _images: dict[tuple[int, int], list[tuple[int, int]]] = Factory(dict)  # by the least of them
-    _least_states: dict[tuple[int, ...], list[int]] = Factory(dict)
     _local: dict[tuple[int, int], int] = Factory(dict)  # event columns of local events, by permutation and column
     _moves: set[tuple[int, int, int]] = Factory(set)
     _observations: dict[tuple[int, int, int], int] = Factory(dict)  # images, by permutation, monitor and number
@@ -283,40 +282,17 @@ class Symmetry:
 
     def image(self, permutation: int, global_state: ReducedState) -> ReducedState:
         """Return the image of *global_state* under *permutation*."""
+        sources = self.sources[permutation].tolist()
+        states = tuple([self.states[global_state.states[actor]][permutation] for actor in sources])
         flight = sorted([self.parcels[parcel][permutation] for parcel in global_state.flight])
         monitors = tuple([self.monitors[state][permutation] for state in global_state.monitors])
-        return ReducedState(self._states(permutation, global_state.states), global_state.left, monitors, tuple(flight))
+        return ReducedState(states, global_state.left, monitors, tuple(flight))
 
     def least(self, global_state: ReducedState) -> tuple[ReducedState, int, int]:
         """Return the representative of *global_state*, the permutation that leads there, and the size of the orbit."""
-        best: ReducedState | None = None
-        chosen = many = 0
-        for permutation in self._leading(global_state.states):
-            whole = self.image(permutation, global_state)
-            if best is None or whole < best:
-                best, chosen, many = whole, permutation, 0
-            many += whole == best
-        assert best is not None
-        return best, chosen, len(self.group) // many
-
-    def _leading(self, states: tuple[int, ...]) -> list[int]:
-        """Return the permutations that make *states* least.
-
-        Mostly it is a single one, so no other full image is computed.
-        """
-        known = self._least_states.get(states)
-        if known is None:
-            images = [self._states(permutation, states) for permutation in range(len(self.group))]
-            smallest = min(images)
-            known = [permutation for permutation, image in enumerate(images) if image == smallest]
-            self._least_states[states] = known
-        return known
-
-    def _states(self, permutation: int, states: tuple[int, ...]) -> tuple[int, ...]:
-        places, moved = self.group[permutation].places, [0] * len(states)
-        for actor, state in enumerate(states):
-            moved[places[actor]] = self.states[state][permutation]
-        return tuple(moved)
+        images = [self.image(permutation, global_state) for permutation in range(len(self.group))]
+        best = min(images)
+        return best, images.index(best), len(set(images))
 
     def _renamed_state(self, renaming: Permutation, state: int) -> int:
         actor, value = self.tables.states[state]

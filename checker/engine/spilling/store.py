@@ -81,10 +81,8 @@ class SpilledStore(HashStore):
             self._spill(workers)
         if self._taken == self._new_fill >= self._max_pending:
             self._pack_new(workers)
-        fresh = self._claim(chunks, workers)
-        begin, many = self._new_fill, int(fresh.sum())
-        self._new.reserve(begin, many)
-        self._build(chunks, (begin + fresh.cumsum() - fresh).tolist(), look, fill, workers)
+        begin = self._new_fill
+        many = self._build(chunks, self._claim(chunks, workers), look, fill, workers)
         self._new.level.source[begin : begin + many] += self.first - self._level_first
         self._new_fill += many
         self.visited.count += many

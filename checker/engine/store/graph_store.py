@@ -189,6 +189,3 @@ def _find_number(table: UInt64s, word: Word, size: Number) -> Number:
         if place == 2 * size:
             place = 0
     return np.int64(table[place + 1]) - 1
-
-
-__all__ = ["GraphStore"]

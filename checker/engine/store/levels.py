@@ -14,7 +14,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from checker.engine.layout import Int64s, Level
-from checker.engine.store.visited import address_space, fresh_pages, new_level, stretch, widened
+from checker.engine.store.visited import address_space, copy_states, fresh_pages, new_level, stretch, widened
 from checker.errors import LimitError
 
 SMALL: Final = 1 << 16  # states: up to here, a level is kept in plain arrays
@@ -54,21 +54,19 @@ class LevelMemory:
         before, self._spaces = self.level, tuple(space for space in spaces if space is not None)
         self._lay_out(before.rows.shape[1])
         self._touched = fill
-        for now, was in zip(_arrays(self.level), _arrays(before), strict=True):
-            now[:fill] = was[:fill]
+        copy_states(before, self.level, fill)
         return True
 
     def _lay_out(self, width: int) -> None:
         """Lay the arrays over the whole address space."""
-        capacity = len(self._spaces[0]) // (4 * width)
-        kinds = {"rows": np.int32, "fingerprint": np.uint64, "source": np.int32, "code": np.int32}
-        arrays: dict[str, NDArray[Any]] = {}
-        for (name, kind), space in zip(kinds.items(), self._spaces, strict=True):
-            slots = width if name == "rows" else 1
-            arrays[name] = np.frombuffer(space, kind, min(capacity * slots, len(space) // np.dtype(kind).itemsize))
-        arrays["rows"] = arrays["rows"].reshape(-1, width)
-        shortest = min(map(len, arrays.values()))
-        self.level = Level(**{name: array[:shortest] for name, array in arrays.items()})
+        capacity = len(self._spaces[0]) // max(4 * width, 8)  # the bytes of a row, or of a fingerprint
+        rows, fingerprint, source, code = self._spaces
+        self.level = Level(
+            rows=np.frombuffer(rows, np.int32, capacity * width).reshape(-1, width),
+            fingerprint=np.frombuffer(fingerprint, np.uint64, capacity),
+            source=np.frombuffer(source, np.int32, capacity),
+            code=np.frombuffer(code, np.int32, capacity),
+        )
 
     def release_expanded(self, states: int) -> None:
         """Release the memory of the first *states*, which are not read any more, if there is enough of it."""

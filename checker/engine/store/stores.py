@@ -107,17 +107,50 @@ class Links:
         self._file.close()
 
 
-class HashStore:
+class _BaseStore:
+    """The counts and links of every store, and the defaults of those that do not spill."""
+
+    def __init__(self, links: Links) -> None:
+        self.links = links
+        self.total = 1
+        self.first = 0  # ordinal of the first state of the frontier
+        self.depth = 1  # of the frontier; the initial state is at 1
+
+    def close(self) -> None:
+        """Release disk space."""
+        self.links.close()
+
+    @property
+    def states(self) -> int:
+        """Return the number of distinct states found."""
+        return self.total
+
+    def resolve_pending(self, workers: Workers) -> None:
+        """Find out which pending states are new. Only a store that spills has pending states."""
+
+    @property
+    def waiting(self) -> int:
+        """Return the number of states of this level that are not in `frontier` yet."""
+        return 0
+
+    def next_portion(self, begin: int, workers: Workers) -> None:
+        """Load the next portion of the level behind the frontier, and drop the first *begin* states."""
+        raise AssertionError("all of the level is in the frontier")
+
+    @property
+    def disk_bytes(self) -> int:
+        """Return the most bytes that were on disk at one time, without links."""
+        return 0
+
+
+class HashStore(_BaseStore):
     """Visited states as fingerprints."""
 
     ARRAYS: ClassVar = ("visited", "rows", "fingerprints", "counts")  # what a checkpoint has
 
     def __init__(self, row: Int32s, fingerprint: int, links: Links | None = None) -> None:
-        self.links = links or Links()
+        super().__init__(links or Links())
         self.visited = Fingerprints(large=True)
-        self.total = 1
-        self.first = 0  # ordinal of the first state of `now`
-        self.depth = 1  # of the states of `now`; the initial one is at 1
         self._frontier = LevelMemory(1, len(row))
         self._frontier.level.rows[0], self._frontier.level.fingerprint[0] = row, fingerprint
         self._frontier_fill = 1
@@ -129,19 +162,9 @@ class HashStore:
 
     def compile(self, look: Lookup, chunks: Chunks) -> None:
         """Compile what `add_candidates` needs by calling it with *chunks* that are empty."""
-        self._claim(chunks, ONE_WORKER)
-        self._build(chunks, [], lambda: look, lambda _chunks: None, ONE_WORKER)
+        self._build(chunks, self._claim(chunks, ONE_WORKER), lambda: look, lambda _chunks: None, ONE_WORKER)
         for known in (Fingerprints(8), Fingerprints(REGIONS << 10, large=True)):
             known.reserve(len(known.slots), ONE_WORKER)
-
-    def close(self) -> None:
-        """Release disk space."""
-        self.links.close()
-
-    @property
-    def states(self) -> int:
-        """Return the number of distinct states found."""
-        return self.total
 
     @property
     def frontier(self) -> tuple[Int32s, UInt64s, int]:
@@ -158,9 +181,6 @@ class HashStore:
         self._taken = self._new_fill
         return self._new.level.rows[new], self._frontier.level.rows, self._new.level.source[new]
 
-    def resolve_pending(self, workers: Workers) -> None:
-        """Find out which pending states are new. Only a store that spills has pending states."""
-
     def release_expanded(self, states: int) -> None:
         """Allow the memory of the first *states* of the frontier to be released."""
         self._frontier.release_expanded(states)
@@ -175,12 +195,11 @@ class HashStore:
             fill(chunks.with_any(N_MISSES))
             chunks.pack_tables(look())  # what `_build` needs next
 
-        fresh = self._claim(chunks, workers, learn)
-        ends = self._new_fill + fresh.cumsum()
-        self._new.reserve(self._new_fill, int(fresh.sum()))
-        self._build(chunks, (ends - fresh).tolist(), look, fill, workers)
-        self._keep(min(room, int(fresh.sum())))
-        return bool(fresh.sum() > room)
+        many = self._build(chunks, self._claim(chunks, workers, learn), look, fill, workers)
+        added = min(room, many)
+        self._keep(added)
+        self.visited.count += added
+        return many > room
 
     def _claim(self, chunks: Chunks, workers: Workers, first: Job | None = None) -> Int64s:
         """Insert the candidates into the visited set. Return the number of new ones of each chunk.
@@ -198,12 +217,14 @@ class HashStore:
         return many
 
     def _build(
-        self, chunks: Chunks, begins: list[int], look: Look, fill: Fill, workers: Workers, *, marked: bool = False
-    ) -> None:
-        """Build the rows of new states, those of each chunk from its place in *begins* on. With *marked*, the
-        candidates are marked already.
+        self, chunks: Chunks, counts: Int64s, look: Look, fill: Fill, workers: Workers, *, marked: bool = False
+    ) -> int:
+        """Build the rows of the new states, of which each chunk has its item of *counts*, and return their number.
+
+        With *marked*, the candidates are marked already.
         """
-        fills = np.array(begins, np.int64)
+        many, fills = int(counts.sum()), self._new_fill + counts.cumsum() - counts
+        self._new.reserve(self._new_fill, many)
         which = MARKED if marked else LISTED
         while True:
             tables, rows, new = chunks.pack_tables(look()), self._frontier.level.rows, self._new.level
@@ -211,7 +232,7 @@ class HashStore:
             workers.run(job, len(chunks))
             lacking = chunks.with_any(N_MISSES)
             if not lacking:
-                return
+                return many
             fill(lacking)
             which = LACKING
 
@@ -221,22 +242,12 @@ class HashStore:
         level = self._new.level
         self.links.queue(level.source[fresh].astype(np.int64) + self.first, level.code[fresh])
         self._new_fill += added
-        self.visited.count += added
         self.total += added
 
     def widen(self, empty: list[int]) -> None:
         """Give every state a slot for each of the contents *empty*, because new channels came into use."""
         self._frontier.widen(self._frontier_fill, empty)
         self._new.widen(self._new_fill, empty)
-
-    @property
-    def waiting(self) -> int:
-        """Return the number of states of this level that are not in `frontier` yet."""
-        return 0
-
-    def next_portion(self, begin: int, workers: Workers) -> None:
-        """Load the next portion of the level behind the frontier, and drop the first *begin* states."""
-        raise AssertionError("all of the level is in `now`")
 
     def advance(self, workers: Workers) -> None:
         """Move to the next level."""
@@ -270,26 +281,18 @@ class HashStore:
         return self.visited.bytes
 
     @property
-    def disk_bytes(self) -> int:
-        """Return the most bytes that were on disk at one time, without links."""
-        return 0
-
-    @property
     def memory(self) -> int:
         """Return the bytes of the visited set and of both levels."""
         return self.visited.bytes + self._frontier.bytes(self._frontier_fill) + self._new.bytes(self._new_fill)
 
 
-class ExactStore:
+class ExactStore(_BaseStore):
     """Visited states as whole rows. With *edges*, every transition is kept too. The methods do the same as those of
     `HashStore`.
     """
 
     def __init__(self, row: Int32s, fingerprint: int, edges: bool) -> None:
-        self.links = Links()
-        self.total = 1
-        self.first = 0
-        self.depth = 1
+        super().__init__(Links())
         self._size = 1
         self._taken = 1
         self._ordinals = Ordinals()
@@ -302,13 +305,6 @@ class ExactStore:
     def compile(self, look: Lookup, chunks: Chunks) -> None:
         self._insert(look, Chunk.of(chunks.buffers, 0), 0, 0)
 
-    def close(self) -> None:
-        self.links.close()
-
-    @property
-    def states(self) -> int:
-        return self.total
-
     @property
     def frontier(self) -> tuple[Int32s, UInt64s, int]:
         return self._states.rows[self.first :], self._states.fingerprint[self.first :], self._size
@@ -317,16 +313,6 @@ class ExactStore:
         new = slice(self._taken, self.total)
         self._taken = self.total
         return self._states.rows[new], self._states.rows[self.first :], self._states.source[new]
-
-    def resolve_pending(self, workers: Workers) -> None:
-        """Do nothing: no state is ever pending."""
-
-    @property
-    def waiting(self) -> int:
-        return 0
-
-    def next_portion(self, begin: int, workers: Workers) -> None:
-        raise AssertionError("all of the level is in `now`")
 
     def release_expanded(self, states: int) -> None:
         """Do nothing: every state is kept."""
@@ -344,7 +330,7 @@ class ExactStore:
             done, before = 0, self.total
             while done < count:
                 done = self._insert(look(), chunk, done, allowed - self.total)
-                if done < count and self.total == allowed and not chunk.misses:
+                if done < count and self.total == allowed and not len(chunk.notes.noted_misses):
                     break
                 fill([chunk])
             self._keep(chunk, done, before)
@@ -388,10 +374,6 @@ class ExactStore:
     def bytes(self) -> int:
         """Return the memory of the visited set: the rows and the table of ordinals."""
         return self._ordinals.slots.nbytes + self._states.rows[: self.total].nbytes
-
-    @property
-    def disk_bytes(self) -> int:
-        return 0
 
     @property
     def memory(self) -> int:

@@ -14,7 +14,7 @@ from __future__ import annotations
 import contextlib
 import mmap
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 import numpy as np
@@ -176,15 +176,18 @@ def new_level(capacity: int, width: int) -> Level:
     )
 
 
+def copy_states(source: Iterable[Any], target: Iterable[Any], count: int) -> None:
+    """Copy the first *count* states of a level into another."""
+    for old, new in zip(source, target, strict=True):
+        new[:count] = old[:count]
+
+
 def enlarged(level: Level, fill: int, capacity: int) -> Level:
     """Return the first *fill* states of *level* with place for at least *capacity*."""
     if capacity <= len(level.code):
         return level
     grown = new_level(max(capacity, len(level.code) * 3 // 2), level.rows.shape[1])
-    grown.rows[:fill] = level.rows[:fill]
-    grown.fingerprint[:fill] = level.fingerprint[:fill]
-    grown.source[:fill] = level.source[:fill]
-    grown.code[:fill] = level.code[:fill]
+    copy_states(level, grown, fill)
     return grown
 
 

@@ -17,12 +17,9 @@ class Column:
     """
 
     def __init__(self, dtype: DTypeLike, values: Sequence[Any] = (), width: int | None = None) -> None:
-        shape = (max(16, len(values)),) if width is None else (16, width)
-        self._array = np.zeros(shape, dtype)
-        if len(values):
-            self._array[: len(values)] = values
-        self._in_array = len(values)
-        self._pending: list[Any] = []
+        self._array = np.zeros(16 if width is None else (16, width), dtype)
+        self._in_array = 0
+        self._pending = list(values)
 
     @property
     def size(self) -> int:

@@ -281,10 +281,7 @@ class ChannelTables:
         """Raise StaleCheckpointError if restored connections follow other rules than these, as those of 0.5.0 can."""
         if not self._connects:
             return
-        sends = (
-            (*self.contents[before], index, self.contents[after][1])
-            for before, index, after in zip(*self._add.known_cells(), strict=True)
-        )
+        sends = ((*self.contents[before], index, self.contents[after][1]) for before, index, after in self._add.items())
         has_same_sends = all(
             isinstance(held, Connection)
             and self._sent(held, self._channel_messages[slot - self.first_channel][index]) == after

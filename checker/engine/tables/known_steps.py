@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Sequence
 
-from checker.engine.layout import BROKEN, IMPOSSIBLE, UNKNOWN
+from checker.engine.layout import BROKEN, UNKNOWN
 from checker.engine.tables.tables import Tables
 from checker.model.step_runner import Outcomes, StepOutcome
 
@@ -28,7 +28,7 @@ class OtherSearches:
             event = None if there is None else _column_in(tables, own, own.states[state][0], column)
             number = UNKNOWN if there is None or event is None else tables.known_step(there, event)
             if number != UNKNOWN:
-                outcomes = () if number == IMPOSSIBLE else [_outcome(tables, one) for one in tables.outcomes(number)]
+                outcomes = [_outcome(tables, one) for one in tables.outcomes(number)]
                 return tuple([outcome for outcome in outcomes if _is_allowed(outcome, own, state)])
         return None
 

@@ -16,6 +16,7 @@ turn, and a block has them side by side, mostly in one cache line.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import NamedTuple
 
 import numpy as np
@@ -120,14 +121,12 @@ class Sparse:
             if grown[0] * grown[1] * CELL_BYTES <= DENSE_BYTES:
                 self._grid.cover(rows, columns)
                 return
-            self.become_compact()
+            self._become_compact()
         self._blocks.cover(rows)
         self._filled.cover(rows)
 
-    def become_compact(self) -> None:
-        """Move all entries from the grid into blocks. Do nothing if the table is compact already."""
-        if self.is_compact:
-            return
+    def _become_compact(self) -> None:
+        """Move all entries from the grid into blocks."""
         known, rows = self.known_cells(), len(self._grid.values)
         self.is_compact, self._grid = True, Grid(UNKNOWN, 0, 0)
         self._blocks.cover(rows)
@@ -168,6 +167,10 @@ class Sparse:
         while (entry := self._entries.item(first + place)) and entry >> 32 != column + 1:
             place = (place + 1) & ((1 << bits) - 1)
         return first + place
+
+    def items(self) -> Iterator[tuple[int, int, int]]:
+        """Return the row, column and value of each known cell."""
+        return zip(*(part.tolist() for part in self.known_cells()), strict=True)
 
     def known_cells(self) -> KnownCells:
         """Return all entries that are not UNKNOWN."""
@@ -211,12 +214,10 @@ class Sparse:
 
 def max_entries(block: int) -> int:
     """Return the number of entries that a block may have: half its places."""
-    if block == 0:
-        return 0
     places = 1 << (block & SIZE_MASK)
-    return places >> 1
+    return places // 2
 
 
 def block_bits_for(count: int) -> int:
     """Return log2 of the places of the smallest block with room for *count* entries, 1 or more."""
-    return next(bits for bits in range(1, SIZE_MASK + 1) if max_entries(bits) >= count)
+    return (2 * count - 1).bit_length()

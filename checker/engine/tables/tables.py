@@ -98,8 +98,6 @@ from checker.model.system import (
     State,
     Step,
     Steps,
-    as_result,
-    as_steps,
 )
 
 View: TypeAlias = Callable[[ActorId, State], Hashable]
@@ -270,11 +268,20 @@ class Tables(ChannelTables):
         if outcomes:
             self.has_choices = True
             self._check_codes()
-        first = IMPOSSIBLE
-        for left, outcome in reversed(list(enumerate(reversed(outcomes)))):
-            number = self._add_transition(state, outcome, left, copied=recalled is None)
-            first = number if first == IMPOSSIBLE else first
+        first = len(self.transitions) if outcomes else IMPOSSIBLE
+        for count, outcome in enumerate(outcomes, 1):
+            self._add_transition(state, outcome, len(outcomes) - count, copied=recalled is None)
         return first
+
+    def input_of(self, state: int, column: int) -> tuple[int, State, Event]:
+        """Return the actor's index, its state and the event that the numbers *state* and *column* stand for."""
+        actor, value = self.states[state]
+        return actor, value, self.columns[actor][column]
+
+    def kinds_of_columns(self) -> list[int]:
+        """Return the index in `kinds` of each local event column."""
+        names = [kind.name for kind in self.kinds]
+        return [names.index(event.kind) for event in self.columns[0] if isinstance(event, Local)]
 
     def name_of_event(self, state: int, column: int) -> str:
         """Return the name under which the event in *column* of the actor in *state* is counted."""
@@ -288,7 +295,7 @@ class Tables(ChannelTables):
         """Run the code for the event *name* twice. Once is enough if *once* says so, or if the values are immutable and
         the sample leaves the step out.
         """
-        (actor, value), event = self.states[state], self.columns[self.states[state][0]][column]
+        actor, value, event = self.input_of(state, column)
         is_mutable = self.state_keys[state][1] & MUTABLE or self._is_mutable_event(actor, column)
         difference = None if self._hidden_difference is None else self._hidden_difference(value)
         runner, given = self._step_runner, (value, event)
@@ -325,9 +332,9 @@ class Tables(ChannelTables):
         )
         return number
 
-    def outcomes(self, number: int) -> Iterator[int]:
-        """Yield the first transition of an event, *number*, and those of its other outcomes."""
-        yield from range(number, number + self.transitions[number].left + 1)
+    def outcomes(self, number: int) -> Sequence[int]:
+        """Return the transitions of the step whose first transition is *number*. An impossible step has none."""
+        return () if number == IMPOSSIBLE else range(number, number + self.transitions[number].left + 1)
 
     def _arranged_transitions(self) -> TransitionArrays:
         """Return all transitions as arrays. Append those that are new since the last call."""
@@ -339,10 +346,6 @@ class Tables(ChannelTables):
     def _sent_as(self, message: int) -> Sent:
         word = self._message_word[message] if self._sums else 0
         return Sent(self.messages[message][0], self.message_index[message], word)
-
-    def mute_alarm(self, transition: int) -> None:
-        """Stop reporting the violations of *transition*."""
-        self._arrays.mute_alarm(transition)
 
     def monitor_move(self, state: int, observation: int) -> int:
         """Return a monitor's next state after *observation*, or BROKEN - next if the monitor reports a violation."""
@@ -425,6 +428,10 @@ class Tables(ChannelTables):
         self.observations: list[list[Hashable]] = [[] for _ in self.space.monitors]
         self.observation_ids: list[dict[int, int]] = [{} for _ in self.space.monitors]
         self._move = Sparse()
+
+    def slot_of_monitor(self, name: str) -> int:
+        """Return the place of a monitor's state in a row."""
+        return len(self.actors) + 1 + [monitor.name for monitor in self.space.monitors].index(name)
 
     def monitor_id(self, monitor: int, state: Hashable) -> int:
         """The number of *state* of the monitor with index *monitor*."""
@@ -544,16 +551,15 @@ class Tables(ChannelTables):
         return self._spend.values, self._kind_column.values, self._allowed, self._move.cells
 
     @property
-    def sparse(self) -> tuple[Sparse, Sparse, Sparse]:
-        """Return the tables that may be grids or blocks."""
+    def steps(self) -> Sparse:
+        """Return the table of the steps that were taken: the first transition, by state and event column."""
         self._store_pending_steps()
-        return self._step, self._add, self._move
+        return self._step
 
-    def become_compact(self) -> None:
-        """Turn all grids into blocks, however small they are. Tests use this to run the code for large tables."""
-        for table in self.sparse:
-            table.become_compact()
-        self._lookup = None
+    @property
+    def moves(self) -> Sparse:
+        """Return the table of the monitors' moves, by monitor state and observation."""
+        return self._move
 
     # --- kept for another process -------------------------------------------------------------------------------------
 
@@ -578,7 +584,7 @@ class Tables(ChannelTables):
             for number, (monitor, state) in enumerate(self.monitor_states)
         }
         self._check_connections()
-        for state, column, number in zip(*(of_each.tolist() for of_each in self._step.known_cells()), strict=True):
+        for state, column, number in self._step.items():
             self._run_again(state, column, number)
 
     def _events_of_kinds(self) -> list[tuple[str | None, list[Event]]]:
@@ -610,15 +616,15 @@ class Tables(ChannelTables):
         actor = self.states[state][0]
         outcomes = self._perform(state, column, self.name_of_event(state, column), once=True)
         steps = tuple([outcome.step for outcome in outcomes])
-        if not is_same(steps, as_steps(self.rebuild_result(number))):
+        if not is_same(steps, self.rebuild_steps(number)):
             raise StaleCheckpointError(
                 f"what {self.actors[actor]} does on {event_name(self.columns[actor][column])} is not what it was when "
                 "the checkpoint was made: the code has changed, or it is not the same in every process"
             )
 
-    def rebuild_result(self, number: int) -> Step | Steps | None:
-        """Return what the system returned for an event. *number* is its first transition, or IMPOSSIBLE."""
-        return None if number == IMPOSSIBLE else as_result(tuple(map(self.rebuild_step, self.outcomes(number))))
+    def rebuild_steps(self, number: int) -> Steps:
+        """Return the outcomes of the step whose first transition is *number*, as the system gave them."""
+        return tuple(map(self.rebuild_step, self.outcomes(number)))
 
     def rebuild_step(self, number: int) -> Step:
         """Return a transition as the `Step` that the system returned."""
@@ -687,14 +693,17 @@ class Tables(ChannelTables):
         operation, _choice, number = parse_code(code)
         transition = self.transition_of(row, code)
         choice = "" if transition is None else self.transitions[transition].choice
+        return self.make_action(operation, number if operation == LOCAL else self.option_message[number], choice)
+
+    def make_action(self, operation: int, number: int, choice: str) -> Action:
+        """Return an action. The *number* of a local event is that of its code, and any other is a message."""
         if operation == LOCAL:
             actor, column = divmod(number, self.local_columns)
             event = self.columns[actor][column]
             assert isinstance(event, Local)
             return LocalEvent(self.actors[actor], event.kind, choice)
-        message = self.option_message[number]
-        source, target = (self.actors[index] for index in self.message_ends[message])
-        value = self.messages[message][1]
+        source, target = (self.actors[index] for index in self.message_ends[number])
+        value = self.messages[number][1]
         if operation == DELIVER:
             return Delivery(source, target, value, choice)
         if operation == DISCONNECT:
@@ -713,6 +722,13 @@ class Tables(ChannelTables):
             return None
         message = self.option_message[number]
         return int(self.step(row[self.message_ends[message][1]], self.message_column[message]) + choice)
+
+    def answer_alarm(self, row: Sequence[int], code: int) -> Iterator[StepViolation]:
+        """Return what the event *code* violates in the state *row*, and mute the alarm of its transition."""
+        transition = self.transition_of(row, code)
+        assert transition is not None
+        self._arrays.mute_alarm(transition)
+        return self.violations_in(row, transition)
 
     def violations_in(self, row: Sequence[int], transition: int) -> Iterator[StepViolation]:
         """Yield the violations when *transition* is taken in *row*: those of the step, then those of monitors."""
