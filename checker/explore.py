@@ -227,7 +227,8 @@ def _with_own_properties(
 
 def _with_pytest_options(limits: Limits, strategy: Strategy) -> tuple[Limits, Strategy]:
     """Validate the arguments, and give a random simulation the seed and the length of pytest's options."""
-    _validate_search(limits, strategy)
+    _validate_limits(limits)
+    _validate_strategy(strategy)
     if not isinstance(strategy, Unbounded):
         return limits, strategy
     options = getattr(sys.modules.get("raftframe_entry"), "SEARCH_OPTIONS", {})
@@ -310,11 +311,6 @@ def _split_properties(
     return plain, LivenessProblem(temporal, fairness or {})
 
 
-def _validate_search(limits: Limits, strategy: Strategy) -> None:
-    _validate_limits(limits)
-    _validate_strategy(strategy)
-
-
 def _validate_limits(limits: Limits) -> None:
     expect("limits", limits, Limits)
     for limit in fields(Limits):
@@ -346,12 +342,7 @@ def _validate_strategy(strategy: Strategy) -> None:
 def _validate_names(properties: Properties, predicates: Predicates) -> None:
     """Raise UsageError if two properties or predicates have the same name."""
     own = [DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT]
-    checked: tuple[Property | Predicate, ...] = (
-        *properties.invariants,
-        *properties.step_rules,
-        *properties.monitors,
-        *predicates.watched,
-    )
+    checked: tuple[Property | Predicate, ...] = (*properties.all, *predicates.watched)
     seen: set[str] = set()
     for name in [*own, *(item.name for item in checked)]:
         if name in seen:

@@ -69,7 +69,11 @@ def open_recording(
         try:
             stream = _decompressed(path, _seekable(path, stack))
             encoding = _encoding_of(path, stream)
-            is_mixed = encoding == "utf-8-sig" and has_other_lines and has_other_lines(_beginning(stream))
+            is_mixed = (
+                encoding == "utf-8-sig"
+                and has_other_lines
+                and has_other_lines(_first_bytes(stream, _BLOCK).decode(encoding, "replace"))
+            )
             errors = "surrogateescape" if is_mixed else "strict"
             _scan(path, stream, codecs.getincrementaldecoder(encoding)(errors), limit)
         except (FileNotFoundError, NotADirectoryError):
@@ -107,16 +111,10 @@ def _await_input(call: Callable[[Any], Any], argument: object) -> Any:
         return call(argument)
 
 
-def _first_bytes(stream: IO[bytes]) -> bytes:
-    first = stream.read(64)
+def _first_bytes(stream: IO[bytes], count: int = 64) -> bytes:
+    first = stream.read(count)
     stream.seek(0)
     return first
-
-
-def _beginning(stream: IO[bytes]) -> str:
-    first = stream.read(_BLOCK)
-    stream.seek(0)
-    return first.decode("utf-8-sig", "replace")
 
 
 def _decompressed(path: Path, stream: IO[bytes]) -> IO[bytes]:

@@ -180,9 +180,8 @@ def search_near(
     if not divergence and violates is None:
         return run, ""
     from checker.simulation.nearby import NearbySearch  # slow to import, and not needed while the bug is there
-    from checker.simulation.variants import every_property
 
-    known = [NO_HANDLER_ERROR, *(given.name for given in every_property(checked))]
+    known = [NO_HANDLER_ERROR, *(given.name for given in checked.all)]
     if violates is not None and violates not in known:
         raise UsageError(f"the saved run violates {violates}, which is not checked; {did_you_mean(violates, known)}")
     system, names = run.system, known if violates is None else [violates]

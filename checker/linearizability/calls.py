@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from array import array
 from collections.abc import Hashable, Sequence
+from itertools import compress
 from typing import Final
 
 from attrs import define, field, frozen
@@ -79,7 +80,7 @@ class CallRecorder:
     def __init__(self, history: RecordedHistory) -> None:
         self._history = history
         self._open: dict[str, int] = {}  # the number of each client's last call, until it ends
-        self._cancelled = bytearray()  # 1 for each call without effect
+        self._is_kept = bytearray()  # 0 for each call without effect
 
     def open_call(self, client: str) -> tuple[ClientCall, int] | None:
         """Return the call of *client* that has not ended, and its line."""
@@ -92,7 +93,7 @@ class CallRecorder:
         self._open[call.client] = len(self._history.calls)
         self._history.calls.append(call)
         self._history.lines.append(line)
-        self._cancelled.append(0)
+        self._is_kept.append(1)
 
     def finish(self, client: str, time: float, answer: object, server: str | None = None) -> None:
         """Add the return of the client's call."""
@@ -108,7 +109,7 @@ class CallRecorder:
         """Remove the client's call, which had no effect."""
         if client not in self._open:
             raise UsageError(f"{client} has no pending call that could have had no effect")
-        self._cancelled[self._open.pop(client)] = 1
+        self._is_kept[self._open.pop(client)] = 0
 
     def add_fault(self, time: float, text: str) -> None:
         """Add something that disturbed the servers."""
@@ -117,11 +118,9 @@ class CallRecorder:
 
     def complete(self) -> RecordedHistory:
         """Return the history."""
-        history, cancelled = self._history, self._cancelled
-        history.calls = [call for call, is_gone in zip(history.calls, cancelled, strict=True) if not is_gone]
-        history.lines = array(
-            "L", (line for line, is_gone in zip(history.lines, cancelled, strict=True) if not is_gone)
-        )
+        history = self._history
+        history.calls = list(compress(history.calls, self._is_kept))
+        history.lines = array("L", compress(history.lines, self._is_kept))
         return history
 
     def _check_room(self) -> None:

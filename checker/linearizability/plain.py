@@ -32,28 +32,22 @@ def explain(history: Sequence[ClientCall], initial: object, apply: Apply) -> tup
     calls = sorted(history, key=lambda call: call.called)
     must = sum(1 << number for number, call in enumerate(calls) if call.returned is not None)
     failed: set[tuple[int, Hashable]] = set()
-    path: list[int] = []
-    stack = [_choices(calls, 0, initial, apply)]
     if not must:
         return ()
-    done, states = 0, [initial]
+    stack = [(-1, 0, initial, _choices(calls, 0, initial, apply))]  # the last call, all calls done, state, choices
     while stack:
-        found = next(stack[-1], None)
+        _last, done, state, choices = stack[-1]
+        found = next(choices, None)
         if found is None:
             stack.pop()
-            failed.add((done, key_of(states.pop())))
-            if path:
-                done &= ~(1 << path.pop())
+            failed.add((done, key_of(state)))
             continue
         number, state = found
-        after = done | 1 << number
-        if after & must == must:
-            return tuple(calls[index] for index in (*path, number))
-        if (after, key_of(state)) not in failed:
-            path.append(number)
-            states.append(state)
-            done = after
-            stack.append(_choices(calls, done, state, apply))
+        done |= 1 << number
+        if done & must == must:
+            return (*(calls[last] for last, *_ in stack[1:]), calls[number])
+        if (done, key_of(state)) not in failed:
+            stack.append((number, done, state, _choices(calls, done, state, apply)))
     return None
 
 

@@ -302,7 +302,7 @@ def _kind_of_fields(kind: Any, bits: int) -> _Kind:
     compared = [field for field in fields if (field.eq if attrs.has(kind) else field.compare)]
     others = [field.name for field in fields if field not in compared]
     keys = [(place, field.eq_key) for place, field in enumerate(compared) if getattr(field, "eq_key", None)]
-    read = _reader([field.name for field in compared])
+    read = fields_reader([field.name for field in compared])
     if compared and ADDED_FIELD in compared[-1].metadata and not keys:
         read = _without_last_none(read)
     bits |= 0 if _is_frozen(kind) else MUTABLE
@@ -335,7 +335,7 @@ def _is_frozen(kind: type) -> bool:
     return False
 
 
-def _reader(names: list[str]) -> Parts:
+def fields_reader(names: list[str]) -> Parts:
     """Return a function that reads the attributes *names* of an object, in order."""
     if len(names) > 1:
         return attrgetter(*names)

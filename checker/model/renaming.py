@@ -8,11 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Mapping, Sequence
 from enum import Enum
-from operator import attrgetter
 from types import NoneType
 from typing import Any, TypeVar
 
 import attrs
+
+from checker.model.identity import fields_reader
 
 T = TypeVar("T")
 Fields = tuple[Callable[[Any], tuple[Any, ...]], list[str] | None]
@@ -119,8 +120,7 @@ def _learn_fields(kind: Any) -> Fields:
     Other classes have no fields here.
     """
     fields = [field for field in attrs.fields(kind) if field.init] if attrs.has(kind) else []
-    names = [field.name for field in fields]
-    read = attrgetter(*names) if len(names) > 1 else lambda thing: tuple([getattr(thing, name) for name in names])
+    read = fields_reader([field.name for field in fields])
     found = _KNOWN[kind] = read, [field.alias for field in fields] if any(field.kw_only for field in fields) else None
     return found
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import linecache
 import os
 import re
 import select
@@ -206,21 +205,24 @@ def failure_text(error: str, stack: str) -> str:
     A stack of another form than `FILE:LINE in FUNCTION`, the innermost call first, is quoted.
     """
     frames = [_FRAME.fullmatch(line.strip()) for line in stack.splitlines() if line.strip()]
-    calls = [(frame[1], int(frame[2]), frame[3]) for frame in frames if frame]
+    calls = [PythonLine(frame[1], int(frame[2]), frame[3]) for frame in frames if frame]
     if not calls or len(calls) < len(frames):
         return with_exception(error + quote_log(stack, " | "), exception_in(error, stack))
-    places = [f"{Path(file).name}:{line} in {function}" for file, line, function in calls]
-    sources = [linecache.getline(file, line).strip() if Path(file).is_absolute() else "" for file, line, _ in calls]
-    lines = [f"  {place}: {source}" if source else f"  {place}" for place, source in zip(places, sources, strict=True)]
+    lines = [f"  {call if Path(call.path).is_absolute() else _place_in_function(call)}" for call in calls]
     if len(lines) > MOST_FRAMES:
         lines[MOST_FRAMES // 2 : -MOST_FRAMES // 2] = [f"  {len(lines) - MOST_FRAMES} more"]
     details = ["traceback, with the most recent call last:", *reversed(lines)]
-    file, line, function = next((call for call in calls if _is_own(call[0])), calls[0])
-    own = f"{Path(file).name}:{line} in {function}"
-    where = own if own == places[0] else f"{own}; raised at {places[0]}"
+    own = next((call for call in calls if _is_own(call.path)), calls[0])
+    where, first = _place_in_function(own), _place_in_function(calls[0])
+    if where != first:
+        where += f"; raised at {first}"
     text = with_exception(with_details(f"{error} ({where})", details), exception_in(error, stack))
-    text.place = Path(file).name, line, function
+    text.place = Path(own.path).name, own.number, own.function
     return text
+
+
+def _place_in_function(call: PythonLine) -> str:
+    return f"{call.place} in {call.function}"
 
 
 def _is_own(file: str) -> bool:

@@ -150,21 +150,15 @@ def _without_files(strategy: Strategy) -> Strategy:
 
 def _make_search(problem: SearchProblem, strategy: Strategy) -> Search:
     """Return a search of the full space that stands at the initial state."""
-    tables, property_checker = problem.make_tables()
-    row = tables.row(problem.space.initial())
-    fingerprint = tables.fingerprint(row)
-    parts: dict[str, Any] = {
-        "tables": tables,
-        "property_checker": property_checker,
-        "watch": problem.watch,
-        "discoveries": problem.new_discoveries(),
-    }
+    parts: dict[str, Any] = {**problem.new_parts(problem.watch)}
+    tables = parts["tables"]
+    row, fingerprint = tables.root()
     if isinstance(strategy, Distributed):
         from checker.engine.distributed.ray_pool import RayPool
         from checker.engine.distributed.search import DistributedSearch, shape_of
 
         return DistributedSearch(
-            pool=RayPool(strategy.workers, shape_of(tables, property_checker), strategy.address), **parts
+            pool=RayPool(strategy.workers, shape_of(tables, parts["property_checker"]), strategy.address), **parts
         )
     parts["workers"] = Workers(strategy.workers or 1)
     if isinstance(strategy, RandomWalks):

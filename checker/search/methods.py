@@ -81,7 +81,7 @@ class FullMethod(Method):
 
     def __init__(self, problem: SearchProblem) -> None:
         super().__init__(problem)
-        self.search = evolve(problem, watch=self.watch).search(*problem.make_tables())
+        self.search = problem.search(problem.new_parts(self.watch))
         own = abilities_of(problem.space.system).states_per_step
         self._states_per_step = STATES_PER_STEP if own is None else own
 
@@ -115,13 +115,9 @@ class ReducedMethod(Method):
 
     def __init__(self, problem: SearchProblem, chosen: ReductionChoice) -> None:
         super().__init__(problem)
-        tables, property_checker = problem.make_tables()
         self._chosen = chosen
         self.search = ReducedSearch(
-            tables=tables,
-            property_checker=property_checker,
-            watch=self.watch,
-            discoveries=problem.new_discoveries(),
+            **problem.new_parts(self.watch),
             kinds=frozenset(chosen.used),
         )
         self.search.workers = Workers(problem.workers)  # last: if anything above raises, nobody ends its threads
@@ -155,13 +151,9 @@ class ProofMethod(Method):
 
     def __init__(self, problem: SearchProblem, reductions: Collection[str]) -> None:
         super().__init__(problem)
-        tables, property_checker = problem.make_tables()
         self.search = NetworkAbstraction(
-            tables=tables,
-            property_checker=property_checker,
-            watch=self.watch,
+            **problem.new_parts(self.watch),
             with_symmetry=SYMMETRY in reductions,
-            discoveries=problem.new_discoveries(),
             replay=lambda actions: replay_in_space(problem.space, problem.properties, actions, tolerant=True),
             search_slice=partial(search_slice, problem, reductions),
         )

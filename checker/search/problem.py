@@ -6,7 +6,7 @@ Every kind of search is built from the same parts, which `SearchProblem` makes.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypedDict
 
 from attrs import field, frozen
 
@@ -44,6 +44,15 @@ class LivenessProblem:
         return tuple(condition for one in self.properties for condition in conditions_of(one))
 
 
+class SearchParts(TypedDict):
+    """The arguments that every kind of search takes."""
+
+    tables: Tables
+    property_checker: PropertyChecker
+    watch: Watchdog
+    discoveries: Discoveries
+
+
 @frozen
 class SearchProblem:
     """One call of `check()`, without its strategy."""
@@ -68,10 +77,12 @@ class SearchProblem:
         depth, prunes = self.watch.limits.depth, bool(self.predicates.prune)
         return choose_reductions(self.space, strategy.reductions, max_depth=depth, prunes=prunes)
 
-    def new_discoveries(self) -> Discoveries:
-        """Return the discoveries of a search that has not begun."""
+    def new_parts(self, watch: Watchdog) -> SearchParts:
+        """Return the parts of a new search, which *watch* limits."""
+        tables, property_checker = self.make_tables()
         goal = frozenset({self.predicates.goal.name} if self.predicates.goal else ())
-        return Discoveries(stop_on=goal, silent=self.properties.silent, stop_at_first=self.stop_at_first)
+        discoveries = Discoveries(stop_on=goal, silent=self.properties.silent, stop_at_first=self.stop_at_first)
+        return SearchParts(tables=tables, property_checker=property_checker, watch=watch, discoveries=discoveries)
 
     def make_tables(self) -> tuple[Tables, PropertyChecker]:
         """Return new tables, and a property checker that uses them.
@@ -109,21 +120,13 @@ class SearchProblem:
 
         return find_anywhere
 
-    def search(self, tables: Tables, property_checker: PropertyChecker) -> FullSearch:
+    def search(self, parts: SearchParts) -> FullSearch:
         """Return a search of the full space, in memory, that stands at the initial state."""
         from checker.engine.search import FullSearch  # slow to import: numpy
         from checker.engine.store.stores import HashStore
         from checker.engine.workers import Workers
 
-        row = tables.row(self.space.initial())
-        return FullSearch(
-            tables=tables,
-            property_checker=property_checker,
-            store=HashStore(row, tables.fingerprint(row)),
-            workers=Workers(self.workers),
-            watch=self.watch,
-            discoveries=self.new_discoveries(),
-        )
+        return FullSearch(**parts, store=HashStore(*parts["tables"].root()), workers=Workers(self.workers))
 
 
 __all__ = ["Predicates", "SearchProblem"]

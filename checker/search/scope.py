@@ -15,7 +15,6 @@ from checker.errors import EmptyPassWarning
 from checker.model.abilities import abilities_of
 from checker.model.determinism.reachable_code import origin_of
 from checker.model.network import FAULT_EVENTS
-from checker.model.properties import Property
 from checker.model.state_space import DROPS, DUPLICATES, FAULTS, StateSpace
 from checker.model.system import EventKind, Feature
 from checker.model.system_info import describe_fault_model, record_for_pytest, system_name
@@ -32,7 +31,7 @@ def with_scope(report: Report, problem: SearchProblem) -> Report:
     Every search ends here, so all have the same warnings. A search only has to say what has happened.
     """
     space, checked = problem.space, problem.properties
-    given: tuple[Property, ...] = (*checked.invariants, *checked.step_rules, *checked.monitors)
+    given = checked.all
     temporal = () if problem.liveness is None else problem.liveness.properties
     list_features = abilities_of(space.system).features_to_report or abilities_of(space.system).features
     features: tuple[Feature, ...] = (*list_features(space.bounds, given),) if list_features else ()

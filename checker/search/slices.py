@@ -30,17 +30,10 @@ def search_slice(
         watch=evolve(watch, limits=limits, level_sizes=[], on_progress=None),
         tables=[*problem.tables],  # other searches must not find steps in those of a slice, where some are missing
     )
-    tables, property_checker = part.make_tables()
-    search = ReducedSearch(
-        tables=tables,
-        property_checker=property_checker,
-        watch=part.watch,
-        kinds=frozenset(reductions),
-        discoveries=part.new_discoveries(),
-        workers=Workers(part.workers),
-    )
+    search = ReducedSearch(**part.new_parts(part.watch), kinds=frozenset(reductions), workers=Workers(part.workers))
     with closing(search):
         search.run()
         runs = [search.schedule(violation) for violation in search.discoveries.violations]
-        work = WORK_OF_A_STATE * (search.states + tables.distinct_steps)  # other searches have run most of the steps
+        steps = search.tables.distinct_steps  # Other searches have run most of them, so they are cheap.
+        work = WORK_OF_A_STATE * (search.states + steps)
         return SliceResult(min(runs, key=len, default=None), search.complete, work)

@@ -47,15 +47,16 @@ import json
 from collections.abc import Callable, Collection, Mapping
 from functools import partial
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
-from attrs import asdict, evolve, fields_dict
+from attrs import asdict, evolve
 
 from checker.deprecated.traces import with_old_keys, without_old_keys
 from checker.errors import UsageError
 from checker.input_files import json_at, open_recording, too_long
 from checker.model.describing.tracebacks import details_of, with_details
 from checker.model.properties import ReturnedFalse
+from checker.traces.fitting import cut_line
 from checker.traces.log_changes import LogChange
 from checker.traces.trace import (
     ActorLog,
@@ -75,10 +76,9 @@ FORMAT = "raftframe trace"
 VERSION = 2
 PLAIN_VERSION: Final = 1
 LONGEST_TRACE: Final = 1 << 27  # characters
-_OPTIONAL_IN_STEP: Final = frozenset(fields_dict(TraceStep)) - {"kind", "name", "calls", "own", "source"}
 
-_T = TypeVar("_T")
 _Json = Any  # the boundary: what json.loads returns
+_Reader = Callable[[_Json, str], Any]  # converts a value; the string names its place in the file, for errors
 
 
 class TraceFileError(UsageError):
@@ -135,25 +135,26 @@ def from_json(text: str) -> Trace:
         raise TraceFileError(f"not JSON: {error}") from None
     top = _object(document, "the file")
     _check_version(top)
-    required = {"format", "version", "title", "actors", "before", "steps"}
-    optional = {"in_flight", "about", "violation", "violations", "described", "schedule", "logs", "loop"}
-    _check_keys(top, "the file", required, optional)
-    logs: dict[str, ActorLog] = {}
-    violation = _optional(top.get("violation"), "violation", _violation_in)
-    trace = Trace(
-        title=_text(top["title"], "title"),
-        actors=_list(top["actors"], "actors", _text),
-        before=_states(top["before"], "before"),
-        logs=_logs_in(top.get("logs", {}), "logs", logs),
-        steps=_list(top["steps"], "steps", partial(_step_in, logs=logs)),
-        violation=violation,
-        about=_texts(top.get("about", {}), "about"),
-        in_flight=_list(top.get("in_flight", []), "in_flight", _message_in),
-        others=_others_in(top, violation),
-        described=_boolean(top.get("described", True), "described"),
-        schedule=_list(top.get("schedule", []), "schedule", _text),
-        loop=_optional(top.get("loop"), "loop", _number),
-    )
+    logs = partial(_logs_in, logs={})
+    readers: dict[str, _Reader] = {
+        "violation": _optional(_violation_in),
+        "title": _text,
+        "actors": _TEXTS,
+        "before": _STATES,
+        "logs": logs,  # before the steps, which change them
+        "steps": _list_of(partial(_step_in, read_logs=logs)),
+        "about": _dict_of(_text),
+        "in_flight": _MESSAGES,
+        "violations": _list_of(_violation_in),
+        "described": _boolean,
+        "schedule": _TEXTS,
+        "loop": _optional(_number),
+    }
+    _check_keys(top, "the file", {"format", "version", "title", "actors", "before", "steps"}, readers)
+    parts = {key: read(top[key], key) for key, read in readers.items() if key in top}
+    if "violations" in parts:
+        parts["others"] = _others([*parts.pop("violations")], parts.get("violation"))
+    trace = Trace(**parts)
     _check_sense(trace)
     return trace
 
@@ -189,17 +190,14 @@ def _logs_out(changed: Mapping[str, ActorLog], logs: dict[str, ActorLog]) -> dic
     return {actor: asdict(change) for actor, change in changes.items()}
 
 
-def _others_in(top: Mapping[str, _Json], violation: Violation | None) -> tuple[Violation, ...]:
-    """Return all `violations` except *violation*, which must be one of them."""
-    if "violations" not in top:
-        return ()
-    found = [*_list(top["violations"], "violations", _violation_in)]
-    if violation is not None and violation not in found:
-        raise TraceFileError("violation: it is none of the violations")
-    if violation is None and found:
-        raise TraceFileError("violation: it is missing, and there are violations")
-    if violation is not None:
+def _others(found: list[Violation], violation: Violation | None) -> tuple[Violation, ...]:
+    """Return the violations of *found* beside the main one."""
+    if violation in found:
         found.remove(violation)
+    elif violation is not None:
+        raise TraceFileError("violation: it is none of the violations")
+    elif found:
+        raise TraceFileError("violation: it is missing, and there are violations")
     return tuple(found)
 
 
@@ -238,19 +236,6 @@ def _add_number(known: set[int], message: SentMessage, where: str) -> None:
     known.add(message.number)
 
 
-def _message_in(value: _Json, where: str) -> SentMessage:
-    return SentMessage(**_parts(value, where, number=_number, source=_text, target=_text, text=_text))
-
-
-def _change_in(value: _Json, where: str) -> FieldChange:
-    return FieldChange(**_parts(value, where, actor=_text, field=_text, before=_text, after=_text))
-
-
-def _applied_in(value: _Json, where: str) -> AppliedCommand:
-    texts = dict.fromkeys(("client", "command", "answer"), _text)
-    return AppliedCommand(**_parts(value, where, index=_number, changes=partial(_list, read=_change_in), **texts))
-
-
 def _violation_out(violation: Violation) -> dict[str, _Json]:
     return asdict(violation) | _optional_facts(violation)
 
@@ -263,72 +248,48 @@ def _optional_facts(violation: Violation) -> dict[str, _Json]:
 
 def _violation_in(value: _Json, where: str) -> Violation:
     rest = dict(_object(value, where))
-    details = _list(rest.pop("details", []), f"{where}.details", _text)
+    details = _TEXTS(rest.pop("details", []), f"{where}.details")
     has_returned_false = _boolean(rest.pop("returned_false", False), f"{where}.returned_false")
-    violation = Violation(**_parts(rest, where, property=_text, reason=_text, step=_number))
+    violation: Violation = _record(Violation, property=_text, reason=_text, step=_number)(rest, where)
     if has_returned_false and not details:
         return evolve(violation, reason=ReturnedFalse(violation.reason))
     return evolve(violation, reason=with_details(violation.reason, details)) if details else violation
 
 
-def _parts(value: _Json, where: str, **read: Callable[[_Json, str], Any]) -> dict[str, Any]:
-    """Return an object that has exactly the keys of *read*, each read by its function."""
-    found = _object(value, where)
-    _check_keys(found, where, read.keys(), ())
-    return {key: read[key](found[key], f"{where}.{key}") for key in read}
-
-
-def _step_in(value: _Json, where: str, logs: dict[str, ActorLog]) -> TraceStep:
-    found = without_old_keys(_object(value, where))
-    _check_keys(found, where, {"kind", "name"}, _OPTIONAL_IN_STEP)
-    return TraceStep(
-        kind=_kind(found["kind"], f"{where}.kind"),
-        name=_text(found["name"], f"{where}.name"),
-        actor=_optional(found.get("actor"), f"{where}.actor", _text),
-        message=_optional(found.get("message"), f"{where}.message", _number),
-        sent=_list(found.get("sent", []), f"{where}.sent", _message_in),
-        marks=_list(found.get("marks", []), f"{where}.marks", _text),
-        outputs=_list(found.get("outputs", []), f"{where}.outputs", _text),
-        printed=_list(found.get("printed", []), f"{where}.printed", _text),
-        after=_states(found.get("after", {}), f"{where}.after"),
-        line=_optional(found.get("line"), f"{where}.line", _number),
-        lost=_list(found.get("lost", []), f"{where}.lost", _number),
-        changes=_list(found.get("changes", []), f"{where}.changes", _change_in),
-        applied=_list(found.get("applied", []), f"{where}.applied", _applied_in),
-        logs=_logs_in(found.get("logs", {}), f"{where}.logs", logs),
-        departure=_optional(found.get("departure"), f"{where}.departure", _departure_in),
+def _step_in(value: _Json, where: str, read_logs: _Reader) -> Any:
+    read = _record(
+        TraceStep,
+        ("kind", "name"),
+        kind=_kind,
+        name=_text,
+        actor=_optional(_text),
+        message=_optional(_number),
+        sent=_MESSAGES,
+        marks=_TEXTS,
+        outputs=_TEXTS,
+        printed=_TEXTS,
+        after=_STATES,
+        line=_optional(_number),
+        lost=_list_of(_number),
+        changes=_CHANGES,
+        applied=_COMMANDS,
+        logs=read_logs,
+        departure=_optional(_DEPARTURE),
     )
+    return read(without_old_keys(_object(value, where)), where)
 
 
 def _logs_in(value: _Json, where: str, logs: dict[str, ActorLog]) -> dict[str, ActorLog]:
     """Return the logs that *value* changes, and put them into *logs*, which has those before."""
     changed: dict[str, ActorLog] = {}
     for actor, change in _object(value, where).items():
-        before, read = logs.get(actor, ActorLog()), _log_change_in(change, f"{where}.{actor}")
+        before, read = logs.get(actor, ActorLog()), _LOG_CHANGE(change, f"{where}.{actor}")
         if not read.fits(before):
             held = f"{before.snapshot_index + 1} to {before.last_index}"
             raise TraceFileError(f"{where}.{actor}.kept: {read.kept} does not fit the log before, which has {held}")
         changed[actor] = read.after(before)
     logs.update(changed)
     return changed
-
-
-def _log_change_in(value: _Json, where: str) -> LogChange:
-    numbers = dict.fromkeys(("kept", "commit", "snapshot_index", "snapshot_term"), _number)
-    return LogChange(**_parts(value, where, appended=_entries_in, **numbers))
-
-
-def _entries_in(value: _Json, where: str) -> tuple[LogEntry, ...]:
-    return _list(value, where, lambda entry, place: LogEntry(**_parts(entry, place, term=_number, text=_text)))
-
-
-def _departure_in(value: _Json, where: str) -> Departure:
-    return Departure(**_parts(value, where, reference=_text, differences=_differences_in))
-
-
-def _differences_in(value: _Json, where: str) -> tuple[ResultDifference, ...]:
-    texts = dict.fromkeys(("name", "here", "reference"), _text)
-    return _list(value, where, lambda difference, place: ResultDifference(**_parts(difference, place, **texts)))
 
 
 def _kind(value: _Json, where: str) -> StepKind:
@@ -345,7 +306,7 @@ def _check_keys(found: Mapping[str, _Json], where: str, required: Collection[str
             raise TraceFileError(f'{where}: "{key}" is missing')
     for key in found:
         if key not in required and key not in optional:
-            known = ", ".join(sorted((*required, *optional)))
+            known = ", ".join(sorted({*required, *optional}))
             raise TraceFileError(f"{where}: unknown key {_quote(key)}; known are {known}")
 
 
@@ -373,24 +334,48 @@ def _boolean(value: _Json, where: str) -> bool:
     return value
 
 
-def _optional(value: _Json, where: str, read: Callable[[_Json, str], _T]) -> _T | None:
-    return None if value is None else read(value, where)
+def _optional(read: _Reader) -> _Reader:
+    return lambda value, where: None if value is None else read(value, where)
 
 
-def _list(value: _Json, where: str, read: Callable[[_Json, str], _T]) -> tuple[_T, ...]:
-    if not isinstance(value, list):
-        raise TraceFileError(f"{where} should be a list, not {_quote(value)}")
-    return tuple(read(item, f"{where}[{number}]") for number, item in enumerate(value))
+def _list_of(read: _Reader) -> _Reader:
+    def read_list(value: _Json, where: str) -> tuple[Any, ...]:
+        if not isinstance(value, list):
+            raise TraceFileError(f"{where} should be a list, not {_quote(value)}")
+        return tuple(read(item, f"{where}[{number}]") for number, item in enumerate(value))
+
+    return read_list
 
 
-def _texts(value: _Json, where: str) -> dict[str, str]:
-    return {key: _text(item, f"{where}.{key}") for key, item in _object(value, where).items()}
+def _dict_of(read: _Reader) -> _Reader:
+    return lambda value, where: {key: read(item, f"{where}.{key}") for key, item in _object(value, where).items()}
 
 
-def _states(value: _Json, where: str) -> dict[str, dict[str, str]]:
-    return {actor: _texts(fields, f"{where}.{actor}") for actor, fields in _object(value, where).items()}
+def _record(make: Callable[..., Any], required: Collection[str] = (), **readers: _Reader) -> _Reader:
+    """Return the reader of an object whose keys are the arguments of *make*. By default, all are required."""
+
+    def read_record(value: _Json, where: str) -> Any:
+        found = _object(value, where)
+        _check_keys(found, where, required or readers, readers)
+        return make(**{key: read(found[key], f"{where}.{key}") for key, read in readers.items() if key in found})
+
+    return read_record
 
 
 def _quote(value: _Json) -> str:
-    text = json.dumps(value, ensure_ascii=False)
-    return text if len(text) <= 60 else text[:59] + "…"
+    return cut_line(json.dumps(value, ensure_ascii=False), 60)
+
+
+_TEXTS: Final = _list_of(_text)
+_STATES: Final = _dict_of(_dict_of(_text))
+_MESSAGES: Final = _list_of(_record(SentMessage, number=_number, source=_text, target=_text, text=_text))
+_CHANGES: Final = _list_of(_record(FieldChange, actor=_text, field=_text, before=_text, after=_text))
+_COMMANDS: Final = _list_of(
+    _record(AppliedCommand, index=_number, changes=_CHANGES, client=_text, command=_text, answer=_text)
+)
+_ENTRIES: Final = _list_of(_record(LogEntry, term=_number, text=_text))
+_LOG_CHANGE: Final = _record(
+    LogChange, appended=_ENTRIES, kept=_number, commit=_number, snapshot_index=_number, snapshot_term=_number
+)
+_DIFFERENCES: Final = _list_of(_record(ResultDifference, name=_text, here=_text, reference=_text))
+_DEPARTURE: Final = _record(Departure, reference=_text, differences=_DIFFERENCES)

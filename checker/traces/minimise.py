@@ -91,4 +91,4 @@ def minimise(events: Sequence[E], attempt: Attempt[E], stop: Callable[[], bool] 
         shorter = search.without_chunks_of(size)
         if size == 1 and not shorter:
             return Minimised(search.best, len(events), search.replays, not stop())
-        size = size if shorter and size == 1 else max(1, size // 2)
+        size = max(1, size // 2)

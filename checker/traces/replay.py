@@ -92,10 +92,14 @@ class Properties:
         silent = frozenset(monitor.name for monitor in read if monitor not in named)
         return cls(invariants, step_rules, monitors, silent)
 
+    @property
+    def all(self) -> tuple[Property, ...]:
+        """Return the invariants, the step rules and the monitors."""
+        return (*self.invariants, *self.step_rules, *self.monitors)
+
     def named(self, name: str) -> Property | None:
         """Return the property *name*, or None for one that is always checked."""
-        every: tuple[Property, ...] = (*self.invariants, *self.step_rules, *self.monitors)
-        return next((one for one in every if one.name == name and name not in self.silent), None)
+        return next((one for one in self.all if one.name == name and name not in self.silent), None)
 
     def only(self, names: Collection[str]) -> Properties:
         """Return these properties, of which only those in *names* are reported. An exception is a property too."""

@@ -10,6 +10,7 @@ is shown beside it. All other fields are text.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from enum import StrEnum
 from typing import Final
@@ -18,7 +19,7 @@ from attrs import field, frozen
 
 from checker.model.describing.description import ABSENT
 from checker.traces.hangs import with_losses
-from checker.traces.lines import event_line, one_line
+from checker.traces.lines import event_line, messages_of, one_line
 from checker.traces.trace import FieldChange, SentMessage, StepKind, Trace, TraceStep
 from checker.views.columns import Fields, choose_columns
 from checker.views.plain_words import plain_change, plain_fields
@@ -34,33 +35,16 @@ class Condition(StrEnum):
     PAUSED = "paused"
 
 
-class Fate(StrEnum):
-    """The end of one copy of a message."""
-
-    DELIVERED = "delivered"
-    DROPPED = "dropped"
-
-
-@frozen
-class Ending:
-    """The step in which a message was delivered or dropped."""
-
-    step: int
-    fate: Fate
-
-
 @frozen
 class Flight:
     """A message, from the step that sent it to its endings. `sent_at` is 0 if it was sent before the first step.
 
     A message without ending is still in flight. On networks that deliver a message repeatedly, it has several endings.
-    `copy_of` is the number of the message that this one duplicates.
     """
 
     message: SentMessage
     sent_at: int
-    copy_of: int | None = None
-    endings: tuple[Ending, ...] = ()
+    endings: tuple[int, ...] = ()  # the steps that deliver or lose it
 
 
 @frozen
@@ -103,7 +87,7 @@ def build_diagram(trace: Trace) -> Diagram:
     """Return the diagram of *trace*. Steps are numbered from 1. Unknown message numbers are ignored."""
     marked = with_losses(trace)
     flights = _flights(marked)
-    steps = tuple(_moments(marked, flights))
+    steps = tuple(_moments(marked))
     moments = [(moment.states, moment.changed) for moment in steps]
     ends = [end for flight in flights.values() for end in (flight.message.source, flight.message.target)]
     named = [step.actor for step in trace.steps if step.actor is not None]
@@ -118,26 +102,20 @@ def build_diagram(trace: Trace) -> Diagram:
 
 
 def _flights(trace: Trace) -> dict[int, Flight]:
-    flights = {message.number: Flight(message, 0) for message in trace.in_flight}
-    endings: dict[int, list[Ending]] = {}
+    endings: dict[int | None, tuple[int, ...]] = defaultdict(tuple)
     for number, step in enumerate(trace.steps, 1):
-        original = step.message if step.kind is StepKind.DUPLICATE else None
-        for message in step.sent:
-            flights[message.number] = Flight(message, number, copy_of=original)
-        if step.message is not None and step.kind is StepKind.DELIVER:
-            endings.setdefault(step.message, []).append(Ending(number, Fate.DELIVERED))
-        if step.message is not None and step.kind is StepKind.DROP:
-            endings.setdefault(step.message, []).append(Ending(number, Fate.DROPPED))
+        if step.kind in (StepKind.DELIVER, StepKind.DROP):
+            endings[step.message] += (number,)
         for lost in step.lost:
-            endings.setdefault(lost, []).append(Ending(number, Fate.DROPPED))
+            endings[lost] += (number,)
+    sends = enumerate([trace.in_flight, *(step.sent for step in trace.steps)])
     return {
-        number: Flight(flight.message, flight.sent_at, flight.copy_of, tuple(endings.get(number, ())))
-        for number, flight in flights.items()
+        message.number: Flight(message, number, endings[message.number]) for number, sent in sends for message in sent
     }
 
 
-def _moments(trace: Trace, flights: Mapping[int, Flight]) -> Iterator[DrawnStep]:
-    messages = {number: flight.message for number, flight in flights.items()}
+def _moments(trace: Trace) -> Iterator[DrawnStep]:
+    messages = messages_of(trace)
     states: dict[str, Fields] = {actor: plain_fields(trace.before.get(actor, {})) for actor in trace.actors}
     conditions: dict[str, Condition] = {}
     yield DrawnStep(0, None, "initial state", dict(states), dict(conditions), {})

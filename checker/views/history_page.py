@@ -16,6 +16,7 @@ from checker.linearizability.calls import ClientCall
 from checker.linearizability.formats import InjectedFault, RecordedHistory
 from checker.linearizability.judge import UnexplainedCalls
 from checker.linearizability.texts import describe_call, describe_time
+from checker.traces.fitting import cut_line
 from checker.views.embedding import escaped, read_asset, static_page
 
 MOST_CALLS: Final = 400  # drawn: the latest ones
@@ -167,6 +168,4 @@ class Timeline:
 def _fitting(text: str, width: float) -> str:
     """Return the beginning of *text* that fits into *width* pixels."""
     letters = int(width / LETTER)
-    if len(text) <= letters:
-        return escaped(text)
-    return escaped(f"{text[: letters - 1]}…") if letters > 4 else ""
+    return escaped(cut_line(text, letters)) if len(text) <= letters or letters > 4 else ""

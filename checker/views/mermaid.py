@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain
 
+from checker.traces.fitting import cut_line
 from checker.traces.lines import contrast, one_line
 from checker.traces.trace import StepKind, Trace
 from checker.views.diagram import Diagram, DrawnStep, build_diagram
@@ -109,6 +110,5 @@ def _everyone(alias: dict[str, str]) -> str:
 
 def _safe(text: str) -> str:
     """Return *text* with all characters that Mermaid or HTML would interpret replaced by entities."""
-    cut = one_line(text)
-    cut = cut if len(cut) <= _LONGEST_TEXT else cut[: _LONGEST_TEXT - 1] + "…"
+    cut = cut_line(one_line(text), _LONGEST_TEXT)
     return "".join(f"#{ord(char)};" if char in '#;<>&"%`{}' else char for char in cut) or " "

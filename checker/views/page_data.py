@@ -42,9 +42,8 @@ import ast
 import re
 from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
+from itertools import pairwise
 from typing import Final
-
-from attrs import define, field
 
 from checker.model.describing.message_text import kind_of
 from checker.model.describing.pickled import describe_pickled
@@ -52,7 +51,7 @@ from checker.model.describing.tracebacks import details_of
 from checker.traces.hangs import idle_ranges, looping_steps
 from checker.traces.lines import message_line, messages_of, one_line
 from checker.traces.log_changes import LogChange
-from checker.traces.trace import ActorLog, AppliedCommand, Departure, LogEntry, SentMessage, StepKind, TraceStep
+from checker.traces.trace import ActorLog, AppliedCommand, Departure, LogEntry, StepKind, TraceStep
 from checker.views.calls import CallBar, call_bars
 from checker.views.columns import Fields
 from checker.views.diagram import Diagram, DrawnStep
@@ -76,23 +75,17 @@ def _decoded(literal: re.Match[str]) -> str:
     return literal[0]
 
 
-@define
 class _Writer:
     """Writes a trace, and remembers the texts, entries, messages and logs that it has written."""
 
-    diagram: Diagram
-    sources: Mapping[int, list[Listing]]
-    texts: dict[str, int] = field(factory=dict)
-    entries: dict[LogEntry, int] = field(factory=dict)
-    logs: dict[str, ActorLog] = field(factory=dict)
-    lanes: dict[str, int] = field(init=False)
-    messages: Mapping[int, int] = field(init=False)
-    sent: Mapping[int, SentMessage] = field(init=False)
-
-    def __attrs_post_init__(self) -> None:
-        self.lanes = {lane: place for place, lane in enumerate(self.diagram.lanes)}
-        self.messages = {number: place for place, number in enumerate(self.diagram.flights)}
-        self.sent = messages_of(self.diagram.trace)
+    def __init__(self, diagram: Diagram, sources: Mapping[int, list[Listing]]) -> None:
+        self.diagram, self.sources = diagram, sources
+        self.texts: dict[str, int] = {}
+        self.entries: dict[LogEntry, int] = {}
+        self.logs: dict[str, ActorLog] = {}
+        self.lanes = {lane: place for place, lane in enumerate(diagram.lanes)}
+        self.messages = {number: place for place, number in enumerate(diagram.flights)}
+        self.sent = messages_of(diagram.trace)
 
     def write(self, opens: int, headline: str) -> dict[str, object]:
         trace = self.diagram.trace
@@ -114,10 +107,7 @@ class _Writer:
             "messages": self._messages(),
             "commands": [self._command(step, command) for step, command in trace.applied],
             "calls": [self._call(bar) for bar in call_bars(trace)],
-            "steps": [
-                self._step(before, after)
-                for before, after in zip(self.diagram.steps, self.diagram.steps[1:], strict=False)
-            ],
+            "steps": [self._step(before, after) for before, after in pairwise(self.diagram.steps)],
             "entries": [[entry.term, self._text(entry.text)] for entry in self.entries],
             "texts": list(self.texts),  # last, since all others add to them
             "lanes": list(map(one_line, self.lanes)),

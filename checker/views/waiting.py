@@ -44,6 +44,6 @@ def _still_actors(diagram: Diagram, loop: int) -> Iterator[str]:
 def _messages_in_flight(diagram: Diagram, loop: int) -> Iterator[str]:
     """Yield the messages that are in flight during the whole loop, unless an equal one arrives in it."""
     flights = diagram.flights.values()
-    ending = {message_line(one.message) for one in flights if any(end.step > loop for end in one.endings)}
+    ending = {message_line(one.message) for one in flights if any(end > loop for end in one.endings)}
     waiting = (message_line(one.message) for one in flights if not one.endings and one.sent_at <= loop)
     yield from (f"{line} never arrives" for line in dict.fromkeys(waiting) if line not in ending)

@@ -24,10 +24,8 @@ def abstraction(
     checked = Properties.by_shape(properties)
     problem = SearchProblem(rules, checked, Predicates.of(None, (), ()), Watchdog(Limits()), True, 1)
     proof = NetworkAbstraction(
-        *problem.make_tables(),
-        watch=problem.watch,
+        **problem.new_parts(problem.watch),
         with_symmetry=with_symmetry,
-        discoveries=problem.new_discoveries(),
         replay=lambda actions: replay_in_space(rules, checked, actions, tolerant=True),
         search_slice=partial(search_slice, problem, REDUCTIONS if with_symmetry else WITHOUT_SYMMETRY),
     )

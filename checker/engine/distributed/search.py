@@ -62,8 +62,7 @@ class DistributedSearch(Search):
 
     def compile(self) -> None:
         """Start the owners and compile every loop."""
-        row = self.tables.row(self.tables.space.initial())
-        fingerprint = self.tables.fingerprint(row)
+        row, fingerprint = self.tables.root()
         self._root = row.reshape(1, -1)
         self._sizes[fingerprint & SHARDS - 1] = 1
         self.property_checker.compile(self._root)

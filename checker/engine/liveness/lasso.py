@@ -58,7 +58,6 @@ class _Stems:
         self._graph, self._begin, self._inside = graph, begin, inside
         self._before = np.full(graph.states, -1, np.int64)  # the edge by which each state was reached, before `begin`
         self._after = np.full(graph.states, -1, np.int64)  # the same, since then
-        self._began = np.zeros(graph.states, np.bool_)  # the state was reached since then without an edge
 
     def reached(self, goal: Mask) -> list[int]:
         """Return the first states of *goal* that are reached, the nearest first."""
@@ -68,7 +67,7 @@ class _Stems:
         seen[0] = True
         while (len(level) or len(after)) and len(found) < MOST_TRIED:
             begun = level[self._begin[level] & ~seen_after[level]]
-            seen_after[begun] = self._began[begun] = True
+            seen_after[begun] = True
             after = np.concatenate([after, begun])
             found += after[goal[after]][:MOST_TRIED].tolist()
             level = next_level(graph, level, seen, self._before)
@@ -77,14 +76,18 @@ class _Stems:
 
     def path(self, state: int) -> tuple[int, ...]:
         """Return the edges that lead to *state*, one of those that were reached."""
-        edges: list[int] = []
-        while not self._began[state]:
-            edges.append(int(self._after[state]))
-            state = self._graph.source(edges[-1])
-        while state:
-            edges.append(int(self._before[state]))
-            state = self._graph.source(edges[-1])
-        return tuple(reversed(edges))
+        since = _path_back(self._graph, self._after, state)
+        begin = self._graph.source(since[0]) if since else state
+        return (*_path_back(self._graph, self._before, begin), *since)
+
+
+def _path_back(graph: FairGraph, entered: Int64s, state: int) -> list[int]:
+    """Return the edges to *state* from the start of a search, which is the state that no edge has *entered*."""
+    edges: list[int] = []
+    while entered[state] >= 0:
+        edges.append(int(entered[state]))
+        state = graph.source(edges[-1])
+    return edges[::-1]
 
 
 def next_level(graph: FairGraph, level: Int64s, seen: Mask, entered: Int64s, inside: Mask | None = None) -> Int64s:
@@ -162,9 +165,4 @@ class _Loop:
         level = np.array([start])
         while not goal[level].any():
             level = next_level(self.graph, level, seen, entered, self.members)
-        state = int(level[goal[level]][0])
-        edges: list[int] = []
-        while state != start:
-            edges.append(int(entered[state]))
-            state = self.graph.source(edges[-1])
-        return edges[::-1]
+        return _path_back(self.graph, entered, int(level[goal[level]][0]))

@@ -37,18 +37,3 @@ class Intrinsic:
 
     def __init__(self, name: str) -> None:
         self.name = name
-
-
-__all__ = [
-    "BOOLEAN",
-    "INTEGER",
-    "NOTHING",
-    "PAIR",
-    "RESULTS",
-    "ROW_WORDS",
-    "WORD",
-    "Inlined",
-    "Intrinsic",
-    "Kinds",
-    "NativeFunction",
-]

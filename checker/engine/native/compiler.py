@@ -9,10 +9,12 @@ function, and writes the result back into the row.
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Iterator
 from contextlib import contextmanager
 from types import FunctionType
 from typing import Any
+from unittest.mock import patch
 
 import llvmlite.binding as llvm
 import numpy as np
@@ -52,7 +54,7 @@ _OPTIONS: dict[str, Any] = {
 types: Any = numba_types
 _codegen: Any = cgutils
 _ir: Any = _codegen.ir
-_arrays: Any = numba_arrays
+_INT64 = _ir.IntType(64)
 
 
 def compile_entry(made: NativeFunction, kinds: Kinds, symbol: str) -> bytes:
@@ -60,11 +62,10 @@ def compile_entry(made: NativeFunction, kinds: Kinds, symbol: str) -> bytes:
     entry.
     """
     function = _Namespaces().jitted(made)
-    arguments = _arguments(tuple(map(_type_of, kinds)))
-    keep = _keep
+    arguments = _arguments(_type_of((tuple, kinds)))
 
     def entry(words: Any) -> None:
-        keep(words, function(*arguments(words)))
+        _keep(words, function(*arguments(words)))
 
     jitted: Any = njit(**_OPTIONS)(entry)
     with global_compiler_lock, _plain_indices(), _only_linked():
@@ -86,7 +87,7 @@ def _plain_indices() -> Iterator[None]:
     def cast_index(context: Any, builder: Any, kind: Any, index: Any, _size: Any) -> Any:
         return context.cast(builder, index, kind, types.intp)
 
-    with _replaced(_arrays, "fix_integer_index", cast_index):
+    with patch.object(numba_arrays, "fix_integer_index", cast_index):
         yield
 
 
@@ -96,26 +97,16 @@ def _only_linked() -> Iterator[None]:
 
     numba optimizes each function with all that it calls, and makes machine code of it, before it does the same for the
     caller. So a function that is called through five others was optimized six times, which took half of the time.
+    The caller holds numba's lock, so no other thread compiles meanwhile.
     """
     library, codegen = numba_codegen.JITCodeLibrary, numba_codegen.JITCPUCodegen
     with (
-        _replaced(library, "_optimize_functions", lambda _self, _module: None),
-        _replaced(library, "_optimize_final_module", lambda _self: None),
-        _replaced(library, "_finalize_final_module", lambda self: setattr(self, "_finalized", True)),
-        _replaced(codegen, "set_env", lambda _self, _name, _environment: None),  # for calls from Python only
+        patch.object(library, "_optimize_functions", lambda _self, _module: None),
+        patch.object(library, "_optimize_final_module", lambda _self: None),
+        patch.object(library, "_finalize_final_module", lambda self: setattr(self, "_finalized", True)),
+        patch.object(codegen, "set_env", lambda _self, _name, _environment: None),  # for calls from Python only
     ):
         yield
-
-
-@contextmanager
-def _replaced(owner: Any, name: str, value: Any) -> Iterator[None]:
-    """Replace an attribute of numba. The caller holds numba's lock, so no other thread compiles meanwhile."""
-    before = getattr(owner, name)
-    setattr(owner, name, value)
-    try:
-        yield
-    finally:
-        setattr(owner, name, before)
 
 
 def _optimized(library: Any, entry: str, symbol: str) -> Any:
@@ -183,51 +174,46 @@ def _type_of(kind: Any) -> Any:
     return types.BaseTuple.from_types(parts, None if first is tuple else first)
 
 
-def _arguments(kinds: tuple[Any, ...]) -> Any:
-    """Return an intrinsic that turns the row of words into arguments of *kinds*."""
+def _arguments(kind: Any) -> Any:
+    """Return an intrinsic that turns the row of words into a tuple of arguments, whose type is *kind*."""
 
     def code(_typing: Any, words: Any) -> Any:
         def generate(context: Any, builder: Any, _signature: Any, args: Any) -> Any:
-            values, _end = _make_all(context, builder, args[0], kinds, 0)
-            return context.make_tuple(builder, types.BaseTuple.from_types(kinds), values)
+            loaded = (builder.load(builder.gep(args[0], [_INT64(place)])) for place in itertools.count())
+            return _make_value(context, builder, loaded, kind)
 
-        return types.BaseTuple.from_types(kinds)(words), generate
+        return kind(words), generate
 
     return intrinsic(code)
 
 
-def _make_all(context: Any, builder: Any, words: Any, kinds: Any, place: int) -> tuple[list[Any], int]:
-    """Make values of *kinds* from the words from *place* on. Return them and the place behind them."""
-    values = []
-    for kind in kinds:
-        if isinstance(kind, types.Array):
-            values.append(_make_array(context, builder, words, kind, place))
-            place += 1 + kind.ndim
-        elif isinstance(kind, types.BaseTuple):
-            parts, place = _make_all(context, builder, words, kind, place)
-            values.append(context.make_tuple(builder, kind, parts))
-        else:
-            word = _word(builder, words, place)
-            values.append(word if kind == types.int64 else builder.icmp_signed("!=", word, word.type(0)))
-            place += 1
-    return values, place
+def _make_value(context: Any, builder: Any, words: Iterator[Any], kind: Any) -> Any:
+    """Make a value of *kind* from the next *words*."""
+    if isinstance(kind, types.Array):
+        return _make_array(context, builder, words, kind)
+    if isinstance(kind, types.BaseTuple):
+        return context.make_tuple(builder, kind, [_make_value(context, builder, words, part) for part in kind])
+    word = next(words)
+    return word if kind == types.int64 else builder.icmp_signed("!=", word, _INT64(0))
 
 
-def _make_array(context: Any, builder: Any, words: Any, kind: Any, place: int) -> Any:
-    """Make an array from the address at *place* and the shape behind it."""
+def _make_array(context: Any, builder: Any, words: Iterator[Any], kind: Any) -> Any:
+    """Make an array from the next *words*, which are its address and its shape."""
     size = context.get_abi_sizeof(context.get_data_type(kind.dtype))
-    shape = [_word(builder, words, place + 1 + axis) for axis in range(kind.ndim)]
-    strides = [_ir.IntType(64)(size)]
+    address, *shape = itertools.islice(words, 1 + kind.ndim)
+    strides = [_INT64(size)]
     for extent in reversed(shape[1:]):
         strides.insert(0, builder.mul(strides[0], extent))
     view = context.make_array(kind)(context, builder)
-    data = builder.inttoptr(_word(builder, words, place), view.data.type)
+    data = builder.inttoptr(address, view.data.type)
     context.populate_array(view, data=data, shape=shape, strides=strides, itemsize=size, meminfo=None)
     return view._getvalue()
 
 
-def _word(builder: Any, words: Any, place: int) -> Any:
-    return builder.load(builder.gep(words, [_ir.IntType(64)(place)]))
+def _element_pointer(context: Any, builder: Any, signature: Any, args: Any) -> Any:
+    """Return the address of array[place], for an instruction whose first arguments are these two."""
+    view = context.make_array(signature.args[0])(context, builder, args[0])
+    return _codegen.get_item_pointer(context, builder, signature.args[0], view, [args[1]], wraparound=False)
 
 
 def _keep_code(_typing: Any, words: Any, result: Any) -> Any:
@@ -241,10 +227,8 @@ def _keep_code(_typing: Any, words: Any, result: Any) -> Any:
         kinds = list(result) if pair else [] if result_kind == NOTHING else [result]
         values = [builder.extract_value(args[1], number) for number in range(2)] if pair else [args[1]]
         kept = [context.cast(builder, value, kind, types.int64) for kind, value in zip(kinds, values, strict=False)]
-        for place, value in enumerate(
-            [*kept, *[_ir.IntType(64)(0)] * (RESULTS - len(kept)), _ir.IntType(64)(result_kind)]
-        ):
-            builder.store(value, builder.gep(args[0], [_ir.IntType(64)(ROW_WORDS - RESULTS - 1 + place)]))
+        for place, value in enumerate([*kept, *[_INT64(0)] * (RESULTS - len(kept)), _INT64(result_kind)]):
+            builder.store(value, builder.gep(args[0], [_INT64(ROW_WORDS - RESULTS - 1 + place)]))
         return context.get_dummy_value()
 
     return types.void(words, result), generate
@@ -259,15 +243,14 @@ def _multiply_high_code(_typing: Any, word: Any, size: Any) -> Any:
     def generate(_context: Any, builder: Any, _signature: Any, args: Any) -> Any:
         wide = _ir.IntType(128)
         product = builder.mul(builder.zext(args[0], wide), builder.zext(args[1], wide))
-        return builder.trunc(builder.lshr(product, wide(64)), _ir.IntType(64))
+        return builder.trunc(builder.lshr(product, wide(64)), _INT64)
 
     return types.int64(types.uint64, types.int64), generate
 
 
 def _prefetch_code(_typing: Any, array: Any, place: Any) -> Any:
     def generate(context: Any, builder: Any, signature: Any, args: Any) -> Any:
-        view = context.make_array(signature.args[0])(context, builder, args[0])
-        pointer = _codegen.get_item_pointer(context, builder, signature.args[0], view, [args[1]], wraparound=False)
+        pointer = _element_pointer(context, builder, signature, args)
         byte, number = _ir.IntType(8).as_pointer(), _ir.IntType(32)
         kind = _ir.FunctionType(_ir.VoidType(), [byte, number, number, number])
         fetch = _codegen.get_or_insert_function(builder.module, kind, "llvm.prefetch.p0")
@@ -279,17 +262,15 @@ def _prefetch_code(_typing: Any, array: Any, place: Any) -> Any:
 
 def _atomic_fetch_add_code(_typing: Any, array: Any, place: Any) -> Any:
     def generate(context: Any, builder: Any, signature: Any, args: Any) -> Any:
-        view = context.make_array(signature.args[0])(context, builder, args[0])
-        pointer = _codegen.get_item_pointer(context, builder, signature.args[0], view, [args[1]], wraparound=False)
-        return builder.atomic_rmw("add", pointer, _ir.IntType(64)(1), "seq_cst")
+        pointer = _element_pointer(context, builder, signature, args)
+        return builder.atomic_rmw("add", pointer, _INT64(1), "seq_cst")
 
     return types.int64(array, types.int64), generate
 
 
 def _clear_code(_typing: Any, address: Any) -> Any:
     def generate(context: Any, builder: Any, _signature: Any, args: Any) -> Any:
-        word = _ir.IntType(64)
-        builder.store(word(0), builder.inttoptr(args[0], word.as_pointer()))
+        builder.store(_INT64(0), builder.inttoptr(args[0], _INT64.as_pointer()))
         return context.get_dummy_value()
 
     return types.void(types.int64), generate
@@ -297,8 +278,7 @@ def _clear_code(_typing: Any, address: Any) -> Any:
 
 def _atomic_load_code(_typing: Any, array: Any, place: Any) -> Any:
     def generate(context: Any, builder: Any, signature: Any, args: Any) -> Any:
-        view = context.make_array(signature.args[0])(context, builder, args[0])
-        pointer = _codegen.get_item_pointer(context, builder, signature.args[0], view, [args[1]], wraparound=False)
+        pointer = _element_pointer(context, builder, signature, args)
         return builder.load_atomic(pointer, "seq_cst", 8)
 
     return types.int64(array, types.int64), generate
@@ -306,8 +286,7 @@ def _atomic_load_code(_typing: Any, array: Any, place: Any) -> Any:
 
 def _atomic_exchange_code(_typing: Any, array: Any, place: Any, value: Any) -> Any:
     def generate(context: Any, builder: Any, signature: Any, args: Any) -> Any:
-        view = context.make_array(signature.args[0])(context, builder, args[0])
-        pointer = _codegen.get_item_pointer(context, builder, signature.args[0], view, [args[1]], wraparound=False)
+        pointer = _element_pointer(context, builder, signature, args)
         return builder.atomic_rmw("xchg", pointer, args[2], "seq_cst")
 
     return types.int64(array, types.int64, types.int64), generate
@@ -325,9 +304,9 @@ def _spin_hint_code(_typing: Any) -> Any:
 
 def _call_native_code(_typing: Any, code: Any, words: Any) -> Any:
     def generate(context: Any, builder: Any, _signature: Any, args: Any) -> Any:
-        word, byte = _ir.IntType(64), _ir.IntType(8).as_pointer()
+        byte = _ir.IntType(8).as_pointer()
         kind = _ir.FunctionType(_ir.IntType(32), [byte, byte, byte])
-        unused = builder.bitcast(_codegen.alloca_once(builder, word), byte)
+        unused = builder.bitcast(_codegen.alloca_once(builder, _INT64), byte)
         entry = builder.inttoptr(args[0], kind.as_pointer())
         builder.call(entry, [unused, byte(None), builder.inttoptr(args[1], byte)])
         return context.get_dummy_value()
@@ -337,15 +316,14 @@ def _call_native_code(_typing: Any, code: Any, words: Any) -> Any:
 
 def _matches_code(_typing: Any, array: Any, place: Any, word: Any) -> Any:
     def generate(context: Any, builder: Any, signature: Any, args: Any) -> Any:
-        view = context.make_array(signature.args[0])(context, builder, args[0])
-        pointer = _codegen.get_item_pointer(context, builder, signature.args[0], view, [args[1]], wraparound=False)
-        line = _ir.VectorType(_ir.IntType(64), 8)
+        pointer = _element_pointer(context, builder, signature, args)
+        line = _ir.VectorType(_INT64, 8)
         words = builder.load(builder.bitcast(pointer, line.as_pointer()), align=8)
         wanted = line(_ir.Undefined)
         for lane in range(8):
             wanted = builder.insert_element(wanted, args[2], _ir.IntType(32)(lane))
         bits = builder.bitcast(builder.icmp_unsigned("==", words, wanted), _ir.IntType(8))
-        return builder.zext(bits, _ir.IntType(64))
+        return builder.zext(bits, _INT64)
 
     return types.int64(array, types.int64, types.uint64), generate
 

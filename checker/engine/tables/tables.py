@@ -648,6 +648,11 @@ class Tables(ChannelTables):
         self._lookup = None
         return np.array([*states, budget, *monitors, *channels], np.int32)
 
+    def root(self) -> tuple[Int32s, int]:
+        """Return the row and the fingerprint of the initial state."""
+        row = self.row(self.space.initial())
+        return row, self.fingerprint(row)
+
     def fingerprint(self, row: NDArray[np.int32]) -> int:
         """Return the fingerprint of a row, computed from scratch."""
         look = self.lookup

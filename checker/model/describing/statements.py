@@ -30,7 +30,7 @@ def assertion_at(code: CodeType, line: int) -> str | None:
 @lru_cache(maxsize=64)
 def words_at(code: CodeType, line: int) -> frozenset[str]:
     """Return the words in the string literals of the statement at *line* of *code*."""
-    nodes = (node for statement in _around(_parse(_source_of(code)), line)[-1:] for node in ast.walk(statement))
+    nodes = (node for statement in _around(parse_source(_source_of(code)), line)[-1:] for node in ast.walk(statement))
     texts = (str(node.value) for node in nodes if isinstance(node, ast.Constant))
     return frozenset(re.findall(r"\w+", " ".join(texts)))
 
@@ -50,7 +50,7 @@ class FunctionSource:
         self._positions = [*code.co_positions()]
         ends = {(line, column) for _, line, _, column in self._positions}
         self.is_comprehension = code.co_name.startswith("<") and code.co_name != "<lambda>"
-        module = _parse(_source_of(code))
+        module = parse_source(_source_of(code))
         functions = [node for node in ast.walk(module) if _is_definition(node, code, ends)]
         self._function = functions[0] if functions else None
         self.name = text_of(self._function) if isinstance(self._function, ast.Lambda) else code.co_name
@@ -121,7 +121,7 @@ def _source_of(code: CodeType) -> str:
 
 
 @lru_cache(maxsize=8)
-def _parse(source: str) -> ast.Module:
+def parse_source(source: str) -> ast.Module:
     try:
         return ast.parse(source)
     except (SyntaxError, ValueError):  # the file has changed
@@ -135,7 +135,7 @@ def text_of(node: ast.AST) -> str:
 
 @lru_cache(maxsize=64)  # a search can meet the same `assert` in thousands of states
 def _assertion_at(source: str, line: int, parameters: tuple[str, ...]) -> str | None:
-    module = _parse(source)
+    module = parse_source(source)
     around = _around(module, line)
     if not around:
         return ""

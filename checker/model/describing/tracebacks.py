@@ -16,7 +16,7 @@ from typing import Any, Final
 
 from checker.model.describing.description import describe, excerpts, strings_in
 from checker.model.describing.logged_errors import LOGGED_HINT, is_logged
-from checker.model.describing.statements import assertion_at, function_source, words_at
+from checker.model.describing.statements import assertion_at, function_source, parse_source, words_at
 from checker.model.describing.unreadable import message_of, read_in_time
 from checker.model.sentences import condition_for
 from checker.own_code import package_of
@@ -255,13 +255,16 @@ def is_users(frame: FrameType) -> bool:
     )
 
 
+def describe_frame(frame: FrameType, line: int) -> str:
+    """Return one indented line of a traceback: the place, the function and its source."""
+    file = frame.f_code.co_filename
+    source = linecache.getline(file, line).strip()
+    return f"  {Path(file).name}:{line} in {frame.f_code.co_name}{f': {source}' if source else ''}"
+
+
 def lines_of(frames: list[tuple[FrameType, int]]) -> list[str]:
     """Return a line with the place and the source of each frame."""
-    lines = []
-    for frame, line in frames:
-        file = frame.f_code.co_filename
-        source = linecache.getline(file, line).strip()
-        lines.append(f"  {Path(file).name}:{line} in {frame.f_code.co_name}{f': {source}' if source else ''}")
+    lines = [describe_frame(frame, line) for frame, line in frames]
     half = MOST_FRAMES // 2
     return lines if len(lines) <= MOST_FRAMES else [*lines[:half], f"  {len(lines) - 2 * half} more", *lines[-half:]]
 
@@ -296,10 +299,7 @@ def _parts_of_assert(module: str, line: int) -> tuple[CodeType | None, tuple[tup
 
     The test is None if it may have an effect.
     """
-    try:
-        statements = [one for one in ast.walk(ast.parse(module)) if isinstance(one, ast.Assert)]
-    except (SyntaxError, ValueError):  # the file has changed
-        return None, ()
+    statements = [one for one in ast.walk(parse_source(module)) if isinstance(one, ast.Assert)]
     tests = [one.test for one in statements if one.lineno <= line <= (one.end_lineno or one.lineno)]
     parts = {ast.unparse(part): part for test in tests[:1] for part in _readable_parts(test)}
     is_pure = bool(parts) and all(map(_has_no_effect, ast.walk(tests[0])))

@@ -37,6 +37,7 @@ from typing import Any, Final, Literal, TypeAlias
 
 import attrs
 
+from checker.model.real_types import codes_in
 from checker.own_code import PACKAGES, package_of
 
 Origin: TypeAlias = Literal["standard", "shipped", "foreign"]
@@ -182,7 +183,7 @@ class ReachableCode:
         if origin == "standard":
             yield module, function.__qualname__
             return
-        codes = [*_with_inner_code(function.__code__)]
+        codes = [*codes_in(function.__code__)]
         names = dict.fromkeys(name for code in codes for name in code.co_names)
         self._names.update(names)
         if origin == "foreign":
@@ -364,13 +365,6 @@ def _content_of_cell(cell: types.CellType) -> object:
         return (cell.cell_contents,)
     except ValueError:  # the variable has no value yet
         return None
-
-
-def _with_inner_code(code: types.CodeType) -> Iterator[types.CodeType]:
-    yield code
-    for constant in code.co_consts:
-        if isinstance(constant, types.CodeType):
-            yield from _with_inner_code(constant)
 
 
 def _loads_global(code: types.CodeType, name: str) -> bool:

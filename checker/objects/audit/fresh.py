@@ -52,8 +52,7 @@ class FreshProcess:
         self._counts: collections.Counter[Hashable] = collections.Counter()
         requests, answers = os.pipe(), os.pipe()
         self._control, control = socket.socketpair()
-        with warnings.catch_warnings(action="ignore", category=DeprecationWarning):  # the copy needs no other thread
-            self._pid = os.fork()
+        self._pid = _fork()
         if not self._pid:
             _serve(requests[0], answers[1], control, answer, prepare)
         with suppress(OSError):  # it may have ended
@@ -151,6 +150,11 @@ def start(answer: Callable[[Any], Any], prepare: Callable[[Any], object] = bool)
     return process
 
 
+def _fork() -> int:
+    with warnings.catch_warnings(action="ignore", category=DeprecationWarning):  # the copy needs no other thread
+        return os.fork()
+
+
 def _end(owner: int, pid: int, *pipes: BinaryIO | socket.socket) -> None:
     with outside():
         for pipe in pipes:
@@ -208,8 +212,7 @@ def _serve(
 def _fork_copy(control: socket.socket, requests: int, answers: int) -> bool:
     """Fork a copy whose *requests* and *answers* are the two pipes that arrive on *control*. Return True in it."""
     new_requests, new_answers = socket.recv_fds(control, 1, 2)[1]
-    with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
-        is_copy = os.fork() == 0
+    is_copy = _fork() == 0
     if is_copy:
         control.close()
         os.dup2(new_requests, requests)
@@ -224,8 +227,7 @@ def _in_child(packed: bytes, answer: Callable[[Any], Any]) -> tuple[int, bytes]:
     import resource
 
     source, target = os.pipe()
-    with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
-        pid = os.fork()
+    pid = _fork()
     if not pid:
         try:
             sys.dont_write_bytecode = True

@@ -16,6 +16,7 @@ from typing import Any, Final, TypeVar
 import attrs
 
 from checker.model.describing.description import show
+from checker.model.real_types import codes_in
 from checker.objects.ground.clock import INSTANTS
 from checker.objects.memory.holders import holder_of
 from checker.objects.memory.namespaces import Namespace
@@ -236,7 +237,7 @@ def _names_in(member: object) -> list[str]:
         case types.FunctionType():
             return _names_in(getattr(inspect.unwrap(member), "__code__", None))
         case types.CodeType():
-            return [*member.co_names, *(name for constant in member.co_consts for name in _names_in(constant))]
+            return [name for code in codes_in(member) for name in code.co_names]
     return []
 
 

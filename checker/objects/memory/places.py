@@ -38,7 +38,7 @@ from checker.objects.memory.concurrency import UserCode, has_other_user_thread, 
 from checker.objects.memory.holders import BASIC, CACHE, Holder, Items, holder_of
 from checker.objects.memory.key_parts import Marker
 from checker.objects.memory.paths import has_dict, identity, is_python_class, is_value_class, slot_values, slots_of
-from checker.objects.memory.restoring import depth_of, is_locked, put_lock, put_rlock
+from checker.objects.memory.restoring import depth_of, is_locked, put_lock, put_rlock, put_slots
 from checker.own_code import package_of
 
 ABSENT: Final = Marker("absent")  # in place of a variable that does not exist
@@ -465,10 +465,7 @@ def _slots_holder(slots: tuple[str, ...]) -> Holder:
         return tuple([held.get(name, ABSENT) for name in slots])
 
     def write(thing: Any, items: Items) -> None:
-        for name, item in zip(slots, items, strict=True):
-            if item is not ABSENT:
-                object.__setattr__(thing, name, item)
-            elif slot_values(thing, (name,)):
-                object.__delattr__(thing, name)
+        held = {name: item for name, item in zip(slots, items, strict=True) if item is not ABSENT}
+        put_slots(thing, (slots, held, type(thing)))
 
     return Holder(read, write)

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import linecache
 from typing import Final
 
-from checker.model.describing.tracebacks import with_exception
+from checker.model.describing.tracebacks import describe_frame, with_exception
 from checker.objects.ground.redirects import outside
 from checker.objects.runtimes.threads.scheduler import ENDED, Scheduler
 from checker.objects.runtimes.threads.thread import NodeThread, place_of
@@ -53,9 +52,7 @@ def _error_for(way: list[NodeThread], *, is_circle: bool) -> DeadlockError:
         sentences.append(f"{title} waits{place} for {what if is_circle else 'a lock whose thread has ended'}")
         details.append(f"{title}, with the most recent call last:")
         with outside():
-            for frame in reversed(frames):
-                source = linecache.getline(frame.f_code.co_filename, frame.f_lineno).strip()
-                details.append(f"  {place_of(frame)} in {frame.f_code.co_name}{f': {source}' if source else ''}")
+            details += [describe_frame(frame, frame.f_lineno) for frame in reversed(frames)]
     functions = sorted({frame.f_code.co_qualname for thread in way for frame in thread.own_frames()[:1]})
     error = DeadlockError(with_exception("; ".join(sentences), f"DeadlockError in {' and '.join(functions)}"))
     error.details = tuple(details)

@@ -29,7 +29,7 @@ def test_a_slice_has_only_the_runs_inside() -> None:
     properties = Properties.by_shape([nobody_leads])
     space = StateSpace(system=raft_core(), bounds=Bounds({"timeouts": 1}))
     problem = SearchProblem(space, properties, Predicates.of(None, (), ()), Watchdog(Limits()), True, 1)
-    with closing(problem.search(*problem.make_tables())) as search:
+    with closing(problem.search(problem.new_parts(problem.watch))) as search:
         search.run()
 
     whole, without_leaders = (search_slice(problem, (), inside, 1_000) for inside in (lambda *_: True, is_no_leader))

@@ -14,7 +14,7 @@ from checker.traces.hangs import hang_lines, idle_ranges
 from checker.traces.lines import fold_text
 from checker.traces.trace import FAULTS_END, ActorLog, FieldChange, SentMessage, StepKind, Trace, TraceStep, Violation
 from checker.views import render_text
-from checker.views.diagram import Ending, Fate, build_diagram
+from checker.views.diagram import build_diagram
 from checker.views.plain_words import plain_change, plain_event, plain_fields
 
 from .samples import two_leaders
@@ -190,7 +190,7 @@ def test_a_lost_message_is_marked_where_it_was_sent():
     trace = Trace("", ("a", "b"), {}, steps, Violation("recovers", "stuck", 3), {FAULTS_END: "2"})
 
     assert "ask at a  loses Ack a -> b" in render_text(trace, brief=True)
-    assert build_diagram(trace).flights[2].endings == (Ending(1, Fate.DROPPED),)
+    assert build_diagram(trace).flights[2].endings == (1,)
 
 
 def test_a_fold_says_what_it_counts():

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from checker.traces.trace import SentMessage, StepKind, Trace, TraceStep
 from checker.views import from_json, render_html, render_mermaid, render_text, to_json
-from checker.views.diagram import Ending, Fate, build_diagram
+from checker.views.diagram import build_diagram
 
 BEAT = SentMessage(1, "s1", "s2", "Beat term=1")
 VOTE = SentMessage(2, "s2", "s1", "Vote term=1")
@@ -20,7 +20,7 @@ def test_their_story_ends_in_the_crash() -> None:
     """As if they had been dropped in the same step."""
     flights = build_diagram(TRACE).flights
 
-    assert [flights[number].endings for number in (1, 2)] == [(Ending(3, Fate.DROPPED),)] * 2
+    assert [flights[number].endings for number in (1, 2)] == [(3,)] * 2
 
 
 def test_the_terminal_names_them() -> None:
