@@ -16,8 +16,8 @@ import signal
 import sys
 import tempfile
 import threading
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import ExitStack, closing, contextmanager
+from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager, ExitStack, closing, nullcontext
 from functools import partial, wraps
 from pathlib import Path
 from typing import Final, ParamSpec
@@ -69,16 +69,16 @@ def _read_servers(ctx: click.Context, param: click.Parameter, value: str) -> dic
     try:
         return parse_servers(value)
     except ValueError as error:
-        raise click.BadParameter(str(error), ctx, param) from error
+        raise click.BadParameter(str(error)) from error
 
 
 def _read_key(ctx: click.Context, param: click.Parameter, value: Path) -> ClusterKey:
     try:
         return ClusterKey.read(value)
     except FileNotFoundError as error:
-        raise click.BadParameter(f"{value} does not exist; `bank key {value}` creates a key", ctx, param) from error
+        raise click.BadParameter(f"{value} does not exist; `bank key {value}` creates a key") from error
     except (OSError, ValueError) as error:
-        raise click.BadParameter(str(error), ctx, param) from error
+        raise click.BadParameter(str(error)) from error
 
 
 _servers = click.option(
@@ -339,14 +339,9 @@ def cluster(count: int, data: Path | None, history: Path | None, event_logs: Pat
         Teller(running, client, stack.enter_context(_opened(history))).run(sys.stdin)
 
 
-@contextmanager
-def _opened(path: Path | None) -> Iterator[HistoryFile | None]:
+def _opened(path: Path | None) -> AbstractContextManager[HistoryFile | None]:
     """Open the history at *path*, if there is one."""
-    if path is None:
-        yield None
-        return
-    with closing(HistoryFile(path)) as file:
-        yield file
+    return nullcontext() if path is None else closing(HistoryFile(path))
 
 
 def _ask(

@@ -130,3 +130,8 @@ class CheckedInParts(CheckedApp):
 def checked(app: AppAPI) -> CheckedApp:
     """Wrap *app*. The result implements `SupportsChunkedState` if *app* does."""
     return CheckedInParts(app) if isinstance(app, SupportsChunkedState) else CheckedApp(app)
+
+
+def own_app(app: AppAPI) -> AppAPI:
+    """Return the user's application, without the wrapper that `checked` adds."""
+    return app.app if isinstance(app, CheckedApp) else app

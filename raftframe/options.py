@@ -28,6 +28,10 @@ SNAPSHOT_EVERY: Final = 5_000
 """The log never grows beyond twice as many entries."""
 
 
+_POSITIVE: Final = validators.and_(validators.instance_of(int), validators.ge(1))
+_NOT_NEGATIVE: Final = validators.and_(validators.instance_of(int), validators.ge(0))
+
+
 @frozen
 class Options:
     """The options of a cluster.
@@ -71,12 +75,8 @@ class Options:
     """
 
     noop: bool = True
-    batch: int | None = field(
-        default=None, validator=validators.optional([validators.instance_of(int), validators.ge(1)])
-    )
-    batch_bytes: int | None = field(
-        default=None, validator=validators.optional([validators.instance_of(int), validators.ge(0)])
-    )
+    batch: int | None = field(default=None, validator=validators.optional(_POSITIVE))
+    batch_bytes: int | None = field(default=None, validator=validators.optional(_NOT_NEGATIVE))
     announce_commit: bool = True
     prevote: bool = False
     check_quorum: bool = False
@@ -84,23 +84,19 @@ class Options:
     forget_leader: bool = False
     linearizable_reads: bool = False
     sessions: bool = False
-    most_sessions: int = field(default=1024, validator=[validators.instance_of(int), validators.ge(1)])
+    most_sessions: int = field(default=1024, validator=_POSITIVE)
     lease_reads: bool = False
     progress: bool = False
     pipelining: bool | None = None
-    inflight: int | None = field(
-        default=None, validator=validators.optional([validators.instance_of(int), validators.ge(1)])
-    )
+    inflight: int | None = field(default=None, validator=validators.optional(_POSITIVE))
     reject_hint: bool | None = None
     membership: bool = False
     removed_leader_stays: bool = False
     catch_up: bool = False
     disable_conf_change_validation: bool = False
     snapshots: bool = False
-    snapshot_every: int | None = field(
-        default=None, validator=validators.optional([validators.instance_of(int), validators.ge(0)])
-    )
-    snapshot_keeps: int = field(default=0, validator=[validators.instance_of(int), validators.ge(0)])
+    snapshot_every: int | None = field(default=None, validator=validators.optional(_NOT_NEGATIVE))
+    snapshot_keeps: int = field(default=0, validator=_NOT_NEGATIVE)
     async_storage: bool = False
 
     def __attrs_post_init__(self) -> None:

@@ -35,7 +35,7 @@ from checker.model.determinism.second_process import SEEDS, SWITCH, TIMEOUT_S, C
 from checker.model.properties import as_tuple
 from checker.model.system import Local, Step
 from raftframe.api.app import AppAPI, SupportsChunkedState, SupportsReadOnlyOperations
-from raftframe.checked_app import CheckedApp
+from raftframe.checked_app import own_app
 from raftframe.values import copy_of, fields_shown, key_of, text_of
 
 CONTRACT: Final = "application_contract"
@@ -136,7 +136,7 @@ class ContractCheck:
 
     def __init__(self, app: Any, operations: Mapping[str, Hashable], *, takes_snapshots: bool = True) -> None:
         self._takes_snapshots = takes_snapshots
-        self._app, self._operations = app.app if isinstance(app, CheckedApp) else app, operations
+        self._app, self._operations = own_app(app), operations
         made = app() if isinstance(app, type) else self._app
         reader = made if isinstance(made, SupportsReadOnlyOperations) else None
         self._reads = {text for text, one in operations.items() if reader is not None and reader.only_reads(one)}

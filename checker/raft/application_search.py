@@ -30,6 +30,7 @@ from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.system import ActorId, Bounds
 from checker.raft import application
 from checker.raft.application_contract import CONTRACT, TRIALS, ContractBreach, ContractCheck
+from checker.raft.properties import server_of
 from checker.raft.system import APPLY, RECEIPT, STORE, RaftServer, RaftSystem
 from checker.runs.moves import Packet
 from checker.runs.nodes import SavedNodes
@@ -46,7 +47,7 @@ from checker.traces.replay import Properties, replay_in_space
 from checker.traces.trace import Violation
 from raftframe import Role
 from raftframe import messages as msg
-from raftframe.checked_app import CheckedApp
+from raftframe.checked_app import own_app
 from raftframe.fast_evolve import fast_evolve
 from raftframe.values import key_of
 
@@ -68,7 +69,7 @@ def search_application(problem: SearchProblem, seed: int, progress: Callable[[in
     assert isinstance(system, RaftSystem)
     invariants = [one for one in problem.properties.invariants if _is_own(one)]
     app = system.states.app
-    if not invariants and origin_of(type(app.app if isinstance(app, CheckedApp) else app).__module__) != "foreign":
+    if not invariants and origin_of(type(own_app(app)).__module__) != "foreign":
         return None
     cluster = _FaultFreeCluster(evolve(problem.space, monitors=(), step_rules=()))
     if not cluster.elect():
@@ -288,9 +289,7 @@ class _FaultFreeCluster:
         self.leader: ActorId = None
 
     def _server(self, name: ActorId, run: Run | None = None) -> RaftServer:
-        server = (run or self._run).states[self._rules.indexes[name]]
-        assert isinstance(server, RaftServer)
-        return server
+        return server_of((run or self._run).states[self._rules.indexes[name]])
 
     def elect(self) -> bool:
         """Bring the cluster to rest under a leader. Return False if that fails."""

@@ -56,7 +56,7 @@ def _commands(was: ServerState, now: ServerState | None) -> Iterator[tuple[int, 
     last = was.log.last_index if now is None else now.applied_index
     for index in range(was.applied_index + 1, last + 1):
         log = was.log if now is None or index <= now.log.base_index else now.log
-        if not log.base_index < index <= log.last_index:
+        if index not in log:
             return
         if isinstance(command := log.at(index).command, Command):
             yield index, command

@@ -16,7 +16,8 @@ from checker.model.properties import Invariant, Property
 from checker.model.system import Bounds, Feature
 from checker.raft.view import RaftReader
 from raftframe import Options
-from raftframe.checked_app import CheckedApp
+from raftframe.api.app import AppAPI
+from raftframe.checked_app import own_app
 from raftframe.marks import Mark
 
 
@@ -189,11 +190,11 @@ def request_features(texts: Mapping[str, str]) -> Iterator[Feature]:
 
 
 def command_features(
-    operations: Sequence[Hashable], app: object, bounds: Bounds, properties: Sequence[Property]
+    operations: Sequence[Hashable], app: AppAPI, bounds: Bounds, properties: Sequence[Property]
 ) -> Iterator[Feature]:
     """Yield the *operations* that a client sends in turn. They are expected if the user checks an application."""
     views = (one.view for one in properties if isinstance(one, Invariant))
-    is_own = origin_of(type(app.app if isinstance(app, CheckedApp) else app).__module__) == "foreign"
+    is_own = origin_of(type(own_app(app)).__module__) == "foreign"
     is_own = is_own or any(getattr(view, "__module__", None) == "checker.raft.application" for view in views)
     texts = [str(one) for one in operations]
     sent = texts[: max(1, bounds.of("commands"))]

@@ -11,7 +11,7 @@ from checker.model.state_space import Action, Delivery, GlobalState, LocalEvent,
 from checker.model.system import ActorId, Bounds, State
 from checker.raft.client_history import linearizable
 from checker.raft.properties import RAFT_PROPERTIES
-from checker.raft.system import OperatorEvent, RaftServer, RaftSystem, Request, ServerDisk
+from checker.raft.system import OperatorEvent, RaftServer, RaftSystem, Request
 from checker.raft.timers import votes_restart_the_timer
 from checker.traces.replay import Properties
 from raftframe import NOOP, DurableState, Entry, Log, Options, StandardStateMap
@@ -130,4 +130,4 @@ def _restart_with_log(system: RaftSystem, actor: ActorId, terms: tuple[int, ...]
     matching demands.
     """
     stored = DurableState(term=term, voted_for=None, log=Log(tuple(Entry(t, NOOP) for t in terms)))
-    return system.restarted(str(actor), RaftServer(None, ServerDisk(stored, stored)))
+    return system.restarted(str(actor), RaftServer.down_with(stored))

@@ -16,7 +16,7 @@ order kept, and the cluster comes back to states where it has been.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import combinations
 from typing import Final, TypeAlias
 
@@ -284,9 +284,3 @@ def leaders(cluster: SynchronousCluster) -> tuple[ServerState, ...]:
 def isolating(server: ServerId, servers: Collection[ServerId]) -> Links:
     """Return the cuts that separate *server* from all others."""
     return frozenset(pair for other in servers if other != server for pair in ((server, other), (other, server)))
-
-
-def only(links: Iterable[tuple[ServerId, ServerId]], servers: Collection[ServerId]) -> Links:
-    """Return the cuts that leave only these *links*."""
-    there = {pair for one, other in links for pair in ((one, other), (other, one))}
-    return frozenset((a, b) for a in servers for b in servers if a != b and (a, b) not in there)

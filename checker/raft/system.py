@@ -57,7 +57,7 @@ from raftframe import effects as fx
 from raftframe import events as ev
 from raftframe import messages as msg
 from raftframe.api.storage import StorageError
-from raftframe.checked_app import CheckedApp, checked
+from raftframe.checked_app import CheckedApp, checked, own_app
 from raftframe.completions import StorageCompleted
 from raftframe.entries import FirstCommand
 from raftframe.ids import Index, Term
@@ -66,6 +66,11 @@ from raftframe.server_state import FollowerData, LeaderData
 from raftframe.states import CandidateState, FollowerState, LeaderState, PreCandidateState
 from raftframe.values import text_of
 
+_TIMEOUTS: Final[Mapping[str, ev.Event]] = {
+    "timeout": ev.ElectionTimeout(),
+    "heartbeat": ev.HeartbeatTimeout(),
+    "expire": ev.LeaseTimeout(),
+}
 _NOT_STORED: Final = frozenset({fx.SendMessage, fx.StartTimer, fx.StopTimer, fx.Apply})
 
 
@@ -102,6 +107,11 @@ class RaftServer:
     stores: tuple[fx.DeferredWrite, ...] = ()
     applies: tuple[fx.DeferredApply, ...] = ()
     receipts: tuple[StorageCompleted, ...] = ()
+
+    @staticmethod
+    def down_with(stored: DurableState) -> RaftServer:
+        """Return a server that is down, and has *stored* on its disk."""
+        return RaftServer(None, ServerDisk(stored, stored))
 
     @property
     def is_up(self) -> bool:
@@ -255,17 +265,12 @@ def _standard(states: StandardStateMap) -> StandardStateMap:
     return StandardStateMap(states.app, states.options)
 
 
-_STANDARD_RULES: Final = [FollowerState, PreCandidateState, CandidateState, LeaderState]
+_STANDARD_RULES: Final = {FollowerState, PreCandidateState, CandidateState, LeaderState}
 
 
 def _has_standard_rules(states: StandardStateMap) -> bool:
     roles = (states.follower, states.pre_candidate, states.candidate, states.leader)
-    return type(states) is StandardStateMap and {*map(type, roles)} == {
-        FollowerState,
-        PreCandidateState,
-        CandidateState,
-        LeaderState,
-    }
+    return type(states) is StandardStateMap and {*map(type, roles)} == _STANDARD_RULES
 
 
 class RaftSystem:
@@ -373,13 +378,8 @@ class RaftSystem:
             return None
         if client_event is not None:
             return self.handle(server, client_event)
-        match kind:
-            case "timeout":
-                return self.handle(server, ev.ElectionTimeout())
-            case "heartbeat":
-                return self.handle(server, ev.HeartbeatTimeout())
-            case "expire":
-                return self.handle(server, ev.LeaseTimeout())
+        if kind in _TIMEOUTS:
+            return self.handle(server, _TIMEOUTS[kind])
         raise ValueError(f"a server knows no event {kind!r}")
 
     def client_event(self, kind: str, number: int) -> ev.ClientRequest | ev.ClientRead | None:
@@ -516,13 +516,11 @@ class RaftSystem:
 
     def torn(self, server: RaftServer, count: int) -> RaftServer:
         """Return *server* after its machine crashed during the next deferred write, with *count* writes on disk."""
-        disk = server.disk.after(*server.stores[0].writes[:count])
-        return RaftServer(None, ServerDisk(disk.written, disk.written))
+        return RaftServer.down_with(server.disk.after(*server.stores[0].writes[:count]).written)
 
     def crashed(self, server: RaftServer, *, losing_unsynced: bool) -> RaftServer:
         """Return *server* after a crash of its process, or with *losing_unsynced* of its machine."""
-        left = server.disk.synced if losing_unsynced else server.disk.written
-        return RaftServer(None, ServerDisk(left, left))
+        return RaftServer.down_with(server.disk.synced if losing_unsynced else server.disk.written)
 
     def restarted(self, actor: str, server: RaftServer) -> RaftServer:
         """Return *server* after a restart from its disk."""
@@ -533,7 +531,7 @@ class RaftSystem:
         """Return the name of this Raft, with its application. *state_map* is the name of its rules, if they differ."""
         is_standard = all(map(_has_standard_rules, (self.states, *self.own_states.values())))
         rules = "" if is_standard else f", rules {state_map or 'modified'}"
-        app = self.states.app.app if isinstance(self.states.app, CheckedApp) else self.states.app
+        app = own_app(self.states.app)
         return f"built-in Raft (app {type(app).__name__}{rules})"
 
     def crash_effects(self) -> Mapping[str, str]:
@@ -558,9 +556,7 @@ class RaftSystem:
         server, durable = state.state, state.durable
         shown = {
             "role": "down" if server is None else str(server.role),
-            "term": str(durable.term),
-            "voted_for": durable.voted_for or "-",
-            "log": describe_terms(durable.log.terms),
+            **_describe_durable(durable),
             "commit": "-" if server is None else str(server.commit_index),
             "leader": "-" if server is None else server.leader or "-",
             "app": "-" if server is None else text_of(server.app_state),
@@ -583,11 +579,7 @@ class RaftSystem:
         return {
             pattern.format(name): text
             for pattern, durable in (("{} on disk", state.disk.written), ("synced {}", state.disk.synced))
-            for name, text in (
-                ("term", str(durable.term)),
-                ("voted_for", durable.voted_for or "-"),
-                ("log", describe_terms(durable.log.terms)),
-            )
+            for name, text in _describe_durable(durable).items()
         }
 
     def log_of(self, actor: ActorId, state: State) -> ActorLog:
@@ -674,6 +666,10 @@ def no_larger_than(*, terms: Term | None = None, log: Index | None = None) -> Ca
 
 def _round(message: msg.AppendEntries | msg.InstallSnapshot | msg.Acknowledgement) -> str:
     return f" round={message.read_round}" if message.read_round else ""
+
+
+def _describe_durable(durable: DurableState) -> dict[str, str]:
+    return {"term": str(durable.term), "voted_for": durable.voted_for or "-", "log": describe_terms(durable.log.terms)}
 
 
 def _reads(server: ServerState) -> str:

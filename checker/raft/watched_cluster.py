@@ -148,7 +148,7 @@ class WatchedCluster(PausingCluster):
     def _record_end(self, name: ServerId) -> None:
         server = self.server(name)
         stored = cast(RaftServer, self._view[self.names.index(name)]).disk.synced
-        self._record(StepKind.CRASH, "down", name, Local("crash"), Step(RaftServer(None, ServerDisk(stored, stored))))
+        self._record(StepKind.CRASH, "down", name, Local("crash"), Step(RaftServer.down_with(stored)))
         if server.error is not None and not isinstance(server.error, StorageError):  # a test may break a disk
             with self._watching:
                 self._note([StepViolation(NO_HANDLER_ERROR, f"{name} raised {describe_error(server.error)}")])

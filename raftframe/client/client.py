@@ -110,7 +110,7 @@ class _ServerConnection:
 
     def read(self, codec: Codec, end_s: float) -> None:
         """Read the data that arrives next. Raise OSError, StreamError or RequestError."""
-        self.socket.settimeout(max(0.001, end_s - time.monotonic()))
+        self.socket.settimeout(_timeout_until(end_s))
         data = self.socket.recv(_READ_BYTES)
         if not data:
             raise StreamError("it closed the connection")
@@ -281,7 +281,7 @@ class Client:
         """
         connection = self._connected(server, min(connect_end_s, time.monotonic() + CONNECT_TIMEOUT_S))
         try:
-            connection.socket.settimeout(max(0.001, end_s - time.monotonic()))
+            connection.socket.settimeout(_timeout_until(end_s))
             connection.socket.sendall(connection.stream.seal(payload))
             lost: AnswerLost | None = None
             while True:
@@ -303,7 +303,7 @@ class Client:
                 return known
             self._disconnect(server)
         try:
-            timeout_s = max(0.001, end_s - time.monotonic())
+            timeout_s = _timeout_until(end_s)
             opened = socket.create_connection(self._addresses[server], timeout=timeout_s)
         except OSError as error:
             raise _NotSent(f"{server}: {error.strerror or error}") from error
@@ -338,8 +338,8 @@ class _Submission:
 
     def outcome(self, timeout_s: float) -> Outcome:
         """Try one server after the other until there is an answer or the time is up."""
-        server: ServerId | None = self.client.leader or self.client._server_after(None)
-        while server is not None and time.monotonic() < self.end_s:
+        server = self.client.leader or self.client._server_after(None)
+        while time.monotonic() < self.end_s:
             try:
                 answer = self._attempt(server)
             except _NotSent as error:
@@ -421,6 +421,11 @@ def _answers(response: Response, request: Request) -> bool:
     if isinstance(request, MembersRequest):
         return isinstance(response, Configuration)
     return isinstance(response, Answer) and (response.client, response.serial) == (request.client, request.serial)
+
+
+def _timeout_until(end_s: float) -> float:
+    """Return the timeout for a socket. It is never zero, which would make the socket non-blocking."""
+    return max(0.001, end_s - time.monotonic())
 
 
 def _lost_answer(response: Response, request: Request) -> AnswerLost | None:

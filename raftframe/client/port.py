@@ -207,7 +207,7 @@ class ClientPort:
         idlest = next((each for each in self._connections.values() if not each.pending), None)
         if idlest is None:
             return False
-        self._count(idle_closed=1)
+        self._counts["idle_closed"] += 1
         self._disconnect(idlest)
         return True
 
@@ -221,7 +221,7 @@ class ClientPort:
             return
         if len(self._connections) >= self._max_connections and not self._close_idlest():
             accepted.close()
-            self._count(rejected=1)
+            self._counts["rejected"] += 1
             return
         accepted.setblocking(False)
         with contextlib.suppress(OSError):
@@ -230,7 +230,7 @@ class ClientPort:
         number = accepted.fileno()
         self._connections[number] = self._unauthenticated[number] = connection
         self._selector.register(accepted, selectors.EVENT_READ, connection)
-        self._count(connections=1)
+        self._counts["connections"] += 1
         if len(self._unauthenticated) > MAX_UNAUTHENTICATED:
             self._drop(next(iter(self._unauthenticated.values())))
         self._write(connection, connection.stream.hello())
@@ -282,7 +282,7 @@ class ClientPort:
         except InvalidCommand as error:
             self._answers.append((connection, Answer(error.client, error.serial, Refused(str(error)))))
             return
-        self._count(requests=1)
+        self._counts["requests"] += 1
         if isinstance(request, StatusRequest):
             self._answers.append((connection, StatusResponse.of(self._server.status())))
         elif isinstance(request, MembersRequest):
@@ -333,7 +333,7 @@ class ClientPort:
             if connection.open:
                 records = [connection.stream.seal(payload) for payload in response_payloads(response, self._codec)]
                 ready.setdefault(id(connection), (connection, []))[1].extend(records)
-                self._count(responses=1)
+                self._counts["responses"] += 1
         for connection, records in ready.values():
             self._write(connection, b"".join(records))
 
@@ -360,7 +360,7 @@ class ClientPort:
 
     def _drop(self, connection: _ClientConnection) -> None:
         """Disconnect a client that broke a rule, and count it."""
-        self._count(**({"disconnected": 1} if connection.stream.authenticated else {"rejected": 1}))
+        self._counts["disconnected" if connection.stream.authenticated else "rejected"] += 1
         self._disconnect(connection)
 
     def _disconnect(self, connection: _ClientConnection) -> None:
@@ -372,10 +372,6 @@ class ClientPort:
         self._unauthenticated.pop(number, None)
         self._selector.unregister(connection.socket)
         connection.socket.close()
-
-    def _count(self, **increments: int) -> None:
-        for name, increment in increments.items():
-            self._counts[name] += increment
 
     def _close(self) -> None:
         for connection in list(self._connections.values()):

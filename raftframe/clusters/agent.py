@@ -239,19 +239,6 @@ class MessageRules:
         return PASS
 
 
-class OwnMessages:
-    """A predicate that restricts *matches* to the messages to *identity*.
-
-    Messages to other servers must leave through the socket, since they are held at their targets.
-    """
-
-    def __init__(self, identity: ServerId, matches: Predicate) -> None:
-        self._identity, self._matches = identity, matches
-
-    def __call__(self, message: Message) -> bool:
-        return message.target == self._identity and self._matches(message)
-
-
 class Agent:
     """The server of this process and everything around it. Functions called over the control channel get it as an
     argument.
@@ -308,7 +295,8 @@ class Agent:
 
     def hold(self, name: str, matches: Predicate) -> None:
         """Hold the messages to this server that match, from now on."""
-        self.network.hold(name, OwnMessages(self.spec.identity, matches))
+        # Messages to other servers must leave through the socket, since they are held at their targets.
+        self.network.hold(name, lambda message: message.target == self.spec.identity and matches(message))
 
     def set_rule(self, name: str, rule: MessageRule | None) -> None:
         """Set the rule *name*, or remove it if *rule* is None."""

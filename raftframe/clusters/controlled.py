@@ -229,20 +229,18 @@ def replace_state(agent: Agent, now: float, state: ServerState) -> Future[Contro
 # Calls: timers
 
 
-def start_timer(agent: Agent, now: float, timer: Timer, duration: float) -> ControlledResult:
+def start_timer(agent: Agent, now: float, timer: Timer, duration: float) -> None:
     """Start *timer* with *duration*."""
     _set_clock(agent, now)
     server = agent.server
     server.timers.start(timer, duration + LATE_MS, partial(server.fire, timer))
-    return _result(agent, ())
 
 
-def advance_timers(agent: Agent, now: float, milliseconds: float) -> ControlledResult:
+def advance_timers(agent: Agent, now: float, milliseconds: float) -> None:
     """Let *milliseconds* pass for the timers of this server alone. The caller must then fire those that are due."""
     _set_clock(agent, now)
     for timer in Timer:
         agent.server.timers.hasten(timer, milliseconds)
-    return _result(agent, ())
 
 
 # Calls: messages

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import permutations
 from typing import Any
 
 import pytest
@@ -12,7 +13,7 @@ from checker.errors import UsageError
 from checker.model.temporal import AlwaysEventually, EventuallyAlways
 from checker.raft.mutants import find_mutant
 from checker.raft.recovery import EQUAL_LOGS, LEADER, MAJORITY, RecoveryProperty, check_recovery, cluster_condition
-from checker.raft.synchronous import FinalNetwork, SynchronousRaft, isolating, leaders, only
+from checker.raft.synchronous import FinalNetwork, SynchronousRaft, isolating, leaders
 from checker.raft.system import RaftSystem
 from raftframe import Options, StandardStateMap
 from raftframe.api.app import RecordingApp
@@ -111,7 +112,8 @@ def test_a_leader_lasts_though_some_reach_only_some(options: Options, verdict: s
     """Of five servers, s4 and s5 reach one other each. Without pre-votes and the check of the quorum, they depose every
     leader (F8).
     """
-    links = only([("s1", "s2"), ("s1", "s3"), ("s2", "s3"), ("s4", "s2"), ("s5", "s3")], FIVE)
+    working = [{"s1", "s2"}, {"s1", "s3"}, {"s2", "s3"}, {"s4", "s2"}, {"s5", "s3"}]
+    links = frozenset(pair for pair in permutations(FIVE, 2) if {*pair} not in working)
     space = SynchronousRaft(_raft(options, 5), networks=(), endings=[FinalNetwork(links)], crashes=False)
 
     assert check_recovery(space, (MAJORITY,)).verdict == verdict

@@ -72,6 +72,11 @@ def _goal(name: str, holds: Callable[[Mapping[Any, ServerState | None]], bool]) 
     return Predicate(name, lambda views, _history: holds(views), lambda _actor, state: server_of(state).state)
 
 
+def _goal_of(server: str, name: str, holds: Callable[[ServerState], bool]) -> Predicate:
+    """Return the goal that *server* is up, in a state for which *holds* is true."""
+    return _goal(name, lambda servers: (state := servers[server]) is not None and holds(state))
+
+
 def _is(state: ServerState | None, role: Role, term: int | None = None) -> bool:
     return state is not None and state.role is role and term in (None, state.term)
 
@@ -80,18 +85,12 @@ somebody_leads = _goal("somebody_leads", lambda servers: any(_is(one, Role.LEADE
 s1_leads_again = _goal("s1_leads_again", lambda servers: _is(servers["s1"], Role.LEADER, 2))
 s2_takes_over = _goal("s2_takes_over", lambda servers: _is(servers["s2"], Role.LEADER, 2))
 s1_gives_up = _goal("s1_gives_up", lambda servers: _is(servers["s1"], Role.FOLLOWER, 1))
-s1_learns_the_term = _goal("s1_learns_the_term", lambda servers: servers["s1"] is not None and servers["s1"].term == 2)
+s1_learns_the_term = _goal_of("s1", "s1_learns_the_term", lambda state: state.term == 2)
 
-s1_commits_again = _goal(
-    "s1_commits_again", lambda servers: servers["s1"] is not None and servers["s1"].commit_index > 1
-)
-s1_has_committed = _goal(
-    "s1_has_committed", lambda servers: servers["s1"] is not None and servers["s1"].commit_index > 0
-)
-s1_has_the_entry = _goal(
-    "s1_has_the_entry", lambda servers: servers["s1"] is not None and servers["s1"].log.last_index > 0
-)
-s2_follows_s1 = _goal("s2_follows_s1", lambda servers: servers["s2"] is not None and servers["s2"].leader == "s1")
+s1_commits_again = _goal_of("s1", "s1_commits_again", lambda state: state.commit_index > 1)
+s1_has_committed = _goal_of("s1", "s1_has_committed", lambda state: state.commit_index > 0)
+s1_has_the_entry = _goal_of("s1", "s1_has_the_entry", lambda state: state.log.last_index > 0)
+s2_follows_s1 = _goal_of("s2", "s2_follows_s1", lambda state: state.leader == "s1")
 
 S2_FOLLOWS = (S1_LEADS, "AppendEntries s1 s2 ; AppendEntriesResponse s2 s1")
 STUCK_CANDIDATE = (

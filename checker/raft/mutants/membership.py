@@ -26,7 +26,7 @@ from raftframe.messages import Acknowledgement, Message, PreVote, RequestVote
 from raftframe.server_state import LeaderData
 from raftframe.states import BaseState, LeaderState
 from raftframe.states.pending_step import PendingStep
-from raftframe.states.rules.commit import leader_data
+from raftframe.states.rules.commit import leader_data, match_indexes
 
 # What must be
 
@@ -181,7 +181,7 @@ class CommitsByTheNewHalf(LeaderState):
     """In a joint configuration a majority of the new voters alone commits."""
 
     def index_on_quorum(self, state: ServerState) -> Index:
-        acked = {progress.server: progress.match_index for progress in leader_data(state).progress}
+        acked = match_indexes(state)
         acked[state.identity] = self.own_acknowledged_index(state)
         return quorum.committed_index(acked, state.configuration.voters)
 
@@ -198,7 +198,7 @@ class CountsLearners(LeaderState):
     """Entries that a learner has stored count for a majority of the voters."""
 
     def index_on_quorum(self, state: ServerState) -> Index:
-        acked = {progress.server: progress.match_index for progress in leader_data(state).progress}
+        acked = match_indexes(state)
         acked[state.identity] = self.own_acknowledged_index(state)
         ranked = sorted(acked.values(), reverse=True)
         return ranked[quorum.majority(state.configuration.voters) - 1]

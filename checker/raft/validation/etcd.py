@@ -62,7 +62,7 @@ from raftframe.messages import (
 from raftframe.options import Options
 from raftframe.server_state import CandidateData, DurableState, FollowerData, LeaderData, Progress, Role, ServerState
 from raftframe.states.pending_step import PendingStep
-from raftframe.states.rules.commit import leader_data
+from raftframe.states.rules.commit import match_indexes
 from raftframe.states.state_map import StandardStateMap
 
 _LOADS: Final = frozenset({"InitState", "ApplyConfChange", "BecomeFollower"})  # the lines of a start
@@ -547,8 +547,7 @@ def _steps_down(server: _EtcdServer, line: EtcdLine) -> bool:
 
 def _match_index(state: ServerState, follower: str) -> int:
     """Return the last entry that the leader knows *follower* to have. A learner may have any."""
-    known = {progress.server: progress.match_index for progress in leader_data(state).progress}
-    return known.get(follower, state.commit_index)
+    return match_indexes(state).get(follower, state.commit_index)
 
 
 def _with_members(server: _EtcdServer, voters: Iterable[str], outgoing: Iterable[str]) -> ServerState:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from raftframe import quorum
 from raftframe.entries import Entry
-from raftframe.ids import Index
+from raftframe.ids import Index, ServerId
 from raftframe.marks import Mark
 from raftframe.server_state import LeaderData, ServerState
 from raftframe.states.pending_step import PendingStep
@@ -27,7 +27,7 @@ class Commitment(LogApplication):
         """Return the highest index that a majority has stored, including this server (§5.3). A joint configuration
         takes a majority of both halves (dissertation §4.3).
         """
-        acked = {progress.server: progress.match_index for progress in leader_data(state).progress}
+        acked = match_indexes(state)
         acked[state.identity] = self.own_acknowledged_index(state)
         return quorum.jointly_committed_index(acked, state.configuration.electorates)
 
@@ -52,3 +52,8 @@ def leader_data(state: ServerState) -> LeaderData:
     """Return the leader's part of *state*."""
     assert isinstance(state.data, LeaderData), f"{state.identity} does not lead"
     return state.data
+
+
+def match_indexes(state: ServerState) -> dict[ServerId, Index]:
+    """Return a leader's `matchIndex` of each follower."""
+    return {progress.server: progress.match_index for progress in leader_data(state).progress}

@@ -29,7 +29,7 @@ from raftframe.membership import Change, configuration_after_change, configurati
 from raftframe.messages import Acknowledgement
 from raftframe.server_state import LeaderData, PendingReconfiguration, Progress, ServerState
 from raftframe.states.pending_step import PendingStep
-from raftframe.states.rules.commit import leader_data
+from raftframe.states.rules.commit import leader_data, match_indexes
 from raftframe.states.rules.replication import Replication
 
 
@@ -168,7 +168,7 @@ class Reconfiguration(Replication):
         """
         if not self.states.options.catch_up:
             return None
-        match = {progress.server: progress.match_index for progress in leader_data(state).progress}
+        match = match_indexes(state)
         behind = [
             server
             for server in change.voters
