@@ -14,6 +14,7 @@ from pathlib import Path
 from checker.errors import UsageError
 from checker.traces.baseline import Baseline
 from checker.traces.system_names import stored_name
+from scenarios.language.project import relative_if_inside
 from scenarios.language.settings import settings_of
 from scenarios.raft.adapter.portable import is_in_suite, name_in_suite
 
@@ -26,8 +27,7 @@ def project_baseline(folder: Path, *, system: str | None, state_map: str | None,
     configured, selected = settings.system or settings.app, system or app
     if configured and selected and not settings.names(configured, selected, here):
         return None
-    path = settings.source.parent / settings.known_failures
-    return path.relative_to(here) if path.is_relative_to(here) else path
+    return relative_if_inside(settings.source.parent / settings.known_failures, here)
 
 
 def name_in(baseline: Baseline, system: str) -> str:

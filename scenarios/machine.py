@@ -26,6 +26,7 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition,
 
 from checker.errors import UsageError
 from checker.model.write_faults import POWER_FAILURE_KINDS, armed_by
+from scenarios.language.project import relative_if_inside
 from scenarios.language.settings import settings_of
 from scenarios.language.vocabulary import NETWORK_BUDGETS
 from scenarios.raft.reader import written_command
@@ -202,7 +203,7 @@ class ClusterMachine(RuleBasedStateMachine):
         """Write the scenario of *failed*, and return the error that shows it."""
         type(self)._failed = None
         path, result = self._script.write_counterexample(failed.lines, failed.check)
-        short = str(path.relative_to(Path.cwd()) if path.is_relative_to(Path.cwd()) else path)
+        short = str(relative_if_inside(path, Path.cwd()))
         name = shlex.quote(short)
         report = result.report().replace(str(path), short)
         scenario = textwrap.indent(path.read_text(encoding="utf-8"), "    ")

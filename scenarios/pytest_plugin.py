@@ -16,6 +16,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from scenarios.language.project import relative_if_inside
+
 if TYPE_CHECKING:
     from checker.traces.trace import Trace
     from scenarios.language.loaded import Instance, LoadedFile
@@ -56,7 +58,7 @@ class ScenarioFile(pytest.File):
         start = data.decode("utf-16" if data[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8", errors="replace")
         if not start.strip() or not is_scenario(start):
             pytest.skip("not a scenario of raftframe: it has no line `scenario: TITLE`", allow_module_level=True)
-        path = _shown(self.path, self.config.invocation_params.dir)
+        path = relative_if_inside(self.path, self.config.invocation_params.dir)
         loaded = load_if_fit(
             path,
             mode=self.config.getoption("--scenario-mode"),
@@ -167,11 +169,6 @@ def conclude(result: InstanceResult, *, is_verbose: bool = False) -> None:
         replay = result.replay_command and f"  replay: {result.replay_command}"
         text = "\n".join(filter(None, [*reports, result.reason, replay]))
         raise ScenarioFailure(text, (result.cause or result.failures[0]).line, result.trace)
-
-
-def _shown(path: Path, base: Path) -> Path:
-    """Return *path* relative to *base* if possible, so that terminals can open it."""
-    return path.relative_to(base) if path.is_relative_to(base) else path
 
 
 def _item_name(instance: Instance) -> str:

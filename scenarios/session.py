@@ -90,15 +90,16 @@ class ScenarioSession:
         """
         self.path = instance.path
         self._overrides = Overrides(seed, state_map)
-        self._text = text_of_instance(text, instance)
-        if instance.header.is_system_replaced:
-            self._text = with_headers(
-                self.path, self._text, {"system": reference_for(Path(self.path), str(instance.header.system_flag))}
-            )
-        if instance.header.system and instance.header.app:
-            self._text = with_headers(self.path, self._text, {"app": instance.header.app})
-        if instance.header.replaced_settings:
-            self._text = with_headers(self.path, self._text, {"settings": settings_text(instance.header.settings)})
+        self._text, header = text_of_instance(text, instance), instance.header
+        added = {}
+        if header.system_flag:
+            added["system"] = reference_for(Path(self.path), header.system_flag)
+        if header.system and header.app:
+            added["app"] = header.app
+        if header.replaced_settings:
+            added["settings"] = settings_text(header.settings)
+        if added:
+            self._text = with_headers(self.path, self._text, added)
         self._instance = self._load(self._text)
         self._run, self._position = self._begin(self._instance), 0
         self._parts = parts_from_statements(self._instance)
@@ -152,10 +153,8 @@ class ScenarioSession:
     @property
     def text(self) -> str:
         """The scenario that ends in this state."""
-        seed = None if self._overrides.seed is None else str(self._overrides.seed)
-        headers = {
-            key: value for key, value in (("state_map", self._overrides.state_map), ("seed", seed)) if value is not None
-        }
+        given = {"state_map": self._overrides.state_map, "seed": self._overrides.seed}
+        headers = {key: str(value) for key, value in given.items() if value is not None}
         return with_headers(self.path, self._text_so_far, headers) if headers else self._text_so_far
 
     @property

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 
 from scenarios.commands.common import json_option, print_json
-from scenarios.commands.loading import load_all, print_header_warnings, refuse_errors
+from scenarios.commands.loading import load_each, print_header_warnings, refuse_errors
 
 if TYPE_CHECKING:
     from scenarios.runner import FileResult
@@ -32,7 +32,7 @@ def command(paths: tuple[str, ...], as_json: bool) -> None:
     from scenarios.raft.catalogue import coverage
     from scenarios.runner.files import run_loaded
 
-    selections = load_all(paths)
+    selections = list(load_each(paths))
     refuse_errors(selections)
     print_header_warnings(instance for each in selections for instance in each.file.instances)
     covers = {instance.id: instance.header.covers for each in selections for instance in each.file.instances}

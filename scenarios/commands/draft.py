@@ -8,7 +8,6 @@ from contextlib import redirect_stdout
 from functools import partial
 from importlib.machinery import ModuleSpec
 from importlib.util import module_from_spec
-from pathlib import Path
 from types import ModuleType
 from typing import Final
 
@@ -87,14 +86,13 @@ def command(start: tuple[str, ...], hints: str | None) -> None:
 
 def _module_with_hints(reference: str) -> ModuleType:
     """Return the module of *reference*, or without one an empty module."""
-    from scenarios.runner.user_code import load_name, module_of
+    from scenarios.runner.user_code import load_name, module_and_name
 
     empty = sys.modules[_MODULE] = module_from_spec(ModuleSpec(_MODULE, None))
     if not reference:
         return empty
     load_name(reference, "a function that starts a server")
-    place = reference.rpartition(":")[0]
-    return sys.modules[module_of(Path(place).resolve())[0] if place.endswith(".py") else place]
+    return sys.modules[module_and_name(reference)[0]]
 
 
 def _refusal_of_suite(module: ModuleType) -> str:

@@ -106,7 +106,7 @@ def _refuse(*, needed: str, **given: bool) -> None:
     """Raise UsageError if an option is given without what it needs."""
     for name, is_given in given.items():
         if is_given:
-            raise UsageError(f"{name if name.isupper() else f'--{name}'} needs {needed}")
+            raise UsageError(f"--{name} needs {needed}")
 
 
 def _explore_new(servers: int, app: str, state_map: str | None, seed: int | None) -> Explorer:

@@ -27,6 +27,7 @@ from scenarios.commands.projects.scaffold import (
     SUFFIX,
     TEMPLATES,
     compare_library,
+    is_in_library,
     library_files,
     nested_folder,
     place_workflow,
@@ -119,10 +120,10 @@ def command(subject: str, language: str, as_json: bool) -> None:
         paths = [[os.path.normpath(prefix + name) for name in names] for names in (written, kept)]
         print_json({"format": 1, "written": paths[0], "kept": paths[1]})
         return
-    for name in dict.fromkeys(name for name in (*files, *written, *removed) if not name.startswith(f"{LIBRARY}/")):
+    for name in dict.fromkeys(name for name in (*files, *written, *removed) if not is_in_library(name)):
         verb = "wrote" if name in written else "kept " if name in kept else "removed"
         click.echo(f"{verb} {os.path.normpath(prefix + name)}{', which exists' * (name in kept)}")
-    if any(name.startswith(f"{LIBRARY}/") for name in written):
+    if any(map(is_in_library, written)):
         click.echo(f"wrote {prefix}{LIBRARY}/, raftframe's library for {language.title()}")
     _print_advice(subject, language, prefix, written, kept)
 
@@ -156,9 +157,7 @@ def _write_project(subject: str, language: str, folder: Path, start: Path) -> tu
                 f"wrote it; to get this release's SDK, move {library} away, and run this again in {folder}",
                 err=True,
             )
-            files = {
-                name: text for name, text in files.items() if not name.startswith(f"{LIBRARY}/") or Path(name).exists()
-            }
+            files = {name: text for name, text in files.items() if not is_in_library(name) or Path(name).exists()}
             outdated = []
         workflow, copy = next(name for name in files if name.endswith(".yml")), f"{COPIES}/{wheel_name()}"
         if outdated and Path(workflow).is_file():  # CI must run the raftframe that the new SDK belongs to

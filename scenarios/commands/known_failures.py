@@ -98,24 +98,17 @@ class KnownFailures:
 
     def with_new_failure_first(self, result: InstanceResult) -> InstanceResult:
         """Return the run of *result* that the report should show: the first one that the baseline does not accept."""
-        known = self._baseline.failures.get(self._key_of(result)) if result.other_runs else None
+        if not result.other_runs:
+            return result
+        known = self._baseline.failures.get(self._key_of(result))
         if known is not None and known.system is None and not self._records:
             return evolve(result, other_runs=())  # its recording has ended with the first failure
         runs = [evolve(result, other_runs=()), *result.other_runs]
-        has_news = known is not None and not self._records
-        new = (run for run in runs if run.is_bug and has_news and known and _new_failures(run, known, result))
+        new = (run for run in runs if run.is_bug and known and not self._records and _new_failures(run, known, result))
         others = sorted((run for run in runs if not run.is_bug), key=lambda run: run.verdict is not Verdict.FAIL)
         first = next(chain(new, others if known is not None or self._records else (), runs))
-        return (
-            evolve(
-                first,
-                seconds=result.seconds,
-                tried_settings=result.tried_settings,
-                other_runs=tuple(run for run in runs if run is not first),
-            )
-            if result.other_runs
-            else result
-        )
+        rest = tuple(run for run in runs if run is not first)
+        return evolve(first, seconds=result.seconds, tried_settings=result.tried_settings, other_runs=rest)
 
     def judge(self, result: FileResult) -> FileResult:
         """Return *result* with the verdicts that the baseline gives its instances."""
@@ -212,8 +205,7 @@ class KnownFailures:
             failures[key] = evolve(entry, checks=checks, signatures=signatures, why=before.why)
         if not bugs and result.unmet_premise is not None:
             not_exercised[name] = reason or result.unmet_premise.reason
-        is_kept = before is None or (key in failures and failures[key].why == before.why)
-        if before is not None and not is_kept and result.verdict is not Verdict.PASS:
+        if before and (key not in failures or failures[key].why != before.why) and result.verdict is not Verdict.PASS:
             self._notes.append(f"changed: {name} was recorded with another cause: {before.why}")
 
 

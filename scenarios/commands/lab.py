@@ -13,6 +13,7 @@ import click
 from checker.errors import UsageError
 from checker.traces.files import write_file
 from scenarios.commands import check, run
+from scenarios.saved_reports import REPORTS
 
 _ADAPTER: Final = '''"""A solution of the lab, for --system of any command. `raftframe lab` writes this file."""
 
@@ -90,8 +91,8 @@ def _call(other: click.Command, words: list[str]) -> int:
 def _reports_folder(named: Path | None, solution: Path) -> Path:
     """Return a folder outside of the solution. If the command runs inside of it, the default is beside it."""
     solution = solution.resolve()
-    if not (named or Path("reports")).resolve().is_relative_to(solution):
-        return named or Path("reports")
+    if not (named or REPORTS).resolve().is_relative_to(solution):
+        return named or REPORTS
     if named is not None:
         raise UsageError(f"--reports {named} is inside the solution, which is only read; name another folder")
     return Path(os.path.relpath(solution.parent / "reports"))

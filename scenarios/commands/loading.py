@@ -33,22 +33,15 @@ class FileSelection:
         return self.binding is None or instance.id.endswith(f"[{self.binding}]")
 
 
-def load_all(
+def load_each(
     paths: Iterable[str], *, mode: str = "sim", system: str | None = None, settings: Binding = (), imports: bool = True
-) -> list[FileSelection]:
+) -> Iterator[FileSelection]:
     """Load the scenario files in *paths*, and in sorted order those below each folder. Raise UsageError if one of
     *paths* does not exist.
 
     *system* and *settings* replace those of the headers. Without *imports*, no system is imported, and only its syntax
     is checked.
     """
-    return list(load_each(paths, mode=mode, system=system, settings=settings, imports=imports))
-
-
-def load_each(
-    paths: Iterable[str], *, mode: str, system: str | None = None, settings: Binding = (), imports: bool
-) -> Iterator[FileSelection]:
-    """Yield the files of `load_all` one by one."""
     from scenarios.language.loader import load, load_if_fit, vocabulary_without_import
     from scenarios.runner.setting_up import vocabulary_by_import
 
@@ -91,7 +84,7 @@ def one_instance(source: str, state_map: str | None, system: str | None = None, 
 
     Raise UsageError if there is none, and exit with code 2 if it cannot be set up with *state_map*.
     """
-    (selection,) = load_all([source], system=system, settings=settings)
+    (selection,) = load_each([source], system=system, settings=settings)
     refuse_errors([selection])
     refuse_unknown_instances([selection])
     chosen = [instance for instance in selection.file.instances if selection.picks(instance)]

@@ -33,10 +33,11 @@ if TYPE_CHECKING:
     from checker.model.properties import AnyProperty
     from checker.model.system import System
     from checker.model.temporal import TemporalProperty
+    from checker.search.counterexample import Counterexample
     from checker.traces.matching import SavedBounds
     from checker.traces.replay import Execution
     from checker.traces.schedule import Schedule
-    from checker.traces.trace import Trace
+    from checker.traces.trace import Trace, Violation
     from scenarios.commands.check.flags import CheckOptions
     from scenarios.commands.check.subject import Subject
     from scenarios.language.loaded import Binding
@@ -225,6 +226,14 @@ def _violated(trace: Trace) -> str:
     return "" if trace.violation is None else trace.violation.property
 
 
+def _joined(*reasons: str | None) -> str:
+    return "; ".join(filter(None, reasons))
+
+
+def _stated(found: Counterexample | Violation) -> str:
+    return f"{found.property}: {found.reason}"
+
+
 def _repeat_search(trace: Trace, options: CheckOptions, subject: Subject) -> tuple[str, str, Trace]:
     """Judge what no run of the built-in Raft shows by itself: its liveness, and the contract of its application.
 
@@ -239,7 +248,7 @@ def _repeat_search(trace: Trace, options: CheckOptions, subject: Subject) -> tup
     report = search(options, subject, None, never_stop)[1]
     for found in sorted(report.violations, key=lambda found: found.property != name):
         again = evolve(found.trace, about={**trace.about, **found.trace.about})
-        return "fail", f"{found.property}: {found.reason}", again
+        return "fail", _stated(found), again
     saved = evolve(trace, title="the saved run", violation=None, others=(), loop=None)
     if options.eventually and report.verdict != "pass":
         return "unknown", f"the search for {name} was stopped by {', '.join(report.limits_hit)}", saved
@@ -280,11 +289,11 @@ def _follow_schedule(
     ):
         verdict, outcome, found = searched
         labels = {**trace.about, **found.about} if found and is_stuck else trace.about
-        again, reason = evolve(found or again, about=labels), "; ".join(filter(None, (outcome, reason)))
+        again, reason = evolve(found or again, about=labels), _joined(outcome, reason)
     if verdict == "pass" and trace.violation is not None:
         from checker.regression import late_writes_of
 
-        reason = "; ".join(filter(None, (reason, late_writes_of(schedule))))
+        reason = _joined(reason, late_writes_of(schedule))
     return verdict, reason, again
 
 
@@ -323,7 +332,7 @@ def _judge(
         )
     note = note and f"the trace no longer fits the code: {note}"
     if run.violation is not None:
-        return run, "fail", "; ".join(filter(None, (f"{run.violation.property}: {run.violation.reason}", note)))
+        return run, "fail", _joined(_stated(run.violation), note)
     if done < len(schedule.lines) and has_own_check:
         line = schedule.lines[done]
         return run, "unknown", f"the trace no longer fits the code: step {done + 1} is impossible now: {line}"
@@ -354,7 +363,7 @@ def _search_again(
         report = search_every_step(schedule, (), about["network"], {budget: int(count) for budget, count in saved})
     if report.violations:
         found = report.violations[0]
-        return "fail", f"{found.property}: {found.reason}", found.trace
+        return "fail", _stated(found), found.trace
     if limits := sorted({*report.limits_hit} - {"max_depth"}):
         return "unknown", f"an exhaustive search for {name} was stopped by {', '.join(limits)}", None
     return "pass", f"an exhaustive search has found no violation of {name}", None
@@ -380,7 +389,7 @@ def _check_recovery(
         return "unknown", "the cluster never settles after the saved faults: search again", None
     if found is None:
         return "pass", "; ".join(check.other_bugs.values()) or "the cluster recovers from the saved faults", None
-    return "fail", f"{found.property}: {found.reason}", found.trace
+    return "fail", _stated(found), found.trace
 
 
 def _end_with(
@@ -401,13 +410,12 @@ def _end_with(
 
     if as_json:
         document = {"format": 1, "id": source, "verdict": verdict, "reason": reason, **info._asdict()}
-        document["trace"] = json.loads(to_json(trace))
-        print_json(document)
+        print_json({**document, "trace": json.loads(to_json(trace))})
     else:
         print_text(_relabelled(trace))
         _print_source(trace, steps)
         line = f"{verdict}: {source}{f' ({reason})' if reason else ''}"
-        is_stated = any(reason == f"{found.property}: {found.reason}" for found in trace.violations)
+        is_stated = any(reason == _stated(found) for found in trace.violations)
         click.echo(
             cut_line(line.splitlines()[0], report_width()) if is_stated else "\n".join(wrap_line(line, report_width()))
         )

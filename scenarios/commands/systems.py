@@ -17,18 +17,7 @@ from raftframe import Options
 from scenarios.language.terms import Span
 from scenarios.raft.builtin.setup import find_application, find_states, parse_options, rules_option
 from scenarios.runner.importing import folders_of
-from scenarios.runner.user_code import folders_of_files, importable_name, load_name, load_system, module_of
-
-__all__ = [
-    "commands_of",
-    "definition_of",
-    "folders_of_files",
-    "importable_name",
-    "load_name",
-    "load_system",
-    "raft_system",
-    "reference_in",
-]
+from scenarios.runner.user_code import module_of
 
 T = TypeVar("T")
 
@@ -66,7 +55,7 @@ def raft_system(
 ) -> RaftSystem:
     """Return a Raft cluster as the command line describes it. Without *operations*, clients credit 10, then 20."""
     application, parse = _create(f"--app {app}", lambda: find_application(app))
-    known = {field.name for field in attrs.fields(Options)}
+    known = attrs.fields_dict(Options).keys()
     for name in options:
         if name not in known:
             raise UsageError(f"there is no option {name!r}; {did_you_mean(name, known)}")

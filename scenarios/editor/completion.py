@@ -76,7 +76,7 @@ def _words(words: Iterable[str] | None, kind: WordKind = "word") -> list[Complet
 def _first_words(document: ScenarioDocument, number: int, before: str, seen: SystemWords) -> Iterator[Completion]:
     vocabulary = document.vocabulary
     if not before and document.is_in_header(number):
-        present = {line.code.partition(":")[0].strip() for line in document.layout.header if line.number != number}
+        present = {line.key for line in document.layout.header if line.number != number}
         unfit = set() if vocabulary.is_open else OPTIONAL_KEYS - {*vocabulary.headers}
         for key in dict.fromkeys((*KEYS, *vocabulary.headers)):
             if key not in (present - REPEATABLE) | unfit:
@@ -92,9 +92,8 @@ def _first_words(document: ScenarioDocument, number: int, before: str, seen: Sys
 
 def _verb_above(document: ScenarioDocument, number: int, indent: int) -> Verb | None:
     """Return the verb in whose block a line with this *indent* stands."""
-    lines = (block.line for block in document.blocks())
-    outer = [line for line in lines if line.number < number and line.indent < indent]
-    return document.vocabulary.verbs.get(outer[-1].code.split()[0]) if outer else None
+    outer = [block for block in document.blocks() if block.line.number < number and block.line.indent < indent]
+    return document.vocabulary.verbs.get(outer[-1].verb) if outer else None
 
 
 def _header_values(key: str, vocabulary: Vocabulary, seen: SystemWords) -> Iterable[str]:

@@ -118,7 +118,7 @@ class ScenarioDocument:
         for block in self.layout.blocks:
             number = block.line.number
             is_first = not before or any(not line.strip() for line in self.lines[before : number - 1])
-            if block.line.code.split()[0] not in ("define", "use", "case"):
+            if block.verb not in ("define", "use", "case"):
                 if is_first:
                     yield number
                 before = number

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 from attrs import asdict, define, field
 
 from checker.errors import UsageError
-from scenarios.explorer.position import ActorView, Json, Position, SearchRequest, SearchSummary
+from scenarios.explorer.position import ActorView, Json, SavedFile, SearchRequest, SearchSummary
 from scenarios.explorer.scenario_position import ScenarioPosition
 from scenarios.explorer.tree import RunLine, RunTree
 from scenarios.session import ScenarioSession
@@ -27,7 +27,7 @@ class RunningSearch:
     """A search on a thread of its own. `found` or `problem` is its end."""
 
     number: int  # of the line after which it begins
-    start: Position
+    start: ScenarioPosition
     request: SearchRequest
     progress: str = STARTING
     is_stopped: bool = False
@@ -108,14 +108,12 @@ class Explorer:
             "actors": [_actor_as_json(actor, before.get(actor.name)) for actor in position.actors()],
             "broken": [asdict(each) for each in position.broken()],
             "clients": list(position.clients()),
-            "file": self._free_name(position.suffix),
+            "file": self._free_name(),
         }
 
-    def _free_name(self, suffix: str) -> str:
-        """Return the name of a new file, which pytest finds if it is a test."""
-        stem = "test_explored" if suffix == ".py" else "explored"
-        names = (f"{stem}{number}{suffix}" for number in ("", *range(2, 1000)))
-        return next((name for name in names if not (self.folder / name).exists()), f"{stem}{suffix}")
+    def _free_name(self) -> str:
+        names = (f"explored{number}.scenario" for number in ("", *range(2, 1000)))
+        return next((name for name in names if not (self.folder / name).exists()), "explored.scenario")
 
     # Searching
 
@@ -158,20 +156,22 @@ class Explorer:
 
     def preview(self, request: Mapping[str, Any]) -> Json:
         """Return the file that `save` would write, and how a run of it ends."""
-        path = self._new_file(str(request["name"]))
-        saved = self.tree.position(self._node(request["node"]).number).save(str(request["title"]), path)
+        _, saved = self._file_to_save(request)
         return {"text": saved.text, "outcome": saved.outcome}
 
     def save(self, request: Mapping[str, Any]) -> Json:
         """Write the run as a new file."""
-        path = self._new_file(str(request["name"]))
-        saved = self.tree.position(self._node(request["node"]).number).save(str(request["title"]), path)
+        path, saved = self._file_to_save(request)
         try:
             with path.open("x", encoding="utf-8") as file:
                 file.write(saved.text)
         except OSError as error:
             raise UsageError(f"{path.name} cannot be written: {error.strerror}") from error
         return {"path": str(path), "outcome": saved.outcome}
+
+    def _file_to_save(self, request: Mapping[str, Any]) -> tuple[Path, SavedFile]:
+        path = self._new_file(str(request["name"]))
+        return path, self.tree.position(self._node(request["node"]).number).save(str(request["title"]), path)
 
     def _new_file(self, name: str) -> Path:
         """Return the path of the new file *name*. Raise UsageError for anything but the plain name of a new file."""
@@ -200,15 +200,8 @@ _DURING_A_SEARCH: Final = (Explorer.follow_search, Explorer.stop_search)
 
 
 def _node_as_json(node: RunLine) -> Json:
-    broken = [asdict(each) for each in node.broken]
-    return {
-        "number": node.number,
-        "parent": node.parent,
-        "text": node.text,
-        "line": node.line,
-        "origin": node.origin,
-        "broken": broken,
-    }
+    shown = asdict(node, filter=lambda attribute, _value: attribute.name != "position")
+    return {**shown, "broken": list(shown["broken"])}
 
 
 def _actor_as_json(actor: ActorView, before: ActorView | None) -> Json:

@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
-from pathlib import Path
-from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 from attrs import field, frozen
 
 from checker.traces.trace import ActorLog
 
 if TYPE_CHECKING:
-    from checker.engine.watchdog import ProgressCallback
+    pass
 
 Json: TypeAlias = dict[str, Any]  # the boundary: what json.dumps takes
 
@@ -76,7 +75,6 @@ class SearchRequest:
     bounds: Mapping[str, int]
     goal: str = ""
     commands: tuple[str, ...] = ()
-    time_s: int = 60
 
 
 @frozen
@@ -108,45 +106,3 @@ class SavedFile:
 
     text: str
     outcome: str
-
-
-class Position(Protocol):
-    """One state of a run. It never changes."""
-
-    @property
-    def title(self) -> str:
-        """The title of the page."""
-
-    @property
-    def suffix(self) -> str:
-        """The end of the name of a file that has this run."""
-
-    @property
-    def budgets(self) -> Mapping[str, int]:
-        """The budgets of a search, with the usual amounts."""
-
-    @property
-    def example(self) -> str:
-        """A line that a user could type."""
-
-    @property
-    def takes_commands(self) -> bool:
-        """True if lines are those of the scenario language, with clients and conditions."""
-
-    def after(self, line: str) -> Position:
-        """Return the position after *line*. Raise UsageError if it cannot be read or carried out."""
-
-    def actors(self) -> tuple[ActorView, ...]:
-        """Return every actor."""
-
-    def broken(self) -> tuple[BrokenProperty, ...]:
-        """Return everything that has failed so far, in order."""
-
-    def clients(self) -> tuple[str, ...]:
-        """Return a line about each operation of a client."""
-
-    def search(self, request: SearchRequest, progress: ProgressCallback, stop: Callable[[], bool]) -> SearchSummary:
-        """Search from here. Raise UsageError if *request* does not fit."""
-
-    def save(self, title: str, path: Path) -> SavedFile:
-        """Return the new file for *path* that ends here, after a run of it. Raise UsageError if there can be none."""

@@ -53,11 +53,10 @@ _STAGES: Final = {"sent": "in the outbox", "in-flight": "", "arrived": "in the i
 
 @frozen
 class ScenarioPosition:
-    """The state of a session."""
+    """One state of a run, as a session that never changes."""
 
     session: ScenarioSession
     title: str
-    suffix: str = ".scenario"
 
     @property
     def takes_commands(self) -> bool:
@@ -65,16 +64,19 @@ class ScenarioPosition:
 
     @property
     def example(self) -> str:
+        """A line that a user could type."""
         if self.session.setup.headers.get("app") == "bank":
             return "client c1 credit 5 to s1"
         return next((event.line for event in self.session.events()), "settle")
 
     @property
     def budgets(self) -> Mapping[str, int]:
+        """The budgets of a search, with the usual amounts."""
         usual = ("timeouts",) if self.takes_commands else {*self.session.budgets} - {*NETWORK_BUDGETS.values()}
         return {budget: 2 if budget in usual else 0 for budget in self.session.budgets}
 
     def after(self, line: str) -> ScenarioPosition:
+        """Return the position after *line*. Raise UsageError if it cannot be read or carried out."""
         session = self.session.copy()
         session.execute(line)
         return ScenarioPosition(session, self.title)
@@ -135,18 +137,19 @@ class ScenarioPosition:
         return tuple(self.session.setup.client_lines(self.session.cluster) or ())
 
     def search(self, request: SearchRequest, progress: ProgressCallback, stop: Callable[[], bool]) -> SearchSummary:
+        """Search from here. Raise UsageError if *request* does not fit."""
         found = self.session.search(
             request.bounds,
             goal=request.goal or None,
             commands=request.commands,
-            time_s=request.time_s,
             progress=progress,
             stop=stop,
         )
         return SearchSummary.after(found.lines, found.states, violated=found.violated, is_complete=found.is_complete)
 
     def save(self, title: str, path: Path) -> SavedFile:
-        if path.suffix != self.suffix and self.session.setup.references:
+        """Return the new file for *path* that ends here, after a run of it. Raise UsageError if there can be none."""
+        if path.suffix != ".scenario" and self.session.setup.references:
             return self._save_execution(title or self.title, path)
         header = {"scenario": in_a_line(title) or in_a_line(self.title)}
         named = headers_of(self.session.setup, path)

@@ -13,7 +13,7 @@ from typing import Final, Literal, TypeAlias
 from attrs import define, evolve, field, frozen
 
 from checker.errors import UsageError
-from scenarios.explorer.position import BrokenProperty, Position
+from scenarios.explorer.position import BrokenProperty
 from scenarios.explorer.scenario_position import ScenarioPosition
 
 KEPT_POSITIONS: Final = 100  # of a file
@@ -33,7 +33,7 @@ class RunLine:
     text: str
     line: int | None
     origin: Origin
-    position: Position | None
+    position: ScenarioPosition | None
     broken: tuple[BrokenProperty, ...] = ()
 
 
@@ -44,7 +44,7 @@ class RunTree:
     nodes: list[RunLine] = field(factory=list)
 
     @classmethod
-    def of(cls, start: Position) -> RunTree:
+    def of(cls, start: ScenarioPosition) -> RunTree:
         """Return a tree that begins with *start*."""
         return cls([RunLine(0, None, "the beginning", None, "start", start, start.broken())])
 
@@ -62,7 +62,7 @@ class RunTree:
             fresh += [each] if known[each.name] < 0 else []
         return self._add(number, text, None, origin, after, tuple(fresh))
 
-    def position(self, number: int) -> Position:
+    def position(self, number: int) -> ScenarioPosition:
         """Return the position after the node *number*."""
         node, count = self.nodes[number], 0
         while node.position is None:
@@ -70,7 +70,6 @@ class RunTree:
             node, count = self.nodes[node.parent], count + 1
         if count == 0:
             return node.position
-        assert isinstance(node.position, ScenarioPosition), "only files have positions that are not kept"
         position, _ = node.position.after_statements(count)
         self.nodes[number] = evolve(self.nodes[number], position=position)
         return position
@@ -88,7 +87,7 @@ class RunTree:
         text: str,
         line: int | None,
         origin: Origin,
-        position: Position | None,
+        position: ScenarioPosition | None,
         broken: tuple[BrokenProperty, ...],
     ) -> RunLine:
         node = RunLine(len(self.nodes), parent, text, line, origin, position, broken)

@@ -156,8 +156,7 @@ class Assembler:
             return None
         if scope.options:
             _check_option(statement, reader)
-        assembled = AssembledStatement(statement, reader)
-        self.entries.append(assembled)
+        self.entries.append(AssembledStatement(statement, reader))
         if optional:
             return tree.Try(statement, span=reader.line.span())
         return statement
@@ -295,12 +294,7 @@ class Assembler:
         return reader
 
     def _check_variables(self, reader: LineReader, scope: Scope) -> None:
-        for match in variables(reader.line.text):
-            self.variables_used.add(match[1])
-            if match[1] not in scope.variables:
-                known = [f"${name}" for name in {*scope.values, *scope.variables}]
-                hint = suggest(match[0], known)
-                reader.error(f"unknown parameter `{match[0]}`", reader.line.span(*match.span()), hint)
+        self.variables_used |= reader.check_variables(scope.variables, scope.values)
 
     def _unknown_verb(self, reader: LineReader, word: str, start: int, scope: Scope) -> None:
         span = reader.line.span(start, start + len(word))

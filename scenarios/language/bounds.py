@@ -40,7 +40,7 @@ class Diagnostics:
     """
 
     _kept: dict[tuple[str, Span], Diagnostic] = field(factory=dict)
-    _errors: int = 0
+    error_count: int = 0
     _characters: int = 0
 
     def add(self, diagnostic: Diagnostic) -> None:
@@ -48,17 +48,12 @@ class Diagnostics:
         key = (diagnostic.message, diagnostic.span)
         if key in self._kept:
             return
-        if diagnostic.is_error and self._errors == MOST_ERRORS:
+        if diagnostic.is_error and self.error_count == MOST_ERRORS:
             raise BoundReached(
                 evolve(diagnostic, message=f"more than {MOST_ERRORS} errors", label="the rest is not read")
             )
-        self._errors += diagnostic.is_error
+        self.error_count += diagnostic.is_error
         self._kept[key] = diagnostic
-
-    @property
-    def error_count(self) -> int:
-        """The number of different errors so far."""
-        return self._errors
 
     def relabel(self, line: Span, label: str) -> None:
         """Give the first error in *line* a hint about the whole line. It replaces all other advice about that line."""
@@ -66,7 +61,7 @@ class Diagnostics:
         in_line = [one for one in errors if (one.span.path, one.span.line) == (line.path, line.line)]
         for one in in_line:
             del self._kept[one.message, one.span]
-        self._errors -= len(in_line)
+        self.error_count -= len(in_line)
         for first in sorted(in_line, key=lambda one: one.span.column)[:1]:
             self.add(evolve(first, label=label, notes=()))
 

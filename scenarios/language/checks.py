@@ -5,7 +5,7 @@ Each check reads the flat list of statements that the assembler kept, and report
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 
 from scenarios.language.assembler import AssembledStatement
 from scenarios.language.diagnostics import suggest
@@ -34,12 +34,10 @@ from scenarios.language.tree import (
 from scenarios.language.vocabulary import MODES, Vocabulary
 
 
-def check(
-    entries: Sequence[AssembledStatement], header: Header, modes: Collection[str], vocabulary: Vocabulary
-) -> None:
+def check(entries: Sequence[AssembledStatement], header: Header, vocabulary: Vocabulary) -> None:
     """Run every check on the statements of an instance."""
     for entry in entries:
-        _check_modes(entry, [mode for mode in MODES if mode in modes])
+        _check_modes(entry, [mode for mode in MODES if mode in header.modes])
         _check_sweep(entry)
     for lint in vocabulary.lints:
         lint(entries, header)
@@ -79,8 +77,7 @@ def _check_holds(entries: Sequence[AssembledStatement]) -> None:
     for entry in entries:
         statement = entry.statement
         if isinstance(statement, Release) and statement.name is not None and statement.name not in known:
-            hint = suggest(statement.name, {name for name in known if name}) if known - {None} else ""
-            hint = hint or "hold messages first: hold P as name"
+            hint = suggest(statement.name, {name for name in known if name}) or "hold messages first: hold P as name"
             entry.reader.error(f"no hold is named `{statement.name}`", statement.span, hint)
 
 

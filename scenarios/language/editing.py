@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Mapping
 
 from checker.errors import UsageError
-from scenarios.language.layout import Block, SourceLine, read_layout, split_lines
+from scenarios.language.layout import Block, read_layout, split_lines
 from scenarios.language.loaded import Instance
 from scenarios.language.text import split_at, words_in
 
@@ -34,8 +34,7 @@ def text_of_instance(text: str, instance: Instance) -> str:
         elif key in ("known-bug", "assume", "pairwise"):
             lines[line.number - 1] = ""
     for block in layout.blocks:
-        title = block.line.code.removeprefix("case").strip().strip('"')
-        if _verb(block) == "case" and title != values["case"]:
+        if block.verb == "case" and block.case_title != values["case"]:
             lines[block.line.number - 1 : _last_line(block)] = [""] * (_last_line(block) - block.line.number + 1)
     return _joined(lines)
 
@@ -44,7 +43,7 @@ def text_before(path: str, text: str, line: int) -> str:
     """Return the beginning of *text* without the statement on *line* and those after it, but with all defines."""
     lines = split_lines(text.removesuffix("\n"))
     layout = read_layout(path, without_plain_lines(text))  # a long text has few others
-    later = [block for block in layout.blocks if block.line.number >= line and _verb(block) in _DECLARATIONS]
+    later = [block for block in layout.blocks if block.line.number >= line and block.verb in _DECLARATIONS]
     kept = lines[: line - 1]
     while kept and (not kept[-1].strip() or kept[-1].startswith("#")):
         kept.pop()  # a comment above a statement is about that statement
@@ -111,16 +110,8 @@ def _with_changed_parameter(line: str, name: str, change: Callable[[str], str]) 
     return match[1] + separator.join(rows) + line[len(code) :]
 
 
-def _verb(block: Block) -> str:
-    return block.line.code.split(maxsplit=1)[0]
-
-
 def _last_line(block: Block) -> int:
-    last: SourceLine = block.line
-    while block.children:
-        block = block.children[-1]
-        last = block.line
-    return last.number
+    return _last_line(block.children[-1]) if block.children else block.line.number
 
 
 def _joined(lines: list[str]) -> str:

@@ -48,7 +48,7 @@ def format_text(text: str, path: str = "<text>") -> Formatted:
     header = {line.number for line in layout.header}
     lines = _with_two_spaces(layout)
     depths = _comment_depths(lines)
-    has_system = any(line.code.partition(":")[0].strip() == "system" for line in layout.header)
+    has_system = any(line.key == "system" for line in layout.header)
     result: list[str] = []
     numbers: dict[int, int] = {}
     for place, line in enumerate(lines):
@@ -56,7 +56,8 @@ def format_text(text: str, path: str = "<text>") -> Formatted:
             if result and result[-1]:
                 result.append("")
         else:
-            if _starts_the_body(layout.lines, place, header) and result[-1]:
+            starts_the_body = line.code and line.number - 1 in header and line.number not in header
+            if starts_the_body and result[-1]:
                 result.append("")
             result.append(_formatted_line(line, depths[place], line.number in header, has_system))
         numbers[line.number] = len(result)
@@ -81,16 +82,6 @@ def _with_two_spaces(layout: SourceLayout) -> list[SourceLine]:
         evolve(line, indent=2 * (levels.get(line.number, 0) if line.code else line.width // unit))
         for line in layout.lines
     ]
-
-
-def _starts_the_body(lines: Sequence[SourceLine], place: int, header: set[int]) -> bool:
-    """Check whether a statement follows a header line without a blank line."""
-    return (
-        place > 0
-        and lines[place - 1].number in header
-        and bool(lines[place].code)
-        and lines[place].number not in header
-    )
 
 
 def _formatted_line(line: SourceLine, deepest: int, in_header: bool, has_system: bool) -> str:

@@ -103,7 +103,7 @@ def check_keys(headers: Iterable[HeaderText], vocabulary: Vocabulary) -> None:
             header.reader.error(
                 f"header `{header.key}` appears twice", span, f"remove one: the first is on line {first}"
             )
-        elif not header.text.strip():
+        elif not header.value:
             header.reader.error(f"header `{header.key}` has no value", span, KEYS.get(header.key, ""))
         seen.setdefault(header.key, header)
 
@@ -122,11 +122,11 @@ def read_header(
     result = Header(
         servers=vocabulary.actors or _numbered(vocabulary.default_servers),
         lines=lines,
-        texts={header.key: header.text.strip() for header in headers},
+        texts={header.key: header.value for header in headers},
     )
     for header in headers:
         read = _READERS.get(header.key)
-        if read is not None and header.text.strip():
+        if read is not None and header.value:
             result = evolve(result, **read(header, context))
     return result
 
@@ -135,7 +135,7 @@ Read = Callable[[HeaderText, _Context], dict[str, Any]]
 
 
 def _text(attribute: str) -> Read:
-    return lambda header, _context: {attribute: header.text.strip()}
+    return lambda header, _context: {attribute: header.value}
 
 
 def _items(header: HeaderText) -> list[tuple[str, int, int]]:
@@ -146,22 +146,18 @@ def _items(header: HeaderText) -> list[tuple[str, int, int]]:
     return items
 
 
-def _closed(kind: str, attribute: str, choices: Iterable[str]) -> Read:
-    allowed = frozenset(choices)
-
-    def read(header: HeaderText, _context: _Context) -> dict[str, Any]:
-        for item, start, end in _items(header):
-            if item not in allowed:
-                header.error(f"unknown {kind} `{item}`", suggest(item, allowed), start, end)
-        return {attribute: tuple(dict.fromkeys(item for item, _start, _end in _items(header)))}
-
-    return read
+def _chosen(header: HeaderText, kind: str, allowed: Collection[str]) -> tuple[str, ...]:
+    """Return the distinct items of a list, and report those that are not *allowed*."""
+    for item, start, end in _items(header):
+        if item not in allowed:
+            header.error(f"unknown {kind} `{item}`", suggest(item, allowed), start, end)
+    return tuple(dict.fromkeys(_ITEM.findall(header.text)))
 
 
 def newer_format(headers: Iterable[HeaderText]) -> Diagnostic | None:
     """Return an error if the file has a newer format than this version reads."""
     for header in headers:
-        word = header.text.strip()
+        word = header.value
         if header.key == "format" and re.fullmatch("[0-9]{1,15}", word) and int(word) > NEWEST_FORMAT:
             line = header.reader.line
             message = f"this version of raftframe cannot read format {word}"
@@ -171,9 +167,9 @@ def newer_format(headers: Iterable[HeaderText]) -> Diagnostic | None:
     return None
 
 
-def _read_format(header: HeaderText, _context: _Context) -> dict[str, Any]:
+def _read_number(header: HeaderText, _context: _Context) -> dict[str, Any]:
     number = _number(header)
-    return {} if number is None else {"format": number}
+    return {} if number is None else {header.key: number}
 
 
 def _numbered(count: int) -> tuple[str, ...]:
@@ -190,25 +186,20 @@ def _read_servers(header: HeaderText, context: _Context) -> dict[str, Any]:
     return {"servers": context.vocabulary.actors or _numbered(number), "server_count": number}
 
 
-def _read_seed(header: HeaderText, _context: _Context) -> dict[str, Any]:
-    number = _number(header)
-    return {} if number is None else {"seed": number}
-
-
 def _number(header: HeaderText) -> int | None:
-    word = header.text.strip()
+    word = header.value
     if any(variables(word)):  # an unknown parameter, which is reported for all headers alike
         return None
     if not re.fullmatch("[0-9]{1,15}", word):
-        header.error(f"`{header.key}` must be a number, not `{word}`", "", 0, len(word))
+        header.error(f"`{header.key}` must be a number, not `{word}`")
         return None
     return int(word)
 
 
 def _read_pairwise(header: HeaderText, _context: _Context) -> dict[str, Any]:
-    word = header.text.strip()
+    word = header.value
     if word not in ("on", "off"):
-        header.error(f"`pairwise` must be on or off, not `{word}`", "", 0, len(word))
+        header.error(f"`pairwise` must be on or off, not `{word}`")
     return {"pairwise": word == "on"}
 
 
@@ -220,15 +211,15 @@ def _read_covers(header: HeaderText, context: _Context) -> dict[str, Any]:
             near = [entry for entry in known if entry.startswith(source)]
             hint = did_you_mean(item, near) if near else suggest(source, {f"{one.partition('/')[0]}/" for one in known})
             header.error(f"unknown id `{item}`", hint or "`raftframe coverage` lists the sources", start, end)
-    return {"covers": tuple(dict.fromkeys(item for item, _start, _end in _items(header)))}
+    return {"covers": tuple(dict.fromkeys(_ITEM.findall(header.text)))}
 
 
 def _read_options(header: HeaderText, context: _Context) -> dict[str, Any]:
     options: dict[str, str] = {}
     for item, start, end in _items(header):
         name, equals, value = (part.strip() for part in item.partition("="))
+        pattern, words = context.vocabulary.option_values.get(name, ("", ""))
         if not equals or not value:
-            pattern, words = context.vocabulary.option_values.get(name, ("", ""))
             hint = f"write: {name}=on" if re.fullmatch(pattern, "on") else f"add `=` and {words}"
             header.error(f"option `{item}` has no value", hint if words else "write: name=value", start, end)
         elif name not in context.vocabulary.options:
@@ -237,24 +228,17 @@ def _read_options(header: HeaderText, context: _Context) -> dict[str, Any]:
             )
         elif name in options:
             header.error(f"option `{name}` appears twice", "remove one", start, end)
-        elif (
-            name in (values := context.vocabulary.option_values)
-            and "$" not in value
-            and not re.fullmatch(values[name][0], value)
-        ):
-            header.error(f"option `{name}` cannot be `{value}`", f"it must be {values[name][1]}", start, end)
+        elif pattern and "$" not in value and not re.fullmatch(pattern, value):
+            header.error(f"option `{name}` cannot be `{value}`", f"it must be {words}", start, end)
         options[name] = value
     return {"options": tuple(options.items())}
 
 
-def _dotted(attribute: str) -> Read:
-    def read(header: HeaderText, _context: _Context) -> dict[str, Any]:
-        word = header.text.strip()
-        if not _DOTTED.fullmatch(word) and not _REFERENCE.fullmatch(word):
-            header.error(f"`{word}` is neither a name nor a dotted path", "write: package.module:Class", 0, len(word))
-        return {attribute: word}
-
-    return read
+def _read_dotted(header: HeaderText, _context: _Context) -> dict[str, Any]:
+    word = header.value
+    if not _DOTTED.fullmatch(word) and not _REFERENCE.fullmatch(word):
+        header.error(f"`{word}` is neither a name nor a dotted path", "write: package.module:Class")
+    return {header.key: word}
 
 
 def property_name(reference: str) -> str:
@@ -263,27 +247,25 @@ def property_name(reference: str) -> str:
 
 
 def _read_system(header: HeaderText, _context: _Context) -> dict[str, Any]:
-    word = header.text.strip()
+    word = header.value
     if word not in (*NAMED_SYSTEMS, STANDARD_SYSTEM) and not _REFERENCE.fullmatch(word):
-        header.error(
-            f"`{word}` is not the path of a system", "write: FILE.py:NAME, or package.module:NAME", 0, len(word)
-        )
+        header.error(f"`{word}` is not the path of a system", "write: FILE.py:NAME, or package.module:NAME")
         return {}
     return {"system": word}
 
 
 def _read_recovered(header: HeaderText, _context: _Context) -> dict[str, Any]:
-    word = header.text.strip()
+    word = header.value
     if not _REFERENCE.fullmatch(word):
-        header.error(f"`{word}` is not the path of a condition", "write: FILE.py:NAME", 0, len(word))
+        header.error(f"`{word}` is not the path of a condition", "write: FILE.py:NAME")
         return {}
     return {"recovered": word}
 
 
 def _read_network(header: HeaderText, _context: _Context) -> dict[str, Any]:
-    word = header.text.strip()
+    word = header.value
     if word not in NETWORKS:
-        header.error(f"unknown network `{word}`", suggest(word, NETWORKS), 0, len(word))
+        header.error(f"unknown network `{word}`", suggest(word, NETWORKS))
     return {"network": word}
 
 
@@ -298,7 +280,7 @@ def _read_fairness(header: HeaderText, _context: _Context) -> dict[str, Any]:
 
 
 def _read_settings(header: HeaderText, _context: _Context) -> dict[str, Any]:
-    if header.text.strip() == "each":
+    if header.value == "each":
         return {"tries_each_setting": True}
     pairs = [[unquoted(part.strip()) for part in split_at(item, "=")] for item in split_at(header.text, ",")]
     if any(len(pair) != 2 for pair in pairs):
@@ -311,7 +293,7 @@ def _read_settings(header: HeaderText, _context: _Context) -> dict[str, Any]:
 
 
 def _read_bounds(header: HeaderText, _context: _Context) -> dict[str, Any]:
-    if header.text.strip() == "saved":
+    if header.value == "saved":
         return {"bounds": "saved"}
     pairs = [item.rpartition("=")[::2] for item in split_at(header.text, ",")]
     if not all(name and re.fullmatch("[0-9]{1,15}", count) for name, count in pairs):
@@ -326,13 +308,13 @@ def settings_text(settings: Iterable[tuple[str, str]]) -> str:
 
 
 def _read_requires(header: HeaderText, context: _Context) -> dict[str, Any]:
-    return _closed("feature", "requires", context.vocabulary.features)(header, context)
+    return {"requires": _chosen(header, "feature", context.vocabulary.features)}
 
 
 def _read_ignored(header: HeaderText, context: _Context) -> dict[str, Any]:
     # The properties of a system that is not loaded yet are unknown. The file is read again before it runs.
     known = context.vocabulary
-    return {} if known.is_open else _closed("property", "ignored", known.ignorable)(header, context)
+    return {} if known.is_open else {"ignored": _chosen(header, "property", known.ignorable)}
 
 
 def _read_invariants(header: HeaderText, context: _Context) -> dict[str, Any]:
@@ -352,7 +334,7 @@ def _read_invariants(header: HeaderText, context: _Context) -> dict[str, Any]:
 
 
 def _read_known_bug(header: HeaderText, context: _Context) -> dict[str, Any]:
-    match = _KNOWN_BUG.fullmatch(header.text.strip())
+    match = _KNOWN_BUG.fullmatch(header.value)
     if match is None:
         header.error("`known-bug:` has a wrong form", "write: INVARIANT|line N [when N == 3]; text")
         return {}
@@ -372,13 +354,13 @@ def _read_known_bug(header: HeaderText, context: _Context) -> dict[str, Any]:
 _READERS: Mapping[str, Read] = {
     "scenario": _text("title"),
     "summary": _text("summary"),
-    "format": _read_format,
+    "format": _read_number,
     "tags": lambda header, _context: {"tags": tuple(item for item, _start, _end in _items(header))},
     "covers": _read_covers,
     "servers": _read_servers,
-    "app": _dotted("app"),
+    "app": _read_dotted,
     "options": _read_options,
-    "modes": _closed("mode", "modes", MODES),
+    "modes": lambda header, _context: {"modes": _chosen(header, "mode", MODES)},
     "pairwise": _read_pairwise,
     "requires": _read_requires,
     "system": _read_system,
@@ -387,14 +369,14 @@ _READERS: Mapping[str, Read] = {
     "recovered": _read_recovered,
     "fairness": _read_fairness,
     "settings": _read_settings,
-    "seed": _read_seed,
-    "state_map": _dotted("state_map"),
+    "seed": _read_number,
+    "state_map": _read_dotted,
     "invariant": _read_invariants,
     "known-bug": _read_known_bug,
     "generated": _text("generated"),
     "from": _text("origin"),
     "minimised": _text("minimised"),
-    "signature": lambda header, _context: {"signature": unquoted(header.text.strip())},
+    "signature": lambda header, _context: {"signature": unquoted(header.value)},
     "bounds": _read_bounds,
     "ignore": _read_ignored,
 }

@@ -7,8 +7,7 @@ it.
 
 from __future__ import annotations
 
-import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import lru_cache
 from pathlib import Path
 
@@ -69,10 +68,9 @@ class Includer:
     def _file(self, place: _IncludePosition, layout: SourceLayout) -> tuple[tuple[Block, ...], tuple[Block, ...]]:
         steps, uses = [], []
         for block in layout.blocks:
-            word = block.line.code.split()[0]
-            if word == "define":
+            if block.verb == "define":
                 self._define(place, block)
-            elif word == "use":
+            elif block.verb == "use":
                 uses.append(block)
                 self._use(place, block)
             else:
@@ -153,12 +151,10 @@ class Includer:
         steps, _uses = self._file(place, layout)
         for block in steps[:1]:
             reader = self._reader(place, block)
-            word = re.match(r"\S+", block.line.code)
-            span = reader.line.span(0, word.end() if word else None)
+            span = reader.line.span(0, len(block.verb))
             reader.error("a file loaded by `use` may contain only defines", span, "move this line into a define")
 
 
-def unused(defines: Iterable[Define], called: Iterable[str], path: str) -> list[Define]:
+def unused(defines: Iterable[Define], called: Collection[str], path: str) -> list[Define]:
     """Return the defines of the file *path* that nothing calls."""
-    names = set(called)
-    return [define for define in defines if define.line.path == path and define.name not in names]
+    return [define for define in defines if define.line.path == path and define.name not in called]

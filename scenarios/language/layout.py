@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping
+from itertools import starmap, takewhile
 
 from attrs import field, frozen
 
@@ -22,6 +23,7 @@ HEADER_LINE = re.compile(r"(?P<key>[A-Za-z][\w-]*) *: *(?P<text>.*)")
 MOST_LINE_CHARACTERS = 10_000
 _MOST_LEVELS = 20
 _OTHER_BLANK = re.compile(rf"({STRING})|[\t\xa0]")
+_CODE = re.compile(rf'(?:[^"#]+|{STRING}|(?<=[^ ])#)*')  # A `#` within a word begins no comment.
 _VARIABLE = re.compile(r"(?<!\\)\$([A-Za-z_]\w*)")
 
 
@@ -42,6 +44,11 @@ class SourceLine:
         end = len(self.code) if end is None else end
         return Span(self.path, self.number, self.indent + start + 1, max(0, end - start))
 
+    @property
+    def key(self) -> str:
+        """The word before the colon of a header line."""
+        return self.code.partition(":")[0].strip()
+
 
 @frozen
 class Block:
@@ -49,6 +56,16 @@ class Block:
 
     line: SourceLine
     children: tuple[Block, ...] = ()
+
+    @property
+    def verb(self) -> str:
+        """The first word of the line."""
+        return self.line.code.split()[0]
+
+    @property
+    def case_title(self) -> str:
+        """The title of a `case` block, without its quotes."""
+        return self.line.code.removeprefix("case").strip().strip('"')
 
 
 @frozen
@@ -77,7 +94,7 @@ class CodeLine:
     def span(self, start: int = 0, end: int | None = None) -> Span:
         """Return the span that `text[start:end]` has in the source. The end of the line is one column after it."""
         end = len(self.text) if end is None else end
-        if self.origins is None or not self.origins:
+        if not self.origins:
             return self.source.span(start, end)
         if start >= len(self.text):
             return self.source.span(len(self.source.code), len(self.source.code) + 1)
@@ -134,35 +151,28 @@ class _Splitter:
         self._found: list[Diagnostic] = []
 
     def split(self, text: str) -> SourceLayout:
-        lines = self.lines(text)
-        code = [line for line in lines if line is not None and line.code]
-        in_header = 0
-        while in_header < len(code) and code[in_header].width == 0 and HEADER_LINE.fullmatch(code[in_header].code):
-            in_header += 1
-        blocks = self._blocks(code[in_header:])
-        return SourceLayout(tuple(code[:in_header]), blocks, tuple(self._found), tuple(line for line in lines if line))
-
-    def lines(self, text: str) -> list[SourceLine | None]:
-        """Return every line, also blank ones. A line that cannot be read is None."""
-        return [self._line(number, raw) for number, raw in enumerate(split_lines(text), 1)]
+        lines = tuple(filter(None, starmap(self._line, enumerate(split_lines(text), 1))))
+        code = [line for line in lines if line.code]
+        header = tuple(takewhile(lambda line: line.width == 0 and HEADER_LINE.fullmatch(line.code), code))
+        blocks = self._blocks(code[len(header) :])
+        return SourceLayout(header, blocks, tuple(self._found), lines)
 
     def _line(self, number: int, raw: str) -> SourceLine | None:
         """Return the line, or report an error and return None if it cannot be read."""
         if len(raw) > MOST_LINE_CHARACTERS:
             hint = f"the maximum is {MOST_LINE_CHARACTERS:,}"
-            self._error(f"a line of {len(raw):,} characters", self._at(number, raw, 0), raw[:60] + " ...", hint)
+            self._error(f"a line of {len(raw):,} characters", Span(self._path, number, 1, 1), raw[:60] + " ...", hint)
             return None
         width = len(re.sub(r"\S.*", "", raw).expandtabs(4))
         raw = _OTHER_BLANK.sub(lambda found: found[1] or " ", raw)
         stripped = raw.lstrip(" ")
         indent = len(raw) - len(stripped)
-        end, comment_at, quote_at = _scan(stripped)
-        if quote_at is not None:
-            span = Span(self._path, number, indent + quote_at + 1, len(stripped.rstrip()) - quote_at)
+        code, rest = _split_code(stripped)
+        if rest.startswith('"'):
+            span = Span(self._path, number, indent + len(code) + 1, len(rest))
             self._error("unterminated string", span, raw, 'add the closing "')
             return None
-        comment = None if comment_at is None else stripped[comment_at:].rstrip()
-        line = SourceLine(self._path, number, indent, stripped[:end].rstrip(), comment, raw, width)
+        line = SourceLine(self._path, number, indent, code.rstrip(), rest or None, raw, width)
         for place, character in enumerate("" if line.code.isprintable() else line.code):
             if (ord(character) < 32 and character != "\t") or character in "\x7f\x85\u2028\u2029\ufeff":
                 self._error(
@@ -200,9 +210,6 @@ class _Splitter:
             message, span, line.raw, "the lines of a block begin in one column, at least two after its first line"
         )
 
-    def _at(self, number: int, raw: str, place: int) -> Span:
-        return Span(self._path, number, place + 1, 1)
-
     def _error(self, message: str, span: Span, raw: str, hint: str) -> None:
         # A tab would move the carets of every terminal differently, so it is drawn as one blank.
         self._found.append(Diagnostic(Severity.ERROR, message, span, raw.replace("\t", " "), label=hint))
@@ -219,23 +226,10 @@ class _Open:
         return Block(self.line, tuple(child.closed() for child in self.children))
 
 
-def _scan(text: str) -> tuple[int, int | None, int | None]:
-    """Return the end of the code, the start of the comment, and the start of a string without an end."""
-    if '"' not in text and "#" not in text:
-        return len(text), None, None
+def _split_code(text: str) -> tuple[str, str]:
+    """Split a line into its code and the rest, which is empty, a comment or an unterminated string."""
     if text.startswith("|"):  # recorded output: nothing in it is a comment or a string
-        return len(text), None, None
-    position, quote_at = 0, None
-    while position < len(text):
-        character = text[position]
-        if quote_at is not None:
-            if character == "\\":
-                position += 1
-            elif character == '"':
-                quote_at = None
-        elif character == '"':
-            quote_at = position
-        elif character == "#" and (position == 0 or text[position - 1] == " "):
-            return position, position, None
-        position += 1
-    return len(text), None, quote_at
+        return text, ""
+    code = _CODE.match(text)
+    assert code is not None, "the pattern also matches no text"
+    return code[0], text[code.end() :].rstrip()

@@ -15,10 +15,9 @@ _STEADYING = ("settle", "await", "run", "eventually", "reach")
 _NEUTRAL_GROUPS = ("checks", "structure", "white box", "search options")
 
 
-def lint(entries: Iterable[AssembledStatement], header: Header, modes: Iterable[str]) -> None:
+def lint(statements: list[AssembledStatement], header: Header) -> None:
     """Run every lint on the statements of an instance."""
-    statements = list(entries)
-    if set(modes) - {"sim"}:
+    if set(header.modes) - {"sim"}:
         _unstable_expects(statements)
     _undeclared_features(statements, header)
     _never_released(statements)

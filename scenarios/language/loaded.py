@@ -100,9 +100,6 @@ class Header:
         """The value of `--system` that selects this system, if the file does not."""
         return (self.system or STANDARD_SYSTEM) if self.is_system_replaced else None
 
-    def option(self, name: str, default: str | None = None) -> str | None:
-        return dict(self.options).get(name, default)
-
 
 @frozen
 class Instance:

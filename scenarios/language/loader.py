@@ -12,13 +12,14 @@ share is shown once, with the parameters of the first. A file with an error has 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import pairwise
 from pathlib import Path
 from typing import TypeAlias, cast
 
+import attrs
 from attrs import evolve, frozen
 
 from checker.errors import UsageError
@@ -40,7 +41,7 @@ from scenarios.language.header import (
     read_header,
 )
 from scenarios.language.includes import Collected, Includer, ReadText, unused
-from scenarios.language.layout import Block, SourceLayout, SourceLine, read_layout, variables
+from scenarios.language.layout import Block, SourceLayout, SourceLine, read_layout
 from scenarios.language.lint import lint, unused_let
 from scenarios.language.loaded import Binding, Header, Instance, LoadedFile
 from scenarios.language.parameters import (
@@ -48,12 +49,13 @@ from scenarios.language.parameters import (
     MOST_INSTANCES,
     Factor,
     HeaderText,
+    binding_of,
     bindings,
     instance_id,
     read_factor,
 )
 from scenarios.language.project import LIBRARY, NO_SCENARIO, is_scenario
-from scenarios.language.reader import LineContext, LineReader
+from scenarios.language.reader import LineContext
 from scenarios.language.settings import unused_settings, with_settings
 from scenarios.language.terms import Span
 from scenarios.language.vocabulary import MODES, Vocabulary
@@ -178,26 +180,22 @@ class _InstanceChoice:
         return self.binding if self.case is None else (*self.binding, ("case", self.case))
 
 
+@attrs.define(slots=False, eq=False)
 class _Loader:
     """Loads one file."""
 
-    def __init__(
-        self,
-        path: str,
-        text: str,
-        mode: str,
-        vocabulary_of: VocabularyOf,
-        system: str | None,
-        settings: Binding,
-        read: ReadText,
-        may_be_empty: bool,
-    ) -> None:
-        self._path, self._text, self._mode = path, text, mode
-        self._may_be_empty = may_be_empty
-        self._vocabulary_of, self._system, self._settings = vocabulary_of, system, settings
+    _path: str
+    _text: str
+    _mode: str
+    _vocabulary_of: VocabularyOf
+    _system: str | None
+    _settings: Binding
+    _read: ReadText
+    _may_be_empty: bool
+
+    def __attrs_post_init__(self) -> None:
         self._vocabulary = standard_vocabulary()  # for headers and defines, until an instance has its own
         self._last_vocabulary = self._vocabulary
-        self._read = read
         self._found = Diagnostics()
         self._called: set[str] = set()
         self._context = LineContext(self._vocabulary, self._found)
@@ -246,7 +244,7 @@ class _Loader:
         self, raw: Sequence[HeaderText], factors: list[Factor], steps: Sequence[Block]
     ) -> list[_InstanceChoice]:
         assumptions = [header for header in raw if header.key == "assume"]
-        thinned = any(header.key == "pairwise" and header.text.strip() == "on" for header in raw)
+        thinned = any(header.key == "pairwise" and header.value == "on" for header in raw)
         cases = self._cases(steps)
         listed = bindings(factors, assumptions, thinned)
         count = MOST_COMBINATIONS + 1 if listed is None else len(listed) * len(cases)
@@ -254,7 +252,7 @@ class _Loader:
             assumptions[-1].error("`assume:` excludes every combination of the parameters")
         if count > MOST_INSTANCES:
             self._refuse_instances(count, thinned, raw, steps)
-        kept = (listed or [self._first(factors)])[:MOST_INSTANCES]
+        kept = (listed or [binding_of(factors, (factor.rows[0] for factor in factors))])[:MOST_INSTANCES]
         return [_InstanceChoice(binding, case) for binding in kept for case in cases][:MOST_INSTANCES]
 
     def _refuse_instances(self, count: int, thinned: bool, raw: Sequence[HeaderText], steps: Sequence[Block]) -> None:
@@ -263,7 +261,9 @@ class _Loader:
         message = f"{size} parameter combinations, but the maximum is {MOST_INSTANCES}"
         parameters = [header for header in raw if header.key == "param"]
         if not parameters:
-            self._error([block.line for block in steps if _is_case(block)][-1], message, "move some to another file")
+            self._error(
+                [block.line for block in steps if block.verb == "case"][-1], message, "move some to another file"
+            )
         elif thinned and count <= MOST_COMBINATIONS:
             parameters[-1].error(
                 f"`pairwise` leaves more than {MOST_INSTANCES} parameter combinations", "use `assume:` or a table"
@@ -271,15 +271,12 @@ class _Loader:
         else:
             parameters[-1].error(message, "use `assume:`, a table, or `pairwise: on`")
 
-    def _first(self, factors: Iterable[Factor]) -> Binding:
-        return tuple(pair for factor in factors for pair in zip(factor.names, factor.rows[0], strict=True))
-
     def _cases(self, steps: Sequence[Block]) -> list[str | None]:
         """Return the titles of the `case` blocks, or one None without any. Report cases that are not adjacent."""
-        places = [place for place, block in enumerate(steps) if _is_case(block)]
+        places = [place for place, block in enumerate(steps) if block.verb == "case"]
         if not places:
             return [None]
-        titles = [steps[place].line.code.removeprefix("case").strip().strip('"') for place in places]
+        titles = [steps[place].case_title for place in places]
         for before, place in pairwise(places):
             if place != before + 1:
                 self._error(steps[place].line, "`case` blocks must follow one another", "move it up to the other cases")
@@ -309,16 +306,17 @@ class _Loader:
             )
         known = values | builtin_parameters(header)
         for text in headers:
-            self._check_header_variables(text.reader, known)
-        steps = [block for block in collected.steps if not _is_case(block) or choice.case in (None, _title(block))]
+            text.reader.check_variables(known)
+        steps = [block for block in collected.steps if block.verb != "case" or choice.case in (None, block.case_title)]
         vocabulary = own.extended(invariants=map(property_name, header.invariants))
         vocabulary = self._last_vocabulary = evolve(vocabulary, actors=header.servers)
         assembler = Assembler(collected.defines, vocabulary, self._found)
         statements = assembler.block(steps, Scope(known, outermost=True))
         self._called |= assembler.called
-        modes = set(header.modes) if _has_modes(layout) else {self._mode}
-        check(assembler.entries, header, modes, vocabulary)
-        lint(assembler.entries, header, modes)
+        if "modes" not in header.lines:
+            header = evolve(header, modes=(self._mode,))
+        check(assembler.entries, header, vocabulary)
+        lint(assembler.entries, header)
         unused_let(assembler.entries, assembler.variables_used)
         needs = set(header.requires) | option_features(header, vocabulary)
         for entry in assembler.entries:
@@ -327,7 +325,7 @@ class _Loader:
             instance_id(self._path, choice.named),
             self._path,
             choice.named,
-            header if _has_modes(layout) else evolve(header, modes=(self._mode,)),
+            header,
             statements,
             tuple(sorted(needs)),
             tuple(sorted(needs - vocabulary.built)) if not vocabulary.is_open else (),
@@ -393,12 +391,6 @@ class _Loader:
         chosen = [header for header in headers if header.key in _SUBJECT]
         return self._with_system(read_header(chosen, self._vocabulary, ())).invariants
 
-    def _check_header_variables(self, reader: LineReader, known: Mapping[str, str]) -> None:
-        for match in variables(reader.line.text):
-            if match[1] not in known:
-                hint = suggest(match[0], [f"${name}" for name in known])
-                reader.error(f"unknown parameter `{match[0]}`", reader.line.span(*match.span()), hint)
-
     def _quiet_header(self, layout: SourceLayout) -> Header:
         """Return the header of a file without instances, and report nothing."""
         context = LineContext(self._vocabulary, Diagnostics())
@@ -407,7 +399,7 @@ class _Loader:
     # --- the file as a whole ------------------------------------------------------------------------------------------
 
     def _check_whole(self, layout: SourceLayout, collected: Collected, factors: Iterable[Factor]) -> None:
-        keys = {line.code.partition(":")[0].strip() for line in layout.header}
+        keys = {line.key for line in layout.header}
         library = not collected.steps and bool(collected.defines)
         first = Span(self._path, 1, 1, 1)
         source = self._text.split("\n", 1)[0].replace("\t", " ").rstrip("\r").removeprefix("\ufeff")
@@ -416,7 +408,7 @@ class _Loader:
             self._found.add(Diagnostic(Severity.ERROR, "the header has no `scenario:`", first, source, label=hint))
         if not library:
             if not collected.steps and "scenario" in keys:
-                self._warn(Span(self._path, 1, 1, 1), source, "the scenario has no statements, so it checks nothing")
+                self._warn(first, source, "the scenario has no statements, so it checks nothing")
             self._unused(layout, collected, factors)
         self._check_uncalled(collected)
 
@@ -424,7 +416,7 @@ class _Loader:
         self._found.add(Diagnostic(Severity.WARNING, message, span, source, label=label))
 
     def _unused(self, layout: SourceLayout, collected: Collected, factors: Iterable[Factor]) -> None:
-        used = {match[1] for match in re.finditer(r"\$([A-Za-z_]\w*)", self._text)}
+        used = set(re.findall(r"\$([A-Za-z_]\w*)", self._text))
         for factor in factors:
             for name in set(factor.names) - used:
                 self._warn(
@@ -448,17 +440,5 @@ class _Loader:
             assembler.block(lines, Scope({}, chain=define.chain))
 
 
-def _is_case(block: Block) -> bool:
-    return block.line.code.split()[0] == "case"
-
-
-def _title(block: Block) -> str:
-    return block.line.code.removeprefix("case").strip().strip('"')
-
-
 def _has_variable(block: Block) -> bool:
     return "$" in block.line.code or any(_has_variable(child) for child in block.children)
-
-
-def _has_modes(layout: SourceLayout) -> bool:
-    return any(line.code.partition(":")[0].strip() == "modes" for line in layout.header)

@@ -12,7 +12,7 @@ import itertools
 import math
 import operator
 import re
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Any
 
 from attrs import frozen
@@ -48,6 +48,11 @@ class HeaderText:
     @property
     def text(self) -> str:
         return self.reader.line.text[self.start :]
+
+    @property
+    def value(self) -> str:
+        """The text without blanks around it."""
+        return self.text.strip()
 
     def error(self, message: str, label: str = "", start: int = 0, end: int | None = None) -> None:
         """Report *message* about `text[start:end]`."""
@@ -108,18 +113,23 @@ def bindings(factors: Sequence[Factor], assumptions: Sequence[HeaderText], pairw
     """Return all bindings in the order of the file, or None if there are more than MOST_COMBINATIONS."""
     if math.prod(len(factor.rows) for factor in factors) > MOST_COMBINATIONS:
         return None
-    kept = []
-    for rows in itertools.product(*(factor.rows for factor in factors)):
-        pairs = zip(factors, rows, strict=True)
-        binding = tuple(pair for factor, row in pairs for pair in zip(factor.names, row, strict=True))
-        if all(_assumed(assumption, binding) for assumption in assumptions):
-            kept.append((rows, binding))
+    kept = [
+        rows
+        for rows in itertools.product(*(factor.rows for factor in factors))
+        if all(_assumed(assumption, binding_of(factors, rows)) for assumption in assumptions)
+    ]
     if pairwise and len(factors) > 2:
         kept = _pairwise(kept)
-    return [binding for _rows, binding in kept]
+    return [binding_of(factors, rows) for rows in kept]
 
 
-_Row = tuple[tuple[tuple[str, ...], ...], Binding]
+def binding_of(factors: Iterable[Factor], rows: Iterable[tuple[str, ...]]) -> Binding:
+    """Return the values of all parameters, given one row of each factor."""
+    pairs = zip(factors, rows, strict=True)
+    return tuple(pair for factor, row in pairs for pair in zip(factor.names, row, strict=True))
+
+
+_Row = tuple[tuple[str, ...], ...]
 
 
 def _pairwise(combinations: list[_Row]) -> list[_Row]:
@@ -129,13 +139,13 @@ def _pairwise(combinations: list[_Row]) -> list[_Row]:
     """
     bits: dict[object, int] = {}
     pairs = []
-    for rows, _binding in combinations:
+    for rows in combinations:
         covered = (bits.setdefault(pair, 1 << len(bits)) for pair in itertools.combinations(enumerate(rows), 2))
         pairs.append(sum(covered))
     missing = (1 << len(bits)) - 1
     chosen: set[int] = set()
     while missing and len(chosen) <= MOST_INSTANCES:
-        best = max(range(len(combinations)), key=lambda place: ((pairs[place] & missing).bit_count(), -place))
+        best = max(range(len(combinations)), key=lambda place: (pairs[place] & missing).bit_count())
         chosen.add(best)
         missing &= ~pairs[best]
     return [combinations[place] for place in sorted(chosen)]
@@ -176,7 +186,7 @@ def evaluate(text: str, binding: Binding) -> bool:
     try:
         parsed = ast.parse(python.strip(), mode="eval")
         return bool(_value(parsed.body, dict(binding)))
-    except (SyntaxError, TypeError, ValueError, ZeroDivisionError, RecursionError, MemoryError) as error:
+    except (SyntaxError, KeyError, TypeError, ValueError, ZeroDivisionError, RecursionError, MemoryError) as error:
         raise BadExpression(f"cannot evaluate `{text.strip()}`") from error
 
 
@@ -191,9 +201,8 @@ def _value(node: ast.expr, values: Mapping[str, str]) -> Any:  # Any: bool, int 
         case ast.Compare(left=first, ops=operators, comparators=others):
             terms = [_value(part, values) for part in (first, *others)]
             return all(
-                _COMPARISONS[type(sign)](left, right)
+                _COMPARISONS[type(sign)](left, right)  # `in` and `is` raise KeyError
                 for sign, left, right in zip(operators, terms, terms[1:], strict=False)
-                if type(sign) in _COMPARISONS or _refuse(sign)
             )
         case ast.BinOp(left=left, op=sign, right=right) if type(sign) in _ARITHMETIC:
             return _ARITHMETIC[type(sign)](_number(left, values), _number(right, values))
@@ -202,10 +211,6 @@ def _value(node: ast.expr, values: Mapping[str, str]) -> Any:  # Any: bool, int 
         case ast.Constant(value=int() | str() as value):
             return value
     raise ValueError(f"not allowed: {ast.dump(node)}")
-
-
-def _refuse(sign: ast.cmpop) -> bool:
-    raise ValueError(f"not allowed: {type(sign).__name__}")
 
 
 def _number(node: ast.expr, values: Mapping[str, str]) -> int:

@@ -67,6 +67,11 @@ def resolved(path: Path) -> Path:
         return path
 
 
+def relative_if_inside(path: Path, folder: Path) -> Path:
+    """Return *path* relative to *folder* if it is below it, and else unchanged."""
+    return path.relative_to(folder) if path.is_relative_to(folder) else path
+
+
 def problem_with_use(path: Path, project: Path) -> tuple[str, str] | None:
     """Return why no scenario of *project* may use the file *path*, and the way out; None if it may."""
     place = resolved(path)

@@ -74,6 +74,7 @@ _PATH_PART = re.compile(rf'\. *(\w+)|\[((?:{STRING}|[^\]"])*)\]')
 _NODES: Mapping[str, type[Node]] = {
     "negation": Not,
     "quiet": Quiet,
+    "received": Received,
     "contains": Contains,
     "starts": Starts,
     "unchanged": Unchanged,
@@ -143,6 +144,15 @@ class LineReader:
 
     def warn(self, message: str, span: Span, label: str = "") -> None:
         self._report(Severity.WARNING, message, span, label)
+
+    def check_variables(self, known: Collection[str], parameters: Collection[str] = ()) -> set[str]:
+        """Return the variables of the line, and report those that are not *known*. Hints also offer *parameters*."""
+        matches = list(variables(self.line.text))
+        for match in matches:
+            if match[1] not in known:
+                hint = suggest(match[0], {f"${name}" for name in (*known, *parameters)})
+                self.error(f"unknown parameter `{match[0]}`", self.line.span(*match.span()), hint)
+        return {match[1] for match in matches}
 
     def read(self, rule: str, start: int, syntax: str) -> Any:
         """Read the line from *start* with the grammar's *rule*, and return keyword arguments or a node.
@@ -246,10 +256,8 @@ class LineReader:
         return kept
 
     def _suggest_server(self, word: str) -> str:
-        actors = self.vocabulary.actors
-        number = re.search(r"\d*$", word)
-        numbered = [actor for actor in actors if number and number[0] and actor.endswith(number[0])]
-        if numbered:
+        actors, number = self.vocabulary.actors, re.search(r"\d+$", word)
+        if numbered := [actor for actor in actors if number and actor.endswith(number[0])]:
             return suggestion_of(numbered[0])
         return suggest(
             word, (*actors, *(one for one in self.vocabulary.role_selectors if one[-1] != "s"), "others", "all")
@@ -287,9 +295,8 @@ class LineReader:
         """Return the value in a test of a message or in a key. A word that is no value of the language is a text."""
         start, end = word.start_pos or 0, word.end_pos
         owner = re.match(r"[\w$]+(?=\.[A-Za-z_])", word)
-        if owner is not None and (word[0] == "$" or self.vocabulary.selector_kind(owner[0])):
-            return cast(Value, self._part("value", start, end))
-        if re.fullmatch(rf"-?\d+(\.\d+)?|\$?[A-Za-z_]\w*|{STRING}", word.strip()) and word.isascii():
+        is_field = owner is not None and (word[0] == "$" or self.vocabulary.selector_kind(owner[0]))
+        if is_field or (re.fullmatch(rf"-?\d+(\.\d+)?|\$?[A-Za-z_]\w*|{STRING}", word.strip()) and word.isascii()):
             return cast(Value, self._part("value", start, end))
         if re.fullmatch(r"\[[\w, ]*\]", word) and word.isascii():
             with suppress(SyntaxProblem):
@@ -409,9 +416,6 @@ class LineReader:
         shorter, stage = evolve(pattern, words=pattern.words[:-1]), cast(Stage, pattern.words[-1])
         return MessageCount(shorter, operator_of(operator), value, stage, span=span)
 
-    def _received(self, span: Span, pattern: Pattern) -> Received:
-        return Received(pattern, span=span)
-
     def _message_is(self, span: Span, pattern: Pattern, negated: Token | None, stage: Token) -> MessageIs:
         return MessageIs(pattern, self._stage(stage), negated is not None, span=span)
 
@@ -450,8 +454,8 @@ class LineReader:
 
     def _event(self, _span: Span, kind: Token, actors: Parts) -> Parts:
         kinds = {*self.vocabulary.events, *self.vocabulary.budgets}  # also those that have a verb in a dialect
-        if armed_by(unquoted(str(kind))) or is_environment(unquoted(str(kind))):  # these take any number
-            kinds.add(unquoted(str(kind)))
+        if armed_by(name := unquoted(kind)) or is_environment(name):  # these take any number
+            kinds.add(name)
         return {"kind": self._choose("event", kind, self._closed(kinds)), **actors}
 
     def _elapse_for(self, _span: Span, amount: Amount) -> Parts:
@@ -490,11 +494,11 @@ class LineReader:
             values.append(Text(unquoted(word[0][done:]), span=span))
         return tuple(values)
 
+    def _texts_of_rest(self, rest: Token | None) -> tuple[Value, ...]:
+        return () if rest is None else self._texts(words_in(self.line.text, rest.start_pos or 0))
+
     def _deliver(self, _span: Span, pattern: Pattern) -> Parts:
-        words = list(pattern.words)
-        choice = unquoted(words.pop()[1:-1]) if words and words[-1][0] + words[-1][-1] == "()" else None
-        every = words[-1:] == ["all"]
-        return {"pattern": evolve(pattern, words=tuple(words[: len(words) - every])), "every": every, "choice": choice}
+        return split_pattern(pattern, "all", "every")
 
     def _reorder(self, span: Span, pattern: Pattern, *numbers: Token) -> Parts:
         order = tuple(self._integer(number) for number in numbers)
@@ -600,7 +604,7 @@ class LineReader:
         return VaryItem(kind, **self._part("varied", start, end), span=span)
 
     def _varied(self, _span: Span, *parts: Selector | None) -> Parts:
-        return {"servers": self._servers_only(parts[:-1]), "target": next(iter(self._servers_only(parts[-1:])), None)}
+        return {"servers": self._servers_only(parts[:-1]), "target": self._argument(parts[-1])}
 
     def _limit_item(self, span: Span, kind: Token, amount: Token) -> LimitItem:
         budgets = filter(None, self.vocabulary.budgets.values())
@@ -619,14 +623,22 @@ class LineReader:
         return {"conditions": conditions}
 
     def _on(self, _span: Span, *parts: Token | None) -> Parts:
-        texts = [part for part in parts if part is not None and part.type == "STRING"]
-        minimise = any(part is not None and part.type == "MINIMISE" for part in parts)
-        return {"write": unquoted(texts[0]) if texts else None, "minimise": minimise}
+        tokens = {part.type: part for part in parts if part is not None}
+        return {"write": unquoted(tokens["STRING"]) if "STRING" in tokens else None, "minimise": "MINIMISE" in tokens}
 
 
 def operator_of(token: Token) -> Operator:
     """Return the comparison in *token*. `=` means `==`."""
     return cast(Operator, "==" if token == "=" else str(token))
+
+
+def split_pattern(pattern: Pattern, word: str, flag: str) -> Parts:
+    """Take the `(choice)` and the verb's own *word* off the end of *pattern*. *flag* says whether it had the word."""
+    words = list(pattern.words)
+    choice = unquoted(words.pop()[1:-1]) if words and words[-1][0] + words[-1][-1] == "()" else None
+    if has_word := words[-1:] == [word]:
+        words.pop()
+    return {"pattern": evolve(pattern, words=tuple(words)), flag: has_word, "choice": choice}
 
 
 def is_word(selector: Selector) -> bool:

@@ -41,12 +41,8 @@ class CatalogueCoverage:
     unknown: tuple[str, ...] = ()
 
     def __str__(self) -> str:
-        counts = (
-            f"{self.written}/{self.total} written",
-            f"{self.run}/{self.total} run",
-            f"{self.passed}/{self.total} pass",
-        )
-        return f"{self.source} {', '.join(counts)}, {len(self.unknown)} unknown ids"
+        counts = f"{self.written}/{self.total} written, {self.run}/{self.total} run, {self.passed}/{self.total} pass"
+        return f"{self.source} {counts}, {len(self.unknown)} unknown ids"
 
 
 @cache
@@ -69,12 +65,6 @@ def _rows(name: str) -> Iterator[list[str]]:
     return (line.split("|") for line in text.splitlines() if line and not line.startswith("#"))
 
 
-@cache
-def sources() -> tuple[str, ...]:
-    """Return the prefixes of ids, in the order of the list."""
-    return tuple(dict.fromkeys(identity.partition("/")[0] for identity in entries()))
-
-
 def coverage(
     written: Collection[str], run: Collection[str] = (), passed: Collection[str] = ()
 ) -> tuple[CatalogueCoverage, ...]:
@@ -88,17 +78,11 @@ def coverage(
     unknown: dict[str, list[str]] = {}
     for identity in sorted(set(written) - entries().keys()):
         unknown.setdefault(identity.partition("/")[0], []).append(identity)
-    rows = by_source | {name: [] for name in unknown if name not in by_source}
-    return tuple(_counted(source, rows[source], written, run, passed, unknown.get(source, [])) for source in rows)
-
-
-def _counted(
-    source: str,
-    ids: Collection[str],
-    written: Collection[str],
-    run: Collection[str],
-    passed: Collection[str],
-    unknown: Collection[str],
-) -> CatalogueCoverage:
-    counts = [len(set(ids).intersection(part)) for part in (written, run, passed)]
-    return CatalogueCoverage(source, len(ids), counts[0], counts[1], counts[2], tuple(unknown))
+    rows = []
+    for source in by_source | unknown:
+        ids = set(by_source.get(source, ()))
+        written_count, run_count, pass_count = (len(ids.intersection(part)) for part in (written, run, passed))
+        rows.append(
+            CatalogueCoverage(source, len(ids), written_count, run_count, pass_count, tuple(unknown.get(source, ())))
+        )
+    return tuple(rows)

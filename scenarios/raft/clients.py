@@ -70,6 +70,10 @@ class Operation:
     def command(self) -> Command:
         return Command(self.client, self.serial, self.operation)
 
+    def has_outcome(self, word: str) -> bool:
+        """Check whether the outcome is *word*. A refusal also counts as `failed`."""
+        return self.outcome == word or (word == "failed" and self.outcome == "refused")
+
 
 @frozen
 class Contradiction:
@@ -102,12 +106,8 @@ class Clients:
         """Add an operation of *client* with the number *serial* (0: the next). Raise ActionError if *name* is taken."""
         last = self._serials.get(client, 0)
         serial = serial or last + 1
-        named = name or f"{client}#{serial}"
-        if named in self.operations:
-            raise ActionError(f"the name {named} is taken by another operation")
+        begun = self._add(name or f"{client}#{serial}", Command(client, serial, operation), text, follow)
         self._serials[client] = max(serial, last)
-        begun = Operation(named, client, serial, operation, text, follow, self._tick())
-        self.operations[named] = begun
         return begun
 
     def repeat_operation(self, client: str, which: str, name: str | None, follow: bool) -> Operation:
@@ -116,14 +116,20 @@ class Clients:
         Raise ActionError if *client* has no such operation, or if *name* is taken.
         """
         first = self.sent(client, which)
-        tries = sum((o.client, o.serial) == (client, first.serial) for o in self.operations.values())
-        named = name or f"{client}#{first.serial}.{tries + 1}"
-        if named in self.operations:
-            raise ActionError(f"the name {named} is taken by another operation")
-        text = f"{AGAIN}{self._place(first)}"
-        begun = Operation(named, client, first.serial, first.operation, text, follow, self._tick())
-        self.operations[named] = begun
-        return begun
+        named = name or f"{client}#{first.serial}.{len(self.tries_of(first)) + 1}"
+        return self._add(named, first.command, f"{AGAIN}{self._place(first)}", follow)
+
+    def _add(self, name: str, command: Command, text: str, follow: bool) -> Operation:
+        if name in self.operations:
+            raise ActionError(f"the name {name} is taken by another operation")
+        self.operations[name] = Operation(
+            name, command.client, command.serial, command.operation, text, follow, self._tick()
+        )
+        return self.operations[name]
+
+    def tries_of(self, request: Operation | fx.Reply) -> list[Operation]:
+        """Return the operations with the client and the serial number of *request*, oldest first."""
+        return [one for one in self.operations.values() if (one.client, one.serial) == (request.client, request.serial)]
 
     def sent(self, client: str, which: str) -> Operation:
         """Return the operation of *client* with the name or number *which*. Raise ActionError if there is none."""
@@ -172,21 +178,16 @@ class Clients:
         Return the operations that it ends. Each has the server to ask next, if the reply is a redirect. One reply
         answers all attempts at the same server. It ends no operation if the client is not waiting for it.
         """
-        name = (reply.client, reply.serial)
         self._compare(reply)
-        tries = [
-            operation
-            for operation in self.pending()
-            if (operation.client, operation.serial) == name and operation.server == server
-        ]
+        tries = [one for one in self.tries_of(reply) if one.outcome == "pending" and one.server == server]
         ended = [(operation, self._end(operation, reply)) for operation in tries]
         self.answers.append((self.moment, step))
         return ended
 
     def _compare(self, reply: fx.Reply) -> None:
         """Record a contradiction if *reply* differs from an earlier answer to the same command."""
-        for operation in self.operations.values():
-            if (operation.client, operation.serial) == (reply.client, reply.serial) and operation.returned is not None:
+        for operation in self.tries_of(reply):
+            if operation.returned is not None:
                 if isinstance(reply.outcome, fx.Done) and key_of(reply.outcome.answer) != key_of(operation.answer):
                     answer = reply.outcome.answer
                     self.contradictions.append(Contradiction(operation.command, operation.answer, answer, self._tick()))

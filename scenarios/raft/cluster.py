@@ -160,10 +160,9 @@ class RaftCluster(Cluster, ABC):
     def late_violation(self, name: str) -> ObservedViolation | None:
         """Return why the clients' history is not linearizable, or None. Raise Undecided at the limit of the check."""
         app = self.setup.application
-        problem = None if app is None else self.clients.problem(app, self._is_applied_once)
-        if app is None or problem is None:
+        if app is None or (problem := self.clients.problem(app, self._is_applied_once)) is None:
             return None
-        return ObservedViolation(name, problem, self.clients.step_of_contradiction(app, self._is_applied_once), None)
+        return ObservedViolation(name, problem, self.clients.step_of_contradiction(app, self._is_applied_once))
 
     # The scheduler
 
@@ -245,8 +244,7 @@ class RaftCluster(Cluster, ABC):
 
     def _name_in_replay(self, operation: Operation, words: str) -> str | None:
         """Return the scenario's name for a new command. A condition may refer to it, and a `read` returns it."""
-        sent = self.clients.operations.values()
-        first = next(call for call in sent if (call.client, call.serial) == (operation.client, operation.serial))
+        first = self.clients.tries_of(operation)[0]
         return None if words.startswith(AGAIN) or "#" in first.name else first.name
 
     def _words_when_repeated(self, operation: Operation) -> str:
@@ -267,8 +265,7 @@ class RaftCluster(Cluster, ABC):
         )
         if serial in serials:
             return f"{AGAIN}{[*serials].index(serial) + 1}"
-        tries = (each for each in self.clients.operations.values() if (each.client, each.serial) == (client, serial))
-        return next(tries).text
+        return self.clients.tries_of(operation)[0].text
 
     def flush(self, name: str) -> bool:
         """Send the outbox of the running *name*, up to a pause point. Return whether anything moved."""
@@ -337,8 +334,8 @@ class RaftCluster(Cluster, ABC):
         """Hand *replies* to their clients, which follow redirects."""
         for reply in replies:
             if (name, reply.client) in self.cut:
-                for operation in self.clients.pending():
-                    if (operation.client, operation.serial) == (reply.client, reply.serial):
+                for operation in self.clients.tries_of(reply):
+                    if operation.outcome == "pending":
                         self.clients.lose(operation)
                 continue
             for operation, leader in self.clients.receive(reply, name, self.step_count):

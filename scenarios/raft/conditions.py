@@ -147,14 +147,14 @@ class RaftConditions(Conditions):
         return Log() if name in self.state.down else log.up_to(self.state.read(name, "commit"))
 
     def _on_LeaderCount(self, atom: raft.LeaderCount) -> str | None:
-        leaders = [n for n in self.state.names if self.state.is_running(n) and self.state.read(n, "role") == "leader"]
+        elected = [name for name in self.state.names if has_role(self.state, name, "leader")]
+        leaders = [*filter(self.state.is_running, elected)]
         holds = {"no": not leaders, "one": len(leaders) == 1, "some": bool(leaders)}[atom.quantity]
         if holds:
             return None
         if leaders:
             return f"{' and '.join(leaders)} lead{'s' if len(leaders) == 1 else ''}"
-        paused = [name for name in self.state.names if has_role(self.state, name, "leader")]
-        return f"no running server leads: {paused[0]} is paused" if paused else "nobody leads"
+        return f"no running server leads: {elected[0]} is paused" if elected else "nobody leads"
 
     def _on_LogsMatch(self, atom: raft.LogsMatch) -> str | None:
         for first, second in combinations(self._named_or_up(atom.servers), 2):
@@ -190,7 +190,7 @@ class RaftConditions(Conditions):
         if atom.operation not in operations:
             raise NotReached(f"no operation is called {atom.operation} (yet)")
         actual = operations[atom.operation].outcome
-        same = actual == atom.outcome or (atom.outcome == "failed" and actual == "refused")
+        same = operations[atom.operation].has_outcome(atom.outcome)
         return (
             None
             if same != atom.negated

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Hashable, Iterator, Sequence
 from typing import Any, ClassVar, cast
 
+from checker.model.system import State
 from raftframe import Command, Configuration
 from raftframe import effects as fx
 from raftframe.effects import Timer
@@ -61,12 +62,14 @@ class RaftDialect(RaftSetup, Dialect):
     def _facet(self, cluster: Cluster, name: str, facet: str) -> Iterator[str]:
         yield from super()._facet(cluster, name, facet)
         if facet == "log":
-            log = self.field(name, cluster.servers[name], "log")
-            words = [f"{index}:{one.term} {_command(one.command)}" for index, one in enumerate(log, log.base_index + 1)]
-            yield f"{name} log " + ("; ".join(words) or "empty")
+            yield f"{name} log " + ("; ".join(self._entry_texts(name, cluster.servers[name])) or "empty")
         for timer in Timer if facet == "timers" else ():
             left = cluster.clock.left(name, timer)
             yield f"{name} {timer} timer " + ("stopped" if left is None else f"{left} ms")
+
+    def _entry_texts(self, name: str, state: State) -> list[str]:
+        log = self.field(name, state, "log")
+        return [f"{index}:{one.term} {_command(one.command)}" for index, one in enumerate(log, log.base_index + 1)]
 
     def client_lines(self, cluster: Cluster) -> Sequence[str]:
         operations = cast(RaftCluster, cluster).clients.operations.values()

@@ -17,7 +17,7 @@ from checker.raft.deadlines import METRICS
 from scenarios.language.diagnostics import suggest
 from scenarios.language.hints import has_similar, suggest_word
 from scenarios.language.parsing import SyntaxProblem
-from scenarios.language.reader import LineReader, Parts, is_word, operator_of
+from scenarios.language.reader import LineReader, Parts, is_word, operator_of, split_pattern
 from scenarios.language.terms import (
     Amount,
     Condition,
@@ -152,8 +152,7 @@ class RaftLineReader(LineReader):
             return Outcome("ok", span=span)
         if rest is not None and word == "redirected":
             return Outcome(str(word), (self._part("value", rest.start_pos or 0),), span=span)
-        values = () if rest is None else self._texts(words_in(self.line.text, rest.start_pos or 0))
-        return Outcome(str(word), values, span=span)
+        return Outcome(str(word), self._texts_of_rest(rest), span=span)
 
     def _vary_item(self, span: Span, kind: str, words: Sequence[re.Match[str]]) -> VaryItem:
         if kind != "client" or self.vocabulary.is_open:
@@ -216,7 +215,7 @@ class RaftLineReader(LineReader):
             "timer": TIMERS,
         }
         word = value.name if isinstance(value, Selector) else value.text if isinstance(value, Word) else ""
-        if kind in closed and closed[kind] and word not in closed[kind]:
+        if closed.get(kind) and word not in closed[kind]:
             self.error(f"unknown {kind} `{word}`", value.span, suggest(word, closed[kind]))
         if kind in ("commit", "apply") and not isinstance(value, Number | Selector):
             self.error(f"`on {kind}` needs an index", value.span, f"write: on {kind} 3")
@@ -231,7 +230,7 @@ class RaftLineReader(LineReader):
     def _recovers(self, _span: Span, gone: Selector | None, *parts: Any) -> Parts:
         keeping, losing, reading, strictly, seed, *commands = parts
         return {
-            "gone": None if gone is None else self._one_server(gone),
+            "gone": self._argument(gone),
             "loses_messages": losing is not None,
             "reads_at_followers": reading is not None,
             "keeps_faults": keeping is not None,
@@ -250,7 +249,7 @@ class RaftLineReader(LineReader):
         return {
             "servers": self._servers_only(servers),
             "action": str(action),
-            "kind": None if kind is None else str(kind),
+            "kind": self._argument(kind),
             "count": count,
         }
 
@@ -265,9 +264,9 @@ class RaftLineReader(LineReader):
                 self.error(f"`{leave}` works only with `joint`", self._at(leave), f"write: joint {leave}")
         return {
             "changes": tuple(changes),
-            "style": None if style is None else str(style),
-            "leave": None if leave is None else str(leave),
-            "target": None if target is None else self._one_server(target),
+            "style": self._argument(style),
+            "leave": self._argument(leave),
+            "target": self._argument(target),
             "outcome": outcome,
         }
 
@@ -286,12 +285,11 @@ class RaftLineReader(LineReader):
     def _row(self, span: Span, server: Token, *terms: Token) -> LogLine:
         selector = self._one_server(self._selector(self._at(server), server))
         log = LogTerms(tuple(self._integer(term) for term in terms), span=span)
-        if any(later < earlier for earlier, later in zip(log.terms, log.terms[1:], strict=False)):
+        if list(log.terms) != sorted(log.terms):
             self.error("the terms of a log never decrease", span, "write them in ascending order")
         return LogLine(selector, log, span=span)
 
-    def _voters(self, _span: Span, *servers: Selector) -> Selectors:
-        return self._servers_only(servers)
+    _voters = LineReader._group
 
     def _campaign(self, _span: Span, server: Selector, voters: Selectors | None) -> Parts:
         return {"server": self._one_server(server), "voters": voters or ()}
@@ -315,11 +313,7 @@ class RaftLineReader(LineReader):
         return {"metric": str(metric), "condition": condition}
 
     def _resend(self, _span: Span, pattern: Pattern) -> Parts:
-        words = [*pattern.words]
-        choice = unquoted(words.pop()[1:-1]) if words and words[-1][0] + words[-1][-1] == "()" else None
-        is_reversed = words[-1:] == ["reversed"]
-        pattern = evolve(pattern, words=tuple(words[: len(words) - is_reversed]))
-        return {"pattern": pattern, "is_reversed": is_reversed, "choice": choice}
+        return split_pattern(pattern, "reversed", "is_reversed")
 
     def _has(self, span: Span, *parts: Any) -> Has:
         names = [str(part) for part in parts if isinstance(part, Token)]

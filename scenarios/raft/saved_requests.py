@@ -15,5 +15,5 @@ def requests_by_line(plan: Plan, statements: Iterable[tree.Statement]) -> dict[t
     for line in statements:
         if isinstance(line, Client) and not line.repeats and line.target is not None and line.target.kind == "server":
             (kind,) = plan.kinds_of(VaryRequest("client", client=line.client, words=line.words))
-            events[plan.run.reporter.sources.text(line.span),] = kind, line.target.name
+            events[plan.run.text_of(line),] = kind, line.target.name
     return events

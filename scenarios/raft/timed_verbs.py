@@ -12,7 +12,7 @@ from checker.raft.operations import timers
 from scenarios.language import tree
 from scenarios.runner.errors import ActionError, NothingToActOn, NotReached
 from scenarios.runner.verbs import checks, flow
-from scenarios.runner.verbs.acting import acting, not_running
+from scenarios.runner.verbs.acting import acting
 
 if TYPE_CHECKING:
     from scenarios.raft.cluster import RaftCluster
@@ -42,7 +42,7 @@ def elapse(run: ScenarioRun[RaftCluster], statement: Elapse) -> None:
         raise ActionError(f"no time can elapse: {cluster.setup.why_untimed()}")
     names = [name for name in cluster.names if cluster.is_running(name)]
     if statement.servers:
-        names = [*acting(run, statement, statement.servers, not_running(run))]
+        names = [*acting(run, statement, statement.servers)]
     if statement.timeouts is not None:
         _advance(cluster, run.resolver().number(statement.timeouts), lambda: False, names)
         return

@@ -43,7 +43,7 @@ LEADER: Final = Selector("leader", "role")
 
 def _indexes(run: RaftRun, selectors: Selectors, statement: tree.Statement | None = None) -> list[int]:
     """Return the selected servers, or all."""
-    names = run.resolver(statement).servers(selectors) if selectors else run.cluster.names
+    names = run.servers_or_all(selectors, statement)
     return [run.cluster.indexes[name] for name in names]
 
 
@@ -62,7 +62,7 @@ def _voters(run: RaftRun, name: str, named: Selectors) -> list[int] | None:
 def candidates(run: RaftRun, statement: raft.Elect) -> list[str]:
     """Return the servers that *statement* names, or else the one that is most likely to win."""
     if statement.servers:
-        return acting(run, statement, statement.servers, not_running(run))
+        return acting(run, statement, statement.servers)
     cluster = run.cluster
     running = {index: cluster.view(name) for name, index in cluster.indexes.items() if cluster.is_running(name)}
     if not (likely := elections.likely_winners(running, cluster.names, cluster.run.cut)):
@@ -87,7 +87,7 @@ def elect(run: RaftRun, statement: raft.Elect) -> None:
 def campaign(run: RaftRun, statement: raft.Campaign) -> None:
     """Make the server a candidate of a new term. If it needs pre-votes for that, deliver them."""
     cluster = run.cluster
-    (name,) = acting(run, statement, (statement.server,), not_running(run))
+    (name,) = acting(run, statement, (statement.server,))
     if (voters := _voters(run, name, statement.voters)) is None:
         return
     if not elections.campaign(cluster.control, cluster.indexes[name], voters):
@@ -132,7 +132,7 @@ def pass_time(run: RaftRun, statement: raft.PassTime) -> None:
 
 def timeout(run: RaftRun, statement: raft.Timeout) -> None:
     """Fire the election timer. A leader ignores it."""
-    for name in acting(run, statement, statement.servers, not_running(run)):
+    for name in acting(run, statement, statement.servers):
         run.cluster.fire(name, Timer.ELECTION)
 
 
@@ -205,7 +205,7 @@ def client(run: RaftRun, statement: raft.Client) -> None:
         return cluster.accepts(cluster.names[server])
 
     if statement.target is not None:
-        (name,) = acting(run, statement, (statement.target,), not_running(run))
+        (name,) = acting(run, statement, (statement.target,))
     else:
         name = _name_of_leader(cluster, progress.await_leader(control))
     if not may_be_refused and (statement.target is None or statement.outcome is not None):
@@ -267,8 +267,8 @@ def wait(run: RaftRun, statement: tree.Statement, operation: Operation, expected
     """Run until *operation* is complete, and check that its outcome is *expected*."""
     if expected is None or expected.word != "pending":
         wait_until(run, lambda: operation.outcome != "pending", milliseconds=FOREVER_MS)
-    if operation.outcome == "pending" and (expected is None or expected.word != "pending"):
-        raise NotReached(f"{operation.name} is still pending after {FOREVER_MS / 1000:g} s")
+        if operation.outcome == "pending":
+            raise NotReached(f"{operation.name} is still pending after {FOREVER_MS / 1000:g} s")
     if expected is None:
         return
     run.has_waited = False  # The wait has ended, so a wrong answer is no loop.
@@ -283,8 +283,7 @@ def _problem(run: RaftRun, operation: Operation, expected: raft.Outcome) -> str 
     actual = f"{operation.name} is {operation.outcome}"
     if operation.answer_text:
         actual += f", with the {'result' if operation.outcome == 'ok' else 'reason'}: {operation.answer_text}"
-    same = operation.outcome == expected.word or (expected.word == "failed" and operation.outcome == "refused")
-    if not same:
+    if not operation.has_outcome(expected.word):
         return actual
     is_missing = run.cluster.setup.has_store and operation.answer_text == NOTHING
     answers = NO_VALUE if is_missing else (operation.answer_text,)
@@ -305,7 +304,7 @@ def await_(run: RaftRun, statement: raft.Await) -> None:
 def _order_leader(run: RaftRun, statement: raft.Transfer | raft.Unreachable, event: Callable[..., ev.Event]) -> None:
     """Give the source of *statement* the *event* about its target."""
     cluster, verb = run.cluster, run.instance.vocabulary.verb_of(statement).name
-    (source,) = acting(run, statement, (statement.source,), not_running(run))
+    (source,) = acting(run, statement, (statement.source,))
     if not cluster.leads(source) and not (verb == "transfer" and cluster.is_misdirected(source)):
         raise NothingToActOn(f"{source} does not lead")
     target = statement.target and run.resolver().server(statement.target)
@@ -339,7 +338,7 @@ def request_change(
             raise NothingToActOn("nobody leads")
         name = cluster.names[leaders[0]]
     else:
-        (name,) = acting(run, statement, (statement.target or LEADER,), not_running(run))
+        (name,) = acting(run, statement, (statement.target or LEADER,))
     name, outcome = cluster.change_members(name, order, text, expected and expected.word)
     cluster.send_request(name)
     if expected is None:
@@ -383,8 +382,8 @@ def pause(run: RaftRun, statement: tree.Pause) -> None:
         flow.pause(run, statement)
         return
     resolver, line = run.resolver(statement), statement.span.line
-    is_role = isinstance(point.value, Selector) and point.value.kind == "role"  # here `leader` is no server
-    value = point.value.name if isinstance(point.value, Selector) and is_role else resolver.value(point.value)
+    node = point.value  # Here `leader` is a role, and no server.
+    value = node.name if isinstance(node, Selector) and node.kind == "role" else resolver.value(node)
     timer, is_reached = value if point.kind == "timer" else None, partial(_is_reached, point.kind, value)
     for name in resolver.servers(statement.servers):
         text = f"on {point.kind} {shown(value)}"

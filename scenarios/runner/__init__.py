@@ -14,8 +14,9 @@ The modules follow the story of a run:
 scenario file.
 """
 
-from importlib import import_module
 from typing import TYPE_CHECKING
+
+from raftframe.exports import lazy_getattr
 
 if TYPE_CHECKING:
     from scenarios.runner.files import differs_when_repeated, run_file, run_instance, run_loaded, run_paths
@@ -32,11 +33,6 @@ __all__ = [
     "run_loaded",
     "run_paths",
 ]
-_RESULTS = ("Failure", "FileResult", "InstanceResult", "Verdict")
 
 
-def __getattr__(name: str) -> object:
-    """Import the runner when it is first used. `raftframe check` needs only a few modules of this package."""
-    if name not in __all__:
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return getattr(import_module(f"{__name__}.{'results' if name in _RESULTS else 'files'}"), name)
+__getattr__ = lazy_getattr(__name__)  # `raftframe check` needs only a few modules of this package.

@@ -16,11 +16,11 @@ from attrs import evolve, frozen
 
 from scenarios.language import terms
 from scenarios.runner.cluster.controlled import Cluster
-from scenarios.runner.cluster.messages import LIVE, Envelope
+from scenarios.runner.cluster.messages import Envelope
 from scenarios.runner.cluster.values import Plain, compares, contains, is_same, shown, starts
 from scenarios.runner.cluster_state import ClusterState
 from scenarios.runner.errors import ActionError, NeedsRun, Unresolved
-from scenarios.runner.resolving import Resolver, pattern_text
+from scenarios.runner.resolving import Resolver
 from scenarios.runner.typos import Misfits, misfit
 
 
@@ -102,7 +102,7 @@ class Conditions:
         """Return the first false part of *condition*, or None. Raise Unresolved if it has no meaning now."""
         match condition:
             case terms.And(parts=parts):
-                return next((failed for part in parts if (failed := self.failed_part(part)) is not None), None)
+                return next(filter(None, map(self.failed_part, parts)), None)
             case terms.Or(parts=parts):
                 return self._either(condition, parts)
             case terms.Not(part=part):
@@ -254,25 +254,20 @@ class Conditions:
         return f"the count is {actual}, {describe_expected(atom.operator, shown(expected))}"
 
     def _on_MessageIs(self, atom: terms.MessageIs) -> str | None:
-        matcher = self.resolver.matcher(atom.pattern)
-        if (self.context.cluster("messages").messages.count(matcher, atom.stage) > 0) != atom.negated:
+        matcher, messages = self.resolver.matcher(atom.pattern), self.context.cluster("messages").messages
+        if (messages.count(matcher, atom.stage) > 0) != atom.negated:
             return None
-        counts = {
-            stage: self.context.cluster("messages").messages.count(matcher, stage)
-            for stage in (*LIVE, "handled", "dropped", "held")
-        }
-        stages = ", ".join(f"{number} {stage}" for stage, number in counts.items() if number)
-        return f"{pattern_text(atom.pattern)}: {stages or 'never sent'}"
+        return f"{matcher.text}: {messages.describe_stages(matcher, 'held') or 'never sent'}"
 
     def _on_Received(self, atom: terms.Received) -> str | None:
-        matcher, text = self.resolver.matcher(atom.pattern), pattern_text(atom.pattern)
+        matcher = self.resolver.matcher(atom.pattern)
         matches = [envelope for envelope in self.context.handled_since_premise() if matcher.matches(envelope)]
         discarded = [envelope for envelope in matches if envelope.is_discarded]
         if len(matches) - len(discarded) >= (matcher.nth or 1):
             return None
         if discarded:
-            return f"`{text}` was discarded before the code of {discarded[0].target} saw it"
-        return f"`{text}` was not received"
+            return f"`{matcher.text}` was discarded before the code of {discarded[0].target} saw it"
+        return f"`{matcher.text}` was not received"
 
     def _on_MarkSeen(self, atom: terms.MarkSeen) -> str | None:
         marks = self.context.cluster("marks").marks
@@ -286,8 +281,10 @@ class Conditions:
 
     def _on_InvariantHolds(self, atom: terms.InvariantHolds) -> str | None:
         cluster = self.context.cluster(f"{atom.name} as a part of a condition")
-        if atom.name in cluster.late_properties:
-            late = cluster.late_violation(atom.name)
-            return None if late is None else late.reason
-        found = next((each for each in cluster.violations if each.property == atom.name), None)
-        return None if found is None else f"violated after step {found.step}: {found.reason}"
+        if (found := cluster.violation_of(atom.name)) is None:
+            return None
+        return (
+            found.reason
+            if atom.name in cluster.late_properties
+            else f"violated after step {found.step}: {found.reason}"
+        )

@@ -57,6 +57,7 @@ class Dialect(Setup):
     handlers: ClassVar[Handlers] = {}
     """The handlers of the dialect's verbs. They may replace those of `scenarios/runner/verbs`."""
     progress: Progress = staticmethod(nullcontext)
+    cluster_class: ClassVar[type[Cluster]] = Cluster
     resolver_class: ClassVar[type[Resolver]] = Resolver
     conditions_class: ClassVar[type[Conditions]] = Conditions
     replayer_class: ClassVar[type[Replayer]] = Replayer
@@ -129,7 +130,7 @@ class Dialect(Setup):
 
     def new_cluster(self, mode: str = "sim", title: str = "", properties: Iterable[Property] | None = None) -> Cluster:
         """Return servers that have just started. They check *properties*; None means those of the setup."""
-        cluster = Cluster(self, title=title, properties=properties)
+        cluster = self.cluster_class(self, title=title, properties=properties)
         cluster.check_states()
         return cluster
 
@@ -179,11 +180,8 @@ class Dialect(Setup):
             yield f"{name}{paused} " + " ".join(f"{field}={value}" for field, value in fields.items())
         for envelope in cluster.messages.live if facet == "messages" else ():
             if name in (envelope.source, envelope.target):
-                held = (
-                    f", held by {' '.join(cluster.messages.holds_on(envelope))}"
-                    if cluster.messages.is_held(envelope)
-                    else ""
-                )
+                holds = cluster.messages.holds_on(envelope)
+                held = f", held by {' '.join(holds)}" if holds else ""
                 yield f"{name} message {describe_envelope(envelope)} ({envelope.stage}{held})"
 
     def client_lines(self, cluster: Cluster) -> Sequence[str] | None:

@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping
 from contextlib import closing
 from functools import cache, partial
+from pathlib import Path
 from typing import Final
 
 from attrs import evolve
@@ -42,7 +43,6 @@ from scenarios.runner.setting_up import (
     diagnostic_of,
     dialect_of,
     named_system,
-    title_of,
     with_other_settings,
 )
 from scenarios.runner.sweep_points import PointNames, SweepPoints
@@ -112,7 +112,7 @@ def begin_run(
     """
     header, rules = instance.header, overrides.state_map
     dialect.progress = overrides.progress
-    cluster = dialect.new_cluster(instance.mode, title_of(header, instance.path), None)
+    cluster = dialect.new_cluster(instance.mode, header.title or Path(instance.path).stem)
     given = {
         "--system": header.system_flag,
         "--mode": None if instance.mode == "sim" else instance.mode,

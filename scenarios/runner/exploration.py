@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache, partial
-from itertools import count
+from itertools import count, permutations
 from pathlib import Path
 from typing import Any
 
@@ -118,15 +118,18 @@ class Plan:
         """Return the replayer that takes the steps of this search in the scenario's cluster."""
         return self.run.setup.replayer_class(self.run.cluster)
 
+    @property
+    def _crashed_by_runner(self) -> dict[str, str]:
+        """The servers that are down although their state does not show it, as the system has no event `crash`."""
+        return {} if "crash" in self.run.setup.kinds else dict(self.run.cluster.down)
+
     def restarting(self) -> set[str]:
         """Return the crashed servers that the search may restart, if the system's states do not say who is down."""
-        down = () if "crash" in self.run.setup.kinds else self.run.cluster.down
-        return {name for name in down if ("restart", name) in self.local}
+        return {name for name in self._crashed_by_runner if ("restart", name) in self.local}
 
     def stopped(self) -> set[str]:
         """Return the servers that take no step in the search."""
-        down = () if "crash" in self.run.setup.kinds else self.run.cluster.down
-        return {*self.run.cluster.pauses.paused, *down} - self.restarting()
+        return {*self.run.cluster.pauses.paused, *self._crashed_by_runner} - self.restarting()
 
     def blocked_links(self) -> set[Link]:
         """Return the links on which nothing arrives in the search."""
@@ -155,9 +158,10 @@ class Plan:
         cluster, stopped, movable = self.run.cluster, set[Link](), []
         for each in cluster.messages.deliverable:
             is_paused = (each.source if each.stage == "sent" else each.target) in cluster.pauses.paused
-            if (cluster.messages.is_held(each) or is_paused) and cluster.setup.network_rules.is_ordered:
-                stopped.add((each.source, each.target))
-            elif not cluster.messages.is_held(each) and not is_paused and (each.source, each.target) not in stopped:
+            if cluster.messages.is_held(each) or is_paused:
+                if cluster.setup.network_rules.is_ordered:
+                    stopped.add((each.source, each.target))
+            elif (each.source, each.target) not in stopped:
                 movable.append(each)
         return movable
 
@@ -269,7 +273,7 @@ class Plan:
         """
         run, setup = self.run, self.run.setup
         paused, own_fields = tuple(run.cluster.pauses.paused), run.cluster.own_fields
-        crashed = {} if "crash" in setup.kinds else dict(run.cluster.down)
+        crashed = self._crashed_by_runner
         is_down = lru_cache(maxsize=None)(setup.is_down)
         _expect_only_servers(run, condition, variables)
 
@@ -345,7 +349,7 @@ def reach(run: AnyRun, statement: tree.Reach) -> None:
     goal = plan.predicate(statement.condition, "the goal")
     with run.setup.progress() as progress:
         report = plan.search(goal, progress)
-    name = run.reporter.sources.text(statement.span) or "reach"
+    name = run.text_of(statement) or "reach"
     for violated in report.violations:
         fail_with(run, statement, plan, violated)
     if report.reached is None:
@@ -388,7 +392,7 @@ def note_search(
         if checked in plan.meaningful:
             watcher.meaningful.add(place)
         elif watcher not in run.watchers and not report.violations:  # the others are reported at the end of the run
-            text = run.reporter.sources.text(watcher.statement.conditions[place].span)
+            text = run.text_of(watcher.statement.conditions[place])
             run.warn(f"`{text}` was never checked: it was undefined in every state of the search", watcher.statement)
 
 
@@ -411,7 +415,7 @@ def fail_with(run: AnyRun, statement: tree.Statement, plan: Plan, violated: Viol
     watcher, _ = plan.lines.get(violated.property, (None, 0))
     if watcher is not None and watcher in run.watchers:
         steps[0], statement = f"after these steps of the search in line {statement.span.line}:", watcher.statement
-    if violated.property not in (*plan.lines, *plan.endings, run.reporter.sources.text(statement.span).split(" ")[0]):
+    if violated.property not in (*plan.lines, *plan.endings, run.text_of(statement).split(" ")[0]):
         extra.append(f"violated: {violated.property}")  # else its line shows it
     fail = partial(run.fail, because=because, extra=extra, searched_steps=steps, step=step, explored=explored)
     fail(violated.property, violated.reason, statement)
@@ -423,9 +427,9 @@ def _text_of_property(run: AnyRun, plan: Plan, name: str) -> str:
     """Return the text of the line that a name such as `always (line 5.1)` stands for. Return any other name itself."""
     if name in plan.lines:
         watcher, place = plan.lines[name]
-        name = f"{name.split()[0]} {run.reporter.sources.text(watcher.statement.conditions[place].span)}"
+        name = f"{name.split()[0]} {run.text_of(watcher.statement.conditions[place])}"
     elif name in plan.endings:
-        name = run.reporter.sources.text(plan.endings[name].span).partition(" because ")[0]
+        name = run.text_of(plan.endings[name]).partition(" because ")[0]
     return " ".join(name.split())
 
 
@@ -510,9 +514,7 @@ def _endless_example(
     """Return the file of a run that violates an `eventually` or a `whenever`. It ends with the condition that fails."""
     ending, before = plan.endings[violated.property], run.cluster.recorder.replayable_events
     loop = len(replayable_events_of(run.setup, violated.schedule[: violated.trace.loop], given=before))
-    condition = run.reporter.sources.text(
-        (ending.effect if isinstance(ending, tree.Whenever) else ending.condition).span
-    )
+    condition = run.text_of(ending.effect if isinstance(ending, tree.Whenever) else ending.condition)
     always = "always " if isinstance(ending, tree.Eventually) and ending.lasting else ""
     has_stopped = loop == len(events) and not plan.free_timers  # and no timer may fire any more
     checks = ["settle", f"expect {condition}"] if has_stopped else [f"eventually {always}{condition}"]
@@ -589,9 +591,12 @@ def _read_option(run: AnyRun, plan: Plan, option: tree.SearchOption) -> None:
             plan.temporal.append(_temporal(run, plan, option))
             plan.endings[plan.temporal[-1].name] = option
         case tree.Sometimes():
-            _sometimes(run, plan, option)
+            for condition in option.conditions:
+                name = run.text_of(condition) or f"condition {len(plan.sometimes) + 1}"
+                plan.sometimes.append(plan.predicate(condition, name))
         case tree.Prune():
-            _prune(run, plan, option)
+            for condition in option.conditions:
+                plan.prune.append(plan.predicate(condition, f"prune {len(plan.prune) + 1}"))
         case tree.OnViolation():
             plan.on_violation = option
 
@@ -614,8 +619,7 @@ def _vary(run: AnyRun, plan: Plan, option: tree.Vary) -> None:
         if item.kind in ("deliver", *NETWORK_BUDGETS) and item.kind not in run.setup.kinds:
             _restrict(run, plan, item)
             continue
-        chosen = plan.servers_of(item)
-        names = run.resolver().servers(chosen) if chosen else run.cluster.names
+        names = run.servers_or_all(plan.servers_of(item))
         plan.local |= {(kind, name) for kind in plan.kinds_of(item) for name in names}
 
 
@@ -627,14 +631,11 @@ def _restrict(run: AnyRun, plan: Plan, item: tree.VaryItem) -> None:
         item.pattern is not None and (item.pattern.type != "any" or item.pattern.tests or item.pattern.words)
     ):
         raise ActionError("explore chooses messages only by sender and receiver: `deliver any a -> b`, or `deliver b`")
-    matcher = run.resolver().matcher(item.pattern) if item.pattern is not None else None
-    targets = matcher.targets if matcher is not None else frozenset(run.resolver().servers(item.servers))
-    sources = matcher.sources if matcher is not None else None
-    for source in run.cluster.names:
-        for target in run.cluster.names:
-            outside = (sources and source not in sources) or (targets and target not in targets)
-            if source != target and outside:
-                plan.blocked.add((source, target))
+    matcher = run.resolver().matcher(item.pattern or terms.Pattern("any"))
+    targets = matcher.targets if item.pattern else run.resolver().servers(item.servers)
+    for source, target in permutations(run.cluster.names, 2):
+        if (matcher.sources and source not in matcher.sources) or (targets and target not in targets):
+            plan.blocked.add((source, target))
 
 
 def _limit(run: AnyRun, plan: Plan, option: tree.Limit) -> None:
@@ -683,25 +684,14 @@ def _always(run: AnyRun, plan: Plan, watcher: Watcher, place: int) -> None:
     plan.watches[name] = SavedCondition.of(run, watcher, condition)
 
 
-def _sometimes(run: AnyRun, plan: Plan, option: tree.Sometimes) -> None:
-    for condition in option.conditions:
-        name = run.reporter.sources.text(condition.span) or f"condition {len(plan.sometimes) + 1}"
-        plan.sometimes.append(plan.predicate(condition, name))
-
-
 def _temporal(run: AnyRun, plan: Plan, option: tree.Eventually | tree.Whenever) -> TemporalProperty:
     """Return the temporal property that *option* checks on every fair run."""
 
     def predicate(condition: terms.Condition) -> Predicate:
-        return plan.predicate(condition, f"`{run.reporter.sources.text(condition.span)}`")
+        return plan.predicate(condition, f"`{run.text_of(condition)}`")
 
     if isinstance(option, tree.Whenever):
         cause, effect = predicate(option.cause), predicate(option.effect)
         return LeadsTo(cause, effect, name=f"whenever (line {option.span.line})")
     kind = EventuallyAlways if option.lasting else Eventually
     return kind(predicate(option.condition), name=f"eventually (line {option.span.line})")
-
-
-def _prune(run: AnyRun, plan: Plan, option: tree.Prune) -> None:
-    for condition in option.conditions:
-        plan.prune.append(plan.predicate(condition, f"prune {len(plan.prune) + 1}"))

@@ -121,9 +121,15 @@ def run_loaded(
     recordings: list[Recording] = []
     for instance in chosen:
         folder = None if event_logs is None else event_logs / report_name(instance.id)
-        overrides = Overrides(seed, state_map, folder, progress, keep_going is not None and keep_going(instance))
-        overrides = evolve(overrides, ends_early=ends_early is not None and ends_early(instance))
-        overrides = evolve(overrides, runs_to_end=runs_to_end is not None and runs_to_end(instance))
+        overrides = Overrides(
+            seed,
+            state_map,
+            folder,
+            progress,
+            keep_going=keep_going is not None and keep_going(instance),
+            ends_early=ends_early is not None and ends_early(instance),
+            runs_to_end=runs_to_end is not None and runs_to_end(instance),
+        )
         try:
             result, run = execute_guarded(instance, sources, HANDLERS, overrides, to_line=to_line)
         except KeyboardInterrupt as interrupt:

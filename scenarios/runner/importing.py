@@ -77,13 +77,12 @@ def _switch(folders: Folders) -> None:
 def _enter(folders: Folders, surroundings: _Surroundings) -> None:
     surroundings.path_before = list(sys.path)
     names_in = {folder: _modules_in(folder) for folder in folders}
-    same_names = OURS & {
-        name for names in names_in.values() for name in names
-    }  # here our packages are loaded, but the processes of servers must find them too
+    top_names = {name for names in names_in.values() for name in names}
+    same_names = OURS & top_names  # Here our packages are loaded, but the processes of servers must find them too.
     ours = [str(Path(__file__).parents[2])] if same_names else []
     first = [*filter(_is_standard, sys.path), *ours, *surroundings.added, *map(str, folders)]
     sys.path[:] = [*first, *(path for path in sys.path if path not in first)]
-    taken = {name for names in names_in.values() for name in names if name in sys.modules} - NEVER_REPLACED
+    taken = (top_names & sys.modules.keys()) - NEVER_REPLACED
     others = {name for name in taken if _is_other(name, names_in)}
     hidden_tops = (others | {_top(name) for name in surroundings.modules}) - NEVER_REPLACED
     loaded = sys.modules.items() if hidden_tops & sys.modules.keys() else ()

@@ -20,6 +20,7 @@ from typing import Final, TypeAlias, cast
 from attrs import frozen
 
 from checker.errors import did_you_mean
+from scenarios.language.project import relative_if_inside
 from scenarios.runner.errors import SetupError
 
 WANTED: Final = {
@@ -139,7 +140,7 @@ def _shown(folder: Path) -> str:
     here = Path.cwd()
     if folder == here:
         return "the current folder"
-    return f"{folder.relative_to(here) if here in folder.parents else folder}/"
+    return f"{relative_if_inside(folder, here)}/"
 
 
 def _in_folders(name: str, folders: Sequence[str]) -> Place | None:

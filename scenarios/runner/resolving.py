@@ -60,7 +60,7 @@ class Resolver:
         names = value if isinstance(value, tuple) else (value,)
         if not all(str(each) in self.state.servers for each in names):
             raise ActionError(f"`${name}` is {self.shown(value)}, which is not a server")
-        return tuple(str(each) for each in names)
+        return tuple(map(str, names))
 
     def _group(self, name: str) -> tuple[str, ...]:
         names = tuple(name for name in self.state.names if self.state.down.get(name) != "not started")
@@ -93,12 +93,10 @@ class Resolver:
     def value(self, node: terms.Value) -> Plain:
         """Return *node* as a plain value."""
         match node:
-            case terms.Number(value=number):
-                return number
-            case terms.Duration(milliseconds=number):
-                return number
-            case terms.Text(value=text):
-                return text
+            case terms.Number() | terms.Text():
+                return node.value
+            case terms.Duration():
+                return node.milliseconds
             case terms.Word(text=text):
                 return CONSTANTS[text] if text in CONSTANTS else self.named_values.get(text, text)
             case terms.Items(items=items):

@@ -7,7 +7,7 @@ property. Each verb has one handler, in `verbs`.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import Generic, TypeAlias, TypeVar
 
@@ -21,7 +21,7 @@ from checker.traces.trace import StepKind
 from scenarios.language import tree
 from scenarios.language.diagnostics import Diagnostic, Via
 from scenarios.language.loaded import Instance
-from scenarios.language.terms import Condition, InvariantHolds, Selector, Span, walk
+from scenarios.language.terms import Condition, InvariantHolds, Node, Selector, Span, walk
 from scenarios.runner.cluster.controlled import Cluster
 from scenarios.runner.cluster.messages import Envelope
 from scenarios.runner.cluster.values import Plain
@@ -194,10 +194,10 @@ class ScenarioRun(Generic[ClusterT]):
     def _begin(self, statement: tree.Statement) -> None:
         self.current, self._began_at, self.has_waited = statement, self.cluster.step_count, False
         self._raising_since = self.cluster.step_count, self.cluster.clock.now
-        self.cluster.recorder.line = self.chain[0].span.line if self.chain else statement.span.line
+        self.cluster.recorder.line = self.outermost_line(statement)
         bound = sorted({name for each in walk(statement) if isinstance(each, Selector) for name in self._bound(each)})
         note = f"   # {', '.join(bound)}" if bound and not getattr(statement, "body", ()) else ""
-        self.transcript.append(f"{statement.span}: {self.reporter.sources.text(statement.span)}{note}")
+        self.transcript.append(f"{statement.span}: {self.text_of(statement)}{note}")
 
     def _bound(self, selector: Selector) -> list[str]:
         """Return the current meaning of a role or variable, such as `winner (= ann)`."""
@@ -207,6 +207,14 @@ class ScenarioRun(Generic[ClusterT]):
             return [f"{selector.name} (= {' '.join(self.resolver().select(selector))})"]
         except ActionError:
             return []
+
+    def outermost_line(self, statement: tree.Statement) -> int:
+        """Return the line of *statement*, or that of the outermost `call` that has led to it."""
+        return (self.chain[0] if self.chain else statement).span.line
+
+    def text_of(self, node: Node) -> str:
+        """Return a statement, or a part of one, as the file has it."""
+        return self.reporter.sources.text(node.span)
 
     # Words and conditions
 
@@ -221,6 +229,10 @@ class ScenarioRun(Generic[ClusterT]):
             return plain
         named = frozenset(plain.servers(each for each in selectors if each.name != "others"))
         return evolve(plain, named=named)
+
+    def servers_or_all(self, selectors: Sequence[Selector], statement: tree.Statement | None = None) -> tuple[str, ...]:
+        """Return the servers that *selectors* name, or all if there is no selector."""
+        return self.resolver(statement).servers(selectors) if selectors else self.cluster.names
 
     def conditions(self, since: ClusterState | None = None, earlier: Variables = _NO_VARIABLES) -> Conditions:
         """Return an evaluator for the current state.
@@ -296,12 +308,18 @@ class ScenarioRun(Generic[ClusterT]):
             chain=tuple(reversed(self.chain)),
             extra=(*details, *searched_steps),
         )
-        outermost = self.chain[0].span.line if self.chain else statement.span.line
+        outermost = self.outermost_line(statement)
         is_new = self._has_held(statement) or (check in ("always", "never") and explored is not None)
         named = (node.name for node in walk(part or statement) if isinstance(node, Selector))
         messages = () if is_mistake else self.cluster.messages.everything  # The adapter may fail to read them.
-        failure = evolve(
-            Failure(check, outermost, broken, diagnostic, because, explored, is_mistake),
+        failure = Failure(
+            check,
+            outermost,
+            broken,
+            diagnostic,
+            because,
+            explored,
+            is_mistake,
             began_at=self._began_at if explored is None else explored.begins_at,
             changed_at=broken if is_new else self.reporter.last_change(label)[0],
             nodes=(label.server,) if isinstance(label, ServerLabel) else tuple(named),
@@ -341,7 +359,7 @@ class ScenarioRun(Generic[ClusterT]):
         self.warnings += [warning] if warning not in self.warnings else []
 
     def _clipped(self, statement: tree.Statement) -> str:
-        text = self.reporter.sources.text(statement.span) or type(statement).__name__.lower()
+        text = self.text_of(statement) or type(statement).__name__.lower()
         return text.partition(" because ")[0]
 
     def _report_violations(self) -> None:
@@ -354,13 +372,6 @@ class ScenarioRun(Generic[ClusterT]):
             self.fail(
                 violation.property, violation.reason, self.current, headline=headline, brief=brief, step=violation.step
             )
-
-    def violated_in(self, name: str) -> int | None:
-        """Return the step that violated the property *name*, or None if it holds or is no property."""
-        if name in self.cluster.late_properties:
-            late = self.cluster.late_violation(name)
-            return None if late is None else late.step
-        return next((violation.step for violation in self.cluster.violations if violation.property == name), None)
 
     # Watching
 
@@ -494,7 +505,7 @@ class ScenarioRun(Generic[ClusterT]):
                 self.warn(f"this was never checked: {why}", watcher.statement)
             for place, condition in enumerate(watcher.statement.conditions if watcher.meaningful else ()):
                 if place not in watcher.meaningful:
-                    text = self.reporter.sources.text(condition.span)
+                    text = self.text_of(condition)
                     self.warn(f"`{text}` was never checked: it was undefined in every step", watcher.statement)
 
     def _report_ignored(self) -> None:
@@ -526,12 +537,8 @@ class ScenarioRun(Generic[ClusterT]):
             self.warn(message, statement)
 
     def _statement_at(self, line: int) -> tree.Statement | None:
-        statements = [
-            node
-            for node in tree.walk_all(self.instance.statements)
-            if isinstance(node, tree.Statement) and node.span.line == line
-        ]
-        return statements[0] if statements else None
+        nodes = tree.walk_all(self.instance.statements)
+        return next((node for node in nodes if isinstance(node, tree.Statement) and node.span.line == line), None)
 
 
 class _RunContext(ConditionContext):
@@ -549,11 +556,6 @@ class _RunContext(ConditionContext):
 
     def handled_since_premise(self) -> list[Envelope]:
         return self.run.cluster.messages.handled[self.run.handled_at_premise :]
-
-
-def check_name(condition: Condition, default: str) -> str:
-    """Return the name for a failure of *condition*: that of the invariant, if the condition is only that."""
-    return condition.name if isinstance(condition, InvariantHolds) else default
 
 
 AnyRun: TypeAlias = ScenarioRun[Cluster]

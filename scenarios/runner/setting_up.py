@@ -133,10 +133,7 @@ def _load_system(header: Header, path: str) -> System:
     """
     reference = _system_of(header, path)
     if not header.is_system_replaced:
-        try:
-            check_reference("system", reference, _folders(header, path))
-        except SetupError as error:
-            raise UsageError(error.problem) from error
+        _check_named("system", reference, header, path)
     named = load_name(reference, "a system")
     is_maker = callable(named) and not all(hasattr(named, member) for member in ("initial", "step"))
     file = str(getattr(inspect.getmodule(named), "__file__", "<"))
@@ -166,11 +163,16 @@ def with_recovery(system: System, header: Header, path: str) -> System:
     if dialect_reference(system) is not None:
         raise UsageError(f"{header.system} has its own recovery check; `recovered` is for a plain system")
     reference = located(header.recovered, path)
+    _check_named("recovered", reference, header, path)
+    return recovering(system, load_name(reference, "a condition"), dict(header.fairness))
+
+
+def _check_named(key: str, reference: str, header: Header, path: str) -> None:
+    """Raise UsageError if *reference* names nothing. The caller adds the header to the message."""
     try:
-        check_reference("recovered", reference, _folders(header, path))
+        check_reference(key, reference, _folders(header, path))
     except SetupError as error:
         raise UsageError(error.problem) from error
-    return recovering(system, load_name(reference, "a condition"), dict(header.fairness))
 
 
 def dialect_of(instance: Instance, overrides: Overrides = NO_OVERRIDES) -> Dialect:
@@ -332,8 +334,3 @@ def header_errors(file: LoadedFile) -> Iterable[Diagnostic]:
         for error in errors_in_header(instance):
             found.setdefault(str(error), diagnostic_of(error, instance))
     return found.values()
-
-
-def title_of(header: Header, path: str) -> str:
-    """Return the title of the scenario, or the name of its file."""
-    return header.title or Path(path).stem

@@ -134,7 +134,7 @@ def _system(reference: str, found: Any, servers: int | None) -> System:
             raise UsageError(f"{reference} takes no `servers`: leave --servers out")
         arguments = {"servers": servers} if servers is not None else {}
         found = found(**arguments)
-        record_factory(found, *_module_and_name(reference), arguments)
+        record_factory(found, *module_and_name(reference), arguments)
     elif servers is not None and (with_servers := abilities_of(found).with_servers):
         # If only this size cannot start, that fails the runs of this size, and no others.
         _system(reference, found, None)
@@ -150,7 +150,7 @@ def _system(reference: str, found: Any, servers: int | None) -> System:
     return system
 
 
-def _module_and_name(reference: str) -> tuple[str, str]:
+def module_and_name(reference: str) -> tuple[str, str]:
     place, _, name = reference.rpartition(":")
     return module_of(Path(place).resolve())[0] if place.endswith(".py") else place, name
 
@@ -197,6 +197,6 @@ def importable_name(reference: str, arguments: str | None = None) -> ImportableN
     With *arguments*, the object may be a function that makes a system; then the test calls it with them.
     """
     named = load_name(reference, "a system")
-    module, name = _module_and_name(reference)
+    module, name = module_and_name(reference)
     is_system = isinstance(named, System) and not inspect.isclass(named)
     return ImportableName.of(sys.modules[module], name, None if is_system else arguments)

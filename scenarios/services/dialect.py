@@ -16,6 +16,7 @@ from checker.workloads.operations import parse_operation, value_of, value_text
 from checker.workloads.service import CALLS, RETRY, Service
 from scenarios.language import terms, tree
 from scenarios.language.vocabulary import Vocabulary
+from scenarios.runner.cluster.controlled import Cluster
 from scenarios.runner.dialect import Dialect
 from scenarios.runner.errors import ActionError
 from scenarios.runner.resolving import Resolver
@@ -36,7 +37,7 @@ def call(run: ServiceRun, statement: ServiceCall) -> None:
         resolver.text(statement.words),
     )
     if node not in map(str, service.nodes):
-        raise ActionError(f"{node} takes no requests; write one of {', '.join(map(str, service.nodes))}")
+        raise ActionError(f"{node} takes no requests; write one of {_listed(service.nodes)}")
     operation = parse_operation(text)
     if operation == RETRY and not service.has_retries:
         raise ActionError(
@@ -169,14 +170,10 @@ class ServiceDialect(Dialect):
     def is_background(self, kind: str) -> bool:
         return kind in self.system.background
 
-    def new_cluster(
-        self, mode: str = "sim", title: str = "", properties: Iterable[Property] | None = None
-    ) -> ServiceCluster:
+    def new_cluster(self, mode: str = "sim", title: str = "", properties: Iterable[Property] | None = None) -> Cluster:
         """Return nodes and clients that have just started."""
         checked = None if properties is None else self.system.complete_properties(properties, adds_own=False)
-        cluster = self.cluster_class(self, title=title, properties=checked)
-        cluster.check_states()
-        return cluster
+        return super().new_cluster(mode, title, checked)
 
     def plan_class(self) -> type[Any]:
         """Return the plan that knows `vary client`, and the line `recovers`."""

@@ -132,8 +132,7 @@ class ServiceReader(LineReader):
         if word not in OUTCOMES:
             notes = (f"for a result, write: => ok {word}",)
             self.error(f"unknown outcome `{word}`", self._at(word), suggest(word, OUTCOMES), notes)
-        words = () if rest is None else self._texts(words_in(self.line.text, rest.start_pos or 0))
-        return ExpectedOutcome(str(word), words, span=span)
+        return ExpectedOutcome(str(word), self._texts_of_rest(rest), span=span)
 
     def _recovers(self, _span: Span, losing: Token | None, seed: Token | None) -> Parts:
         return {"loses_messages": losing is not None, "seed": 0 if seed is None else self._integer(seed)}

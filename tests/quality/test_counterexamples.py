@@ -56,8 +56,10 @@ def _setup(mutant: Mutant) -> BuiltInRaft:
         for name, value in changed.items()
         if value != getattr(standard, name)
     )
+    if mutant.learners:
+        options = ", ".join(filter(None, (options, f"learners={' '.join(mutant.learners)}")))
     headers = {"state_map": mutant.name, "options": options, "app": f"raftframe.api.app:{mutant.app.__name__}"}
-    parts = plain_parts(mutant.servers, mutant.states(mutant.app()), str, headers, mutant.learners)
+    parts = evolve(plain_parts(mutant.servers, mutant.states(mutant.app()), str, headers), learners=mutant.learners)
     requests, commands = (*mutant.prelude_requests, *mutant.requests), tuple(map(str, mutant.system().operations))
     parts = evolve(parts, joining=mutant.joining, orders=mutant.orders, requests=requests, commands=commands)
     return BuiltInRaft(evolve(parts, delivers_twice=mutant.network == "ever-sent"))

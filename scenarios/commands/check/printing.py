@@ -5,12 +5,13 @@ from __future__ import annotations
 import os
 import shlex
 import sys
+from collections import Counter
 from collections.abc import Collection, Iterator, Mapping
 from enum import Enum
 from typing import TYPE_CHECKING, Any, Final
 
 import click
-from attrs import asdict, fields
+from attrs import asdict
 
 from checker.model.abilities import abilities_of
 from checker.model.system import System
@@ -101,7 +102,7 @@ def report_as_json(result: BaselineResult, files: WrittenFiles) -> dict[str, Any
 
 
 def _known_counts(report: Report) -> dict[str, int]:
-    counts = dict.fromkeys((known.signature for known in report.known), 0)
+    counts = Counter[str]()
     for known in report.known:
         counts[known.signature] += known.counterexample.count
     return counts
@@ -326,8 +327,7 @@ def _print_mutant_hint(state_map: str) -> None:
 
 def _changed_options(options: Options) -> Iterator[str]:
     """Yield the *options* that differ from the default, as `--option` takes them."""
-    standard = type(options)()
-    for field in fields(type(options)):
-        value = getattr(options, field.name)
-        if value != getattr(standard, field.name):
-            yield f"{field.name}={('on' if value else 'off') if isinstance(value, bool) else value}"
+    standard = asdict(type(options)())
+    for name, value in asdict(options).items():
+        if value != standard[name]:
+            yield f"{name}={('on' if value else 'off') if isinstance(value, bool) else value}"

@@ -24,6 +24,7 @@ from scenarios.commands.projects.scaffold import (
     COPIES,
     LIBRARY,
     digest_of,
+    is_in_library,
     library_files,
     nested_folder,
     place_workflow,
@@ -170,15 +171,15 @@ class _Setup:
     def _update(self, name: str, content: bytes | Path) -> None:
         file = self._file(name)
         present, wanted, recorded = _digest_at(file), digest_of(content), self._digests.get(name)
-        is_deleted = present is None and recorded is not None and not name.startswith(f"{LIBRARY}/")
+        is_deleted = present is None and recorded is not None and not is_in_library(name)
         if present == wanted:
             self._digests[name] = wanted
         if present == wanted or is_deleted or present not in (None, recorded):
             self.changes.kept += [os.path.relpath(file)] * (present is not None)
-            if present not in (None, wanted) and (wanted != recorded or name.startswith(f"{LIBRARY}/")):
+            if present not in (None, wanted) and (wanted != recorded or is_in_library(name)):
                 self.changes.warnings.append(
                     f"{os.path.relpath(file)} has your edits, and is kept; to get raftframe's version, "
-                    + ("delete it" if name.startswith(f"{LIBRARY}/") else f"delete it and its line in {_LOCK}")
+                    + ("delete it" if is_in_library(name) else f"delete it and its line in {_LOCK}")
                 )
             return
         self._write(file, content)

@@ -40,6 +40,11 @@ def library_files(language: str) -> dict[str, str]:
     }
 
 
+def is_in_library(name: str) -> bool:
+    """Check whether the file *name* of a project belongs to its copy of the SDK."""
+    return name.startswith(f"{LIBRARY}/")
+
+
 def digest_of(content: bytes | Path) -> str:
     """Return the digest of a file's content or a link's target. Git may have changed the line ends."""
     return hashlib.sha256(bytes(content).replace(b"\r\n", b"\n")).hexdigest()[:16]

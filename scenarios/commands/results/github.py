@@ -18,6 +18,7 @@ import click
 from checker.model.system_info import SystemInfo, summarize_systems
 from scenarios.commands.output import print_command, printable
 from scenarios.commands.results.annotations import Annotation, repository_root
+from scenarios.language.project import relative_if_inside
 from scenarios.language.terms import Span
 
 LONGEST_MESSAGE: Final = 4_096  # characters: GitHub cuts what is longer
@@ -54,8 +55,7 @@ def workflow_command(annotation: Annotation) -> str:
 
 def path_in_repository(place: Span) -> str:
     """Return the path of *place* from the root of the repository, which may be above the current folder."""
-    path, root = Path(place.path).resolve(), repository_root()
-    return path.relative_to(root).as_posix() if path.is_relative_to(root) else path.as_posix()
+    return relative_if_inside(Path(place.path).resolve(), repository_root()).as_posix()
 
 
 def _escaped(text: str, separators: str = "") -> str:

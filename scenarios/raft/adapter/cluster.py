@@ -276,9 +276,12 @@ class AdaptedCluster(RaftCluster):
         return Confirmation("command", command.number) in step.outputs or (is_refused and may_use_number)
 
     def appends_commands(self, name: str) -> bool:
-        if not self.is_running(name) or self.leads(name):
-            return self.is_running(name) and bool(self._effective(name, self.local_event("command")))
-        outcomes = self.outcomes(name, Local(UNGUARDED_COMMAND, self.local_event("command").number))
+        if not self.is_running(name):
+            return False
+        command = self.local_event("command")
+        if self.leads(name):
+            return bool(self._effective(name, command))
+        outcomes = self.outcomes(name, Local(UNGUARDED_COMMAND, command.number))
         return any(server_of(outcome.step.state).view.log != self.view(name).log for outcome in outcomes)
 
     def index_in(self, log: Log, operation: str, history: Any = None) -> int | None:

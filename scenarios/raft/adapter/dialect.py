@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
-from importlib import import_module
+from collections.abc import Callable, Collection, Hashable, Iterator, Sequence
 from typing import Any, ClassVar, Final
 
 from attrs import evolve
@@ -36,7 +35,6 @@ from scenarios.raft.dialect import RaftDialect
 from scenarios.raft.verb_table import VERBS
 from scenarios.raft.vocabulary import ANY_RAFT
 from scenarios.raft.words import BEHAVIOURS
-from scenarios.runner.cluster.controlled import Cluster
 from scenarios.runner.cluster.values import Plain
 from scenarios.runner.cluster.write_faults import ArmedFault, PendingWriteFault, WriteFault
 from scenarios.runner.dialect import Handlers
@@ -52,6 +50,7 @@ class AdaptedRaft(RaftDialect):
 
     system: RaftAdapter
     handlers: ClassVar[Handlers] = verbs.HANDLERS
+    cluster_class = AdaptedCluster
     replayer_class = AdaptedReplayer
     changing_classes = (*RaftDialect.changing_classes, PendingConnects)
 
@@ -201,11 +200,6 @@ class AdaptedRaft(RaftDialect):
             return self.message_type(message) == wanted
         return super().is_of_type(message, text, wanted)
 
-    def new_cluster(self, mode: str = "sim", title: str = "", properties: Iterable[Property] | None = None) -> Cluster:
-        cluster = AdaptedCluster(self, title=title, properties=properties)
-        cluster.check_states()
-        return cluster
-
     def is_background(self, kind: str) -> bool:
         return kind in self.system.background_kinds
 
@@ -220,13 +214,13 @@ class AdaptedRaft(RaftDialect):
 
     def begin(self, run: Any) -> None:
         """A broken Raft may never recover, and on threads or asyncio each step takes longer than the last."""
-        run.cluster.gives_up_after_violation = is_in_suite(run.instance.id) and not run.runs_to_end
-        has_loop = "loop_turn" in self.kinds and not self.system.has_threads
-        run.cluster.is_asyncio_in_suite = has_loop and is_in_suite(run.instance.id)
-        if is_in_suite(run.instance.id):
-            run.cluster.spare_programs()
+        cluster, is_conformance = run.cluster, is_in_suite(run.instance.id)
+        if is_conformance:
+            cluster.gives_up_after_violation = not run.runs_to_end
+            cluster.is_asyncio_in_suite = "loop_turn" in self.kinds and not self.system.has_threads
+            cluster.spare_programs()
         # Outside the suite, ending a connect would change the steps of existing scenarios.
-        run.cluster.control.watch_connects(ends_them=is_in_suite(run.instance.id))
+        cluster.control.watch_connects(ends_them=is_conformance)
 
     def finish(self, run: Any) -> None:
         """Warn of each line that expects a property which cannot fail on this Raft."""
@@ -268,8 +262,9 @@ class AdaptedRaft(RaftDialect):
         return short_name(instance_id)
 
     def plan_class(self) -> type[Any]:
-        plan: type[Any] = import_module("scenarios.raft.adapter.search").AdaptedPlan
-        return plan
+        from scenarios.raft.adapter.search import AdaptedPlan
+
+        return AdaptedPlan
 
     def field(self, name: str, state: State, field: str) -> Plain:
         view = server_of(state).view
@@ -310,10 +305,6 @@ class AdaptedRaft(RaftDialect):
         """Write `event`, because Raft's own verbs let the seed select an outcome."""
         return f"event {name_in_line(kind)} {self.name_in_line(name)}"
 
-    def _facet(self, cluster: Cluster, name: str, facet: str) -> Iterator[str]:
-        if facet != "log":
-            yield from super()._facet(cluster, name, facet)
-            return
-        log = self.system.log_of(name, cluster.servers[name])
-        words = [f"{index}:{one.term} {one.text}" for index, one in enumerate(log.entries, log.snapshot_index + 1)]
-        yield f"{name} log " + ("; ".join(words) or "empty")
+    def _entry_texts(self, name: str, state: State) -> list[str]:
+        log = self.system.log_of(name, state)
+        return [f"{index}:{one.term} {one.text}" for index, one in enumerate(log.entries, log.snapshot_index + 1)]

@@ -182,12 +182,9 @@ class _Compiler:
                 ]
             case raft.Campaign():
                 return [PlanStep("campaign", self._servers(statement.server), self._servers(*statement.voters))]
-            case raft.ExpireLease():
-                return [
-                    PlanStep("expire_lease", self._servers(*statement.servers), (), getattr(statement, "meaning", None))
-                ]
             case raft.Expire():
-                return [PlanStep("expire", self._servers(*statement.servers), (), getattr(statement, "meaning", None))]
+                verb = "expire_lease" if isinstance(statement, raft.ExpireLease) else "expire"
+                return [PlanStep(verb, self._servers(*statement.servers), (), statement.meaning)]
             case tree.Event():
                 return [PlanStep("event", self._servers(*statement.servers), (), statement.kind)]
             case tree.ServersStatement() | tree.Crash() if type(statement) in _EVENTS:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 from checker.errors import UsageError
 from checker.raft.habits import HABITS
 from scenarios.language.loaded import UnmetRequirement
-from scenarios.language.project import split_instance_id
+from scenarios.language.project import relative_if_inside, split_instance_id
 
 if TYPE_CHECKING:
     from scenarios.language.loaded import Instance
@@ -60,7 +60,7 @@ def place_in_suite(name: str, system: str | None) -> Path | None:
     place = place if place.exists() else place.with_suffix(".scenario")
     if not place.exists():
         raise UsageError(f"the conformance suite has no {'/'.join(rest)}; its topics are {', '.join(TOPICS)}")
-    return place.relative_to(Path.cwd()) if place.is_relative_to(Path.cwd()) else place
+    return relative_if_inside(place, Path.cwd())
 
 
 def short_name(instance_id: str) -> str:

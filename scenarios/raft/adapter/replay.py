@@ -38,9 +38,7 @@ class AdaptedReplayer(RaftReplayer):
     def _crash_before_restart(self, name: str) -> None:
         """Lose the outbox of the running *name*, as the line `restart` does. Messages that have left need a `flush`."""
         cluster = self.cluster
-        if left := [one for one in cluster.messages.live if one.source == name and one.would_stay_in_outbox]:
+        if cluster.count_as_flushed(name):
             cluster.recorder.act("flush", name)
-        for envelope in left:
-            envelope.send_at_once = True
         if cluster.messages.of(name, "sent"):
             cluster.crash(name)

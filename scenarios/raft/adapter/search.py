@@ -38,7 +38,7 @@ class AdaptedPlan(RaftPlan):
             text, servers = self.command_of(item), self.servers_of(item)
             kind = READ if run.cluster.is_read(parse(run, text)) else "command"
             self.write_count += kind != READ
-            for name in self.run.resolver().servers(servers) if servers else self.run.cluster.names:
+            for name in self.run.servers_or_all(servers):
                 self.requests.setdefault((kind, name), (item.client, text))  # the Raft cannot tell two writes apart
         self.kinds.add(kind)
         return super().kinds_of(tree.VaryItem(kind, span=item.span))

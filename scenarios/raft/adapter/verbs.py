@@ -16,7 +16,7 @@ from scenarios.runner.dialect import Handlers
 from scenarios.runner.errors import ActionError, NothingToActOn
 from scenarios.runner.run import ScenarioRun
 from scenarios.runner.verbs import HANDLERS as COMMON_HANDLERS
-from scenarios.runner.verbs.acting import acting, not_running
+from scenarios.runner.verbs.acting import acting
 
 AdaptedRun: TypeAlias = ScenarioRun[AdaptedCluster]
 
@@ -46,7 +46,7 @@ def snapshot(run: AdaptedRun, statement: raft.Snapshot) -> None:
     """Take a snapshot. The adapter's only event for that also compacts the log."""
     if statement.target is not None:
         raise ActionError("only the built-in Raft sends a snapshot on request; write `compact s1`, and `exchange`")
-    (name,) = acting(run, statement, (statement.server,), not_running(run))
+    (name,) = acting(run, statement, (statement.server,))
     run.cluster.local(name, "compact")
     run.cluster.snapshots[name] = run.cluster.view(name)
 

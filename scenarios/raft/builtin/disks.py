@@ -7,6 +7,7 @@ crashes, as `raftframe.server` does, unless its rules override `on_write_failed`
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from itertools import chain
 from typing import Final, Literal, TypeAlias
 
 from attrs import frozen
@@ -39,7 +40,7 @@ class Fault:
 
     def problem_with(self, effects: Iterable[fx.Effect]) -> str | None:
         """Return the first of *effects* that fails, with the reason, or None."""
-        failing: tuple[type, ...] = tuple(effect for kind in FAULTS.values() for effect in kind)
+        failing = tuple(chain(*FAULTS.values()))
         if self.action == "slow":
             return None
         if self.action == "full":

@@ -35,7 +35,6 @@ from attrs import evolve
 from checker.model.properties import Property
 from checker.model.step_runner import describe_raised
 from checker.raft.system import RaftServer, ServerDisk
-from raftframe import effects as fx
 from raftframe import events as ev
 from raftframe import protocol
 from raftframe.api.comms import CommsError
@@ -48,8 +47,8 @@ from raftframe.entries import Command
 from raftframe.server import ServerError
 from raftframe.server_state import DurableState
 from raftframe.storage.sqlite import SqliteLogStore
-from scenarios.raft.builtin.processes_time import ProcessClock, steered_timing
-from scenarios.raft.builtin.real import RealCluster
+from scenarios.raft.builtin.processes_time import ProcessClock
+from scenarios.raft.builtin.real import TIMER_OF, RealCluster
 from scenarios.raft.builtin.scratch import ScratchFolder
 from scenarios.raft.builtin.setup import RaftParts
 from scenarios.raft.setup import RaftSetup
@@ -95,7 +94,7 @@ class UdpCluster(RealCluster):
                 _rules_of(parts),
                 codec=self._codec,
                 data=self._folder.path,
-                timing=steered_timing(parts.timing),
+                timing=controlled.ControlledTiming(parts.timing.election_ms, parts.timing.heartbeat_ms),
                 cluster=_CLUSTER,
                 monitors=controlled.step_collectors,
                 prepare=self._with_stopped_clock,
@@ -134,11 +133,9 @@ class UdpCluster(RealCluster):
         with self._as_action_errors():
             return self.raft.ask(name, function, *args)
 
-    def _ask_if_up(
-        self, name: str, function: Callable[..., ControlledResult], *args: object
-    ) -> ControlledResult | None:
-        """Call *function* with the current time too. Return None if *name* is down."""
-        return self._ask(name, function, self.clock.now, *args) if self.is_up(name) else None
+    def _ask_if_up(self, name: str, function: Callable[..., None], *args: object) -> None:
+        if self.is_up(name):
+            self._ask(name, function, self.clock.now, *args)
 
     def _step_of(self, name: str, asking: Callable[[], ControlledResult]) -> ControlledResult | None:
         """Return the result of *asking*, or None if the process of *name* has ended."""
@@ -160,7 +157,7 @@ class UdpCluster(RealCluster):
             self._record_server_failure(name, after, cause.label, cause.envelope)
             return ()
         step = self._only_step(name, event, after)
-        server = RaftServer(step.state, self._disk_after(name, step.effects))
+        server = RaftServer(step.state, self.servers[name].disk.after(*step.effects))
         fresh, replies = self._record_protocol_step(name, event, server, step, cause)
         if self.is_up(name):
             self.clock.compare(name, after.timers)
@@ -183,7 +180,7 @@ class UdpCluster(RealCluster):
                 promise = raft.begin(name, controlled.submit, now, command)
                 self._promises[name, command.client, command.serial] = promise
                 return raft.ask(name, controlled.wait_for_steps)
-        timer = next((timer for timer, timeout in ev.TIMEOUTS.items() if timeout == event), None)
+        timer = TIMER_OF.get(type(event))
         if timer is not None:
             return raft.ask(name, controlled.fire, now, timer, self.clock.last_was_due)
         return raft.ask(name, controlled.order, now, event)  # type: ignore[arg-type]  # all that is left is an order
@@ -205,12 +202,6 @@ class UdpCluster(RealCluster):
         if [type(each) for each, _ in after.steps] != [type(event)]:
             raise ActionError(f"{name} was to take a step on {event}, and took {after.steps} (please report this)")
         return after.steps[0][1]
-
-    def _disk_after(self, name: str, effects: Iterable[fx.Effect]) -> ServerDisk:
-        disk = self.servers[name].disk
-        for effect in effects:
-            disk = disk.after(effect)
-        return disk
 
     def _record_server_failure(
         self, name: str, after: ControlledResult | None, label: str, envelope: Envelope | None
@@ -261,8 +252,7 @@ class UdpCluster(RealCluster):
         if self.raft.is_up(name):
             end = self.raft.stop if how == "stopped" else self.raft.crash
             end(name)
-        left = self.servers[name].disk.synced
-        return RaftServer(None, ServerDisk(left, left))
+        return RaftServer.down_with(self.servers[name].disk.synced)
 
     def _start_server(self, name: str, disk: ServerDisk) -> RaftServer:
         self.raft.start(name)

@@ -13,16 +13,9 @@ from collections.abc import Callable, Collection, Mapping
 from attrs import define, field
 
 from raftframe.clusters import controlled
-from raftframe.clusters.controlled import ControlledResult, ControlledTiming
 from raftframe.effects import Timer
-from scenarios.raft.clock import RaftClock, ScenarioTiming
+from scenarios.raft.clock import RaftClock
 from scenarios.runner.errors import ActionError
-
-
-def steered_timing(timing: ScenarioTiming) -> ControlledTiming:
-    """Return *timing* for processes."""
-    low, high = timing.election_ms
-    return ControlledTiming((float(low), float(high)), float(timing.heartbeat_ms))
 
 
 @define(eq=False)
@@ -32,7 +25,7 @@ class ProcessClock(RaftClock):
     *ask* calls a function of `raftframe.clusters.controlled` in a server's process.
     """
 
-    ask: Callable[..., ControlledResult | None] = field(kw_only=True)
+    ask: Callable[..., None] = field(kw_only=True)
     last_was_due: bool = False  # whether the last timer that fired was due
 
     def generator(self, server: str) -> random.Random:

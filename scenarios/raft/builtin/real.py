@@ -20,6 +20,7 @@ from checker.model.properties import Property
 from checker.raft.system import RaftServer, ServerDisk
 from raftframe import effects as fx
 from raftframe.api.storage import StorageError
+from raftframe.events import TIMEOUTS
 from raftframe.server import ServerError
 from scenarios.raft.builtin.cluster import BuiltInCluster
 from scenarios.raft.builtin.setup import RaftParts
@@ -29,6 +30,9 @@ from scenarios.runner.cluster.messages import Envelope
 from scenarios.runner.errors import ActionError
 
 ANSWER_TIMEOUT_S = 10.0
+
+
+TIMER_OF = {type(event): timer for timer, event in TIMEOUTS.items()}
 
 
 class RealCluster(BuiltInCluster):

@@ -250,7 +250,7 @@ class FieldProjection:
         durable = self._durable(state.durable)
         server = state.state
         if server is None:
-            return RaftServer(None, ServerDisk(durable, durable))
+            return RaftServer.down_with(durable)
         fields = self.fields
         app = server.app_state if fields & {"balance", "state"} else None
         thin = evolve(

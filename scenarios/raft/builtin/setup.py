@@ -29,12 +29,11 @@ from raftframe.checked_app import CheckedApp, checked
 from raftframe.comms.wire import Codec
 from scenarios.language.header import property_name
 from scenarios.language.loaded import Header, Instance
-from scenarios.language.terms import Node, Selector
 from scenarios.language.tree import Statement, walk_all
 from scenarios.raft.checks import uses_the_bank
 from scenarios.raft.clock import ScenarioTiming
 from scenarios.raft.reader import written_command
-from scenarios.raft.tree import Reconfigure, Start
+from scenarios.raft.tree import Change, Start
 from scenarios.raft.words import OPTION_OF
 from scenarios.runner.dialect import Overrides
 from scenarios.runner.errors import SetupError
@@ -101,14 +100,11 @@ class RaftParts:
         """
         if mode == "sim":
             return None
-        unsupported = {
-            "servers with options of their own": self.own_states,
-            "servers that store later": ["async_storage"] if self.states.options.async_storage else (),
-        }
-        return next(
-            (f"the mode {mode} has no {part} ({', '.join(users)})" for part, users in unsupported.items() if users),
-            None,
-        )
+        if self.own_states:
+            return f"the mode {mode} has no servers with options of their own ({', '.join(self.own_states)})"
+        if self.states.options.async_storage:
+            return f"the mode {mode} has no servers that store later (async_storage)"
+        return None
 
 
 def errors_in_parts(instance: Instance, folders: Folders, state_map: str | None) -> Iterator[SetupError]:
@@ -200,7 +196,7 @@ def parts_of(instance: Instance, overrides: Overrides) -> RaftParts:
         states=make_states(),
         parse=parse,
         timing=timing,
-        seed=chosen if chosen is not None else 0,
+        seed=chosen or 0,
         headers=_headers(header, state_map, chosen),
         make_states=make_states,
         codec=codec_of(app.app),
@@ -227,22 +223,9 @@ def parts_from_statements(instance: Instance) -> frozenset[str]:
 
 def _joining(header: Header, statements: tuple[Statement, ...]) -> tuple[str, ...]:
     """Return the servers that statements start or add, and that `servers:` does not have."""
-    named = {
-        selector.name
-        for statement in walk_all(statements)
-        for selector in _servers_brought_in(statement)
-        if selector.kind == "server"
-    }
+    adding = (node for node in walk_all(statements) if isinstance(node, Start | Change))
+    named = {selector.name for node in adding for selector in node.servers if selector.kind == "server"}
     return tuple(sorted({*named, *header.servers} - {*_founders(header)}))
-
-
-def _servers_brought_in(statement: Node) -> tuple[Selector, ...]:
-    match statement:
-        case Start(servers=servers):
-            return servers
-        case Reconfigure(changes=changes):
-            return tuple(selector for change in changes for selector in change.servers)
-    return ()
 
 
 def _headers(header: Header, state_map: str | None, seed: int | None) -> dict[str, str]:
@@ -262,17 +245,12 @@ def plain_parts(
     states: StandardStateMap | None = None,
     parse: Callable[[str], Hashable] = str,
     headers: Mapping[str, str] | None = None,
-    learners: Collection[str] = (),
 ) -> RaftParts:
     """Return the parts for a program, with default timing. *headers* should describe *states* and *parse*."""
     from raftframe.api.app import RecordingApp
 
     names = tuple(f"s{number}" for number in range(1, servers + 1))
-    lines = dict(headers or {})
-    if learners:
-        lines["options"] = ", ".join(filter(None, (lines.get("options"), f"learners={' '.join(learners)}")))
-    states = states or StandardStateMap(RecordingApp())
-    return RaftParts(names, states, parse, ScenarioTiming(), 0, lines, learners=tuple(learners))
+    return RaftParts(names, states or StandardStateMap(RecordingApp()), parse, ScenarioTiming(), 0, headers or {})
 
 
 Application: TypeAlias = tuple[CheckedApp, Callable[[str], Hashable]]
@@ -293,8 +271,7 @@ def find_application(name: str | None) -> Application:
 
     Without a name, the application records its commands. Only a class with the methods of an application is called.
     """
-    path = {None: RECORDING, "bank": BANK}.get(name, name)
-    assert path is not None
+    path = RECORDING if name is None else BANK if name == "bank" else name
     if ":" not in path:
         check_application(path, ())
     named = load_named(path, "app")
@@ -367,9 +344,8 @@ def _states_maker(name: str | None, app: AppAPI, options: Options) -> Callable[[
 
 def find_states(name: str | None, app: AppAPI, options: Options) -> StandardStateMap:
     """Return the standard rules (*name* None or `none`), those of a mutant, or those of `package.module:Class`."""
-    if name in (None, STANDARD_RULES):
+    if name is None or name == STANDARD_RULES:
         return StandardStateMap(app, options)
-    assert name is not None
     if ":" not in name:
         return mutant(name)(app, options)
     named = load_named(name, "state_map")

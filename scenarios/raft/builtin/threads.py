@@ -53,7 +53,7 @@ from raftframe import messages as msg
 from raftframe.api.storage import LogStoreAPI
 from raftframe.clusters.gates import GatedServer
 from raftframe.clusters.pause_points import OnCondition, Pause
-from raftframe.clusters.pausing import PausingCluster
+from raftframe.clusters.pausing import PausingCluster, memory_stores
 from raftframe.comms.memory import PASS, Decision, FixedDecision, MessageStage
 from raftframe.effects import Outcome
 from raftframe.protocol import StepResult as ProtocolStep
@@ -61,9 +61,9 @@ from raftframe.server import Order
 from raftframe.server_state import ServerState
 from raftframe.server_status import Phase
 from raftframe.storage.memory import MemoryLogStore
-from scenarios.raft.builtin.real import RealCluster
+from scenarios.raft.builtin.real import TIMER_OF, RealCluster
 from scenarios.raft.builtin.setup import RaftParts
-from scenarios.raft.builtin.threads_time import SharedClock, ThreadClock, drawn_timing
+from scenarios.raft.builtin.threads_time import DrawnTiming, SharedClock, ThreadClock
 from scenarios.raft.cluster import TIMER_VERBS
 from scenarios.raft.setup import RaftSetup
 from scenarios.runner.cluster.messages import Envelope
@@ -121,7 +121,7 @@ class ThreadCluster(RealCluster):
     def __init__(
         self, setup: RaftSetup, parts: RaftParts, *, title: str = "", properties: Iterable[Property] | None = None
     ) -> None:
-        self._shared, drawn = SharedClock(), drawn_timing(parts.timing)
+        self._shared, drawn = SharedClock(), DrawnTiming(parts.timing.election_ms, parts.timing.heartbeat_ms)
         clock = ThreadClock(parts.timing, parts.seed, self._shared, drawn, self._up)
         super().__init__(setup, parts, clock, title=title, properties=properties)
         self._lock = threading.RLock()
@@ -200,7 +200,7 @@ class ThreadCluster(RealCluster):
             return _RequestedStep(
                 event, Local("command", command.serial - 1), f"client {command.client} {command.operation}"
             )
-        verb = TIMER_VERBS[next(timer for timer, timeout in ev.TIMEOUTS.items() if timeout == event)]
+        verb = TIMER_VERBS[TIMER_OF[type(event)]]
         self.recorder.act(verb, name)
         return _RequestedStep(event, Local(verb), verb)
 
@@ -219,7 +219,7 @@ class ThreadCluster(RealCluster):
         elif isinstance(event, Order):
             self.raft.order(name, event)
         else:
-            self.raft.fire(name, next(timer for timer, timeout in ev.TIMEOUTS.items() if timeout == event))
+            self.raft.fire(name, TIMER_OF[type(event)])
         return self.wait_until_idle([name], send_at_once=cause.send_at_once)
 
     def handle(self, envelope: Envelope, *, send_at_once: bool = True, choice: str | None = None) -> None:
@@ -362,8 +362,7 @@ class ThreadCluster(RealCluster):
         elif self.raft.phase(name).is_up:
             self.raft.crash(name, losing_unsynced=losing_unsynced)
         disk = self._disk(name)
-        left = disk.synced if losing_unsynced else disk.written
-        return RaftServer(None, ServerDisk(left, left))
+        return RaftServer.down_with(disk.synced if losing_unsynced else disk.written)
 
     def _start_server(self, name: str, disk: ServerDisk) -> RaftServer:
         self.raft.start(name)
@@ -390,8 +389,7 @@ class ThreadCluster(RealCluster):
 
         `_disks` is used instead of *before*, because a line of the scenario may have replaced the disk.
         """
-        left = self._disks.get(server, MemoryLogStore())
-        self._disks[server] = MemoryLogStore(left.synced if losing_unsynced else left.written)
+        self._disks[server] = memory_stores(server, self._disks.get(server), losing_unsynced=losing_unsynced)
         return self._disks[server]
 
     def _disk(self, name: str) -> ServerDisk:

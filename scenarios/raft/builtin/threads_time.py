@@ -35,23 +35,18 @@ class SharedClock:
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._changed = threading.Condition(self._lock)
-        self._now = 0
+        self.now = 0  # milliseconds since the cluster was made
         self._asleep: dict[threading.Condition, float] = {}
-
-    @property
-    def now(self) -> int:
-        """Milliseconds since the cluster was made."""
-        return self._now
 
     def now_s(self) -> float:
         """Return the same number for the timers, which read it as seconds."""
-        return float(self._now)
+        return float(self.now)
 
     def wait(self, changed: threading.Condition, until_s: float | None) -> None:
         """Sleep until `wake` finds that *until_s* has come, or until a notification. Runs on a timer thread."""
         until = math.inf if until_s is None else until_s
         with self._lock:
-            if until <= self._now:
+            if until <= self.now:
                 return
             self._asleep[changed] = until
             self._changed.notify_all()
@@ -62,12 +57,12 @@ class SharedClock:
     def set(self, now: int) -> None:
         """Set the time to *now*, without waking a thread."""
         with self._lock:
-            self._now = max(self._now, now)
+            self.now = max(self.now, now)
 
     def wake(self) -> None:
         """Wake the threads whose time has come."""
         with self._lock:
-            due = [changed for changed, until in self._asleep.items() if until <= self._now]
+            due = [changed for changed, until in self._asleep.items() if until <= self.now]
             for changed in due:
                 del self._asleep[changed]
         for changed in due:
@@ -91,12 +86,6 @@ class DrawnTiming(LogicalTiming):
         length = super().duration_s(effect, rng)
         self.drawn[threading.current_thread().name.removeprefix(THREAD_NAME), effect.timer] = int(length)
         return length
-
-
-def drawn_timing(timing: ScenarioTiming) -> DrawnTiming:
-    """Return *timing* for servers whose clock counts milliseconds."""
-    low, high = timing.election_ms
-    return DrawnTiming((float(low), float(high)), float(timing.heartbeat_ms))
 
 
 class ThreadClock(RaftClock):

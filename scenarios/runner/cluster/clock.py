@@ -24,9 +24,6 @@ class _RunningTimer:
     deadline: int
     duration: int
 
-    def later(self, milliseconds: int) -> _RunningTimer:
-        return evolve(self, deadline=self.deadline + milliseconds)
-
 
 @define(eq=False)
 class Clock(Generic[TimerT]):
@@ -110,4 +107,4 @@ class Clock(Generic[TimerT]):
     def _postpone(self, servers: Collection[str], milliseconds: int) -> None:
         for key, running in self._timers.items():
             if key[0] in servers:
-                self._timers[key] = running.later(milliseconds)
+                self._timers[key] = evolve(running, deadline=running.deadline + milliseconds)

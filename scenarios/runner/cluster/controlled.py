@@ -77,12 +77,11 @@ Scheduled: TypeAlias = tuple[int, Callable[[], object]]
 
 @frozen
 class ObservedViolation:
-    """A violated property, with the reason, the step that violated it (from 1), and the line that caused the step."""
+    """A violated property, with the reason and the step that violated it (from 1)."""
 
     property: str
     reason: str
     step: int
-    line: int | None
 
 
 class Cluster:
@@ -193,6 +192,12 @@ class Cluster:
     def late_violation(self, name: str) -> ObservedViolation | None:
         """Return how the run so far violates *name*, which is one of `late_properties`, or None."""
         return None
+
+    def violation_of(self, name: str) -> ObservedViolation | None:
+        """Return the first violation of the property *name* so far."""
+        if name in self.late_properties:
+            return self.late_violation(name)
+        return next((each for each in self.violations if each.property == name), None)
 
     def may_move(self, envelope: Envelope) -> bool:
         """Return whether *envelope* can reach its next stage."""
@@ -387,9 +392,12 @@ class Cluster:
         if point is not None:
             self.pause(envelope.source, point.text)
             return False
-        envelope.stage, envelope.due = "in-flight", self.clock.now + self.clock.latency() + envelope.delay_ms
+        self._start_flight(envelope)
         self._enter_wire(envelope)
         return not self._pause_at(envelope.source, ("after", "sending"), envelope)
+
+    def _start_flight(self, envelope: Envelope) -> None:
+        envelope.stage, envelope.due = "in-flight", self.clock.now + self.clock.latency() + envelope.delay_ms
 
     def arrive(self, envelope: Envelope) -> bool:
         """Move *envelope* from the wire to the inbox. Return False if it was lost, or if a pause point stopped it."""
@@ -450,7 +458,7 @@ class Cluster:
         packet = self.run.copy(envelope.packet)
         self.recorder.word_last_move(wording)
         copy = self.messages.add(packet, copy_of=envelope)
-        copy.stage, copy.due = "in-flight", self.clock.now + self.clock.latency()
+        self._start_flight(copy)
         self._enter_wire(copy)
         self.recorder.step(StepKind.DUPLICATE, "duplicate", message=envelope, sent=[copy])
         return copy
@@ -640,7 +648,7 @@ class Cluster:
             is_notice = isinstance(packet.event, Disconnected)
             fresh.append(envelope := messages.add(packet, send_at_once=send_at_once or is_notice))
             if is_notice:
-                envelope.stage, envelope.due = "in-flight", self.clock.now + self.clock.latency()
+                self._start_flight(envelope)
         lost = [*map(messages.envelope_of, effects.lost)]
         for envelope in lost:
             messages.end(envelope, "dropped")
@@ -677,22 +685,27 @@ class Cluster:
 
     def _take_down(self, name: str, how: str) -> tuple[Envelope, ...]:
         """Mark *name* as down, and return the messages of its inbox and outbox, which are lost."""
-        unsent = [each for each in self.messages.live if each.source == name and each.would_stay_in_outbox]
+        unsent = self.count_as_flushed(name)
         if unsent and how == "crashed":
             self.recorder.act("flush", name)  # a replay must send them before the crash, which would lose them
-        for envelope in unsent:
-            envelope.send_at_once = True
         flushed = unsent or how == "stopped"
         lost = (*self.messages.of(name, "arrived"), *self.messages.of(name, "sent"))
         lost = (
             () if self.setup.network_rules.has_connections else lost
         )  # there, the step says whether connections are lost
         for envelope in lost:  # one that a replay has on the wire would stay there without a line
-            self._lose(envelope, has_line=bool(flushed) or envelope.send_at_once or envelope.stage == "arrived")
+            self._lose(envelope, has_line=flushed or envelope.send_at_once or envelope.stage == "arrived")
         self.clock.forget(name)
         self.pauses.crashed(name)
         self.down[name] = how
         return lost
+
+    def count_as_flushed(self, name: str) -> bool:
+        """Mark the messages that have left *name*, but would wait in its outbox in a replay. Return whether any do."""
+        unsent = [each for each in self.messages.live if each.source == name and each.would_stay_in_outbox]
+        for envelope in unsent:
+            envelope.send_at_once = True
+        return bool(unsent)
 
     def _observe(self) -> None:
         for point in self.pauses.conditional(self.is_running):
@@ -707,9 +720,7 @@ class Cluster:
                 continue
             reported = {(known.property, failure_kind(known.reason)) for known in self.violations}
             if (violation.property, failure_kind(violation.reason)) not in reported:
-                self.violations.append(
-                    ObservedViolation(violation.property, violation.reason, self.step_count, self.recorder.line)
-                )
+                self.violations.append(ObservedViolation(violation.property, violation.reason, self.step_count))
 
     def _wording_of(self, verb: str, envelope: Envelope) -> Wording | None:
         """Return the wording of the move that is about to do *verb* to *envelope*."""

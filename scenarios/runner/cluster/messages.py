@@ -228,6 +228,11 @@ class Messages:
             number = self._count_of_all(matcher, stage)
         return number if matcher.nth is None else int(number >= matcher.nth)
 
+    def describe_stages(self, matcher: Matcher, *further: Stage) -> str:
+        """Return how many messages match in each stage, as in `1 sent, 2 dropped`."""
+        stages: tuple[Stage, ...] = (*LIVE, "handled", "dropped", *further)
+        return ", ".join(f"{count} {stage}" for stage in stages if (count := self.count(matcher, stage)))
+
     def _count_of_all(self, matcher: Matcher, stage: Stage | None) -> int:
         """Count matches in a list that only grows.
 
@@ -241,9 +246,7 @@ class Messages:
 
     def of(self, server: str, stage: Stage) -> list[Envelope]:
         """Return the outbox ("sent"), the incoming wire ("in-flight") or the inbox ("arrived") of *server*."""
-        if stage == "sent":
-            return [e for e in self.live if e.stage == stage and e.source == server]
-        return [e for e in self.live if e.stage == stage and e.target == server]
+        return [e for e in self.live if e.stage == stage and server == (e.source if stage == "sent" else e.target)]
 
     def _catch(self, hold: Hold, envelope: Envelope) -> None:
         if hold.matcher.matches(envelope):

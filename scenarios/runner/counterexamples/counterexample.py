@@ -132,7 +132,7 @@ class SavedCondition:
     def of(cls, run: AnyRun, watcher: Watcher, condition: Condition) -> SavedCondition:
         """Return *condition* for a search from the state of *run*, with the values of its variables."""
         values = {**builtin_parameters(run.instance.header), **dict(run.instance.binding)}
-        text, bound = run.reporter.sources.text(condition.span), {**run.variables, **watcher.variables}
+        text, bound = run.text_of(condition), {**run.variables, **watcher.variables}
         for match in reversed([*variables(text)]):
             if match[1] in bound:
                 value = bound[match[1]]

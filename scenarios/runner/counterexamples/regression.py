@@ -204,7 +204,7 @@ def _search_of(plan: Plan, lines: Sequence[tree.Statement]) -> NearbySearch:
 def _steps_of(plan: Plan, lines: Sequence[tree.Statement]) -> tuple[int, list[SavedStep]]:
     """Return the index after the last line that no search can take, such as `given`, and the steps from there on."""
     run, statements = plan.run, [without_try(line) for line in lines]
-    texts = [run.reporter.sources.text(statement.span).removesuffix(" losing unsynced") for statement in statements]
+    texts = [run.text_of(statement).removesuffix(" losing unsynced") for statement in statements]
     events = plan.events_by_lines(statements)
     kinds, longest = {kind for kind, _ in events.values()}, max(map(len, events), default=1)
     first, index, steps, replayer = 0, 0, list[SavedStep](), run.setup.replayer_class(run.cluster)

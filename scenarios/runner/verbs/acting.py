@@ -17,12 +17,15 @@ from scenarios.runner.run import AnyRun
 Objection = Callable[[str], str | None]
 
 
-def acting(run: AnyRun, statement: tree.Statement, selectors: Selectors, objection: Objection) -> list[str]:
+def acting(
+    run: AnyRun, statement: tree.Statement, selectors: Selectors, objection: Objection | None = None
+) -> list[str]:
     """Return the servers of *selectors* on which the verb can act.
 
-    *objection* returns the reason why it cannot act on a server. A group (`all`, `majority`) leaves out such servers.
-    Any other selector raises NothingToActOn for them.
+    *objection* returns the reason why it cannot act on a server; by default, the server must be running. A group
+    (`all`, `majority`) leaves out such servers. Any other selector raises NothingToActOn for them.
     """
+    objection = objection or not_running(run)
     names = run.resolver(statement).servers(selectors)
     objections = {name: why for name in names if (why := objection(name)) is not None}
     fitting = [name for name in names if name not in objections]

@@ -13,7 +13,7 @@ from scenarios.runner.dialect import Handlers
 from scenarios.runner.endless import check_loop
 from scenarios.runner.errors import NotReached
 from scenarios.runner.results import UnmetPremise
-from scenarios.runner.run import AnyRun, Recording, Watcher, check_name
+from scenarios.runner.run import AnyRun, Recording, Watcher
 from scenarios.runner.verbs.acting import limits_of
 from scenarios.runner.waiting import wait_until
 
@@ -31,9 +31,9 @@ def premise(run: AnyRun, statement: tree.Premise) -> None:
     if failed is None or run.unmet_premise is not None:
         return
     is_negation = isinstance(failed.part, terms.Not)
-    reason = f"`{run.reporter.sources.text(failed.part.span)}` is false" if is_negation else failed.label
+    reason = f"`{run.text_of(failed.part)}` is false" if is_negation else failed.label
     reason += f" (because: {statement.because})" if statement.because else ""
-    run.unmet_premise = UnmetPremise(run.chain[0].span.line if run.chain else statement.span.line, reason)
+    run.unmet_premise = UnmetPremise(run.outermost_line(statement), reason)
     run.cluster.note(str(run.unmet_premise))
 
 
@@ -84,8 +84,8 @@ def judge(run: AnyRun, statement: tree.Expect | tree.Eventually, check: str) -> 
         run.started_at.setdefault(statement.span, set()).update(run.cluster.started_operations())
         run.record_pass()
         return
-    name = check_name(statement.condition, check)
-    step = run.violated_in(name)
+    name = statement.condition.name if isinstance(statement.condition, terms.InvariantHolds) else check
+    step = found.step if (found := run.cluster.violation_of(name)) else None
     run.fail(name, failed.label, statement, part=failed.part, because=statement.because, step=step)
 
 
@@ -104,7 +104,7 @@ def ignore(run: AnyRun, statement: tree.IgnoreInvariant) -> None:
 
 def show(run: AnyRun, statement: tree.Show) -> None:
     """Print servers, and compare the lines with the recorded ones."""
-    names = run.resolver().servers(statement.servers) if statement.servers else run.cluster.names
+    names = run.servers_or_all(statement.servers)
     lines = tuple(run.setup.show(run.cluster, names, statement.facets or run.instance.vocabulary.facets))
     run.recordings.append(Recording(statement, lines))
     if statement.golden is not None and tuple(line.rstrip() for line in statement.golden) != lines:

@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from scenarios.language import tree
-from scenarios.language.terms import Selectors
 from scenarios.runner.cluster.controlled import Link
 from scenarios.runner.dialect import Handlers
 from scenarios.runner.errors import ActionError, NothingToActOn
@@ -37,20 +36,20 @@ def restart(run: AnyRun, statement: tree.Restart) -> None:
 
 def partition(run: AnyRun, statement: tree.Partition) -> None:
     """Cut all links between servers of different groups."""
-    groups = _groups(run, statement, statement.groups)
+    groups = _groups(run, statement)
     if statement.one_way:
-        _cut(run, statement, _between(groups[0], groups[1]))
+        cut(run, statement)
         return
-    everyone = dict.fromkeys([*run.cluster.names, *(name for group in groups for name in group)])
     named = {name for group in groups for name in group}
-    sides = [*groups, [name for name in everyone if name not in named]]
+    everyone = named.union(run.cluster.names)
+    sides: list[Iterable[str]] = [*groups, everyone - named]
     heard = {link for side in sides for link in _between(side, side)}
     run.cluster.change_links(_between(everyone, everyone) - heard, _text(run, statement))
 
 
-def cut(run: AnyRun, statement: tree.Cut) -> None:
+def cut(run: AnyRun, statement: tree.Cut | tree.Partition) -> None:
     """Cut links, and keep the earlier cuts."""
-    groups = _groups(run, statement, statement.groups)
+    groups = _groups(run, statement)
     _cut(run, statement, _across(groups, statement.one_way))
 
 
@@ -58,13 +57,12 @@ def isolate(run: AnyRun, statement: tree.Isolate) -> None:
     """Cut all links of a server."""
     names = run.resolver(statement).servers(statement.servers)
     others = [*run.cluster.names, *run.cluster.outsiders]
-    links = {link for name in names for link in _between([name], others) | _between(others, [name])}
-    _cut(run, statement, links)
+    _cut(run, statement, _between(names, others) | _between(others, names))
 
 
 def heal(run: AnyRun, statement: tree.Heal) -> None:
     """Heal links."""
-    groups = _groups(run, statement, statement.groups)
+    groups = _groups(run, statement)
     mended = _across(groups, statement.one_way) if groups else run.cluster.cut
     if not mended & run.cluster.cut:
         raise NothingToActOn("no link is cut there")
@@ -80,15 +78,15 @@ def disconnect(run: AnyRun, statement: tree.Disconnect) -> None:
     run.cluster.disconnect(first, second)
 
 
-def _cut(run: AnyRun, statement: tree.Statement, links: set[Link]) -> None:
+def _cut(run: AnyRun, statement: tree.Partition | tree.Cut | tree.Heal | tree.Isolate, links: set[Link]) -> None:
     if links <= run.cluster.cut:
         raise NothingToActOn("every link there is cut already")
     run.cluster.change_links(run.cluster.cut | links, _text(run, statement))
 
 
-def _groups(run: AnyRun, statement: tree.Statement, groups: Iterable[Selectors]) -> list[tuple[str, ...]]:
+def _groups(run: AnyRun, statement: tree.Partition | tree.Cut | tree.Heal) -> list[tuple[str, ...]]:
     resolver = run.resolver(statement)
-    return [resolver.servers(group) for group in groups]
+    return [resolver.servers(group) for group in statement.groups]
 
 
 def _between(sources: Iterable[str], targets: Iterable[str]) -> set[Link]:
@@ -101,16 +99,12 @@ def _across(groups: list[tuple[str, ...]], one_way: bool) -> set[Link]:
     return {link for group in groups for other in groups if group is not other for link in _between(group, other)}
 
 
-def _text(run: AnyRun, statement: tree.Statement) -> str:
+def _text(run: AnyRun, statement: tree.Partition | tree.Cut | tree.Heal | tree.Isolate) -> str:
     """Return the line with its selectors resolved, such as `partition s1 s2 | s3`, for pictures."""
-    resolver, verb = run.resolver(statement), type(statement).__name__.lower()
-    match statement:
-        case tree.Partition(groups, one_way) | tree.Cut(groups, one_way) | tree.Heal(groups, one_way):
-            sides = [" ".join(resolver.servers(group)) for group in groups]
-            return f"{verb} {(' -> ' if one_way else ' | ').join(sides)}".strip()
-        case tree.Isolate(servers):
-            return f"{verb} {' '.join(resolver.servers(servers))}"
-    return verb
+    if isinstance(statement, tree.Isolate):
+        return f"isolate {' '.join(run.resolver(statement).servers(statement.servers))}"
+    sides = (" -> " if statement.one_way else " | ").join(map(" ".join, _groups(run, statement)))
+    return f"{type(statement).__name__.lower()} {sides}".strip()
 
 
 HANDLERS: Handlers = {

@@ -130,7 +130,7 @@ def pause(run: AnyRun, statement: tree.Pause) -> None:
     if isinstance(statement.point, tree.PauseOnMessage):
         _run_until_sent(run, statement, statement.point.pattern)
     if statement.point is None or isinstance(statement.point, tree.PauseOnMessage):
-        for name in acting(run, statement, statement.servers or _ALL, not_running(run)):
+        for name in acting(run, statement, statement.servers or _ALL):
             run.cluster.pause(name)
         return
     for name in run.resolver(statement).servers(statement.servers):

@@ -9,11 +9,11 @@ from scenarios.language.terms import Pattern
 from scenarios.runner.cluster import scheduler
 from scenarios.runner.cluster.clock import TICK_MS
 from scenarios.runner.cluster.controlled import describe_envelope
-from scenarios.runner.cluster.messages import LIVE, Envelope, Hold
+from scenarios.runner.cluster.messages import Envelope, Hold
 from scenarios.runner.dialect import Handlers
 from scenarios.runner.errors import ActionError, NothingToActOn
 from scenarios.runner.run import AnyRun
-from scenarios.runner.verbs.acting import acting, chosen_outcome, expect_fault, not_running
+from scenarios.runner.verbs.acting import acting, chosen_outcome, expect_fault
 
 
 def matches(run: AnyRun, statement: tree.Statement, pattern: Pattern, *, to_deliver: bool = False) -> list[Envelope]:
@@ -30,8 +30,7 @@ def matches(run: AnyRun, statement: tree.Statement, pattern: Pattern, *, to_deli
         hold = messages.holds_on(held)[0]
         name = "all" if hold == _unnamed(messages.holds[hold].line) else hold
         raise NothingToActOn(f"{describe_envelope(held)} is held by `{hold}`: write `release {name}` first")
-    counts = {stage: messages.count(matcher, stage) for stage in (*LIVE, "handled", "dropped")}
-    stages = ", ".join(f"{count} {stage}" for stage, count in counts.items() if count)
+    stages = messages.describe_stages(matcher)
     others = "; ".join(map(describe_envelope, messages.live[:3])) if run.instance.header.system and not stages else ""
     if others and any(segment_kind(envelope.message) == "connect" for envelope in messages.live):
         others += ". If the message waits for its connection, deliver the `connect` and its `accept` first"
@@ -118,7 +117,7 @@ def release(run: AnyRun, statement: tree.Release) -> None:
 
 def settle(run: AnyRun, statement: tree.Settle) -> None:
     """Deliver messages until none is left or unread. A file with a line `loop_turn` takes those turns itself."""
-    names = run.resolver(statement).servers(statement.servers) if statement.servers else run.cluster.names
+    names = run.servers_or_all(statement.servers, statement)
     lines = tree.walk_all(run.instance.statements)
     turning = () if any(isinstance(one, tree.Event) and one.kind == LOOP_TURN for one in lines) else names
     scheduler.settle(run.cluster, names, lambda: any(map(run.cluster.finish_postponed, turning)))
@@ -126,7 +125,7 @@ def settle(run: AnyRun, statement: tree.Settle) -> None:
 
 def flush(run: AnyRun, statement: tree.Flush) -> None:
     """Send the messages in outboxes."""
-    moved = [run.cluster.flush(name) for name in acting(run, statement, statement.servers, not_running(run))]
+    moved = [run.cluster.flush(name) for name in acting(run, statement, statement.servers)]
     if not any(moved):
         raise NothingToActOn("there is nothing in the outbox")
 

@@ -41,8 +41,10 @@ def for_each(run: AnyRun, statement: tree.For) -> None:
     resolver = run.resolver()
     items: list[Plain] = []
     for item in statement.items:
-        many = isinstance(item, Selector) and item.kind in ("role", "group")
-        items += resolver.select(item) if isinstance(item, Selector) and many else [resolver.value(item)]
+        if isinstance(item, Selector) and item.kind in ("role", "group"):
+            items += resolver.select(item)
+        else:
+            items.append(resolver.value(item))
     for value in items:
         run.variables[statement.name] = value
         run.execute_all(statement.body)
@@ -62,7 +64,7 @@ def case(run: AnyRun, statement: tree.Case) -> None:
 
 def call(run: AnyRun, statement: tree.Call) -> None:
     """Execute the body of a `define`. Errors inside name the lines that called it."""
-    run.chain.append(Via(statement.span, run.reporter.sources.text(statement.span)))
+    run.chain.append(Via(statement.span, run.text_of(statement)))
     run.execute_all(statement.body)
     run.chain.pop()
 

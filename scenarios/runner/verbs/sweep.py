@@ -11,12 +11,12 @@ from scenarios.runner.dialect import Handlers
 from scenarios.runner.errors import ActionError
 from scenarios.runner.results import UnmetPremise
 from scenarios.runner.run import AnyRun, StopRun
-from scenarios.runner.verbs.acting import acting, not_running
+from scenarios.runner.verbs.acting import acting
 
 
 def sweep(run: AnyRun, statement: tree.Sweep) -> None:
     """Run the block with a fault at one write. If it has no such write, the run ends as not exercised."""
-    servers = acting(run, statement, (statement.server,), not_running(run))
+    servers = acting(run, statement, (statement.server,))
     if len(servers) != 1:
         raise ActionError(f"a sweep is about one server, and this line selects {', '.join(servers)}")
     if statement.fault == POWER_FAILURE and not _can_lose_power_in_a_step(run):
@@ -27,7 +27,7 @@ def sweep(run: AnyRun, statement: tree.Sweep) -> None:
     fault = run.setup.write_fault_class(run.cluster, servers[0], statement.fault, _point(run, statement))
     if run.sweep_points is not None:
         fault.pick_loss = run.sweep_points.take
-    line = run.chain[0].span.line if run.chain else statement.span.line
+    line = run.outermost_line(statement)
     run.sweep_faults.append((statement, fault))
     _run_block(run, statement, fault)
     if fault.has_fired:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from scenarios.raft import tree as raft
 from scenarios.raft.builtin.cluster import BuiltInCluster
-from scenarios.raft.builtin.disks import FAULTS, LATER_KINDS, Fault, LaterKind
+from scenarios.raft.builtin.disks import FAULTS, LATER_KINDS, Fault
 from scenarios.raft.builtin.simulated import SimCluster
 from scenarios.runner.dialect import Handlers
 from scenarios.runner.errors import ActionError, NothingToActOn
@@ -66,17 +66,14 @@ def _hold_or_release(run: ScenarioRun[BuiltInCluster], cluster: SimCluster, stat
     count = None if statement.count is None else resolver.number(statement.count)
     for name in resolver.servers(statement.servers):
         for kind in LATER_KINDS:
-            if statement.kind in (None, kind):
-                _hold_or_release_at(cluster, name, kind, statement.action == "hold", count)
-
-
-def _hold_or_release_at(cluster: SimCluster, name: str, kind: LaterKind, hold: bool, count: int | None) -> None:
-    if hold and count is not None:
-        raise ActionError("`disk ... hold` takes no count: it holds until the release")
-    if hold:
-        cluster.hold_disk(name, kind)
-    elif not cluster.release_disk(name, kind, count) and count is None:
-        raise NothingToActOn(f"the disk of {name} holds no {kind}")
+            if statement.kind not in (None, kind):
+                continue
+            if statement.action == "hold":
+                if count is not None:
+                    raise ActionError("`disk ... hold` takes no count: it holds until the release")
+                cluster.hold_disk(name, kind)
+            elif not cluster.release_disk(name, kind, count) and count is None:
+                raise NothingToActOn(f"the disk of {name} holds no {kind}")
 
 
 HANDLERS: Handlers = {raft.Disk: disk}

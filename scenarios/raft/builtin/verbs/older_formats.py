@@ -78,7 +78,7 @@ def client(run: verbs.RaftRun, statement: raft.Client) -> None:
     cluster, outcome = run.cluster, statement.outcome
     if statement.target is not None:
         run.resolver(statement).server(statement.target)  # raises for several
-        names = acting(run, statement, (statement.target,), not_running(run))
+        names = acting(run, statement, (statement.target,))
     else:
         names = [
             name for name in filter(cluster.is_running, cluster.names) if (statement.client, name) not in cluster.cut

@@ -14,12 +14,12 @@ from scenarios.runner.cluster.clock import TICK_MS
 from scenarios.runner.dialect import Handlers
 from scenarios.runner.errors import NothingToActOn
 from scenarios.runner.run import ScenarioRun
-from scenarios.runner.verbs.acting import acting, not_down, not_running
+from scenarios.runner.verbs.acting import acting, not_down
 
 
 def forget_leader(run: ScenarioRun[BuiltInCluster], statement: raft.ForgetLeader) -> None:
     """Tell the server that its leader is gone."""
-    for name in acting(run, statement, (statement.server,), not_running(run)):
+    for name in acting(run, statement, (statement.server,)):
         run.cluster.order(name, ForgetLeader(), f"forget leader {name}")
 
 
@@ -36,13 +36,13 @@ def tick(run: ScenarioRun[BuiltInCluster], statement: raft.Tick) -> None:
     servers, count = statement.servers, statement.count
     if isinstance(count, Selector) and not isinstance(run.resolver().value_of(count.name), int):
         servers, count = (*servers, count), ONE  # `tick s1 $other`
-    names = acting(run, statement, servers, not_running(run))
+    names = acting(run, statement, servers)
     run.cluster.tick(names, unit * run.resolver().number(count))
 
 
 def snapshot(run: ScenarioRun[BuiltInCluster], statement: raft.Snapshot) -> None:
     """Take a snapshot of the applied entries, or let a leader send its snapshot to a follower."""
-    (name,) = acting(run, statement, (statement.server,), not_running(run))
+    (name,) = acting(run, statement, (statement.server,))
     if statement.target is None:
         _order(run, name, TakeSnapshot(compact_to=0), f"snapshot {name}")
         return
@@ -55,7 +55,7 @@ def snapshot(run: ScenarioRun[BuiltInCluster], statement: raft.Snapshot) -> None
 def compact(run: ScenarioRun[BuiltInCluster], statement: raft.Compact) -> None:
     """Take a snapshot, and discard the log up to an index, or as far as possible."""
     index = None if statement.index is None else run.resolver(statement).number(statement.index)
-    for name in acting(run, statement, statement.servers, not_running(run)):
+    for name in acting(run, statement, statement.servers):
         if index is not None and index > run.cluster.read(name, "applied"):
             raise NothingToActOn(f"{name} has not applied its log up to {index}, so it cannot take that snapshot")
         _order(run, name, TakeSnapshot(index), f"compact {name}" if index is None else f"compact {name} to {index}")

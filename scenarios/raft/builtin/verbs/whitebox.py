@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from itertools import combinations, pairwise
+from itertools import combinations
+from typing import Literal
 
 from raftframe.effects import Timer
 from scenarios.language import tree
@@ -27,17 +28,16 @@ def given_logs(run: ScenarioRun[BuiltInCluster], statement: raft.GivenLogs) -> N
 def given_field(run: ScenarioRun[BuiltInCluster], statement: raft.GivenField) -> None:
     """Write a field before the servers start."""
     _must_be_first(run)
-    value = run.resolver().value(statement.value)
-    for name in run.resolver().servers(statement.target.servers):
-        _write(run, FieldWrite("given", name, statement.target.name, value))
-    _warn_of_impossible_logs(run, statement)
+    set_field(run, statement, "given")
 
 
-def set_field(run: ScenarioRun[BuiltInCluster], statement: raft.SetField) -> None:
+def set_field(
+    run: ScenarioRun[BuiltInCluster], statement: raft.SetField | raft.GivenField, verb: Literal["given", "set"] = "set"
+) -> None:
     """Write a field now."""
     value = run.resolver().value(statement.value)
     for name in run.resolver().servers(statement.target.servers):
-        _write(run, FieldWrite("set", name, statement.target.name, value))
+        _write(run, FieldWrite(verb, name, statement.target.name, value))
     _warn_of_impossible_logs(run, statement)
 
 
@@ -61,7 +61,7 @@ def _warn_of_impossible_logs(run: ScenarioRun[BuiltInCluster], statement: tree.S
     """Warn of logs that no execution can produce."""
     logs = {name: server.durable.log for name, server in run.cluster.servers.items()}
     for name, log in logs.items():
-        if any(earlier > later for earlier, later in pairwise(log.terms)):
+        if list(log.terms) != sorted(log.terms):
             run.warn(f"no run can produce the log {shown_value(log)} of {name}: its terms decrease", statement)
         if log.last_term > run.cluster.servers[name].durable.term:
             run.warn(f"no execution makes {name}: its log ends in term {log.last_term}, later than its own", statement)

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from scenarios.language.loader import load
-from scenarios.raft.catalogue import coverage, entries, exceptions, sources
+from scenarios.raft.catalogue import coverage, entries, exceptions
 from scenarios.raft.vocabulary import BUILT_IN_RAFT
 from scenarios.raft.words import FEATURES
 
@@ -31,7 +31,7 @@ def test_the_lists_are_whole() -> None:
         "openraft",
         "tigerbeetle",
         "jepsen",
-    } <= set(sources())
+    } <= {identity.partition("/")[0] for identity in entries()}
 
 
 def test_counts() -> None:

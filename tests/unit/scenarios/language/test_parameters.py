@@ -95,6 +95,6 @@ def test_header_values() -> None:
 
     assert only.header.servers == ("s1", "s2")
     assert (only.header.tags, only.header.seed, only.header.modes) == (("a", "b"), 7, ("sim", "threads"))
-    assert only.header.option("noop") == "off"
+    assert dict(only.header.options)["noop"] == "off"
     assert only.header.known_bug is not None
     assert only.header.known_bug.line == 9
