@@ -100,10 +100,12 @@ class Namespace:
         if name.startswith("_Namespace__") or (name[:2] == "__" == name[-2:]):
             raise AttributeError(name)
         value = getattr(self.__owner, name, _ABSENT)
+        program = getattr(self.__further_names, "__self__", None)
+        if value is _ABSENT and program is not None:
+            value = program.known_locals().get(name, _ABSENT)
         if value is _ABSENT:
             value = self.__further_names().get(name, _ABSENT)
         if value is _ABSENT:
-            program = getattr(self.__further_names, "__self__", None)
             advice = "" if program is None else program.advice_for_missing(name)
             raise AttributeError(f"{self!r} has no variable {name!r}; it has {', '.join(vars(self)) or 'none'}{advice}")
         return Namespace(value) if type(value) is types.ModuleType and source_of(value) else value

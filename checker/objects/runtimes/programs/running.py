@@ -12,7 +12,8 @@ import sys
 import tempfile
 import traceback
 import types
-from collections.abc import Callable
+import weakref
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from itertools import islice
 from typing import Any, Final
@@ -72,6 +73,7 @@ class RunningProgram(NodeProcess):
         self._main.__file__ = command.target
         self._kept_frames: list[types.FrameType] = []  # main functions that started threads or ended the script
         self._last_call: types.FrameType | None = None
+        self._main_coroutine: weakref.ref[Any] | None = None  # a strong reference would delay finalizers
         self.has_exited = False
         self.main_thread = scheduler.add(self._run)
         self.main_thread.is_main = True
@@ -121,12 +123,17 @@ class RunningProgram(NodeProcess):
         """Return the locals of the main functions, and the project's modules."""
         return self.look_up(RunningProgram._find_names)
 
+    def known_locals(self) -> dict[str, Any]:
+        """Return those of the further names that need no search: the locals of the main functions that are known."""
+        return self.look_up(RunningProgram._read_known_frames)
+
+    def _read_known_frames(self) -> dict[str, Any]:
+        coroutine = self._main_coroutine and self.main_thread.running_loop and self._main_coroutine()
+        return _merged_locals(filter(None, (*self._kept_frames, getattr(coroutine, "cr_frame", None))))
+
     def _find_names(self) -> dict[str, Any]:
-        found: dict[str, Any] = {}
-        for frame in (*self._kept_frames, *self._main_frames()):
-            found = locals_of(frame) | found
         modules = {name: module for name, module in sorted(self.modules.items()) if module and "." not in name}
-        return modules | found
+        return modules | _merged_locals((*self._kept_frames, *self._main_frames()))
 
     def advice_for_missing(self, name: str) -> str:
         """Return the end of the error for a variable that the main thread may assign after its present wait."""
@@ -146,7 +153,10 @@ class RunningProgram(NodeProcess):
         for frame in reversed(list(frames_from(innermost))):
             name = frame.f_code.co_qualname if frame.f_globals is _OF_LOOP else ""
             if name == "ThreadLoop.run_until_complete":
-                frames += [awaited for _, awaited, _ in frames_of_task(locals_of(frame).get("task"))]
+                for coroutine, awaited, _ in frames_of_task(locals_of(frame).get("task")):
+                    if _is_own_function(awaited) and not any(map(_is_own_function, frames)):
+                        self._main_coroutine = weakref.ref(coroutine)
+                    frames.append(awaited)
             elif name == "ThreadLoop.run_forever":
                 break
             frames.append(frame)
@@ -154,6 +164,7 @@ class RunningProgram(NodeProcess):
 
     def keep_main_locals(self) -> None:
         """Keep the variables of the main functions, which may return while their threads and tasks go on."""
+        self._main_coroutine = None  # the loop may get another one
         if self._scheduler.current is self.main_thread and (self._scheduler.step.maker or not self._kept_frames):
             known = [frame.f_code for frame in self._kept_frames]
             self._kept_frames += [frame for frame in self._main_frames()[:1] if frame.f_code not in known]
@@ -286,6 +297,14 @@ read_only_attributes(RunningProgram, "contents")
 def _is_own_function(frame: types.FrameType) -> bool:
     # The module comes first, because each read of `f_code` calls the audit hook.
     return bool(source_named(frame.f_globals.get("__name__")) and frame.f_code.co_flags & inspect.CO_OPTIMIZED)
+
+
+def _merged_locals(frames: Iterable[types.FrameType]) -> dict[str, Any]:
+    """Return the variables of all *frames*. The first one with a name has its value."""
+    found: dict[str, Any] = {}
+    for frame in frames:
+        found = locals_of(frame) | found
+    return found
 
 
 def _left_by(end: SystemExit | None) -> list[types.FrameType]:
