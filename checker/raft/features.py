@@ -50,10 +50,16 @@ ELAPSE: Final = "elapse"
 """One tick passes on the clock of a server in any role, and the timers that are due fire. It needs the opt-in clock."""
 ELAPSES: Final = "clock_ticks"  # its budget
 PASS_TIME: Final = "pass time"  # an event of scenarios only
-PARTIAL_EVENTS: Final = {f"partial {event}": event for event in ("command", "timeout", "heartbeat", "expire")}
+PREEMPTIBLE_EVENTS: Final = {f"preemptible {event}": event for event in ("timeout", "heartbeat")}
+PARTIAL_EVENTS: Final = {
+    f"partial {event}": event for event in ("command", "timeout", "heartbeat", "expire", "timer")
+} | PREEMPTIBLE_EVENTS
 """An adapter joins further work to these events, such as the flush that appends a queued command. A partial event
 ends before that work, so that a fault can come in between."""
 PARTIAL_EXPIRE: Final = "partial expire"
+PARTIAL_TIMER: Final = "partial timer"
+FORWARD_EVENTS: Final = (PARTIAL_EXPIRE, PARTIAL_TIMER, *PREEMPTIBLE_EVENTS)
+"""Random runs take these in place of the whole events, which would look ahead."""
 PARTIAL_COMMAND: Final = "partial command"
 ENOUGH_SESSIONS: Final = 100  # for all clients of a search, and of a scenario before it
 MOST_OPEN_CALLS: Final = 64  # that a scheduler gives up in a row

@@ -9,7 +9,6 @@ from typing import Any
 from checker.model.abilities import abilities_of
 from checker.model.describing.message_text import describe_message, kind_of
 from checker.model.environment import Timeout, elapsed_ms, is_environment
-from checker.model.live import LiveNodes
 from checker.model.network import DROPS, DUPLICATES, rules_of
 from checker.model.scripted_events import scripted_kinds
 from checker.model.state_space import GlobalState, StateSpace
@@ -30,10 +29,6 @@ class RunGuide(Histories):
 
     background: Sequence[str] = ()
     sampled_only: Collection[str] = ()
-
-    def forward_kind(self, name: str, state: State, nodes: LiveNodes) -> str:
-        """Return *name*. If a live node in *state* would have to go back for it, return a similar event or none."""
-        return name
 
     def permits(self, states: Sequence[State], kind: EventKind, actor: int) -> bool:
         """Check whether an event of *kind*, which is `sampled_only`, may happen at *actor* in *states*.

@@ -70,6 +70,10 @@ class Hints(RunGuide):
         """
         return ()
 
+    def forward_kind(self, run: Run, actor: int, name: str) -> str:
+        """Return *name*. If the live node of *actor* would have to go back for it, return a similar event or none."""
+        return name
+
     def is_worth_trying(self, name: str, state: State, random: Random) -> bool:
         """Decide whether to try the background event *name* at an actor in *state*."""
         return True

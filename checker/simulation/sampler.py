@@ -379,7 +379,7 @@ class Sampler:
 
     def _follow(self, blank: PendingFailure, strategy: RandomStrategy) -> None:
         """Let *strategy* choose the moves of its run, with recovery checks. *blank* is the template of its suspects."""
-        fault_phases, strategy.run.goes_forward = strategy.sample_fault_phases(), True
+        fault_phases, strategy.run.replace_kind = strategy.sample_fault_phases(), strategy.guide.forward_kind
         if self.guide.begins_with_short_runs:
             fault_phases = [min(phases, FIRST_PHASES + self._begun // 2) for phases in fault_phases]
         if not self._tests_recovery:
@@ -443,7 +443,7 @@ class Sampler:
         # A demand that always fails would hide the later ones.
         if skipped := [one for one in sorted(self._conditions) if one and strategy.chance(SKIPPING_RATE)]:
             ending = variant.guide.without_demands(ending, skipped)
-        run.goes_forward = False  # a scenario must be able to repeat the check from its ending alone
+        run.replace_kind = None  # a scenario must be able to repeat the check from its ending alone
         try:
             with self._timing(variant.guide, run, ending, is_last=is_last) as timed:
                 ending, stuck = timed or ending, None
@@ -458,7 +458,7 @@ class Sampler:
             self._own.inconclusive += 1
             raise RunEnds from None
         set_urgent(is_urgent=False)
-        run.goes_forward = True
+        run.replace_kind = strategy.guide.forward_kind
         if stuck is None:
             self._own.recoveries += 1
         else:

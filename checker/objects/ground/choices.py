@@ -83,6 +83,8 @@ class Choices:
     def __init__(self) -> None:
         self.chooser: Chooser | None = None
         self.is_repeating = False  # known steps are taken again, and nobody asks for their other outcomes
+        self.passed_points: frozenset[str] | None = None  # these two serve `PreemptibleTimer`
+        self.new_points: list[str] = []
         self.end()
 
     def end(self) -> None:
@@ -135,6 +137,8 @@ class Choices:
     def can_hold(self) -> bool:
         """Check whether `holds` has to be asked in this step."""
         chooser = self.chooser
+        if self.passed_points is not None:
+            return self.is_open
         if isinstance(chooser, str):
             return self.is_open and holds_thread(chooser)
         if chooser is None:
@@ -168,13 +172,18 @@ class Choices:
         if not self.is_open or count >= most or (rivals and place > len(points) and self._is_crowded(rivals)):
             return False
         self._counts[is_extra] += 1
-        if chooser is None and place >= len(self._planned):  # no later point is chosen, so no text is needed
+        if chooser is None and place >= len(self._planned) and self.passed_points is None:  # no text is needed
             points.append("")
             self.taken += ((0, _HOLD_OR_GO),)
             return False
         points.append(text_of())
         earlier = points.count(points[-1]) - 1
         text = f"{points[-1]} #{earlier + 1}" if earlier else points[-1]
+        if self.passed_points is not None:
+            if text in self.passed_points:
+                self.taken += ((0, 1),)
+                return False
+            self.new_points.append(text)
         if isinstance(chooser, random.Random):
             is_held = PREEMPTION.is_on and _draw(chooser) < (1 / (ARMED_SCALE + count) if is_armed else HOLD_RATE)
         else:

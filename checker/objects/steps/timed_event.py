@@ -43,6 +43,27 @@ class TimedEvent(Local):
 
 
 @frozen
+class PreemptibleTimer(TimedEvent):
+    """Fires the next timer. Its thread can be held only at the preemption points that are not `passed`.
+
+    In place of the seconds, the last output has the new points that the step has reached.
+    """
+
+    passed: frozenset[str] = frozenset()
+
+    def happen(self, node: Node, handle: Callable[[], bool]) -> bool:
+        """Let *node* *handle* the timer. Return False if it has none."""
+        choices = node.choices
+        choices.passed_points, choices.new_points = self.passed, []
+        try:
+            has_fired = handle()
+        finally:
+            choices.passed_points = None
+        node.replies += [tuple(choices.new_points)] * has_fired
+        return has_fired
+
+
+@frozen
 class TimerRow(TimedEvent):
     """Fires timers until one has an effect, but at most `most`. Single events `timer` are its slow twin.
 

@@ -20,7 +20,7 @@ from checker.raft.adapter.reading.reader import Reader
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.timers import joined
 from checker.raft.adapter.views import AdaptedServer
-from checker.raft.features import PARTIAL_EXPIRE
+from checker.raft.features import PARTIAL_EXPIRE, PARTIAL_TIMER
 from checker.raft.view import LEADER, OTHER, ServerView
 
 HOLDING_GAP: Final = untried(
@@ -29,7 +29,7 @@ HOLDING_GAP: Final = untried(
     Remedy.NONE,
 )
 _FIELDS: Final = ("role", "term", "vote", "commit", "applied", "log", "snapshot", "members", "data")
-_PLAIN: Final = ("crash", "restart", "start", "expire", PARTIAL_EXPIRE, "timer", "timeout", "heartbeat")
+_PLAIN: Final = ("crash", "restart", "start", "expire", PARTIAL_EXPIRE, PARTIAL_TIMER, "timer", "timeout", "heartbeat")
 
 
 def shown_by(server: Callable[[Any], Any] | None) -> Callable[[Any], str]:

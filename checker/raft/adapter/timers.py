@@ -135,9 +135,11 @@ def callback_behind(system: ObjectSystem, actor: ActorId, state: State, happens:
     Return None if that timer has fired before without this effect, or if it ends a wait in the middle of a function.
     """
     fired: list[str] = []
+    pending = {state: system.pending_timers(state)}
 
     def note(before: State, step: Step) -> bool:
-        fired.extend(system.pending_timers(before)[:1])
+        fired.extend(pending[before][:1])
+        pending[step.state] = system.pending_timers(step.state)  # a live node has them only now
         return happens(before, step)
 
     with FORWARD:

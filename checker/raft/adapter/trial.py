@@ -16,7 +16,7 @@ import sys
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import closing, suppress
-from functools import partial
+from functools import partial, wraps
 from operator import attrgetter
 from typing import Final, cast
 
@@ -29,7 +29,7 @@ from checker.model.describing.description import show
 from checker.model.describing.tracebacks import explanation_of
 from checker.model.forward import FORWARD
 from checker.model.live import LiveNodes, StaleState
-from checker.model.preemption import MERGING, PREEMPTION
+from checker.model.preemption import PREEMPTION
 from checker.model.step_runner import describe_error
 from checker.model.system import Deliver, Event, Local, State, Step
 from checker.objects.world.network.packets import Segment
@@ -59,13 +59,16 @@ MOST_UNSEEN_WORK: Final = 16  # background events in a row that show no effect; 
 MOST_ROUNDS: Final = 8
 _MUST_GIVE: Final = phrase("message_gives", "message= must give")
 
+Probe = Callable[[Stepper], bool]
+
 
 @frozen
 class TrialResult:
     """The facts that a run without faults has shown of a Raft.
 
     worked: the events without a budget that did something.
-    working_timers: the names of the timers that have fired when the event `timer` did something.
+    working_timers: the timers that have fired when the event `timer` did something, each as the role of its server and
+        its name. The name is empty for an event of the user's, such as `tick`.
     shown: the fields that had a value, such as `vote` and `message.term`.
     types: the types of the messages.
     greetings: the types of those that were sent before any timer.
@@ -88,7 +91,7 @@ class TrialResult:
     doubts: Mapping[str, str]
     is_whole: bool
     error: AdapterError | None
-    working_timers: frozenset[str] = frozenset()
+    working_timers: frozenset[tuple[str, str]] = frozenset()
 
 
 def run_trial(
@@ -150,7 +153,7 @@ class _Trial(FaultFreeRun):
         self.sent: list[tuple[MessageView, ServerView, ServerView]] = []
         self.answers: list[Confirmation] = []
         self.worked: set[str] = set()
-        self.working_timers: set[str] = set()
+        self.working_timers: set[tuple[str, str]] = set()
         self.shown: set[str] = set()
         self.doubts: dict[str, str] = {}
         self.has_elected = self.was_joint = self.sticks = self.sticks_after_start = False
@@ -229,10 +232,13 @@ class _Trial(FaultFreeRun):
     def try_work(self, server: int, kind: str) -> bool:
         if kind == "timer" and not self.is_timer_due(server):
             return False
-        timers = timer_names(self.stepper, self.run.nodes, self.run.states[server]) if kind == "timer" else ()
+        before = self.server(self.names[server])
+        timers = (timer_names(self.stepper, self.run.nodes, before) or [""]) if kind == "timer" else ()
         if not super().try_work(server, kind):
             return False
-        self.working_timers.update(name for name in timers if name in (self.run.moves[-1].choice or name))
+        self.working_timers.update(
+            (before.role, name) for name in timers if name in (self.run.moves[-1].choice or name)
+        )
         self.worked.add(kind)
         self.unseen_work[server] += 1
         if self.unseen_work[server] > MOST_UNSEEN_WORK and not self.run.can_fork:
@@ -268,6 +274,14 @@ class _Trial(FaultFreeRun):
     def commit(self) -> None:
         self.beat_until("s1", lambda: self.take("s1", "command"))
         self.beat_until("s1", lambda: self.view("s1").commit == self.view("s1").log.last_index)
+
+    def elect_and_commit(self) -> None:
+        self.take("s1", "timeout")
+        self.finish_election()
+        self.commit()
+
+    def count_votes(self) -> int:
+        return sum(view.type == VOTE and bool(view.grant) for view, _, _ in self.sent)
 
     def wrong(self, what: str) -> AdapterError:
         rows = [
@@ -345,7 +359,7 @@ class _Trial(FaultFreeRun):
     def finish_election(self) -> None:
         """Let s1 win its first election. A voter may refuse for one timeout after its start (dissertation §4.2.3)."""
         self.settle()
-        if self.view("s1").role == LEADER or any(view.type == VOTE and view.grant for view, _, _ in self.sent):
+        if self.view("s1").role == LEADER or self.count_votes():
             return
         lost, known = self.checkpoint(), len(self.sent)
         if not self.elects("s1", self.names[1:], voters_stand=False):
@@ -635,86 +649,97 @@ class _ElectionProbe(_Trial):
         return is_wanted and 0 in (packet.source, packet.target) and super().deliver(packet)
 
 
-def needs_greetings(stepper: Stepper) -> bool:
+def _probe(*, on_error: bool, kind: type[_Trial] = _Trial) -> Callable[[Callable[[_Trial], bool]], Probe]:
+    """Give a probe a new cluster, on live nodes if they can tell. A scenario or a run will show an error."""
+
+    def decorate(ask: Callable[[_Trial], bool]) -> Probe:
+        @wraps(ask)
+        def probe(stepper: Stepper) -> bool:
+            with suppress(Exception), FORWARD:
+                if stepper.make_live and (nodes := stepper.make_live(stepper.original)):
+                    with suppress(StaleState), closing(nodes):
+                        return ask(kind(stepper, live=nodes))
+                return ask(kind(stepper))
+            return on_error
+
+        return probe
+
+    return decorate
+
+
+@_probe(on_error=False, kind=_ElectionProbe)
+def needs_greetings(cluster: _Trial) -> bool:
     """Check whether nobody is elected until all servers have exchanged the messages of their start."""
-    with suppress(Exception):  # a file will show it
-        return not _ElectionProbe(stepper).elects("s1", stepper.names[1:], voters_stand=False)
-    return False
+    return not cluster.elects("s1", cluster.names[1:], voters_stand=False)
 
 
-def grants_a_vote(stepper: Stepper) -> bool:
+@_probe(on_error=False)
+def grants_a_vote(cluster: _Trial) -> bool:
     """Check whether the messages of a first election are read well enough to show a granted vote."""
-    probe = _Trial(stepper)
-    with suppress(Exception):  # validation will show it
-        probe.settle()
-        probe.take("s1", "timeout")
-        probe.finish_election()
-    return any(view.type == VOTE and view.grant for view, _, _ in probe.sent)
+    with suppress(Exception):  # the votes before an error count
+        cluster.settle()
+        cluster.take("s1", "timeout")
+        cluster.finish_election()
+    return cluster.count_votes() > 0
 
 
-def votes_at_once(stepper: Stepper) -> bool:
+@_probe(on_error=False)
+def answers_at_once(cluster: _Trial) -> bool:
+    """Check whether a server answers a candidate in the step of its request, and not with a later timer."""
+    cluster.take("s1", "timeout")
+    return any(map(cluster.deliver, cluster.run.take_sent()[:1])) and bool(cluster.run.sent)
+
+
+@_probe(on_error=False)
+def votes_at_once(cluster: _Trial) -> bool:
     """Check whether all servers vote without any time passing, both after their start and just after a heartbeat."""
-    probe = _Trial(stepper)
-    with suppress(Exception), FORWARD, MERGING.only_if(False):  # a file will show it
-        for candidate in stepper.names[:2]:
-            for kind in ("timeout", "heartbeat"):
-                probe.take(candidate, kind)
-                probe.settle()
-        return sum(view.type == VOTE and bool(view.grant) for view, _, _ in probe.sent) == 2 * len(stepper.names[1:])
-    return False
+    for candidate in cluster.names[:2]:
+        for kind in ("timeout", "heartbeat"):
+            cluster.take(candidate, kind)
+            cluster.settle()
+    return cluster.count_votes() == 2 * len(cluster.names[1:])
 
 
 def writes_in_background(stepper: Stepper) -> bool:
     """Check whether background work changes the term, the vote or the log that a restart finds."""
     if "restart" not in stepper.events or {*stepper.free_kinds} <= {"timer"}:
         return False
-    probe = _DiskProbe(stepper)
+    probe = _DiskProbe(stepper)  # on saved states, since it restarts a copy of the server after each write
     with suppress(Exception):  # a file will show it
-        probe.take("s1", "timeout")
-        probe.finish_election()
-        probe.commit()
+        probe.elect_and_commit()
     return probe.has_written
 
 
-def sends_snapshots(stepper: Stepper) -> bool:
+@_probe(on_error=True)
+def sends_snapshots(cluster: _Trial) -> bool:
     """Return False if a follower that has missed compacted entries gets them all the same, as entries."""
-    probe, late = _Trial(stepper), stepper.names[-1]
-    with suppress(Exception):  # a file will show it
-        probe.take("s1", "timeout")
-        probe.finish_election()
-        probe.isolated, base = late, probe.view(late).log.base_index
-        probe.commit()
-        probe.commit()
-        probe.take("s1", "compact")
-        probe.settle()
-        probe.isolated = ""
-        has_all = probe.beat_until("s1", lambda: probe.view(late).commit == probe.view("s1").commit)
-        return not has_all or probe.view(late).log.base_index > base
-    return True
+    late = cluster.names[-1]
+    cluster.take("s1", "timeout")
+    cluster.finish_election()
+    cluster.isolated, base = late, cluster.view(late).log.base_index
+    cluster.commit()
+    cluster.commit()
+    cluster.take("s1", "compact")
+    cluster.settle()
+    cluster.isolated = ""
+    has_all = cluster.beat_until("s1", lambda: cluster.view(late).commit == cluster.view("s1").commit)
+    return not has_all or cluster.view(late).log.base_index > base
 
 
-def awaits_responses(stepper: Stepper) -> bool:
+@_probe(on_error=True)
+def awaits_responses(cluster: _Trial) -> bool:
     """Return False if a leader only writes to connections that it keeps open. Then no call of it can fail."""
-    probe = _Trial(stepper)
-    with suppress(Exception):  # a file will show it
-        probe.take("s1", "timeout")
-        probe.finish_election()
-        probe.commit()
-        probe.take("s1", "heartbeat")
-        has_streams = any(type(packet.message) is Segment for packet in probe.run.sent)
-        return not has_streams or probe.take("s1", FAIL_CALL)
-    return True
+    cluster.elect_and_commit()
+    cluster.take("s1", "heartbeat")
+    has_streams = any(type(packet.message) is Segment for packet in cluster.run.sent)
+    return not has_streams or cluster.take("s1", FAIL_CALL)
 
 
-def overlaps_commands(stepper: Stepper) -> bool:
+@_probe(on_error=True)
+def overlaps_commands(cluster: _Trial) -> bool:
     """Return False if a leader takes no command while it replicates another one."""
-    probe = _Trial(stepper)
-    with suppress(Exception):  # a file will show it
-        probe.take("s1", "timeout")
-        probe.finish_election()
-        probe.commit()
-        return not probe.take("s1", "command") or probe.take("s1", "command")
-    return True
+    cluster.elect_and_commit()
+    return not cluster.take("s1", "command") or cluster.take("s1", "command")
 
 
 def _shown(view: ServerView | MessageView) -> list[str]:

@@ -64,6 +64,12 @@ class AdaptedServer:
         return own[name]
 
 
+class IdleServer(AdaptedServer):
+    """A server whose last event was a `partial timer` without work. A second one would only let its time run away."""
+
+    __slots__ = ()
+
+
 class ExpiredServer(AdaptedServer):
     """A server that has had a `partial expire`, and since then no request of a leader.
 

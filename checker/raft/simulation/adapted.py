@@ -11,19 +11,19 @@ from typing import Any
 
 from checker.model.abilities import abilities_of
 from checker.model.editions import edition_of
-from checker.model.live import LiveNodes
 from checker.model.properties import Monitor, Property
 from checker.model.state_space import StateSpace
 from checker.model.system import Event, EventKind, State, Step
-from checker.raft.adapter.fault_free import FaultFreeRun, first_leader
+from checker.raft.adapter.fault_free import live_leader
 from checker.raft.adapter.faults import MISDIRECTED, counts_writes, write_kinds
-from checker.raft.adapter.live import Moment, timer_names
+from checker.raft.adapter.live import HOLDING_RATE, Moment, timer_names
 from checker.raft.adapter.rules import rules_at_risk
 from checker.raft.adapter.settings import required_settings
 from checker.raft.adapter.system import RaftAdapter
 from checker.raft.adapter.tick_lengths import why_untimed
 from checker.raft.adapter.timers import LEAST_TICKS
 from checker.raft.adapter.traits import AdapterTraits
+from checker.raft.adapter.trial import answers_at_once
 from checker.raft.adapter.views import Confirmation
 from checker.raft.features import (
     ELAPSE,
@@ -32,6 +32,7 @@ from checker.raft.features import (
     EXPIRE_TRANSFER,
     PARTIAL_EVENTS,
     PARTIAL_EXPIRE,
+    PARTIAL_TIMER,
     PASS_TIME,
 )
 from checker.raft.habits import HABITS
@@ -84,7 +85,7 @@ class AdapterGuide(RaftGuide):
         # Only a timer can have further timers for other followers, and only a write can delay a campaign.
         is_joined = {"command": True, "heartbeat": raft.stepper.timer, "timeout": not raft.stepper.campaigns_at_once}
         self.partial_kinds = {
-            whole: kind for kind in raft.scripted_kinds if is_joined.get(whole := PARTIAL_EVENTS.get(kind.name, ""))
+            whole: kind for kind in raft.scripted_kinds if is_joined.get(whole := kind.name.removeprefix("partial "))
         }
 
     @cached_property
@@ -99,18 +100,30 @@ class AdapterGuide(RaftGuide):
         if first == last:  # a lone founder has no follower to try it on
             return True
         try:
-            cluster = first_leader(stepper)
-            return cluster.view(first).role != LEADER or cluster.take(last, str(self._forgetting))
+            with live_leader(stepper) as (cluster, _):
+                return cluster.view(first).role != LEADER or cluster.take(last, str(self._forgetting))
         except Exception:  # a run will show it
             return True
 
-    def forward_kind(self, name: str, state: State, nodes: LiveNodes) -> str:
+    def forward_kind(self, run: Run, actor: int, name: str) -> str:
+        """Also take the events that may campaign or beat at an unplanned time, and those that hold a timer's thread."""
+        stepper = self._raft.stepper
+        if name in ("timeout", "heartbeat") and stepper.has_preemptible_events and run.choice_rate:
+            return f"preemptible {name}" if run.random.random() < HOLDING_RATE * run.choice_rate else name
+        is_polling = name == "timer" and stepper.avoids_replays and name in self.background
+        if is_polling and all(run.rules.allowed.get(budget, 0) >= NO_BOUND for budget in ("timeouts", "heartbeats")):
+            return PARTIAL_TIMER
+        return self.cautious_kind(run, actor, name)
+
+    def cautious_kind(self, run: Run, actor: int, name: str) -> str:
         """Leave out a background `timer` unless a pending one is known to have work at times.
 
         Replace the events that find a follower's last tick by firing it. They matter only if followers stick.
         """
-        if name == "timer" and self.has_brief_timers and (working := self._raft.trial.working_timers):
-            return "" if working.isdisjoint(timer_names(self._raft.stepper, nodes, state)) else name
+        state = run.states[actor]
+        if name == "timer" and self.has_brief_timers:
+            working = {timer for _, timer in self._raft.trial.working_timers if timer}
+            return "" if working and working.isdisjoint(timer_names(self._raft.stepper, run.nodes, state)) else name
         if name not in self._replaced or self.view(state).role != FOLLOWER:
             return name
         if not self._sticks:
@@ -163,13 +176,7 @@ class AdapterGuide(RaftGuide):
 
     @cached_property
     def _answers_at_once(self) -> bool:
-        """True if a server answers a candidate in the step of its request, and not with a later timer."""
-        try:
-            run = FaultFreeRun(self._raft.stepper).run
-            run.fire(0, "timeout")
-            return run.deliver(run.take_sent()[0]) and bool(run.sent)
-        except Exception:  # it has sent nothing, or a run will show the error
-            return False
+        return self._raft.shows(answers_at_once)
 
     def is_worth_trying(self, name: str, state: State, random: Random) -> bool:
         """Try a timer mostly where it is likely to have work. Without any, a live server has to go back."""

@@ -92,6 +92,10 @@ class RaftHints(Guide, ABC):
         """Return the places of the voters that a server knows: two lists in a joint configuration, else one."""
         return [[self._places[name] for name in half] for half in self.reader.voters(view).electorates]
 
+    def cautious_kind(self, run: Run, actor: int, name: str) -> str:
+        """Do `forward_kind`, but let no time pass in place of an event that is impossible."""
+        return name
+
     def may_stand(self, server: int, view: ServerView) -> bool:
         """Check whether a timeout at the server at a place is worth a try."""
         return view.is_up

@@ -203,18 +203,18 @@ class RaftRecoveryCheck(Recovery):
         try:
             self._take_rounds(lacking)
         finally:
-            self._run.goes_forward = False
+            self._run.replace_kind = None
 
     def _take_rounds(self, lacking: Callable[[int], UnmetCondition | None]) -> None:
         run, count = self._run, len(self._servers)
         rounds, progress, turns, may_retry = [len(run.moves)], self._progress(), 0, True
         may_wake = True  # only once, since each election appends an entry, which looks like progress
         self._terms.clear()
+        self._choose_events(turns)
         while self._unmet(lacking) is not None:
             if (leader := self._fair.leader()) is not None:
                 self._terms.add(self._view(leader).log.last_term)
-            # The forward events rest on a probe. So no cluster counts as stuck before it has had the exact ones.
-            run.goes_forward = self._guide.has_brief_timers and turns // count not in EXACT_TURNS
+            self._choose_events(turns)
             is_quiet = self._fair.beat()
             if (unmet := self._unmet(lacking)) is None:
                 return
@@ -240,6 +240,17 @@ class RaftRecoveryCheck(Recovery):
             # A livelock uses up the moves too, so a stretch without progress always gets its verdict.
             if rounds[0] > self._last_move or len(self._terms) > 2 * TERM_COUNTS * count:
                 raise Inconclusive
+
+    def _choose_events(self, idle_turns: int) -> None:
+        """Avoid the events that look ahead. Their replacements rest on a probe, so a stalled cluster gets exact ones.
+
+        An idle poll lets time pass at one server alone, which a timed check would hold against the Raft.
+        """
+        guide = self._guide
+        if not guide.has_brief_timers or idle_turns // len(self._servers) in EXACT_TURNS:
+            self._run.replace_kind = None
+        else:
+            self._run.replace_kind = guide.cautious_kind if idle_turns or self._timing else guide.forward_kind
 
     def _wakes_up(self, lacking: Callable[[int], UnmetCondition | None]) -> bool:
         """Check whether the cluster makes progress when all its timers fire. A hasty check does not try that.

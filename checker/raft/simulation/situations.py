@@ -17,7 +17,7 @@ from functools import partial
 from typing import Any, Final
 
 from checker.model.system import Deliver, Event, State, Step
-from checker.raft.features import PARTIAL_EVENTS, PARTIAL_EXPIRE
+from checker.raft.features import FORWARD_EVENTS, PARTIAL_EVENTS
 from checker.raft.simulation.hints import RaftHints
 from checker.raft.simulation.leader_terms import freshness
 from checker.raft.simulation.plans.plan import PlanStep, RunPlan
@@ -144,7 +144,7 @@ class SituationWatch:
         unwritten = self._unwritten.get(server, ()) + (change,) * (change > _COMMIT)
         if is_write or server in self._unwritten:
             self._unwritten[server] = unwritten if view.is_up and not is_write else ()
-        joined = kind if kind in PARTIAL_EVENTS and kind != PARTIAL_EXPIRE and not change else ""
+        joined = kind if kind in PARTIAL_EVENTS and kind not in FORWARD_EVENTS and not change else ""
         if not (view.is_up and self.is_counting):
             return
         if isinstance(move.event, Deliver) and not change:

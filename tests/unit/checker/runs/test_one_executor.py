@@ -14,7 +14,7 @@ from examples import small_raft
 from scenarios.cli import raftframe
 
 EXECUTORS = {"Run", "StateSpace", "Tables"}
-MEASUREMENTS_OF_A_TIMER = {"_first_elections", "check_countdown"}
+MEASUREMENTS_OF_A_TIMER = {"_first_campaign", "check_countdown"}
 NODES = """
 from checker import RaftAdapter
 from examples import primary_backup, small_raft

@@ -72,7 +72,8 @@ class AppliesLater(small_raft.Server):
         self.applied = self.commit
 
 
-def test_a_forward_run_tries_a_background_timer_only_if_one_with_work_is_pending(monkeypatch):
+@pytest.mark.parametrize("method", ["forward_kind", "cautious_kind"])
+def test_a_forward_run_tries_a_background_timer_only_if_one_with_work_is_pending(method, monkeypatch):
     def cluster(names):
         make, events = (
             lambda name, node: AppliesLater(name, names, node.send).start(),
@@ -82,7 +83,7 @@ def test_a_forward_run_tries_a_background_timer_only_if_one_with_work_is_pending
 
     raft = RaftAdapter(cluster, server=lambda s: small_raft.server(s) | {"applied": s.applied}, edition="0.8")
     run, events, take = Run.of(raft), [], LiveNode.take
-    run.rules.guide, run.goes_forward = AdapterGuide(raft), True
+    run.replace_kind = getattr(AdapterGuide(raft), method)
     with closing(run.nodes):
         for kind in "timeout", "command":
             run.fire(0, kind)

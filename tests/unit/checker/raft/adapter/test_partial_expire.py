@@ -73,7 +73,7 @@ def test_random_runs_never_return_to_an_earlier_state(looks_ahead, monkeypatch):
     check(raft, strategy=Unbounded(runs=15, workers=1, recovery=False))  # its probes may look ahead
     monkeypatch.setattr(_MomentSystem, "return_to", lambda *given: returns.append(return_to(*given)))
     if looks_ahead:
-        monkeypatch.setattr(AdapterGuide, "forward_kind", lambda _guide, name, *_: name)
+        monkeypatch.setattr(AdapterGuide, "forward_kind", lambda _guide, _run, _actor, name: name)
 
     report = check(raft, strategy=Unbounded(runs=15, workers=1, recovery=False))
 

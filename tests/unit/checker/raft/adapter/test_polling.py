@@ -127,8 +127,8 @@ def test_a_larger_cluster_counts_its_polls_on_a_live_node():
 
     count = stepper.timers_to_campaign
 
-    assert "_first_elections" not in vars(stepper.original)
-    assert count == stepper._first_elections[0][0]
+    assert "_saved_elections" not in vars(stepper.original)
+    assert count == stepper._saved_elections[0][0]
 
 
 def test_a_raft_with_many_polls_gets_no_exhaustive_search_beside_its_runs(monkeypatch):

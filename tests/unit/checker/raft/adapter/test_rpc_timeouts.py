@@ -255,7 +255,7 @@ def test_larger_clusters_run_no_probe_of_their_own(monkeypatch):
     monkeypatch.setattr(
         fault_free,
         "first_leader",
-        lambda one, *given, live: sizes.append(len(one.names)) or real(one, *given, (), live),
+        lambda one, *given, live: sizes.append(len(one.names)) or real(one, *given, live),
     )
 
     assert {raft.with_servers(size).stepper.rpc_timeout_ms for size in (5, 4, 3)} == {30}

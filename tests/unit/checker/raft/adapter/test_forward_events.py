@@ -1,0 +1,171 @@
+"""Random runs poll and preempt timers without a replay, and saved states repeat those steps."""
+
+import runpy
+from contextlib import closing
+
+import pytest
+
+from benchmarks.corpus.catalog import PROGRAMS
+from checker import ObjectSystem, RaftAdapter, Unbounded, check
+from checker.model.preemption import PREEMPTION, holds_thread
+from checker.model.system import EVENT_IGNORED, Local, as_steps
+from checker.objects.runtimes.programs.running import RunningProgram
+from checker.raft.adapter import trial
+from checker.raft.adapter.live import _MomentSystem
+from checker.raft.features import PARTIAL_TIMER, PREEMPTIBLE_EVENTS
+from checker.raft.simulation.adapted import AdapterGuide
+from checker.runs.replaying import repeat_move
+from checker.runs.run import Run
+from examples import small_raft
+from tests.unit.checker.raft.adapter import polling_raft
+from tests.unit.checker.raft.adapter.forward_walks import walk
+
+pytestmark = pytest.mark.extended
+
+
+class AppliesInTicks(small_raft.Server):
+    applied = 0
+
+    def tick(self):
+        self.applied = self.commit
+        super().tick()
+
+
+class AppliesUncommitted(AppliesInTicks):
+    def tick(self):
+        super().tick()
+        if self.term > 2:
+            self.applied = len(self.log)
+
+
+def ticking(kind=AppliesInTicks, **options):
+    def cluster(names):
+        events = {"tick": kind.tick, "command": kind.propose}
+        return ObjectSystem(names, lambda name, node: kind(name, names, node.send), kind.receive, events=events)
+
+    return RaftAdapter(
+        cluster,
+        server=lambda s: small_raft.server(s) | {"applied": s.applied},
+        events={"restart": None},
+        edition="0.8",
+        **options,
+    )
+
+
+@pytest.fixture(scope="module")
+def polling():
+    raft = RaftAdapter(
+        f"python {polling_raft.__file__} deque 800{{number}} {{peers:800{{number}} }}",
+        command=lambda s, number: s.server.propose(number),
+        server=lambda s: {name: getattr(s.server, name) for name in ("role", "term", "log", "commit")},
+        events={"restart": None},
+        edition="0.8",
+    )
+    raft.validate()
+    return raft
+
+
+def spy(monkeypatch, kind, name):
+    calls, method = [], getattr(kind, name)
+    monkeypatch.setattr(kind, name, lambda *given: calls.append(None) or method(*given))
+    return calls
+
+
+@pytest.mark.parametrize("opt_out", [[], ["brief_timers"]])
+def test_random_runs_try_background_timers_without_a_replay(opt_out, monkeypatch):
+    raft, strategy = ticking(opt_out=opt_out), Unbounded(runs=10, workers=1, recovery=False)
+    check(raft, strategy=strategy)  # its probes may look ahead
+    replays = spy(monkeypatch, _MomentSystem, "return_to")
+
+    assert check(raft, strategy=strategy).verdict == "pass"
+    assert bool(replays) == bool(opt_out)
+
+
+@pytest.mark.parametrize(("kind", "verdict"), [(AppliesInTicks, "pass"), (AppliesUncommitted, "fail")])
+def test_polls_leave_the_verdict_as_it_is(kind, verdict):
+    assert check(ticking(kind, opt_out=["split_votes"]), strategy=Unbounded(runs=40, workers=1)).verdict == verdict
+
+
+def test_an_idle_poll_keeps_its_time_and_is_not_repeated():
+    raft = ticking()
+
+    step = raft.step("s1", raft.initial("s1"), Local(PARTIAL_TIMER))
+
+    assert (step.state.ticks, step.marks) == (1, (EVENT_IGNORED,))
+    assert raft.step("s1", step.state, Local(PARTIAL_TIMER)) is None
+
+
+@pytest.mark.parametrize("budget", ["timeouts", "heartbeats"])
+def test_no_poll_gets_around_a_bound(budget):
+    run, guide = Run.of(ticking(), live=False), AdapterGuide(ticking())
+    assert guide.forward_kind(run, 0, "timer") == PARTIAL_TIMER
+
+    run.rules.allowed[budget] = 1
+
+    assert guide.forward_kind(run, 0, "timer") == "timer"
+
+
+def test_a_polling_thread_is_held_only_once_at_each_point(polling):
+    start = polling.initial("s1")
+
+    plain, *held = as_steps(polling.step("s1", start, Local("preemptible timeout")))
+
+    points = [step.choice.rpartition(", ")[2] for step in held]
+    assert (plain.state.role, holds_thread(plain.choice)) == ("candidate", False)
+    assert all(map(holds_thread, points))
+    assert len(points) == len({*points}) > 0
+    assert polling.step("s1", start, Local("preemptible heartbeat")) is None
+
+
+def test_saved_states_repeat_the_polls_and_holds_of_live_servers(polling, monkeypatch):
+    run, saved = Run.of(polling), Run.of(polling, live=False)
+    run.choice_rate, replays = 1, spy(monkeypatch, _MomentSystem, "return_to")
+    with closing(run.nodes):
+        list(walk(run, [*PREEMPTIBLE_EVENTS, PARTIAL_TIMER, "loop_turn"], 25))
+
+    for move in run.moves:
+        with PREEMPTION.only_if(holds_thread(move.choice)):
+            assert repeat_move(saved, move._replace(seed=0))
+
+    assert not replays
+    assert any(move.kind in PREEMPTIBLE_EVENTS and holds_thread(move.choice) for move in run.moves)
+    assert any(move.kind == PARTIAL_TIMER for move in run.moves)
+    assert [move.choice for move in saved.moves] == [move.choice for move in run.moves]
+    assert [one.view for one in saved.states] == [one.view for one in run.states]
+
+
+@pytest.fixture(scope="module")
+def on_asyncio():
+    return runpy.run_path(f"{PROGRAMS}/raft_udp/adapter.py")["raft"]
+
+
+@pytest.mark.parametrize(
+    "name",
+    ["needs_greetings", "grants_a_vote", "answers_at_once", "votes_at_once", "awaits_responses", "overlaps_commands"],
+)
+def test_a_probe_runs_live_and_agrees_with_saved_states(name, on_asyncio, monkeypatch):
+    probe, stepper = getattr(trial, name), on_asyncio.stepper
+    saved_steps = spy(monkeypatch, ObjectSystem, "step")
+
+    live = on_asyncio.shows(probe)
+
+    assert not saved_steps
+    monkeypatch.setattr(stepper, "make_live", None)
+    assert on_asyncio.probed(name, lambda: probe(stepper)) == live
+    assert saved_steps
+
+
+def test_the_variables_of_a_main_coroutine_are_searched_only_once(on_asyncio, monkeypatch):
+    def views():
+        run = Run.of(on_asyncio)
+        with closing(run.nodes):
+            searches.clear()
+            return [[one.view for one in run.states] for _ in walk(run, ["timeout", "command"], 20)]
+
+    on_asyncio.validate()
+    searches = spy(monkeypatch, RunningProgram, "_find_names")
+    remembered, count = views(), len(searches)
+    monkeypatch.setattr(RunningProgram, "known_locals", lambda _: {})
+
+    assert views() == remembered
+    assert count == 0 < len(searches)
