@@ -10,7 +10,7 @@ from contextlib import closing
 
 import pytest
 
-from checker import Local, ObjectSystem, UsageError, check
+from checker import Bounds, ObjectSystem, UsageError, check
 from checker.model.describing.description import describe
 
 from .launching import WAIT, after, programs, write
@@ -197,10 +197,10 @@ selector, pool = selectors.SelectSelector(), concurrent.futures.ThreadPoolExecut
 
 
 def test_two_tests_of_pytest_can_share_the_system_of_a_program(tmp_path, monkeypatch):
-    (tmp_path / "sleeper.py").write_text("import time\ntime.sleep(1)\ntime.sleep(2)\n")
+    (tmp_path / "sleeper.py").write_text("import time\nfor seconds in range(1, 9):\n    time.sleep(seconds)\n")
     system = ObjectSystem(["a"], lambda _name, node: node.run_program(f"python {tmp_path}/sleeper.py"))
-    first = system.step("a", system.initial("a"), Local("timer"))
+    check(system, bounds=Bounds({"timer": 2}))
 
     monkeypatch.setenv("PYTEST_CURRENT_TEST", "another test")
 
-    assert system.step("a", system.initial("a"), Local("timer")) == first
+    assert not check(system, bounds=Bounds({"timer": 3})).violations
