@@ -10,8 +10,9 @@ from contextlib import closing
 
 import pytest
 
-from checker import Bounds, ObjectSystem, UsageError, check
+from checker import Deliver, ObjectSystem, UsageError, check
 from checker.model.describing.description import describe
+from checker.model.forward import FORWARD
 
 from .launching import WAIT, after, programs, write
 
@@ -197,10 +198,14 @@ selector, pool = selectors.SelectSelector(), concurrent.futures.ThreadPoolExecut
 
 
 def test_two_tests_of_pytest_can_share_the_system_of_a_program(tmp_path, monkeypatch):
-    (tmp_path / "sleeper.py").write_text("import time\nfor seconds in range(1, 9):\n    time.sleep(seconds)\n")
-    system = ObjectSystem(["a"], lambda _name, node: node.run_program(f"python {tmp_path}/sleeper.py"))
-    check(system, bounds=Bounds({"timer": 2}))
+    def handle(program, _sender, message):
+        program.last = message
+
+    (tmp_path / "sleeper.py").write_text("import time\ntime.sleep(1)\n")
+    system = ObjectSystem(["a"], lambda _name, node: node.run_program(f"python {tmp_path}/sleeper.py"), handle)
+    with FORWARD:  # The node stays alive, as after a scenario.
+        first = system.step("a", system.initial("a"), Deliver("a", 1))
 
     monkeypatch.setenv("PYTEST_CURRENT_TEST", "another test")
 
-    assert not check(system, bounds=Bounds({"timer": 3})).violations
+    assert system.step("a", system.initial("a"), Deliver("a", 1)) == first
