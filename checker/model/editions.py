@@ -77,8 +77,8 @@ OPT_INS: Final[Mapping[str, OptIn]] = {
     "brief_timers": OptIn(
         "0.8",
         (RAFT,),
-        "in Python, a heartbeat that waits for an RPC ends after one election timeout, and simulations avoid replays "
-        "until a cluster stalls",
+        "in Python, a heartbeat that waits for an RPC ends after one election timeout, and random runs fire "
+        "timers without undoing them, which is faster",
         is_feature=False,
     ),
     "torn_writes": OptIn("0.8", _ALL, "a power failure can keep some sectors of a write", is_feature=False),
@@ -101,7 +101,8 @@ OPT_INS: Final[Mapping[str, OptIn]] = {
     "frozen_readers": OptIn(
         "0.8",
         (SERVICE,),
-        "with large writes, calls that survive the death of a node outside `nodes` must survive if it stops reading",
+        "if a service with large writes survives the death of a node that gets no requests, it must also survive when "
+        "that node stops reading",
     ),
 }
 PROCESS_FAULTS: Final = frozenset({"graceful_stops", "stream_ends", "silent_peers", "short_reads", "backpressure"})

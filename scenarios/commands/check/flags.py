@@ -211,8 +211,8 @@ class CheckOptions:
         False, "--exact", METHOD, "Compare whole states instead of 64-bit fingerprints.",
         searches=SearchKind.EXACT | SearchKind.RECOVERY, repeats=False)
     workers: int | None = _flag(
-        None, "--workers N", LARGE, "Number of threads or processes (default 1; random simulation uses all cores).",
-        type=_COUNT)
+        None, "--workers N", LARGE,
+        "Number of threads or processes (default 1; random simulation without --runs uses all cores).", type=_COUNT)
     engine: str = _flag(
         "local", "--engine KIND", LARGE, "Use local threads (default), or ray for several machines.",
         type=click.Choice(["local", "ray"]), searches=SearchKind.SAMPLED | SearchKind.RAY)
