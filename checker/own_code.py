@@ -20,6 +20,11 @@ _FOLDERS: Final = {
 }
 
 
+def top_level(module: object) -> str:
+    """Return the first part of the dotted name *module*."""
+    return str(module).partition(".")[0]
+
+
 def package_of(module: object) -> str:
     """Return the top-level package of the named *module*, or an empty text if it only has the name of one of ours."""
     package = str(module).partition(".")[0]

@@ -285,9 +285,9 @@ def _holds(function: Callable[..., Any], views: Mapping[ActorId, Any], _history:
 class Predicates:
     """The goal, the `sometimes` predicates, and the predicates at which the search is pruned."""
 
-    goal: Predicate | None
-    sometimes: tuple[Predicate, ...]
-    prune: tuple[Predicate, ...]
+    goal: Predicate | None = None
+    sometimes: tuple[Predicate, ...] = ()
+    prune: tuple[Predicate, ...] = ()
 
     @classmethod
     def of(

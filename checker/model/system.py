@@ -232,6 +232,11 @@ class Bounds:
         return kind.budget is None or self.of(kind.budget) > 0
 
 
+def kinds_by_name(system: System) -> dict[str, EventKind]:
+    """Return the kinds of local events of *system*, in their order."""
+    return {kind.name: kind for kind in system.local_kinds}
+
+
 def expect_events(system: System, bounds: Bounds, write: Callable[[str], str]) -> None:
     """Raise UsageError if *bounds* allow no local event of *system*.
 

@@ -131,13 +131,17 @@ def missing_tool(*tools: str) -> str | None:
     return f"the PATH has no {' and no '.join(missing)}; install {ways}" if missing else None
 
 
+def _require_tools(folder: Path, *tools: str) -> None:
+    if way_out := missing_tool(*tools):
+        raise UsageError(f"{folder} cannot be built: {way_out}")
+
+
 def run_tool(folder: Path, *command: str | Path, variables: Mapping[str, str] | None = None) -> str:
     """Run a tool in *folder* with further environment *variables*, and return what it prints.
 
     Raise UsageError if it is missing or fails.
     """
-    if (way_out := missing_tool(str(command[0]))) is not None:
-        raise UsageError(f"{folder} cannot be built: {way_out}")
+    _require_tools(folder, str(command[0]))
     name = f"`{command[0]} {command[1]}`"
     try:
         with ACTIVITY.task("building a program"):
@@ -210,8 +214,7 @@ def _rust(folder: Path, work: Path, flags: tuple[str, ...]) -> Path:
 
 def _java(folder: Path, work: Path, flags: tuple[str, ...]) -> Path:
     """Return a script that starts the main class."""
-    if (way_out := missing_tool("javac", "mvn")) is not None:
-        raise UsageError(f"{folder} cannot be built: {way_out}")
+    _require_tools(folder, "javac", "mvn")
     pom = (folder / "pom.xml").read_text(encoding="utf-8", errors="replace")
     main = re.search(r"<exec\.mainClass>\s*(\S+?)\s*<", pom)
     if main is None:

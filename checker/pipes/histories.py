@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Iterator
+from functools import reduce
 from hashlib import blake2b
 
 
@@ -29,10 +30,7 @@ class EventHistory:
 
 def history_of(events: Iterable[str]) -> EventHistory | None:
     """Return the history of *events*, or None if there are none."""
-    history = None
-    for event in events:
-        history = EventHistory(history, event)
-    return history
+    return reduce(EventHistory, events, None)
 
 
 def split_events(text: str) -> Iterator[str]:

@@ -387,10 +387,14 @@ class PipeSystem:
                 after.last = longer
         return step
 
+    def _ask(self, state: PipeState, history: EventHistory | None, event: str) -> tuple[Any, Step | None]:
+        """Return the program's answer to *event* after *history*, and the step that it describes."""
+        answer = self._connection.answer(state.actor, state.text, history, event)
+        return answer, read_answer(answer, WHOLE, self._announced.version)
+
     def _new_step(self, state: PipeState, history: EventHistory | None, event: str) -> Step | None:
         """Return the reaction to *event* in *state*. Raise ProgramError if the node fails."""
-        answer = self._connection.answer(state.actor, state.text, history, event)
-        step = read_answer(answer, WHOLE, self._announced.version)
+        answer, step = self._ask(state, history, event)
         if step is None:
             return None
         reached = EventHistory(state.first, event) if self._announced.replays else None
@@ -405,8 +409,7 @@ class PipeSystem:
     def _is_repeated(self, state: PipeState, history: EventHistory | None, event: str, known: Step | None) -> bool:
         """Check whether *event* has the reaction *known* after *history*."""
         try:
-            answer = self._connection.answer(state.actor, state.text, history, event)
-            step = read_answer(answer, WHOLE, self._announced.version)
+            answer, step = self._ask(state, history, event)
         except ProgramError:
             return False
         if step is None or known is None:
@@ -500,11 +503,9 @@ class PipeSystem:
 
     def _answer(self, state: PipeState, history: Sequence[str], event: str) -> Any:
         try:
-            answer = self._connection.answer(state.actor, state.text, history_of(history), event)
-            read_answer(answer, WHOLE, self._announced.version)
+            return self._ask(state, history_of(history), event)[0]
         except (ProgramError, NondeterminismError) as error:
             return {"error": str(error)}
-        return answer
 
     def _describe(self, events: Sequence[str]) -> str:
         """Return the events as a short text."""

@@ -13,7 +13,7 @@ from checker.model.system import ActorId, EventKind, Message, System
 from checker.raft.adapter.replicas import replica_properties
 from checker.raft.logs import describe_terms
 from checker.runs.run import Run
-from checker.simulation.strategy import MOST_MESSAGES, MOST_OLD, RandomStrategy
+from checker.simulation.strategy import MOST_OLD, RandomStrategy
 from checker.workloads.guide import ServiceGuide, ServiceStrategy
 from checker.workloads.service import CALLS, Service
 from checker.workloads.workloads import Workload
@@ -153,8 +153,7 @@ class RaftServiceStrategy(ServiceStrategy):
         before = set(self._leaders())
         for _ in range(MOST_ELECTIONS):
             self._elect()
-            most = MOST_MESSAGES * len(self.actors)
-            self.flow(self.closed, most, lambda: not before.issuperset(self._leaders()), is_sure=True)
+            self.drain(self.closed, lambda: not before.issuperset(self._leaders()))
             if elected := set(self._leaders()) - before:
                 return elected
         return set()

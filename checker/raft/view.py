@@ -56,6 +56,26 @@ class ServerView:
     open_requests: tuple[str, ...] | None = field(default=None, metadata={ADDED_FIELD: True})
 
     @property
+    def last_applied(self) -> int:
+        """The applied index, or the commit index if the Raft shows none."""
+        return self.commit if self.applied is None else self.applied
+
+    @property
+    def has_unapplied(self) -> bool:
+        """True if a committed entry waits for the state machine."""
+        return self.last_applied < self.commit
+
+    @property
+    def has_uncommitted(self) -> bool:
+        """True if the log continues after the commit index."""
+        return self.commit < self.log.last_index
+
+    @property
+    def log_end(self) -> tuple[int, int]:
+        """The index and the term of the last entry."""
+        return self.log.last_index, self.log.last_term
+
+    @property
     def is_up(self) -> bool:
         """True if the server is running."""
         return self.role != DOWN
@@ -115,6 +135,11 @@ class RaftReader(ABC):
     def voters(self, view: ServerView) -> Configuration:
         """Return the configuration that the server uses. All servers vote if it shows none."""
         return configuration_of(view, self.names)
+
+
+def server_names(count: int) -> tuple[str, ...]:
+    """Return s1, s2 and so on."""
+    return tuple(f"s{number}" for number in range(1, count + 1))
 
 
 def reader_of(system: object) -> RaftReader | None:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
+from attrs import define
+
 from checker.model.system import Deliver, Disconnected, Event, Local, State, Step
 
 LOCAL, DELIVER, DUPLICATE, DROP, DISCONNECT, CUT, HEAL, HOLD, RELEASE, COPY, SET, ACT, ENVIRONMENT = range(13)
@@ -71,26 +73,31 @@ class Move(NamedTuple):
         return self.event.message if isinstance(self.event, Deliver) else self.event
 
 
+@define(eq=False, repr=False)
 class Packet:
     """A message between the actors with two indexes. The move numbered `cause` has sent it, in the state `sender`.
 
     `position` is its index among the messages of that move, or -1 for the notice of a lost connection.
     """
 
-    __slots__ = ("cause", "event", "label", "position", "sender", "source", "target")
+    source: int
+    target: int
+    event: Deliver | Disconnected
+    cause: int
+    sender: State
+    position: int = 0
+    label: str | None = None  # its type, once somebody has asked
 
-    def __init__(
-        self, source: int, target: int, event: Deliver | Disconnected, cause: int, sender: State, position: int = 0
-    ) -> None:
-        self.source, self.target, self.event, self.cause, self.sender = source, target, event, cause, sender
-        self.position = position
-        self.label: str | None = None  # its type, once somebody has asked
+    @property
+    def link(self) -> tuple[int, int]:
+        """The source and the target."""
+        return self.source, self.target
 
     @property
     def message(self) -> Any:
         """The message, or the notice of a lost connection."""
         return self.event.message if isinstance(self.event, Deliver) else self.event
 
-    def move(self, verb: int, number: int, seed: int = 0, choice: str | None = None) -> Move:
+    def move(self, verb: int, number: int, choice: str | None = None) -> Move:
         """Return the move that does *verb* to this message."""
-        return Move(verb, self.target, number, self.event, self.source, self.cause, self.position, seed, choice)
+        return Move(verb, self.target, number, self.event, self.source, self.cause, self.position, 0, choice)

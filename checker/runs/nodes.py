@@ -26,6 +26,7 @@ from checker.model.step_runner import (
     run_step,
 )
 from checker.model.system import ActorId, Deliver, Event, Local, State, Step, System, as_result, as_steps
+from checker.runs.checks import Violated
 
 TESTS_APART: Final = 4  # the next test of a sort of step comes after a quarter as many steps as it has had so far
 MOST_APART: Final = 256  # steps; a test takes as long as five, so tests cost a few percent in the end
@@ -51,17 +52,9 @@ class StepRandom(Random):
         return self.getrandbits(32) / (1 << 32)
 
 
-class StepFailed(Exception):
-    """A step has raised, or has broken the contract of `System.step`."""
-
-    def __init__(self, violation: StepViolation) -> None:
-        super().__init__(violation.reason)
-        self.violation = violation
-
-
 def violation_in(error: Exception, actor: ActorId, event: Event) -> StepViolation:
     """Return the violation for the *error* of a step. Raise it again if the system is wrong, not the actor."""
-    if isinstance(error, StepFailed):
+    if isinstance(error, Violated):
         return error.violation
     if isinstance(error, NondeterminismError):
         return StepViolation(DETERMINISTIC_STEP, str(error))
@@ -146,7 +139,7 @@ class CheckedNodes(LiveNodes):
 
 def _choose(outcomes: Outcomes, chooser: Chooser) -> Step | None:
     if outcomes and outcomes[0].violations:
-        raise StepFailed(outcomes[0].violations[-1])
+        raise Violated(outcomes[0].violations[-1])
     return choose(tuple(outcome.step for outcome in outcomes), chooser) if outcomes else None
 
 

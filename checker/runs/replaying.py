@@ -45,7 +45,7 @@ def exact_move(run: Run, action: Action, packets: Iterable[Packet]) -> Move | No
     ends = indexes[action.source], indexes[action.target]
     if isinstance(action, Disconnect):
         return Move(DISCONNECT, ends[0], 0, None, ends[1])
-    equal = [sent for sent in packets if (sent.source, sent.target) == ends and sent.message == action.message]
+    equal = [sent for sent in packets if sent.link == ends and sent.message == action.message]
     if not equal:
         return None
     packet = equal[place_of(action.message, [sent.message for sent in equal])]

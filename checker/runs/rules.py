@@ -12,7 +12,7 @@ from checker.model.environment import Timeout, elapsed_ms, is_environment
 from checker.model.network import DROPS, DUPLICATES, rules_of
 from checker.model.scripted_events import scripted_kinds
 from checker.model.state_space import GlobalState, StateSpace
-from checker.model.system import ActorId, Bounds, Disconnected, EventKind, State, System
+from checker.model.system import ActorId, Bounds, Disconnected, EventKind, State, System, kinds_by_name
 from checker.model.write_faults import armed_by
 from checker.runs import NO_BOUND
 from checker.runs.checks import Histories, PastSteps
@@ -49,7 +49,7 @@ class RunRules:
         self.is_ordered, self.is_tcp = self.network.is_ordered, self.network.has_connections
         self.actors = tuple(actors) or system.actors
         self.indexes = {actor: index for index, actor in enumerate(self.actors)}
-        self.kinds = {kind.name: kind for kind in system.local_kinds}
+        self.kinds = kinds_by_name(system)
         self.scripted_kinds: dict[str, EventKind] = {kind.name: kind for kind in abilities_of(system).scripted_kinds}
         self._timers_of = abilities_of(system)._pending_timers
         self.start: GlobalState | None = None

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import math
 import re
+from bisect import bisect_left
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from itertools import combinations, pairwise
@@ -50,11 +51,8 @@ class MoveShrinker:
 
     def remove_tail(self) -> None:
         """Bisect for the first phase after which the run fails. That helps if the verdict comes after the moves."""
-        moves, starts = self.best, _phase_starts(self.best)
-        low, high = 0, len(starts)
-        while low < high:
-            middle = (low + high) // 2
-            low, high = (low, middle) if self._consider(moves[: starts[middle]]) else (middle + 1, high)
+        moves = self.best
+        bisect_left(_phase_starts(moves), True, key=lambda start: self._consider(moves[:start]))
 
     def remove_concurrent_moves(self) -> None:
         """Try to keep only the moves that happen before the last one, in the sense of Lamport."""
@@ -171,7 +169,7 @@ class MoveShrinker:
     def _remove_single_moves(self) -> None:
         at = len(self.best)
         while (at := min(at, len(self.best)) - 1) >= 0 and not self._is_over():
-            self._consider(self.best[:at] + self.best[at + 1 :])
+            self._consider(_except(self.best, at))
 
     def _try_combinations(self, patience: float) -> bool:
         """Remove the first combination that can go. Return False if the attempts end early."""
@@ -186,23 +184,28 @@ class MoveShrinker:
     def _combinations(self) -> Iterator[Sequence[Move]]:
         """Yield the best run without several moves, the most promising candidates first."""
         moves, pairs = self.best, list(self._pairs())
-        related = [(first, second) for first, second in pairs if _are_related(moves[first], moves[second])]
-        yield from (moves[:first] + moves[first + 1 : second] + moves[second + 1 :] for first, second in related)
+        yield from (
+            _except(moves, first, second) for first, second in pairs if _are_related(moves[first], moves[second])
+        )
         size = len(moves)
         while (size := size // 2) > 1:
             yield from (moves[: max(0, end - size)] + moves[end:] for end in range(len(moves), 0, -size))
         yield from (self._without([move.number]) for move in reversed(moves))
-        yield from (moves[:first] + moves[first + 1 : second] + moves[second + 1 :] for first, second in pairs)
+        yield from (_except(moves, *pair) for pair in pairs)
 
     def _pairs(self) -> Iterator[tuple[int, int]]:
         """Yield the places of two moves, unless the second is known to be impossible without the first."""
         moves = self.best
         reach = len(moves) if len(moves) <= SHORT else NEAR
         for first in range(len(moves)):
-            taken = self._passing.get(_key(moves[:first] + moves[first + 1 :]))
+            taken = self._passing.get(_key(_except(moves, first)))
             for second in range(first + 1, min(len(moves), first + reach)):
                 if taken is None or moves[second].number in taken:
                     yield first, second
+
+
+def _except(moves: Sequence[Move], *places: int) -> list[Move]:
+    return [move for at, move in enumerate(moves) if at not in places]
 
 
 def _with_joined_waits(moves: Sequence[Move]) -> list[Move]:

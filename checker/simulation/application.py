@@ -18,8 +18,8 @@ from checker.search.facts import ApplicationCoverage, Gap
 from checker.search.problem import SearchProblem
 from checker.search.report import Counterexample, Report
 from checker.search.strategy import Unbounded
-from checker.simulation.report import SampledReport, Sampling
-from checker.simulation.search import DEFAULT_TIME_S
+from checker.simulation.report import Sampling
+from checker.simulation.search import DEFAULT_TIME_S, report_without_runs
 
 SHARE: Final = 0.05  # of the time; the sequences that a bug needs are mostly short
 PATIENCE: Final = 3  # the share is of processor time, but on a busy machine it ends after so many times as much
@@ -44,8 +44,8 @@ def after_application(problem: SearchProblem, strategy: Unbounded, search: Calla
     violations, coverage, gaps = findings
     if violations and problem.stop_at_first:
         kinds = {action.kind for one in violations for action in one.schedule if isinstance(action, LocalEvent)}
-        report = _report_without_runs(strategy, problem.watch.clock.wall() - begin_s, coverage)
-        report = evolve(report, happened=tuple(sorted(kinds)))
+        report: Report = report_without_runs(Sampling(seed=strategy.seed), problem.watch.clock.wall() - begin_s)
+        report = evolve(report, happened=tuple(sorted(kinds)), distinct_steps=coverage.steps)
     else:
         if strategy.on_finding is not None:
             for found in violations:
@@ -69,25 +69,3 @@ def _progress_of(problem: SearchProblem, strategy: Unbounded) -> Callable[[int],
         return spent_s / (SHARE * (watch.limits.time_s or DEFAULT_TIME_S))
 
     return progress
-
-
-def _report_without_runs(strategy: Unbounded, seconds: float, coverage: ApplicationCoverage) -> Report:
-    counts = ("states", "transitions", "depth", "deadlocks", "pruned", "visited_bytes", "disk_bytes")
-    return SampledReport(
-        verdict="unknown",
-        complete=False,
-        limits_hit=(),
-        seconds=seconds,
-        distinct_steps=coverage.steps,
-        compile_seconds=0.0,
-        collision_probability=0.0,
-        violations=(),
-        reached=None,
-        sometimes={},
-        marks={},
-        events={},
-        first_depth={},
-        never_enabled=(),
-        sampling=Sampling(seed=strategy.seed),
-        **dict.fromkeys(counts, 0),  # type: ignore[arg-type]  # all of these are numbers
-    )

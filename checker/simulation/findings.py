@@ -43,12 +43,15 @@ class Confirmations:
         self._seconds: dict[int, float] = {}  # by the `id` of a schedule in `_known`
         self._known: dict[Symptom | None, dict[tuple[int, int], Counterexample]] = {}
 
+    def __contains__(self, finding: Finding) -> bool:
+        return (finding.seed, finding.number) in self._known.get(finding.symptom, ())
+
     def of(self, findings: Sequence[Finding], *, is_late: bool) -> Iterator[Counterexample]:
         """Yield a counterexample for each of *findings*.
 
         If it *is_late*, a barely shrunk run is only counted, provided that another one has its symptom.
         """
-        for finding in sorted(findings, key=lambda finding: len(finding.actions)):
+        for finding in sorted(findings, key=Finding.length):
             known, key = self._known.setdefault(finding.symptom, {}), (finding.seed, finding.number)
             if key not in known:
                 is_needless = known and is_late and finding.is_cut_short
@@ -82,21 +85,24 @@ def counterexample_of(config: SimulationConfig, finding: Finding) -> Counterexam
         discovery = Discovery(finding.name, 0, None, finding.reason, depth=1)
         with confirming(finding.name):
             found = CounterexampleReplay(space, properties).failure(discovery, finding.actions)
-    found = evolve(found, sampled_size=finding.variation.servers, seed=finding.seed)
-    found = evolve(
-        found, found_by=finding.strategy, is_cut_short=finding.is_cut_short, is_over_budget=finding.is_over_budget
+    settings = " ".join(f"{name}={value}" for name, value in finding.variation.settings)
+    return evolve(
+        _with_labels(found, {SCRIPT: "; ".join(finding.script), "settings": settings}),
+        sampled_size=finding.variation.servers,
+        seed=finding.seed,
+        found_by=finding.strategy,
+        is_cut_short=finding.is_cut_short,
+        is_over_budget=finding.is_over_budget,
     )
-    if finding.script:
-        found = evolve(found, trace=evolve(found.trace, about={**found.trace.about, SCRIPT: "; ".join(finding.script)}))
-    if settings := " ".join(f"{name}={value}" for name, value in finding.variation.settings):
-        return evolve(found, trace=evolve(found.trace, about={**found.trace.about, "settings": settings}))
-    return found
 
 
 def labelled(found: Counterexample, runs: int) -> Counterexample:
     """Return *found* with a trace that says how it differs from the other findings of so many *runs*."""
     count = f"{found.count:,} of {max(runs, found.count):,}" if found.count else ""
-    labels = {"signature": str(found.signature()), FAILING_RUNS: count, STRATEGY: found.found_by}
+    return _with_labels(found, {"signature": str(found.signature()), FAILING_RUNS: count, STRATEGY: found.found_by})
+
+
+def _with_labels(found: Counterexample, labels: dict[str, str]) -> Counterexample:
     about = {**found.trace.about, **{name: text for name, text in labels.items() if text}}
     return evolve(found, trace=evolve(found.trace, about=about))
 

@@ -38,20 +38,18 @@ from checker.model.preemption import HELD, holds_thread
 from checker.model.scripted_events import replayable_kinds, scripted_kinds
 from checker.model.state_space import DISCONNECTS, DROPS, DUPLICATES, Action, StateSpace
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT
-from checker.model.system import Bounds, Event, Local
+from checker.model.system import Bounds, Event, Local, kinds_by_name
 from checker.model.system_info import crash_effects_of
 from checker.model.write_faults import DAMAGE_BUDGETS
 from checker.objects.runtimes.base import LOOP_TURN, TIMER
-from checker.runs.checks import CoverageCounts
 from checker.runs.moves import LOCAL, Move
 from checker.runs.nodes import SavedNodes
 from checker.runs.replaying import similar_choices, similar_packets
 from checker.runs.run import Found, MoveCounts, Packet, Run, RunEnds
-from checker.search.problem import Predicates
 from checker.simulation import NO_BOUND
 from checker.simulation.guide import Guide, guide_of
 from checker.simulation.strategy import RandomStrategy
-from checker.simulation.variants import Mode, SimulationConfig, Variant, Variation, every_property
+from checker.simulation.variants import Mode, SimulationConfig, Variant, Variation
 from checker.traces.counts import CountVariants
 from checker.traces.matching import (
     DELIVER,
@@ -180,7 +178,7 @@ class NearbySearch:
             prefix = self.steps[: run.random.randint(0, len(self.steps))]
             while prefix and is_environment(prefix[-1].kind):  # time must pass at all nodes, or at none
                 prefix = prefix[:-1]
-            _Follower(run, prefix, self, 0.0).follow()
+            _Follower(run, prefix, self).follow()
             RandomStrategy(cast(Guide, run.rules.guide), run).take_phases(len(self.steps) - len(prefix) + 1)
 
         def simulate_anew(run: Run) -> None:
@@ -203,7 +201,7 @@ class NearbySearch:
                 other = f", only {found.name} [{kind}]; if that is the same bug, put it into the file's signature"
             return False
 
-        has_runtime = any(kind.name == LOOP_TURN for kind in self.space.system.local_kinds)
+        has_runtime = LOOP_TURN in kinds_by_name(self.space.system)
         cost = max(SLOW_STEP_COST, len(self.steps) // 2) * has_runtime  # a longer run has longer histories
         stages: list[tuple[Iterable[_Strategy], StateSpace, int]] = [
             (repeat(follow), self._bounded(1 + has_diverged), GUIDED_STEPS if has_diverged else UNCHANGED_STEPS),
@@ -226,7 +224,7 @@ class NearbySearch:
         space, counts = self._bounded(1, has_saved_links=True), MoveCounts()
 
         def applies(run: Run) -> bool:
-            return _Follower(run, self.steps, self, 0.0).follow()
+            return _Follower(run, self.steps, self).follow()
 
         actions = self._sample(space, repeat(applies), GUIDED_STEPS, self._checked(), counts)
         return NearbyResult(actions, counts.moves, space)
@@ -237,7 +235,7 @@ class NearbySearch:
         The first takes only the saved steps. `space` must have the bounds of whatever follows them.
         """
         for number, run in enumerate(islice(self._open_runs(), count)):
-            follower = _Follower(run, self.steps, self, 0.0)
+            follower = _Follower(run, self.steps, self)
             is_whole = follower.follow() if number else follower.follow_strictly()
             follower.lose_dropped()
             yield run, is_whole
@@ -245,7 +243,7 @@ class NearbySearch:
     def runs_with_other_counts(self) -> Iterator[Run]:
         """Yield the runs of the likeliest other counts, for the caller to continue as those of `closest_runs`."""
         for steps, run in zip(self._likeliest_variants(), self._open_runs(), strict=False):
-            follower = _Follower(run, steps, self, 0.0)
+            follower = _Follower(run, steps, self)
             follower.follow_strictly(is_patient=True)
             follower.lose_dropped()
             yield run
@@ -254,7 +252,7 @@ class NearbySearch:
         """Return the run with this *number* among `runs_with_other_counts`, for a check that only the caller makes."""
 
         def follow(steps: Sequence[SavedStep], run: Run) -> bool:
-            _Follower(run, steps, self, 0.0).follow_strictly(is_patient=True)
+            _Follower(run, steps, self).follow_strictly(is_patient=True)
             return True
 
         space, counts = self._bounded(NO_BOUND, losses=NO_BOUND), MoveCounts()
@@ -273,12 +271,12 @@ class NearbySearch:
         """Yield runs of `space` that have just begun, and which only an exception ends."""
         variant, random, muted = self._variant(self.space), Random(0), self._checked() - {NO_HANDLER_ERROR}
         while True:
-            run = variant.new_run(Mode.STEPPED, 0, random, muted, MoveCounts(), CoverageCounts())
+            run = variant.new_run(Mode.STEPPED, 0, random, muted, MoveCounts())
             run.begin()
             yield run
 
     def _variant(self, space: StateSpace) -> Variant:
-        config = SimulationConfig(space=space, properties=self.properties, predicates=Predicates(None, (), ()))
+        config = SimulationConfig(space=space, properties=self.properties)
         variant = Variant(config, Variation(), may_be_live=False)
         variant.saved_nodes = self.actors
         return variant
@@ -288,7 +286,7 @@ class NearbySearch:
 
         def follow(plan: _WaitPlan, hold: int | None, run: Run) -> None:
             nonlocal has_held
-            follower = _Follower(run, self.steps, self, 0.0)
+            follower = _Follower(run, self.steps, self)
             has_held = follower.follow_with_waits(plan, hold)
             follower.finish()
 
@@ -301,7 +299,7 @@ class NearbySearch:
 
     def _with_other_counts(self) -> Iterator[_Strategy]:
         def follow(steps: Sequence[SavedStep], run: Run, *, is_patient: bool = False) -> None:
-            follower = _Follower(run, steps, self, 0.0)
+            follower = _Follower(run, steps, self)
             follower.follow_strictly(is_patient=is_patient)
             follower.finish()
 
@@ -313,8 +311,7 @@ class NearbySearch:
         return CountVariants(self.steps, [kind.name for kind in self.space.system.local_kinds], self.fixed_events)
 
     def _checked(self) -> set[str]:
-        always = {NO_HANDLER_ERROR, DETERMINISTIC_STEP, UNCHANGED_INPUT}
-        return always | {checked.name for checked in every_property(self.properties)}
+        return {NO_HANDLER_ERROR, DETERMINISTIC_STEP, UNCHANGED_INPUT, *self.properties.names}
 
     def _bounded(
         self, repeats: int, *, losses: int = 1, unbounded: Iterable[str] = (), has_saved_links: bool = False
@@ -370,7 +367,7 @@ class NearbySearch:
         for is_found in attempts:
             if is_spent():
                 break
-            run = variant.new_run(Mode.STEPPED, 0, random, muted, counts, CoverageCounts())
+            run = variant.new_run(Mode.STEPPED, 0, random, muted, counts)
             run.on_step = end_if_spent
             with suppress(RunEnds), DEBUGGING.quietly(), FORWARD:
                 run.begin()
@@ -392,7 +389,7 @@ class _Follower:
     words still count, and whether each type that they do not name is new, renamed, or left in flight on purpose.
     """
 
-    def __init__(self, run: Run, steps: Sequence[SavedStep], search: NearbySearch, detour_rate: float) -> None:
+    def __init__(self, run: Run, steps: Sequence[SavedStep], search: NearbySearch, detour_rate: float = 0.0) -> None:
         self._run, self._steps, self._matcher, self._random = run, steps, search.matcher, run.random
         self._fixed_events = search.fixed_events
         self._kinds = run.rules.kinds | {
@@ -502,6 +499,9 @@ class _Follower:
             if not self._try_any([partial(self._deliver_any, self._in_flight()), partial(self._work, actor)]):
                 return
 
+    def _link(self, step: SavedStep) -> tuple[int, int]:
+        return self._places[step.source], self._places[step.target]
+
     def _deviates(self) -> bool:
         return self._random.random() < self._detour_rate
 
@@ -520,9 +520,9 @@ class _Follower:
 
     def _detour(self, step: SavedStep) -> bool:
         """Take a move that may enable *step*: between its two actors if possible, and else anywhere."""
-        source, target = self._places[step.source], self._places[step.target]
+        source, target = self._link(step)
         flight = [packet for packet in self._in_flight() if self._detour_rate or self._reading(packet) != "named"]
-        near = [packet for packet in flight if packet.target == source or _ends(packet) == (source, target)]
+        near = [packet for packet in flight if packet.target == source or packet.link == (source, target)]
         is_near = self._try_any([partial(self._deliver_any, near), partial(self._work, source)])
         return is_near or self._deliver_any(flight)
 
@@ -538,7 +538,7 @@ class _Follower:
         return spare > 0 and run.fire(actor, kind.name)
 
     def _take(self, step: SavedStep) -> bool:
-        run, source, target = self._run, self._places[step.source], self._places[step.target]
+        run, (source, target) = self._run, self._link(step)
         if step.verb == DISCONNECT:
             return run.disconnect(source, target)
         if step.verb == EVENT:
@@ -582,10 +582,10 @@ class _Follower:
 
     def _candidates(self, step: SavedStep) -> list[Packet]:
         """Return the messages that *step* can mean, in the order in which this run tries them."""
-        run, ends = self._run, (self._places[step.source], self._places[step.target])
+        run, ends = self._run, self._link(step)
         keeps = run.rules.space.network_rules.keeps_messages or step.verb == DUPLICATE
         again = [packet for packet in run.arrived if keeps or self._copies[packet] > 0]
-        channel = [packet for packet in (*self._in_flight(), *again) if _ends(packet) == ends]
+        channel = [packet for packet in (*self._in_flight(), *again) if packet.link == ends]
         ranked = similar_packets(run, step, self._matcher, channel)
         if not ranked:
             renamed = [packet for packet in channel if self._reading(packet) == "renamed"]
@@ -612,11 +612,7 @@ class _Follower:
         if packet in self._dropped or self._run.rules.allowed[DROPS] < NO_BOUND:
             return packet in self._dropped
         drops = (step for step in self._steps if step.verb == DROP and self._matcher.has_type(step, packet.message))
-        return any(_ends(packet) == (self._places[step.source], self._places[step.target]) for step in drops)
+        return any(packet.link == self._link(step) for step in drops)
 
     def _deliver_any(self, packets: Iterable[Packet]) -> bool:
         return self._try_any([partial(self._deliver, packet) for packet in packets])
-
-
-def _ends(packet: Packet) -> tuple[int, int]:
-    return packet.source, packet.target

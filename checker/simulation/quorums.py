@@ -14,7 +14,7 @@ from typing import Final
 from attrs import Factory, define
 
 from checker.model.preemption import preempts_thread
-from checker.runs.run import MOST_MESSAGES, Packet, Run
+from checker.runs.run import Packet, Run
 from checker.simulation.guide import Guide
 from checker.simulation.strategy import BACKLOG, RandomStrategy
 
@@ -78,7 +78,7 @@ class QuorumStrategy(RandomStrategy):
         """Do the first background work, and deliver its messages."""
         for node in self.actors:
             self.work(node)
-        self.flow((), MOST_MESSAGES * len(self.actors), is_sure=True)
+        self.drain()
 
     def finish(self) -> None:
         """Let the open requests end."""
@@ -145,7 +145,7 @@ class QuorumStrategy(RandomStrategy):
             self._continue(operation)
 
     def _continue(self, operation: MessageFlow, *, may_stop: bool = False, retries: int = 0) -> None:
-        run, left = self.run, MOST_MESSAGES * len(self.actors)
+        run, left = self.run, self.most_messages
         while left > 0:
             sent = self.shuffled(run.take_sent())
             is_broadcast = self._note(operation, sent)
@@ -172,13 +172,15 @@ class QuorumStrategy(RandomStrategy):
         operation.waiting += sent
         operation.nodes += {packet.source for packet in sent if packet.source in self.actors} - {*operation.nodes}
         targets = [*dict.fromkeys(packet.target for packet in sent if packet.target in self.actors)]
-        if len(targets) > 1 and not operation.excluded:
+        if len(targets) < 2:
+            return False
+        if not operation.excluded:
             self._coordinator = sent[0].source
-        if len(targets) > 1 and operation.excluded is None:
+        if operation.excluded is None:
             others = sorted((node for node in targets if node != self._coordinator), key=self._missed.__ne__)
             operation.excluded = () if self.chance(ALL_REACHED_RATE) else others[: len(others) // 2]
             self._missed = others[0]
-        return len(targets) > 1
+        return True
 
     def _deliver_one(self, operation: MessageFlow) -> bool:
         for packet in operation.waiting:

@@ -41,7 +41,7 @@ from checker.simulation.portfolio import portfolio_of
 from checker.simulation.shrink import SLOT, Finding, PendingFailure, watch_rules
 from checker.simulation.strategy import RandomStrategy
 from checker.simulation.triage import OVERHEAD_SHARE, TimeBudget, Triage
-from checker.simulation.variants import Mode, SimulationConfig, Variants, every_property
+from checker.simulation.variants import Mode, SimulationConfig, Variants
 from checker.traces.signature import Signature
 
 RECOVERY_SHARE: Final = 0.35  # of the moves; a test that never comes to rest would otherwise take all the time
@@ -157,7 +157,7 @@ class Sampler:
 
     def _harmless_properties(self) -> set[str]:
         """Return the properties after whose violation a run goes on, so that a shallow bug hides no deeper one."""
-        names = {checked.name for checked in every_property(self._task.config.properties)}
+        names = self._task.config.properties.names
         if not self.guide.tests_recovery:  # else the step that is left out would look like a second bug
             names |= {NO_HANDLER_ERROR, DETERMINISTIC_STEP, UNCHANGED_INPUT}
         return names.difference(self.guide.fatal_properties())
@@ -217,27 +217,24 @@ class Sampler:
 
     def tally(self, *, asks_system: bool = True) -> Tally:
         """Return what was done so far. The system's own warnings need *asks_system*, which surveys its libraries."""
-        counts = self._counts
-        own = Tally(
+        counts, inner = self._counts, abilities_of(inner_system(self._task.config.space.system))
+        caveats = split_caveats(inner.not_explored()) if asks_system and inner.take_warnings else ()
+        return self._own + Tally(
             times=counts.times,
             most_timed_checks=self._own.coverage[TIMED_CHECKS],
             moves=counts.moves,
             marks=counts.marks,
             events=counts.events,
             matches=self._coverage.matches,
+            findings=self.findings,
+            notices=list(self._triage.notices.items()),
+            not_explored=[*caveats, *self._triage.warnings(), *self.guide.doubts()],
+            pending_failures=self._triage.waiting,
         )
-        own.findings, own.notices = self.findings, list(self._triage.notices.items())
-        inner = abilities_of(inner_system(self._task.config.space.system))
-        if asks_system and inner.take_warnings:
-            own.not_explored = [*split_caveats(inner.not_explored())]
-        own.not_explored += [*self._triage.warnings(), *self.guide.doubts()]
-        return self._own + evolve(own, pending_failures=self._triage.waiting)
 
     def close(self) -> None:
         """End all runs, and their live nodes."""
-        if self._lanes is not None:
-            self._lanes.close()
-        self._lanes = None
+        self._close_lanes()
         self._variants.close()
 
     def sample(self, is_over: Callable[[], bool]) -> None:
@@ -258,6 +255,9 @@ class Sampler:
     def end(self) -> None:
         """Take no further run. Every failure is then due to be shrunk."""
         self._has_ended = True
+        self._close_lanes()
+
+    def _close_lanes(self) -> None:
         if self._lanes is not None:
             self._lanes.close()  # unfinished runs hand over the violations that they have gone past
         self._lanes = None
@@ -327,7 +327,7 @@ class Sampler:
         run = variant.new_run(mode, slot, random, (), self._counts, self._coverage)
         run.checks.tolerated = self._tolerated
         run.checks.inputs = InputWatch(own.inputs, self.user_invariants, self.guide.needed_inputs())
-        blank = PendingFailure(variant=variant, name="", reason="", moves=(), mode=mode, strategy=recipe.label)
+        blank = PendingFailure(variant=variant, mode=mode, strategy=recipe.label)
         variant.users += 1
         try:
             run.begin()
@@ -342,7 +342,7 @@ class Sampler:
             self._follow(blank, recipe.begin(variant.guide, run))
         except Found as found:
             has_failed = True
-            self._pending.append(evolve(blank, name=found.name, reason=found.reason, moves=tuple(found.run.moves)))
+            self._pending.append(blank.with_violation(found))
         except RunEnds:
             pass
         finally:
@@ -391,11 +391,11 @@ class Sampler:
             if strategy.is_brief:
                 self._test_recovery(blank, strategy, is_last=strategy.chance(FULL_RECOVERY_RATE))
             elif self._can_afford_recovery():
-                before = strategy.run.step_count + strategy.run.sibling_steps
+                before = strategy.run.total_steps
                 try:
                     self._test_recovery(blank, strategy, is_last=number == len(fault_phases))
                 finally:
-                    self._recovery_moves += strategy.run.step_count + strategy.run.sibling_steps - before
+                    self._recovery_moves += strategy.run.total_steps - before
             elif number == len(fault_phases):
                 strategy.finish()
         self._brief_moves += strategy.run.step_count if strategy.is_brief else 0
@@ -449,7 +449,7 @@ class Sampler:
                 ending, stuck = timed or ending, None
                 if timed or not variant.guide.recovers_quickly(run, ending):
                     moves = run.moves_with_losses()  # an attempt that has failed counts among the faults
-                    before = run.step_count + run.sibling_steps
+                    before = run.total_steps
                     stuck = variant.guide.recovery_problem(run, ending)
         except FoundAtDemand as found:
             self._note_condition(found.condition)
@@ -463,7 +463,7 @@ class Sampler:
             self._own.recoveries += 1
         else:
             pending = evolve(blank, name=RECOVERS, reason=stuck.reason, moves=moves)
-            check_moves = run.step_count + run.sibling_steps - before
+            check_moves = run.total_steps - before
             self._pending.append(evolve(pending, ending=ending, stuck=stuck, check_moves=check_moves))
             self._note_condition(condition_of(stuck.reason))
         if stuck is not None or run.checks.has_given_up:
@@ -501,8 +501,7 @@ class Sampler:
 
     def _audit(self, audited: PendingFailure) -> None:
         self._audited_moves += len(audited.moves)
-        counts = MoveCounts(self._counts.wall)
-        counts.end_s = self._counts.end_s
+        counts = MoveCounts(self._counts.wall, self._counts.end_s)
         run = audited.variant.new_run(Mode.STEPPED, SLOT, Random(0), (), counts, self._coverage)
         run.checks.tolerated = self._tolerated
         self._watch_warnings(audited, run, may_look_ahead=True)
@@ -512,7 +511,7 @@ class Sampler:
                 for move in audited.moves:
                     repeat_move(run, move)
         except Found as found:
-            self._pending.append(evolve(audited, name=found.name, reason=found.reason, moves=tuple(run.moves)))
+            self._pending.append(audited.with_violation(found))
         self._note_tolerated(audited, run)
 
 

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, nullcontext, suppress
 from typing import Any, Final
 
-from attrs import asdict, evolve
+from attrs import evolve
 
 from checker.engine.watchdog import Limits, Watchdog
 from checker.errors import ForcedStop, ProgramInterrupt, UsageError, expect
@@ -24,7 +24,7 @@ from checker.model.preemption import ADAPTER_GAP, JOB_THREADS, LOCK_GAP, PREEMPT
 from checker.model.properties import StepRule
 from checker.model.state_space import FAULTS, validate_system
 from checker.model.step_runner import DETERMINISTIC_STEP
-from checker.model.system import Bounds, System
+from checker.model.system import Bounds, System, kinds_by_name
 from checker.model.system_info import system_name
 from checker.model.write_faults import LATE_CRASH_GAP, LATE_FAILURE_GAP, MEDIA_FAULTS
 from checker.objects.runtimes.aio.executors import THREAD_GAP
@@ -88,10 +88,30 @@ def report_if_too_slow(
             abilities_of(system).validate_network(network, bounds or Bounds())
         return None
     sampling = Sampling(seed=strategy.seed, shortfall=Shortfall.FEW_RUNS, slowest=alarm.slowest())
-    own: dict[str, Any] = {"seconds": watch.clock.wall() - begin_s, "sometimes": {}, "marks": {}, "events": {}}
-    own |= {"violations": (), "reached": None, "never_enabled": (), "limits_hit": ("max_time_s",)}
-    own |= {"system": system_name(system), "fault_model": "no faults: the search has not begun"}
-    return SampledReport(verdict="unknown", complete=False, sampling=sampling, **_counts_of(None) | own)
+    return evolve(
+        report_without_runs(sampling, watch.clock.wall() - begin_s),
+        limits_hit=("max_time_s",),
+        system=system_name(system),
+        fault_model="no faults: the search has not begun",
+    )
+
+
+def report_without_runs(sampling: Sampling, seconds: float) -> SampledReport:
+    """Return the report of a search that has ended before its first run."""
+    return SampledReport(
+        verdict="unknown",
+        complete=False,
+        limits_hit=(),
+        seconds=seconds,
+        violations=(),
+        reached=None,
+        sometimes={},
+        marks={},
+        events={},
+        never_enabled=(),
+        sampling=sampling,
+        **_counts_of(None),
+    )
 
 
 def time_limit_s(limits: Limits, strategy: Unbounded) -> float:
@@ -135,7 +155,6 @@ class _UnboundedSearch:
         self._confirmed_so_far: tuple[Counterexample, ...] = ()
         self._writing_s = 0.0  # of the time limit, left to the caller
         self._is_forced = False  # to stop, so no run can be replayed
-        self._replayed: set[object] = set()  # the keys of the findings that have their counterexample
         self._collected = 0  # findings
         self._announced: set[str] = set()
         self._guide = self._sampler.guide
@@ -279,10 +298,11 @@ class _UnboundedSearch:
     def _take_turn(self) -> None:
         self._workers.raise_failure()
         rounds, now_s = self._rounds, self._clock.wall()
-        if not self._workers.has_started and (now_s - self._begin_s > WORKERS_AFTER_S or self._strategy.runs):
+        spent_s = now_s - self._begin_s
+        if not self._workers.has_started and (spent_s > WORKERS_AFTER_S or self._strategy.runs):
             self._start_workers()
         share = self._complete_share()
-        is_aside, spent_s = share == COMPLETE_SHARE, now_s - self._begin_s
+        is_aside = share == COMPLETE_SHARE
         is_early = is_aside and spent_s < min(COMPLETE_AFTER_S, self._time_s / 3)
         budget = self._sampler.budget
         allowed_s = min(share * spent_s, rounds.spent_s + budget.spare_s if is_aside and rounds.spent_s else math.inf)
@@ -300,11 +320,11 @@ class _UnboundedSearch:
         else:
             time.sleep(TURN_S / 2)
         self._collect()
-        if now_s - self._begin_s > self._compare_at_s * 0.7 and not self._comparison and not self._strategy.runs:
+        if spent_s > self._compare_at_s * 0.7 and not self._comparison and not self._strategy.runs:
             begin(self._system)  # it starts while the search goes on
         # With a number of runs, the sample of steps must not depend on the speed of the machine.
         may_compare = not self._strategy.runs and (not self._comparison or budget.spare_s > 0)
-        if now_s - self._begin_s > self._compare_at_s and may_compare and not self._is_over_or_busy():
+        if spent_s > self._compare_at_s and may_compare and not self._is_over_or_busy():
             self._compare_at_s *= 2
             with budget.overhead():
                 self._compare()
@@ -379,40 +399,40 @@ class _UnboundedSearch:
     # The report
 
     def _not_explored(self, tally: Tally) -> str | None:
-        own = abilities_of(self._system).not_explored()
-        lines = [*split_caveats(own), *tally.not_explored]
-        closed = [gap for name in edition_of(self._system).opt_ins for gap in _CLOSED_GAPS.get(name, ())]
-        lines = [line for line in lines if line not in (*self._guide.moot_gaps, *closed)]
+        abilities, opt_ins = abilities_of(self._system), edition_of(self._system).opt_ins
+        lines, named = [*split_caveats(abilities.not_explored()), *tally.not_explored], abilities._named_environment()
+        closed = [*self._guide.moot_gaps, *(gap for name in opt_ins for gap in _CLOSED_GAPS.get(name, ()))]
+        if "random" in named and tally.runs > 1:  # those had seeds
+            closed.append(FIXED_GAP)
+        if tally.events[PREEMPT.name] and PREEMPT in self._system.local_kinds:
+            closed += LOCK_GAP, ADAPTER_GAP
+            if tally.values[JOB_THREADS, 1]:
+                closed += SUBMIT_GAP, TIMER_GAP, THREAD_GAP
+        if "clock" in named and "clock" in opt_ins and tally.runs:
+            closed.append(CLOCK_GAP)
+        lines = [line for line in lines if line not in closed]
         if not tally.findings:
             lines += self._guide.unreached(tally.reach)
-        named = abilities_of(self._system)._named_environment()
-        if "random" in named and tally.runs > 1:  # those had seeds
-            lines = [line for line in lines if line != FIXED_GAP]
-        if tally.events[PREEMPT.name] and PREEMPT in self._system.local_kinds:
-            jobs = (SUBMIT_GAP, TIMER_GAP, THREAD_GAP) if tally.values[JOB_THREADS, 1] else ()
-            lines = [line for line in lines if line not in (LOCK_GAP, ADAPTER_GAP, *jobs)]
-        if "clock" in named and "clock" in edition_of(self._system).opt_ins and tally.runs:
-            lines = [line for line in lines if line != CLOCK_GAP]
-        elif tally.recoveries or tally.inconclusive:
+        if tally.recoveries or tally.inconclusive:
             narrower = untried(CLOCK_GAP.replace("but", "but outside of recovery checks", 1))
             lines = [narrower if line == CLOCK_GAP else line for line in lines]
         return join_caveats(lines)
 
     def _report(self, tally: Tally) -> SampledReport:
-        problem, rounds, goal, limit = self._problem, self._rounds, self._problem.predicates.goal, self._limit_hit()
-        every = sorted((*tally.findings, *self._differing), key=lambda one: len(one.actions))
-        wanted = next((one for one in every if goal is not None and one.name == goal.name), None)
+        problem, rounds, limit = self._problem, self._rounds, self._limit_hit()
+        every = sorted((*tally.findings, *self._differing), key=Finding.length)
+        wanted = next((one for one in every if self._config.is_goal(one.name)), None)
         findings = self._violations_in(tally)
         if problem.stop_at_first:
-            findings = [] if self._complete else sorted(findings, key=lambda found: len(found.actions))[:1]
+            findings = [] if self._complete else sorted(findings, key=Finding.length)[:1]
         violations = distinct((*self._complete, *self._confirmed(findings)))
         reached = next((report.reached for report in self._decisive if report.reached), None)
         reached = reached or (None if wanted is None or self._is_forced else witness_of(self._config, wanted))
         searched = [report for report in (rounds.report, *self._decisive) if report is not None]
         marks = sum((Counter(report.marks) for report in searched), tally.marks)
-        first = min(findings, key=lambda found: len(found.actions), default=wanted) if not self._decisive else None
+        first = min(findings, key=Finding.length, default=wanted) if not self._decisive else None
         sampling = self._sampling(tally, marks, first)
-        kinds = {kind.name for kind in self._system.local_kinds}
+        kinds = kinds_by_name(self._system)
         events = {name: count for name, count in tally.events.items() if name in kinds}
         own: dict[str, Any] = {
             "verdict": self._verdict(sampling, is_broken=bool(violations), is_reached=reached is not None),
@@ -459,9 +479,8 @@ class _UnboundedSearch:
                 yield from (Gap(GapKind.CONSTANT_FIELD, name, field) for field in unchanged_inputs(tally.inputs, name))
 
     def _violations_in(self, tally: Tally) -> list[Finding]:
-        goal = self._problem.predicates.goal
-        failing = (finding for finding in (*tally.findings, *self._differing) if not finding.is_warning)
-        return [finding for finding in failing if goal is None or finding.name != goal.name]
+        every = *tally.findings, *self._differing
+        return [finding for finding in every if not (finding.is_warning or self._config.is_goal(finding.name))]
 
     def _warnings(self, tally: Tally, violations: Sequence[Counterexample]) -> tuple[Counterexample, ...]:
         """Return the warnings that none of *violations* shows already."""
@@ -474,9 +493,8 @@ class _UnboundedSearch:
     def _confirmed(self, findings: Sequence[Finding]) -> tuple[Counterexample, ...]:
         """Return a counterexample for each signature of *findings*, the shortest first."""
         if self._is_forced:
-            findings = [one for one in findings if (one.symptom, one.seed, one.number) in self._replayed]
-        confirmed = [*self._confirmations.of(findings, is_late=self._limit_hit() is not None)]
-        self._replayed.update((one.symptom, one.seed, one.number) for one in findings)
+            findings = [one for one in findings if one in self._confirmations]
+        confirmed = self._confirmations.of(findings, is_late=self._limit_hit() is not None)
         return distinct(sorted(confirmed, key=lambda found: len(found.schedule)))
 
     def _verdict(self, sampling: Sampling, *, is_broken: bool, is_reached: bool) -> Verdict:
@@ -572,6 +590,4 @@ def _counts_of(report: Report | None) -> dict[str, Any]:
     counts = ("states", "transitions", "depth", "deadlocks", "pruned", "visited_bytes", "disk_bytes", "distinct_steps")
     others: dict[str, Any] = {"compile_seconds": 0.0, "collision_probability": 0.0, "first_depth": {}}
     fields = dict.fromkeys(counts, 0) | others | {"reduced_by": (), "decided_by": None}
-    if report is None:
-        return fields
-    return {name: value for name, value in asdict(report, recurse=False).items() if name in fields}
+    return fields if report is None else {name: getattr(report, name) for name in fields}

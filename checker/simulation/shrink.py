@@ -24,7 +24,6 @@ from checker.model.properties import StepRule
 from checker.model.state_space import Action
 from checker.model.step_runner import NO_HANDLER_ERROR, StepViolation
 from checker.model.system import Event, Local, State, Step
-from checker.runs.checks import CoverageCounts
 from checker.runs.moves import ENVIRONMENT, LOCAL, Move
 from checker.runs.replaying import repeat_move
 from checker.runs.run import Found, MoveCounts, Run, RunEnds
@@ -43,7 +42,7 @@ from checker.simulation import RECOVERS
 from checker.simulation.costs import STARTING_COST, STEPPED_FACTOR_ON_THREADS, move_cost
 from checker.simulation.guide import Inconclusive, Stuck
 from checker.simulation.recovery import FaultEnding
-from checker.simulation.variants import Mode, Variant, Variants, Variation, every_property
+from checker.simulation.variants import Mode, Variant, Variants, Variation
 from checker.traces.signature import Signature, text_of_rules
 
 MOST_MOVES: Final = 42_000
@@ -75,9 +74,9 @@ class PendingFailure:
     """
 
     variant: Variant
-    name: str
-    reason: str
-    moves: tuple[Move, ...]
+    name: str = ""
+    reason: str = ""
+    moves: tuple[Move, ...] = ()
     ending: Any = None
     stuck: Stuck | None = None
     check_moves: int = 0  # that the failing recovery check has taken
@@ -87,6 +86,10 @@ class PendingFailure:
     broken_rules: list[str] = Factory(list)  # in order; the run appends to it
     other_kinds: tuple[str, ...] = ()  # of the same property's violations, after which the run has gone on
     is_audit: bool = False  # it repeats a run that was counted already
+
+    def with_violation(self, found: Found) -> PendingFailure:
+        """Return a copy that has the property, the reason and the moves of *found*."""
+        return evolve(self, name=found.name, reason=found.reason, moves=tuple(found.run.moves))
 
     @property
     def signature(self) -> Signature:
@@ -143,6 +146,10 @@ class Finding:
     script: tuple[str, ...] = ()  # the lines of a scenario from which all actions follow, if the guide has such
     strategy: str = ""
 
+    def length(self) -> int:
+        """Return the number of actions."""
+        return len(self.actions)
+
 
 class FailedRun(NamedTuple):
     """A run that has just failed."""
@@ -189,10 +196,6 @@ def _outline(run: Run, moves: Sequence[Move]) -> list[tuple[object, ...]]:
         (move._replace(event=None), describe_message(system, move.message) if move.has_message else move.event)
         for move in moves
     ]
-
-
-def _waited_ms(move: Move) -> int | None:
-    return elapsed_ms(move.event.kind) if isinstance(move.event, Local) else None
 
 
 def _is_other_size(variant: Variant, name: str) -> bool:
@@ -251,6 +254,7 @@ class Shrinker:
         # A shrunk run needs another whole recovery check. If that alone exceeds the budget, the run stays as it is.
         self._budget -= max(0, pending.check_moves - CHECK_SHARE * self._budget)
         self._started_nodes = 0
+        self._original = _Candidate(pending.variant.variation, pending.moves, pending.ending)
         self._accepted: list[_Candidate] = []
         self._is_stopped = self._is_cut_short = self._has_given_up = False
         self._broken_rules = set(pending.broken_rules)
@@ -268,9 +272,9 @@ class Shrinker:
         has_twin = pending.mode is Mode.FAST and self._variant.make_watch is not None
         if not has_twin or pending.stuck or pending.rule or pending.name == NO_HANDLER_ERROR:
             return pending.reason
-        if (failure := self._replay(self._best, Mode.LIVE)[1]) is not None:
+        if (failure := self._failure(self._best, Mode.LIVE)) is not None:
             return failure.reason
-        return pending.reason if self._replay(self._best, Mode.FAST)[1] is None else None
+        return pending.reason if self._failure(self._best, Mode.FAST) is None else None
 
     def repeats(self) -> bool:
         """Check whether the run fails again."""
@@ -301,10 +305,6 @@ class Shrinker:
             raise StaleState
         return self._finding(failure or FailedRun(run, pending.reason, len(run.moves)))
 
-    @property
-    def _original(self) -> _Candidate:
-        return _Candidate(self.pending.variant.variation, self.pending.moves, self.pending.ending)
-
     def _restore(self, candidate: _Candidate) -> None:
         self._variant, self._best, self._ending = self._variants[candidate.variation], candidate.moves, candidate.ending
 
@@ -313,7 +313,7 @@ class Shrinker:
 
         def recovers(candidate: _Candidate) -> bool:
             self._restore(candidate)
-            return self._stop() or self._replay(self._best, self.pending.mode)[1] is None
+            return self._stop() or self._failure(self._best) is None
 
         count = bisect_left(self._accepted, True, key=recovers)
         self._restore(self._accepted[count - 1] if count else self._original)
@@ -329,12 +329,12 @@ class Shrinker:
             runs.append((Move(ENVIRONMENT, 0, 0, Local(EXACT_CLOCK)), *self._best))
         with confirming(self.pending.name):
             for moves in runs if self.pending.stuck is not None and self._variant.is_live else ():
-                failure = self._replay(moves, self.pending.mode)[1]
+                failure = self._failure(moves)
                 if failure is None or failure.stuck is None:
                     return None
                 if (repeated := failure.repeated_in(self._new_run(Mode.STEPPED))) is not None:
                     return repeated
-            return next(filter(None, (self._replay(moves, Mode.STEPPED)[1] for moves in runs)), None)
+            return next(filter(None, (self._failure(moves, Mode.STEPPED) for moves in runs)), None)
 
     def _raising_run(self) -> PendingFailure | None:
         """Return the best run up to a step that raises through `System.step`, if there is one.
@@ -353,7 +353,7 @@ class Shrinker:
         except Found as found:
             if found.name == NO_HANDLER_ERROR:
                 blank = evolve(self.pending, variant=self._variant, mode=Mode.STEPPED, stuck=None, rule=None)
-                return evolve(blank, name=found.name, reason=found.reason, moves=tuple(run.moves))
+                return blank.with_violation(found)
         return None
 
     def _is_misread(self) -> bool:
@@ -432,9 +432,7 @@ class Shrinker:
 
     def _shorten_recovery(self) -> None:
         """Shrink the moves between the faults and the loop too. They may have the cause, which a fold would hide."""
-        failure = (
-            None if self.pending.stuck is None or self._is_over() else self._replay(self._best, self.pending.mode)[1]
-        )
+        failure = None if self.pending.stuck is None or self._is_over() else self._failure(self._best)
         if failure is None or failure.stuck is None or failure.stuck.loop[0] > MOST_UNFOLDED:
             return
         before, ending = self._best, self._ending
@@ -527,7 +525,7 @@ class Shrinker:
         """Add the time of each `elapse` to the one before it, wherever the run fails so too."""
         for later in reversed(range(len(self._best))):
             moves = self._best
-            waits = [(at, wait_ms) for at, move in enumerate(moves[: later + 1]) if (wait_ms := _waited_ms(move))]
+            waits = [(at, wait_ms) for at, move in enumerate(moves[: later + 1]) if (wait_ms := elapsed_ms(move.kind))]
             if self._is_over() or len(waits) < 2:
                 return
             (earlier, earlier_ms), (last, last_ms) = waits[-2:]
@@ -540,7 +538,7 @@ class Shrinker:
         mode = self.pending.mode
         run, failure = self._replay(moves, mode)
         if failure is not None and mode is Mode.FAST and self._variant.make_watch and not failure.stuck:
-            failure = self._replay(moves, Mode.LIVE)[1]
+            failure = self._failure(moves, Mode.LIVE)
         if failure is None or (failure.stuck is not None and failure.stuck.loop[1] > self._most_moves):
             return AttemptResult(tuple(run.moves), fails=False)
         if failure.stuck is not None and self._most_moves < math.inf:
@@ -554,9 +552,9 @@ class Shrinker:
     def _new_run(self, mode: Mode, name: str = "") -> Run:
         """Return a run that checks only the property *name*, or else that of the suspect."""
         config = self._variant.config
-        others = {NO_HANDLER_ERROR, *(one.name for one in every_property(config.properties))}
-        muted = (others | {one.name for one in config.predicates.watched}) - {name or self.pending.name}
-        run = self._variant.new_run(mode, SLOT, Random(0), muted, self._counts, CoverageCounts())
+        muted = {NO_HANDLER_ERROR, *config.properties.names, *(one.name for one in config.predicates.watched)}
+        muted.discard(name or self.pending.name)
+        run = self._variant.new_run(mode, SLOT, Random(0), muted, self._counts)
         self._started_nodes += len(run.states)
         run.checks.is_patient = True
         run.checks.excused = {(self.pending.name, kind) for kind in self.pending.other_kinds}
@@ -593,6 +591,10 @@ class Shrinker:
             return run, FailedRun(run, found.reason, len(run.moves)) if is_same else None
         except (RunEnds, Inconclusive):
             return run, None
+
+    def _failure(self, moves: Sequence[Move], mode: Mode | None = None) -> FailedRun | None:
+        """Return how *moves* fail in *mode*, which is by default that of the sampled run."""
+        return self._replay(moves, mode or self.pending.mode)[1]
 
     def _apply(self, run: Run, move: Move, mode: Mode) -> None:
         """Apply *move*. Another exception than the suspect's is another bug: it only fails its own step."""

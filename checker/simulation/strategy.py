@@ -8,7 +8,7 @@ event by event gets to.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import cached_property
 from itertools import accumulate, product
 from typing import Any, Final, TypeAlias, TypeVar
@@ -91,6 +91,7 @@ class RandomStrategy:
     def __init__(self, guide: Hints, run: Run) -> None:
         self.guide, self.run, self.random = guide, run, run.random
         self.actors = run.rules.nodes
+        self.most_messages = MOST_MESSAGES * len(self.actors)  # of one phase
         choice = self.random.choice
         self.budgets = {**guide.budgets, **({DISCONNECTS: []} if run.rules.is_tcp else {})}
         self._left_out = {kind.name for kind in self.budgets.get("tears", ()) if not is_searched(run.rules.space, kind)}
@@ -129,12 +130,16 @@ class RandomStrategy:
         """Return True with the probability *rate*."""
         return self.random.random() < rate
 
+    def log_uniform(self, low: float, high: float) -> float:
+        """Return a random number between *low* and *high*, on a logarithmic scale."""
+        return math.exp(self.random.uniform(math.log(low), math.log(high)))
+
     @cached_property
     def _pace_ms(self) -> float:
         """The scale of time in this run, or 0 if no code could notice that time passes between its timers."""
         rules = self.run.rules
         is_polled = "clock" in rules.named_environment and "clock" in edition_of(rules.system).opt_ins
-        return math.exp(self.random.uniform(*map(math.log, PACE_MS))) if is_polled else 0.0
+        return self.log_uniform(*PACE_MS) if is_polled else 0.0
 
     def pass_time(self) -> None:
         """Advance all clocks. A lease that the code polls has no timer, so it would never end otherwise."""
@@ -170,9 +175,9 @@ class RandomStrategy:
         self.hanging = self._draw_hanging()
         for _ in range(count):
             before = len(moves)
-            if self.random.random() >= self.linger_rate:
+            if not self.chance(self.linger_rate):
                 self.run.take_sent()
-            if self.guide.background and self.random.random() < self.link_rate:
+            if self.guide.background and self.chance(self.link_rate):
                 self.slow = self._draw_slow()
             if self.aim_rate and self.chance(self.aim_rate):
                 self.write_faults.aim_anywhere()
@@ -215,10 +220,10 @@ class RandomStrategy:
     def phase(self) -> None:
         """Continue the run by one phase."""
         random = self.random
-        if random.random() < self.link_rate:
+        if self.chance(self.link_rate):
             self.change_links()
         self.pass_time()
-        if random.random() < self.old_rate or not self.local_event():
+        if self.chance(self.old_rate) or not self.local_event():
             self.old_messages(random.choice(self.actors))
         self.spread()
 
@@ -244,24 +249,24 @@ class RandomStrategy:
         kinds = self.budgets[self.random.choices(self.names, cum_weights=self.weights)[0]]
         return self.random.choice(kinds) if kinds else None
 
+    def kinds_to_try(self) -> Iterator[EventKind | None]:
+        """Draw a few kinds, each only after the last one has been tried."""
+        return (self.draw_kind() for _ in range(TRIES if self.names else 0))
+
+    def disconnect_any(self) -> bool:
+        """Try to break the connection between two random actors."""
+        return len(self.actors) > 1 and self.run.disconnect(*self.random.sample(self.actors, 2))
+
+    def _begin_anywhere(self, kind: EventKind) -> bool:
+        return any(self.begin_at(actor, kind) for actor in self.places_for(kind))
+
     def local_event(self) -> bool:
         """Let a local event happen somewhere. Return False if none was found."""
-        for _ in range(TRIES if self.names else 0):
-            kind = self.draw_kind()
-            if kind is None:
-                if len(self.actors) > 1 and self.run.disconnect(*self.random.sample(self.actors, 2)):
-                    return True
-            elif any(self.begin_at(actor, kind) for actor in self.places_for(kind)):
-                return True
-        return False
+        return any(self._begin_anywhere(kind) if kind else self.disconnect_any() for kind in self.kinds_to_try())
 
     def request(self, timers: Collection[str]) -> bool:
         """Let a local event happen that is none of *timers*, for another strategy. Return False if none was found."""
-        for _ in range(TRIES if self.names else 0):
-            kind = self.draw_kind()
-            if kind and kind.name not in timers and any(self.begin_at(actor, kind) for actor in self.places_for(kind)):
-                return True
-        return False
+        return any(self._begin_anywhere(kind) for kind in self.kinds_to_try() if kind and kind.name not in timers)
 
     def places_for(self, kind: EventKind) -> Sequence[int]:
         """Return the actors at which to try an event of *kind*, in this order."""
@@ -339,8 +344,7 @@ class RandomStrategy:
         waiting = [one for one in run.flight if one.target == actor and (one.source, actor) not in self.closed]
         if waiting and self.chance(OVERTAKING_MESSAGE_RATE) and run.deliver_in_turn(random.choice(waiting[-MOST_OLD:])):
             return
-        for _ in range(TRIES if self.names else 0):
-            kind = self.draw_kind()
+        for kind in self.kinds_to_try():
             if kind is not None and kind.name not in self.guide.costly and run.fire(actor, kind.name):
                 return
 
@@ -357,12 +361,8 @@ class RandomStrategy:
         some = {link for link in sorted(inward | outward) if self.chance(PARTIAL_CUT_RATE)}
         self.closed = random.choice(((), (), inward | outward, inward | outward, inward, outward, some))
         if self.chance(BACKLOG_RATE):
-            self.run.schedule(
-                [
-                    *[one for one in self.run.flight if (one.source, one.target) in before][-2 * MOST_OLD :],
-                    *self.run.sent,
-                ]
-            )
+            backlog = [packet for packet in self.run.flight if packet.link in before]
+            self.run.schedule([*backlog[-2 * MOST_OLD :], *self.run.sent])
 
     def pick_victim(self) -> int:
         """Return the actor whose links are to change."""
@@ -376,7 +376,7 @@ class RandomStrategy:
         run, random = self.run, self.random
         again = run.arrived if run.may_spend(DUPLICATES) and self.chance(DUPLICATE_RATE) else ()
         pool = [one for one in (*again, *run.flight) if one.target == target and (fits is None or fits(one))]
-        pool = [one for one in pool if (one.source, target) not in self.ailing]
+        pool = [one for one in pool if one.link not in self.ailing]
         if not pool:
             return
         if self.chance(ONE_SOURCE_RATE):
@@ -407,11 +407,15 @@ class RandomStrategy:
 
     def spread(self) -> None:
         """Deliver all that follows from the last events, or only a few messages."""
-        count = len(self.actors)
-        is_complete = self.random.random() < self.complete_rate
-        self.flow(
-            {*self.closed, *self.ailing}, MOST_MESSAGES * count if is_complete else self.random.randrange(3 * count)
-        )
+        self.flow({*self.closed, *self.ailing}, self.draw_message_limit())
+
+    def draw_message_limit(self) -> int:
+        """Return the number of messages that may arrive in this phase."""
+        return self.most_messages if self.chance(self.complete_rate) else self.random.randrange(3 * len(self.actors))
+
+    def drain(self, closed: Links = (), until: Callable[[], bool] | None = None) -> None:
+        """Deliver all that follows from the last events without any delay, except on *closed* links."""
+        self.flow(closed, self.most_messages, until, is_sure=True)
 
     def flow(self, closed: Links, most: int, until: Callable[[], bool] | None = None, *, is_sure: bool = False) -> None:
         """Deliver at most so many of the latest messages, except on *closed* links. None is delayed if *is_sure*."""
@@ -452,8 +456,7 @@ class RandomStrategy:
     def _is_due_handshake(self, packet: Packet, closed: Links) -> bool:
         if packet not in self.run.flight or type(packet.message) is not Segment:
             return False
-        is_open = (packet.source, packet.target) not in closed
-        return is_open and packet.message.kind in _HANDSHAKES and not self.run.ahead_of(packet)
+        return packet.link not in closed and packet.message.kind in _HANDSHAKES and not self.run.ahead_of(packet)
 
     def _leave_queue(self, packet: Packet) -> bool:
         """Deliver *packet*. Older messages of its queue are lost, or arrive before it."""

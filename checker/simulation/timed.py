@@ -16,7 +16,7 @@ from typing import Final
 from checker.model.editions import edition_of
 from checker.objects.runtimes.base import LOOP_TURN
 from checker.runs.clock import Condition, NodeTimers, VirtualClock
-from checker.runs.run import MOST_MESSAGES, Packet, Run
+from checker.runs.run import Packet, Run
 from checker.simulation.guide import Guide
 from checker.simulation.strategy import RandomStrategy
 
@@ -42,7 +42,7 @@ class TimedStrategy(RandomStrategy):
         super().__init__(guide, run)
         self.requests, choice = guide.strategy(run), self.random.choice
         self.requests.crash_rate, self.requests.has_own_clock = 0.0, True
-        self.timeout_ms, self.ticks_per_timeout = self._log_uniform(*UNKNOWN_TIMEOUT_MS), choice((2, 5, 10))
+        self.timeout_ms, self.ticks_per_timeout = self.log_uniform(*UNKNOWN_TIMEOUT_MS), choice((2, 5, 10))
         if guide.tick_period_ms:
             self.timeout_ms = guide.tick_period_ms * self.ticks_per_timeout
         self.background = guide.prompt_kinds(run)
@@ -52,22 +52,19 @@ class TimedStrategy(RandomStrategy):
         self._victim, self._straggler_rate = self.requests.pick_victim(), choice(STRAGGLER_RATES)
         rules = run.rules
         moves_clocks = "clock" not in rules.named_environment or "clock" in edition_of(rules.system).opt_ins
-        self._timers = NodeTimers(self.run, self.guide.deadline_kinds, moves_clocks=moves_clocks)
+        self._timers = NodeTimers(run, guide.deadline_kinds, moves_clocks=moves_clocks)
         is_polled = moves_clocks and "clock" in rules.named_environment and self.chance(POLLED_RATE)
-        self._polled_ms = self._log_uniform(*POLLED_TIMEOUT_MS) if is_polled else 0.0
+        self._polled_ms = self.log_uniform(*POLLED_TIMEOUT_MS) if is_polled else 0.0
         self.clock = VirtualClock(self._schedule_effects, timers=self._timers)
         self._ends_ms: Counter[tuple[int, Hashable]] = Counter()  # of each fault, at a node or on a link
         self._working: set[tuple[int, str]] = set()
         self._seen_moves = len(self.run.moves)
 
-    def _log_uniform(self, low: float, high: float) -> float:
-        return math.exp(self.random.uniform(math.log(low), math.log(high)))
-
     def _duration_ms(self, timeouts: tuple[float, float]) -> int:
-        return math.ceil(self.timeout_ms * self._log_uniform(*timeouts))
+        return math.ceil(self.timeout_ms * self.log_uniform(*timeouts))
 
     def _phase_ms(self, timeouts: tuple[float, float]) -> int:
-        return math.ceil(max(self.timeout_ms, self._polled_ms) * self._log_uniform(*timeouts))
+        return math.ceil(max(self.timeout_ms, self._polled_ms) * self.log_uniform(*timeouts))
 
     def _delay_ms(self, latency: float) -> int:
         return round(self.timeout_ms * latency) * self.random.choice(JITTER)
@@ -100,7 +97,7 @@ class TimedStrategy(RandomStrategy):
             self._start_fault(self.random.choice(self._faults), self._victim, self._phase_ms(FAULT_TIMEOUTS))
         if lengths_ms := [left for left in self._timers.remaining_ms() if left]:
             self.timeout_ms = max(self.random.choices(lengths_ms, k=2))
-        last = run.step_count + 2 * MOST_MESSAGES * len(self.actors)
+        last = run.step_count + 2 * self.most_messages
         self.clock.advance(self._duration_ms(GAP_TIMEOUTS), lambda: run.step_count > last or run.checks.is_pruned)
         if self._polled_ms and not run.checks.is_pruned:  # frequent timers would take too many steps to get there
             self.clock.jump(self._phase_ms(GAP_TIMEOUTS))
@@ -125,7 +122,7 @@ class TimedStrategy(RandomStrategy):
         if fault in (PAUSE, DOWN):
             self._timers.paused.add(node)
         if fault == SKEW:
-            self._timers.speeds[node] = self._log_uniform(1.1, 4)
+            self._timers.speeds[node] = self.log_uniform(1.1, 4)
         if fault == DOWN:
             run.fire(node, "crash")
         self.clock.after(duration_ms, partial(self._end_fault, fault, node, peers))
@@ -168,9 +165,8 @@ class TimedStrategy(RandomStrategy):
         """Schedule the messages and the background work that the latest steps have caused."""
         run = self.run
         for packet in run.take_sent():
-            link = packet.source, packet.target
             delay_ms = self._delay_ms(self._latency) if packet.target in self.actors else 0
-            if self._left_ms(SLOW, link):
+            if self._left_ms(SLOW, packet.link):
                 delay_ms += self._duration_ms((0.3, 3))
             elif packet.target in self.actors and self.chance(self._straggler_rate):
                 delay_ms += self._duration_ms(FAULT_TIMEOUTS)
@@ -182,7 +178,7 @@ class TimedStrategy(RandomStrategy):
 
     def arrive(self, packet: Packet) -> bool:
         """Deliver *packet*, unless a fault loses or postpones it."""
-        run, cut_ms = self.run, self._left_ms(PARTITION, (packet.source, packet.target))
+        run, cut_ms = self.run, self._left_ms(PARTITION, packet.link)
         if packet not in run.flight or (cut_ms and run.drop(packet)):
             return False
         if wait_ms := cut_ms or self._left_ms(PAUSE, packet.target):

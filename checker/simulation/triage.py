@@ -173,7 +173,7 @@ class Triage:
             self.false_alarms += 1
             return False
         bucket.samples = sorted([*bucket.samples, pending], key=lambda kept: len(kept.moves))
-        if not pending.symptom.may_only_warn and not self._is_goal(pending.name):
+        if not pending.symptom.may_only_warn and not self._config.is_goal(pending.name):
             self.notices.setdefault(pending.signature, reason)
         return True
 
@@ -210,7 +210,7 @@ class Triage:
             f"{name} was violated in a random run, but no replay confirmed it: either the nodes share state, as in a "
             "library's global variable, or the property keeps a part of a node that changes later"
             for name in sorted(self._dropped - {symptom.name for symptom in self._buckets})
-            if not self._is_goal(name)
+            if not self._config.is_goal(name)
         ]
 
     # Shrinking
@@ -231,16 +231,12 @@ class Triage:
         waiting.sort(key=lambda pair: (pair[0].may_only_warn, pair[1].samples[0].length))
         return [bucket for _, bucket in waiting]
 
-    def _is_goal(self, name: str) -> bool:
-        goal = self._config.predicates.goal
-        return goal is not None and name == goal.name
-
     def _is_urgent(self, pending: PendingFailure) -> bool:
         """Check whether the finding may end the search, or show that a property cannot read live nodes."""
         if pending.is_warning:
             return False
         may_misread = pending.variant.is_live and self._is_user_property(pending.name)
-        return self._stop_at_first or may_misread or self._is_goal(pending.name)
+        return self._stop_at_first or may_misread or self._config.is_goal(pending.name)
 
     def _next(self, *, is_last: bool) -> _Bucket | None:
         waiting = self._waiting()
@@ -282,7 +278,7 @@ class Triage:
         del bucket.samples[0]
         if not (bucket.findings and finding.is_cut_short):  # a needless rule would make it look like another bug
             bucket.findings.append(evolve(finding, number=len(bucket.findings)))
-        self.is_done |= not finding.is_warning and (self._stop_at_first or self._is_goal(finding.name))
+        self.is_done |= not finding.is_warning and (self._stop_at_first or self._config.is_goal(finding.name))
 
     def _shrinker(self, pending: PendingFailure, stop: Callable[[], bool] = never_stop) -> Shrinker:
         """Return a shrinker on an open variant. That of *pending* may have been closed."""

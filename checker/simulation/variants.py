@@ -7,14 +7,13 @@ from enum import Enum, auto
 from random import Random
 from typing import Any, Final, NamedTuple
 
-from attrs import evolve, frozen
+from attrs import Factory, evolve, frozen
 
 from checker.errors import UsageError
 from checker.model.abilities import abilities_of
 from checker.model.lanes import shared_nodes
 from checker.model.live import LiveNodes, SteppedNodes
 from checker.model.preemption import JOB_THREADS, PREEMPTIONS
-from checker.model.properties import Property
 from checker.model.state_space import EventFilter, StateSpace
 from checker.runs.checks import Checklist, CoverageCounts
 from checker.runs.nodes import CheckedNodes, StepSample
@@ -25,6 +24,7 @@ from checker.search.problem import Predicates
 from checker.simulation.guide import guide_of
 from checker.traces.replay import Properties
 
+MOST_UNUSED: Final = 8  # variants that stay open without a run; each may hold a process
 MOST_LISTED_VALUES: Final = 16  # of one setting; a warning would otherwise list a hundred seeds
 
 
@@ -80,7 +80,7 @@ class SimulationConfig:
 
     space: StateSpace
     properties: Properties
-    predicates: Predicates
+    predicates: Predicates = Factory(Predicates)
     tests_every_step: bool = False
 
     def choices(self) -> VariationChoices:
@@ -90,7 +90,7 @@ class SimulationConfig:
             return VariationChoices((), {})
         sizes = abilities_of(system).sizes
         own = {id(one) for one in guide_of(system).own_properties()}
-        is_plain = not self.predicates.all and all(id(one) in own for one in every_property(self.properties))
+        is_plain = not self.predicates.all and all(id(one) in own for one in self.properties.checked)
         settings = abilities_of(system).settings
         if PREEMPTIONS in space.budgets and not space.bounds.of(PREEMPTIONS):
             settings = {name: values for name, values in settings.items() if name != JOB_THREADS}
@@ -104,10 +104,14 @@ class SimulationConfig:
             return "a state constraint takes steps back"
         return "every step is tested" if self.tests_every_step else None
 
+    def is_goal(self, name: str) -> bool:
+        """Check whether *name* is that of the goal."""
+        return self.predicates.goal is not None and name == self.predicates.goal.name
+
     def is_user_property(self, name: str) -> bool:
         """Check whether the user has added the property *name* to those that the system brings along."""
         own = {one.name for one in guide_of(self.space.system).own_properties()}
-        return name not in own and any(one.name == name for one in every_property(self.properties))
+        return name not in own and name in self.properties.names
 
     def varied(self, variation: Variation) -> SimulationConfig:
         """Return the same question about a variant. Raise UsageError if the system has no such variant."""
@@ -118,7 +122,7 @@ class SimulationConfig:
         system = system.with_settings(dict(variation.settings)) if variation.settings else system
         own = {one.name: one for one in guide_of(system).own_properties()}
         replaced = {id(one): own.get(one.name) for one in guide_of(self.space.system).own_properties()}
-        given = (replaced.get(id(one), one) for one in every_property(self.properties))
+        given = (replaced.get(id(one), one) for one in self.properties.checked)
         properties = Properties.by_shape(filter(None, given), (one.monitor for one in self.predicates.all))
         budgets = {kind.budget for kind in system.local_kinds} | {*self.space.network_rules.faults}
         bounds = evolve(self.space.bounds, budgets={n: c for n, c in self.space.bounds.budgets.items() if n in budgets})
@@ -126,12 +130,6 @@ class SimulationConfig:
             self.space, system=system, bounds=bounds, monitors=properties.monitors, step_rules=properties.step_rules
         )
         return evolve(self, space=space, properties=properties)
-
-
-def every_property(properties: Properties) -> list[Property]:
-    """Return the properties that are checked, without the monitors that are only read."""
-    monitors = (one for one in properties.monitors if one.name not in properties.silent)
-    return [*properties.invariants, *properties.step_rules, *monitors]
 
 
 class Mode(Enum):
@@ -162,7 +160,7 @@ class Variant:
         if may_be_live and config.why_not_live() is None:
             nodes = shared_nodes(space.system)
             self._nodes = None if isinstance(nodes, SteppedNodes) else nodes
-        given = every_property(self.config.properties)
+        given = self.config.properties.checked
         twin = self.guide.fast_twin(given) if space.start is None or self.is_live else None  # it must see every step
         self._twins, self.make_watch = twin[0] if twin else (), twin[1] if twin else None
         readers = [one.monitor for one in self.config.predicates.all]
@@ -185,7 +183,7 @@ class Variant:
         random: Random,
         muted: Collection[str],
         counts: MoveCounts,
-        coverage: CoverageCounts,
+        coverage: CoverageCounts | None = None,
     ) -> Run:
         """Return a run that has not begun. An earlier one on live nodes in the same *slot* ends."""
         nodes = None if mode is Mode.STEPPED else self._nodes
@@ -196,7 +194,7 @@ class Variant:
             predicates=self.config.predicates,
             histories=self.guide,
             muted=muted,
-            coverage=coverage,
+            coverage=coverage or CoverageCounts(),
             make_watch=self.make_watch if is_fast else None,
             twins=self._twins,
             compares_views=nodes is None,
@@ -211,10 +209,10 @@ class Variant:
 
 
 class Variants:
-    """The variants of *config* that are in use. At most *most* others stay open, since each may hold a process."""
+    """The variants of *config* that are in use."""
 
-    def __init__(self, config: SimulationConfig, *, may_be_live: bool, most: int = 8) -> None:
-        self._config, self._may_be_live, self._most = config, may_be_live, most
+    def __init__(self, config: SimulationConfig, *, may_be_live: bool) -> None:
+        self._config, self._may_be_live = config, may_be_live
         self.given = Variant(config, Variation(), may_be_live=may_be_live)
         self._open: dict[Variation, Variant] = {}  # the last used one last
         self._lacking_sizes: set[int | None] = set()
@@ -233,7 +231,7 @@ class Variants:
             self[variation._replace(servers=None)]  # raises if the settings are the cause
             self._lacking_sizes.add(variation.servers)
             return self[variation]
-        for unused in [one for one in self._open.values() if not one.users][: -self._most]:
+        for unused in [one for one in self._open.values() if not one.users][:-MOST_UNUSED]:
             self._open.pop(unused.variation).close()
         self._open[variation] = variant
         return variant

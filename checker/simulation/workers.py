@@ -171,7 +171,7 @@ class SamplerPool:
             if is_optional:
                 return
             raise UsageError(f"{self.excuse}; define it in a module, or search with one worker") from error
-        self._connections = self._connect(packed, seeds, self._ray)
+        self._connections = self._connect(packed, seeds)
         self._end_s = REAL_CLOCK.wall() + time_s
         self.tallies = {seed: Tally() for seed in seeds}
         pairs = zip(seeds, self._connections, strict=True)
@@ -179,12 +179,12 @@ class SamplerPool:
         for thread in self._threads:
             thread.start()
 
-    def _connect(self, packed: bytes, seeds: Sequence[int], ray: bool | str) -> list[SamplerLink]:
-        if not ray:
+    def _connect(self, packed: bytes, seeds: Sequence[int]) -> list[SamplerLink]:
+        if not self._ray:
             return [_WorkerProcess(packed, seed) for seed in seeds]
         from checker.engine.distributed.ray_pool import RayCluster
 
-        self._cluster = RayCluster(None if ray is True else ray, len(seeds))
+        self._cluster = RayCluster(None if self._ray is True else self._ray, len(seeds))
         try:
             self._cluster.wait_for(len(seeds))
         except BaseException:

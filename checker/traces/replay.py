@@ -97,6 +97,16 @@ class Properties:
         """Return the invariants, the step rules and the monitors."""
         return (*self.invariants, *self.step_rules, *self.monitors)
 
+    @property
+    def checked(self) -> list[Property]:
+        """The properties without the monitors that are only read."""
+        return [*self.invariants, *self.step_rules, *(one for one in self.monitors if one.name not in self.silent)]
+
+    @property
+    def names(self) -> set[str]:
+        """The names of the `checked` properties."""
+        return {one.name for one in self.checked}
+
     def named(self, name: str) -> Property | None:
         """Return the property *name*, or None for one that is always checked."""
         return next((one for one in self.all if one.name == name and name not in self.silent), None)

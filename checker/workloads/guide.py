@@ -16,7 +16,7 @@ from checker.runs.run import Packet, Run
 from checker.simulation import NO_BOUND
 from checker.simulation.guide import Guide, Stuck
 from checker.simulation.recovery import FaultEnding
-from checker.simulation.strategy import MOST_MESSAGES, RandomStrategy
+from checker.simulation.strategy import RandomStrategy
 from checker.workloads.clients import FAILED, WAITING, ClientReply, OperationRequest
 from checker.workloads.history import CallHistory
 from checker.workloads.operations import OLD, Operation
@@ -174,7 +174,7 @@ class ServiceStrategy(RandomStrategy):
         run.schedule([packet for packet in run.flight if packet.source in self.actors])
         for node in self.actors:
             self.work(node)
-        self._spread(MOST_MESSAGES * len(self.actors), is_sure=True)
+        self._spread(self.most_messages, is_sure=True)
 
     def finish(self) -> None:
         """Let the open calls end."""
@@ -197,7 +197,7 @@ class ServiceStrategy(RandomStrategy):
             for node, name in due_ticks(self._service, self.random, bool):
                 if self.run.fire(node, name):
                     self.work(node)
-                    self._spread(MOST_MESSAGES * len(self.actors))
+                    self._spread(self.most_messages)
 
     def request(self, timers: Collection[str]) -> bool:
         """Mostly call an operation."""
@@ -262,8 +262,7 @@ class ServiceStrategy(RandomStrategy):
 
     def spread(self) -> None:
         """Deliver all that follows from the last events, or only a few messages between the nodes."""
-        count = len(self.actors)
-        self._spread(MOST_MESSAGES * count if self.chance(self.complete_rate) else self.random.randrange(3 * count))
+        self._spread(self.draw_message_limit())
 
     def _spread(self, most: int, *, is_sure: bool = False) -> None:
         run = self.run

@@ -18,6 +18,7 @@ from checker.objects.memory.paths import UNCOMPARED_PACKAGE, contents, is_compar
 from checker.objects.memory.restoring import put_set
 from checker.objects.memory.snapshots import Snapshotter
 from checker.objects.steps.runner import History, ObjectRunner, Reaction
+from checker.own_code import top_level
 
 MAX_SHOWN: Final = 3
 _compared: Final = partial(contents, opens=is_compared)
@@ -60,7 +61,7 @@ def _outer_cause(runner: ObjectRunner, history: History, event: NodeEvent) -> st
 
     Raise CannotCheckError if steps have changed a library's global variables, because then the code may be correct.
     """
-    escaped = [name for name in runner.control.survey.changed() if name.partition(".")[0] != UNCOMPARED_PACKAGE]
+    escaped = [name for name in runner.control.survey.changed() if top_level(name) != UNCOMPARED_PACKAGE]
     if escaped:
         raise CannotCheckError(
             f"raftframe cannot repeat {text_of_event(event)} at {history.actor}, probably because "

@@ -22,6 +22,7 @@ from checker.objects.steps.runner import History, ObjectRunner, Reaction
 from checker.objects.world.boundary import LIBRARY_HOOKS
 from checker.objects.world.guard import BlockingCallError
 from checker.objects.world.node import Node
+from checker.own_code import top_level
 
 Observation = dict[str, str]  # the texts of a node's values, by path
 _OUTCOME: Final = "the step"
@@ -109,7 +110,7 @@ def _observe(runner: ObjectRunner, node: Node, reaction: Reaction | None) -> Obs
 
 
 def _is_observed(kind: type) -> bool:
-    return is_compared(kind) and kind.__module__.partition(".")[0] not in _LIBRARIES
+    return is_compared(kind) and top_level(kind.__module__) not in _LIBRARIES
 
 
 def _observe_failure(error: BaseException | None) -> Observation:

@@ -21,6 +21,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from checker.model.real_types import codes_in
+from checker.own_code import top_level
 
 _BY_NAME: Final[dict[int, SourceFile]] = {}
 _ENDING_CALLS: Final = ("print", "exit", "sys.exit", "SystemExit")
@@ -45,7 +46,7 @@ class SourceFile:
         self.imported_as: dict[str, str] = {  # the original of each name in `from ... import ... as ...`
             store.argval: load.argval for load, store in pairwise(steps) if load.opname == "IMPORT_FROM"
         }
-        self.packages = sorted({name.partition(".")[0] for name in self.imports})
+        self.packages = sorted({top_level(name) for name in self.imports})
         self.definitions = Counter(code.co_qualname for code in codes)
         ends = _last_calls(ast.parse(text, path).body) if name == "__main__" else set()
         self.last_call_offsets = {2 * at for at, place in enumerate(self.code.co_positions()) if place[1::2] in ends}

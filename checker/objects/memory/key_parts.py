@@ -7,6 +7,8 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import lru_cache
 from typing import Any, Final, TypeAlias
 
+from attrs import define
+
 from checker.objects.ground.clock import INSTANTS, Instant
 from checker.objects.ground.sources import first_copy, is_copy
 
@@ -49,6 +51,7 @@ class ValuesWord(Marker):
         self.edits: dict[tuple[Any, ...], Marker] = {}  # by the names and new values
 
 
+@define(eq=False, repr=False)
 class KeyPart:
     """The part of a key for several values.
 
@@ -56,11 +59,10 @@ class KeyPart:
     else has to be visited.
     """
 
-    __slots__ = ("addressed", "moments", "parts", "word")
-
-    def __init__(self, word: Marker, moments: Sequence[Instant], parts: Sequence[Any]) -> None:
-        self.word, self.moments, self.parts = word, moments, parts
-        self.addressed: list[tuple[int, Any]] | None = None  # (identity, part); the first walk fills it
+    word: Marker
+    moments: Sequence[Instant]
+    parts: Sequence[Any]
+    addressed: list[tuple[int, Any]] | None = None  # (identity, part); the first walk fills it
 
     def distances(self, now: float) -> tuple[float, ...]:
         """Return how many seconds the moments are away from *now*."""

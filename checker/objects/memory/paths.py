@@ -20,6 +20,7 @@ from checker.model.real_types import codes_in
 from checker.objects.ground.clock import INSTANTS
 from checker.objects.memory.holders import holder_of
 from checker.objects.memory.namespaces import Namespace
+from checker.own_code import top_level
 
 T = TypeVar("T")
 MAX_OBJECTS: Final = 100_000
@@ -132,7 +133,7 @@ def is_value_class(kind: type) -> bool:
     Their attributes say less: a Path keeps its hash there, which differs from process to process.
     """
     has_own_hash = getattr(kind, "__hash__", None) not in (None, object.__hash__)
-    package = kind.__module__.partition(".")[0]
+    package = top_level(kind.__module__)
     return kind in _VALUES or package == "zoneinfo" or (package in _VALUE_MODULES and has_own_hash)
 
 

@@ -39,7 +39,7 @@ from checker.objects.memory.holders import BASIC, CACHE, Holder, Items, holder_o
 from checker.objects.memory.key_parts import Marker
 from checker.objects.memory.paths import has_dict, identity, is_python_class, is_value_class, slot_values, slots_of
 from checker.objects.memory.restoring import depth_of, is_locked, put_lock, put_rlock, put_slots
-from checker.own_code import package_of
+from checker.own_code import package_of, top_level
 
 ABSENT: Final = Marker("absent")  # in place of a variable that does not exist
 C_FUNCTION: Final[Any] = vars(ctypes)["_CFuncPtr"]
@@ -190,7 +190,7 @@ class PlaceFinder:
     # --- code ---------------------------------------------------------------------------------------------------------
 
     def _wrapper(self, wrapper: Any, links: list[Any], way: Way) -> None:
-        self.foreign.add(str(getattr(wrapper, "__module__", "")).partition(".")[0])
+        self.foreign.add(top_level(getattr(wrapper, "__module__", "")))
         holder = self._visited.get(way.above[-1]) if way.above else None
         if type(getattr(wrapper, "__self__", None)) in _WAITED_FOR and not isinstance(holder, threading.Condition):
             self.bound_waits.append(way)
@@ -204,7 +204,7 @@ class PlaceFinder:
         if self.is_tracked(name, space.get("__file__") or next(iter(folders), None)):
             self._globals(space, module)
         else:
-            self.foreign.add(name.partition(".")[0])
+            self.foreign.add(top_level(name))
 
     def _globals(self, space: dict[str, Any], module: Any, *, everything: bool = False) -> None:
         name = str(space.get("__name__"))
@@ -261,7 +261,7 @@ class PlaceFinder:
         if issubclass(kind, threading.Thread) and is_user_file(file):
             self.code.thread_classes.add(kind.__name__)
         if not self.is_tracked(module, file) or getattr(kind, "IS_ENVIRONMENT", False):
-            self.foreign.add("Timer" if kind is threading.Timer else module.partition(".")[0])
+            self.foreign.add("Timer" if kind is threading.Timer else top_level(module))
             return
         own = Way(kind.__name__, is_ignored=way.is_ignored)
         if way.is_shared and "<locals>" in kind.__qualname__:  # its methods may have captured a local variable
@@ -278,7 +278,7 @@ class PlaceFinder:
         module = str(space.get("__name__"))
         is_tracked = self.is_tracked(module, code.co_filename)
         if package_of(module) in _TOOLS or not (is_tracked or hasattr(function, "__wrapped__") or way.is_shared):
-            self.foreign.add(module.partition(".")[0])
+            self.foreign.add(top_level(module))
             if not code.co_filename.startswith("<") and module not in ("functools", "contextlib"):
                 return
         inside = evolve(way, text="", is_shared=way.is_shared and "<locals>" in function.__qualname__)

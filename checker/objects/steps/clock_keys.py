@@ -61,7 +61,7 @@ def may_read_clock(control: Control) -> bool:
         return True
     if any(finder.has_met(getattr(time, name)) for name in (*_READERS, "time") if hasattr(time, name)):
         return True
-    for package in finder.foreign.union(*(source.packages for source in sources)) - HARMLESS_PACKAGES:
+    for package in control.packages - HARMLESS_PACKAGES:
         file = getattr(sys.modules.get(package), "__file__", None)
         if file and is_service_module(package) and not finder.is_tracked(package, file):
             return True

@@ -44,6 +44,7 @@ from checker.objects.world.process import NodeProcess
 from checker.objects.world.randomness import unique_bytes
 from checker.objects.world.refusals import REPLACE, refusal
 from checker.objects.world.time_jumps import CLOCK_NAMES
+from checker.own_code import top_level
 
 _ASYNCHRONOUS: Final = LIBRARIES | {"asyncio", "_asyncio"}
 _FILE_METHODS: Final = ("read", "readinto", "readline", "readlines", "seek", "truncate", "write", "writelines", "close")
@@ -74,7 +75,7 @@ class Control:
         packages = tuple(dict.fromkeys(packages))
         self._named = _modules_in(packages)
         self._own = [sys.modules[name] for name in map(_module_of, functions) if name in sys.modules]
-        libraries = [one.__name__.partition(".")[0] for one in self._own if one.__name__ != "builtins"]
+        libraries = [top_level(one.__name__) for one in self._own if one.__name__ != "builtins"]
         libraries = [name for name in libraries if name not in sys.stdlib_module_names]
         self.finder = PlaceFinder((*packages, *(name for name in libraries if not _is_user_module(name))), ignore)
         for module in self._named:
@@ -118,10 +119,14 @@ class Control:
         """Return the names in the code of the handlers and of the programs."""
         return self.finder.names.union(*(source.names for source in self.sources))
 
+    @property
+    def packages(self) -> set[str]:
+        """Return the packages that this code uses."""
+        return self.finder.foreign.union(*(source.packages for source in self.sources))
+
     def named_environment(self) -> set[str]:
         """Return those of `clock` and `random` that the code may read."""
-        names = self.names
-        packages = self.finder.foreign.union(*(source.packages for source in self.sources))
+        names, packages = self.names, self.packages
         has_clock = not CLOCK_NAMES.isdisjoint(names) or not packages.isdisjoint(("time", "datetime"))
         has_random = "random" in names or not packages.isdisjoint(("random", "secrets"))
         has_random |= any(source.may_call_hash for source in self.sources)
@@ -132,7 +137,7 @@ class Control:
         """Check whether such a function or its module does so, or refers to `threading.Timer`."""
         values = [value for module in self._named or self._own for value in vars(module).values()]
         names = {getattr(one, "__name__" if isinstance(one, types.ModuleType) else "__module__", "") for one in values}
-        packages = self.finder.foreign | {str(name).partition(".")[0] for name in names}
+        packages = self.finder.foreign | {top_level(name) for name in names}
         names_timer = "Timer" in packages or ("threading" in packages and "Timer" in self.finder.names)
         return names_timer or not _ASYNCHRONOUS.isdisjoint(packages)
 
@@ -346,13 +351,13 @@ class Control:
         A library is imported in the real world. The user's module runs on a machine of its own.
         """
         with outside(), GUARD.paused():
-            if not _is_user_module(name.partition(".")[0]):
+            if not _is_user_module(top_level(name)):
                 module = load()
                 boundary.LIBRARY_HOOKS.run()
                 self.imported.append(name)
                 if self.finder.is_tracked(name, None):
                     self._adopt_import(lambda: module)
-                self._survey([name.partition(".")[0]])
+                self._survey([top_level(name)])
                 return module
         node, machine = RUNNING.node, Node("import")
         machine.gaps, machine.folder, machine.given_folders = node.gaps, node.folder, node.given_folders
@@ -504,7 +509,7 @@ def _loaded_modules(package: str) -> list[types.ModuleType]:
 def _import_library(name: str) -> None:
     """Import a library that only the nodes would import. Refuse the user's module, which may start a real server."""
     try:
-        if not _is_user_module(name.partition(".")[0]):
+        if not _is_user_module(top_level(name)):
             importlib.import_module(name)
             return
     except (ImportError, TypeError, ValueError) as error:  # the last two are for a relative or empty name

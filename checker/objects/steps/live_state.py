@@ -29,9 +29,6 @@ class LiveReader(Protocol):
     def object(self) -> Any:
         """Return the user's object."""
 
-    def clock_s(self) -> float:
-        """Return the wall clock."""
-
     def timeouts(self) -> tuple[Timeout, ...]:
         """Return the pending timers."""
 
@@ -57,7 +54,7 @@ class LiveState(ObjectState):
     def __getattr__(self, name: str) -> Any:
         if name.startswith("__") and name.endswith("__"):
             raise AttributeError(name)
-        node, kind = _node_of(self), self.__kind
+        node, kind = live_node(self), self.__kind
         node.read_names.add(name)
         is_stored = kind.__dictoffset__ and kind.__getattribute__ is object.__getattribute__ and not hasattr(kind, name)
         value = node.object.__dict__.get(name, self) if is_stored and kind is not Namespace else self
@@ -110,7 +107,8 @@ class LiveState(ObjectState):
         return text
 
 
-def _node_of(state: LiveState) -> LiveReader:
+def live_node(state: LiveState) -> LiveReader:
+    """Return the node of *state*. Raise UsageError if that has taken another event."""
     node: LiveReader = state._LiveState__node
     if node.state is not state:
         raise UsageError(
@@ -122,24 +120,9 @@ def _node_of(state: LiveState) -> LiveReader:
 
 def read_live(state: LiveState, question: Callable[[Any], Any]) -> Any:
     """Return question(object). Raise UsageError if *state* is no longer that of its node."""
-    return _node_of(state).read(question)
-
-
-def live_clock_s(state: LiveState) -> float:
-    """Return the wall clock of the node of *state*."""
-    return _node_of(state).clock_s()
-
-
-def live_has_exited(state: LiveState) -> bool:
-    """Check whether the program of the node of *state* has ended."""
-    return _node_of(state).node.memory.needs_restart
-
-
-def live_timeouts(state: LiveState) -> tuple[Timeout, ...]:
-    """Return the pending timers of the node of *state*."""
-    return _node_of(state).timeouts()
+    return live_node(state).read(question)
 
 
 def _read_and_undo(state: LiveState, question: Question) -> Any:
     with builtin_type():
-        return _node_of(state).read_and_undo(question)
+        return live_node(state).read_and_undo(question)

@@ -62,8 +62,7 @@ def _takes_number(name: str, act: Callable[..., Any]) -> bool:
         parameters = inspect.signature(act).parameters.values()
     except (TypeError, ValueError):
         return False
-    kinds = (inspect.Parameter.POSITIONAL_ONLY, inspect.Parameter.POSITIONAL_OR_KEYWORD)
-    wanted = [one for one in parameters if one.kind in kinds and one.default is one.empty]
+    wanted = [one for one in parameters if one.kind <= one.POSITIONAL_OR_KEYWORD and one.default is one.empty]
     if len(wanted) > 2 or not parameters:
         raise UsageError(
             f"events: the function of {name!r} takes {len(wanted)} arguments; write (object) or (object, number)"

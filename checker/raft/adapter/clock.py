@@ -17,6 +17,7 @@ from checker.model.step_runner import MAX_OUTCOMES
 from checker.model.system import ActorId, Local, State, Step, Steps, System, as_steps
 from checker.objects.steps.timed_event import TimedEvent
 from checker.objects.system import ObjectSystem
+from checker.raft.adapter.events import has_plain_event
 from checker.raft.adapter.timers import MOST_TICKS, joined
 from checker.raft.features import ELAPSE
 
@@ -26,14 +27,13 @@ NO_CLOCK: Final = "the servers have no clock: add an event `elapse` that lets a 
 
 def find_clock_event(system: System, events: Mapping[str, str]) -> str | None:
     """Return the event of *system* that lets time pass in every role, or None."""
-    kinds = {kind.name for kind in system.local_kinds if not kind.numbered}
-    if ELAPSE in kinds:
+    if has_plain_event(system, ELAPSE):
         return ELAPSE
     timer = events["timeout"]
     # The `timer` of a program jumps to its next deadline, and does not tell how far.
     if timer == events["heartbeat"] and (timer != "timer" or isinstance(system, ObjectSystem)):
         return timer
-    return "tick" if "tick" in kinds else None
+    return "tick" if has_plain_event(system, "tick") else None
 
 
 def tick_length_s(election_timeout_s: float, rpc_timeout_s: float) -> float:

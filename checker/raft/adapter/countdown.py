@@ -16,6 +16,7 @@ from checker.model.step_runner import describe_error
 from checker.model.system import State, System
 from checker.pipes.system import PipeState, PipeSystem
 from checker.raft.adapter.errors import AdapterError
+from checker.raft.adapter.events import has_plain_event
 from checker.raft.adapter.reading.fields import ReadFields
 from checker.raft.adapter.reading.reader import Reader
 
@@ -47,8 +48,7 @@ class Countdown:
     @classmethod
     def of(cls, read: ReadFields | None, system: System, timeout: str) -> Countdown | None:
         """Return the countdown in the event `tick` of *system*, or else in its event *timeout*."""
-        has_tick = any(kind.name == "tick" and not kind.numbered for kind in system.local_kinds)
-        return None if read is None else cls(read, "tick" if has_tick else timeout)
+        return None if read is None else cls(read, "tick" if has_plain_event(system, "tick") else timeout)
 
     def ticks_left(self, reader: Reader, state: State) -> int:
         """Return the ticks that are left in *state*. Raise AdapterError if the function returns no such number."""

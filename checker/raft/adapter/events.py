@@ -9,7 +9,7 @@ from typing import Final
 from checker.advice import phrase, with_feature
 from checker.errors import did_you_mean
 from checker.model import write_faults
-from checker.model.system import EventKind, Feature, System
+from checker.model.system import EventKind, Feature, System, kinds_by_name
 from checker.raft.adapter.errors import AdapterError
 from checker.raft.features import ELAPSE, ELAPSES, EVENTS, EXPIRIES, FAIL_CALL
 from checker.raft.view import EventView
@@ -30,7 +30,7 @@ spends the budget of commands, and its kind says how far back its command is: `r
 
 def find_events(system: System, given: Mapping[str, str | None], features: Collection[str]) -> dict[str, str]:
     """Return the system's name for each event that it has. Raise AdapterError if one is missing."""
-    kinds = {kind.name: kind for kind in system.local_kinds}
+    kinds = kinds_by_name(system)
     found = {}
     for event, row in EVENTS.items():
         name = given.get(event, next((one for one in (event, *_OTHER_NAMES.get(event, ())) if one in kinds), None))
@@ -59,7 +59,12 @@ def find_timer(system: System, events: Mapping[str, str]) -> str | None:
     """Return the event that only lets time pass, if the system has one."""
     if events["timeout"] == events["heartbeat"]:
         return events["timeout"]
-    return "timer" if any(kind.name == "timer" for kind in system.local_kinds) else None
+    return "timer" if "timer" in kinds_by_name(system) else None
+
+
+def has_plain_event(system: System, name: str) -> bool:
+    """Check whether *system* has an event *name* that takes no number."""
+    return any(kind.name == name and not kind.numbered for kind in system.local_kinds)
 
 
 def replaced_events(system: System) -> tuple[str, ...]:

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Final
 
 from checker.model.abilities import abilities_of
-from checker.model.system import EventKind, System
+from checker.model.system import EventKind, System, kinds_by_name
 from checker.model.system_info import LOSES_UNSYNCED, crash_effects_of
 from checker.model.write_faults import (
     CRASH,
@@ -69,7 +69,7 @@ def fault_kinds(
         yield EventKind(MISDIRECTED_COMMAND, MISDIRECTED, numbered=True, is_expected=False)
         for name in names if "transfer" in events else ():
             yield EventKind(f"{MISDIRECTED} transfer to {name}", MISDIRECTED, is_expected=False)
-    own = {kind.name for kind in system.local_kinds}
+    own = kinds_by_name(system)
     faults = [fault for fault, name in ((CRASH, "crash_points"), (FAIL, "disk_faults")) if name in declared]
     loses_power = events.get("restart") == POWER_FAILURE and crash_effects_of(system)[POWER_FAILURE] == LOSES_UNSYNCED
     faults += [POWER_FAILURE] * (CRASH in faults and loses_power)

@@ -6,7 +6,7 @@ from collections.abc import Collection, Mapping
 from typing import Final
 
 from checker.model.editions import PROCESS_FAULTS, RAFT, Edition, edition_of, missing_opt_ins
-from checker.model.system import System
+from checker.model.system import System, kinds_by_name
 from checker.model.system_info import KEEPS_UNSYNCED, crash_effects_of
 from checker.model.write_faults import POWER_FAILURE
 from checker.objects.system import ObjectSystem
@@ -55,11 +55,7 @@ def needs_of(
     needs = dict.fromkeys(OPT_INS, "")
     if "unguarded_commands" in habits:
         del needs["guarded_commands"], needs["any_role"]
-    if (
-        has_pipe_version_2(system)
-        or all(kind.name != "tick" for kind in system.local_kinds)
-        or "tick" in events.values()
-    ):
+    if has_pipe_version_2(system) or "tick" not in kinds_by_name(system) or "tick" in events.values():
         del needs["ticks"]
     if find_clock_event(system, events) is None:
         needs["clock"] = "an event `elapse`"

@@ -127,7 +127,7 @@ def tick_wrappers(stepper: Stepper) -> dict[str, Wrapper]:
 
 def _started(stepper: Stepper) -> FaultFreeRun:
     """Return a new cluster that has exchanged all messages that need no timer."""
-    cluster = FaultFreeRun(stepper, [kind for kind in stepper.free_kinds if kind != TIMER])
+    cluster = FaultFreeRun(stepper, stepper.untimed_kinds)
     cluster.settle()
     return cluster
 

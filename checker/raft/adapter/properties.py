@@ -92,21 +92,19 @@ def _vote_told(reader: Reader, actor: ActorId, before: State, event: Event, step
     A vote that nobody has heard of may be forgotten. If the server `follows_winner`, its name gets `_FOLLOWS`.
     It gets `_FAILED` if it `fails_own_vote`: requests for votes then imply no vote of its own in that term.
     """
-    view = server_of(step.state).view
-    term = view.term
-    if follows_winner(reader, server_of(before).view, event, view):
-        return f"{actor}{_FOLLOWS}", term, view.vote
-    if is_crash(event, step):
-        kept = last_kept_candidacy(reader, server_of(before), server_of(step.state))
-        if kept < server_of(before).view.term:
-            return actor, kept, None
-    if fails_own_vote(server_of(before), event, step):
+    then, now = server_of(before), server_of(step.state)
+    term = now.view.term
+    if follows_winner(reader, then.view, event, now.view):
+        return f"{actor}{_FOLLOWS}", term, now.view.vote
+    if is_crash(event, step) and (kept := last_kept_candidacy(reader, then, now)) < then.view.term:
+        return actor, kept, None
+    if fails_own_vote(then, event, step):
         return f"{actor}{_FAILED}", term, actor
     for send in step.sends:
         message = reader.message(send.message)
         if message.type == REQUEST_VOTE and CRASHED_IN_WRITE in step.marks:
             continue  # a candidate may ask while it stores its own vote
-        if (message.type == REQUEST_VOTE and votes_for_itself(actor, server_of(step.state).view)) or (
+        if (message.type == REQUEST_VOTE and votes_for_itself(actor, now.view)) or (
             message.type == VOTE and message.grant
         ):
             return actor, term if message.term is None else message.term, send.target if message.type == VOTE else actor
@@ -166,8 +164,8 @@ def _committed_more(actor: ActorId, before: State, event: Event, step: Step) -> 
     first = 0 if is_crash(event, step) else then.commit
     if now.commit <= first and now.log.base_index == then.log.base_index and _keeps(then.log, now.log, now.commit):
         return None
-    log = then.log if now.log.base_index > then.log.base_index and _continues(then.log, now.log) else None
-    compacted = () if log is None else _entries(log, now.log.base_index)
+    is_compacted = now.log.base_index > then.log.base_index and then.log.has(now.log.base_index, now.log.base_term)
+    compacted = _entries(then.log, now.log.base_index) if is_compacted else ()
     electorates = tuple(dict.fromkeys(view.members or () for view in (then, now) if not view.outgoing))
     electorates += ((str(actor),),) * may_have_voted_alone(str(actor), then, now)
     joint = tuple(
@@ -180,10 +178,6 @@ def _committed_more(actor: ActorId, before: State, event: Event, step: Step) -> 
 
 def _keeps(then: Log, now: Log, index: int) -> bool:
     return then is now or then.common_prefix(now) >= min(index, now.last_index)
-
-
-def _continues(then: Log, now: Log) -> bool:
-    return then.has(now.base_index, now.base_term)
 
 
 def _entries(log: Log, last: int) -> Iterator[tuple[int, Entry]]:
@@ -276,16 +270,16 @@ _CALLS: Final = ("command", "read", PARTIAL_COMMAND, MISDIRECTED_COMMAND)
 def _client_news(has_reads: bool, actor: ActorId, before: State, event: Event, step: Step) -> tuple[Any, ...] | None:
     call = event if isinstance(event, Local) and event.kind in _CALLS else None
     answers = tuple(output for output in step.outputs if isinstance(output, Confirmation))
-    view = server_of(step.state).view
-    commits = has_reads and view.role == LEADER and view.commit > server_of(before).view.commit
+    then, view = server_of(before).view, server_of(step.state).view
+    commits = has_reads and view.role == LEADER and view.commit > then.commit
     if not (call or answers or commits):
         return None
-    place = (view.log.last_index, view.log.last_term) if FAULT_MARKS.isdisjoint(step.marks) else (0, _UNKNOWN_TERM)
-    if EVENT_IGNORED in step.marks or (holds_thread(step.choice) and view.log == server_of(before).view.log):
+    place = view.log_end if FAULT_MARKS.isdisjoint(step.marks) else (0, _UNKNOWN_TERM)
+    if EVENT_IGNORED in step.marks or (holds_thread(step.choice) and view.log == then.log):
         place = view.commit + 1, _UNKNOWN_TERM
-    if call is not None and call.kind == PARTIAL_COMMAND and view.log == server_of(before).view.log:
+    if call is not None and call.kind == PARTIAL_COMMAND and view.log == then.log:
         place = view.commit + 1, _QUEUED
-    has_led = LEADER in (view.role, server_of(before).view.role)
+    has_led = LEADER in (view.role, then.role)
     return actor, call, answers, view.log, view.commit, has_reads, place, has_led
 
 
@@ -385,9 +379,8 @@ def _session_news(actor: ActorId, before: State, event: Event, step: Step) -> tu
     answers = tuple(output for output in step.outputs if isinstance(output, Confirmation))
     read = event.number if isinstance(event, Local) and event.kind == "read" else None
     view = server_of(step.state).view
-    lags = view.applied is not None and view.applied < view.commit
     is_news = answers or read is not None or view.executed != server_of(before).view.executed
-    return (actor, read, answers, view.executed or (), lags) if is_news else None
+    return (actor, read, answers, view.executed or (), view.has_unapplied) if is_news else None
 
 
 def _follow_sessions(known: _SeenCommands, news: tuple[Any, ...]) -> MonitorMove:

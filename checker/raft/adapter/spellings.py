@@ -58,7 +58,7 @@ _SPELLINGS: Final[Mapping[str, Mapping[str, str]]] = {
 }
 """The spellings of each field by the type of message, the most specific first. A `length` counts entries, whatever the
 first index is. It is read only to recognise the type."""
-ENTRY_TERMS: Final = ("term", "logterm", "entryterm", "termnumber")
+_ENTRY_TERMS: Final = "term logterm entryterm termnumber"
 
 
 @lru_cache(maxsize=256)
@@ -133,6 +133,10 @@ def members_of(thing: Any) -> dict[str, Any] | None:
     return members or None
 
 
+def _plain_members(thing: Any) -> dict[str, Any]:
+    return {plain_name(name): value for name, value in (members_of(thing) or {}).items()}
+
+
 def _read(message: Any, aliases: Mapping[str, str]) -> dict[str, Any] | None:
     names, values = _flattened(message)
     implied = None
@@ -168,7 +172,7 @@ def _flattened(message: Any, depth: int = 0) -> tuple[list[str], dict[str, Any]]
         parts = [_flattened(part, depth + 1) for part in message if members_of(part)]
         names = [word_of(part) for part in message if isinstance(part, str | Enum)]
         return (names + parts[0][0], parts[0][1]) if parts else (names[:1], {})
-    values = {plain_name(name): value for name, value in (members_of(message) or {}).items()}
+    values = _plain_members(message)
     names = [word_of(values[key]) for key in _TYPES.split() if isinstance(values.get(key), str | Enum)]
     if isinstance(message, RpcMessage):
         names.insert(0, message.rpc_frame.type)
@@ -238,8 +242,7 @@ def _entries(values: Mapping[str, Any], spellings: str) -> list[int] | int | Non
 
 
 def _entry_term(entry: Any) -> int | None:
-    values = {plain_name(name): value for name, value in (members_of(entry) or {}).items()}
-    term: int | None = _first(values, " ".join(ENTRY_TERMS), int)
+    term: int | None = _first(_plain_members(entry), _ENTRY_TERMS, int)
     return term
 
 

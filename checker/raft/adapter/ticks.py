@@ -21,6 +21,7 @@ from checker.model.system import ActorId, Event, Local, Send, State, Step, Steps
 from checker.objects.steps.timed_event import TimedEvent
 from checker.objects.system import ObjectSystem
 from checker.raft.adapter.errors import AdapterError
+from checker.raft.adapter.events import has_plain_event
 from checker.raft.adapter.fault_free import first_leader, live_leader
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.timers import MOST_TICKS, sequences
@@ -145,7 +146,7 @@ def election_timeout_s(stepper: Stepper) -> float:
 def _tickers(stepper: Stepper, name: str, server: AdaptedServer) -> Iterator[Ticker]:
     own = Ticker(stepper, stepper.events["timeout"])
     system = stepper.original.system
-    if own.kind != "tick" and any(kind.name == "tick" and not kind.numbered for kind in system.local_kinds):
+    if own.kind != "tick" and has_plain_event(system, "tick"):
         yield Ticker(stepper, "tick")
     timeout_s = _time_to_stand(own, stepper.actor_of(name), server.state) if isinstance(system, ObjectSystem) else 0
     if timeout_s:

@@ -39,7 +39,7 @@ from checker.raft.adapter.fault_free import MOST_MESSAGES, FaultFreeRun, first_l
 from checker.raft.adapter.live import timer_names
 from checker.raft.adapter.properties import server_of
 from checker.raft.adapter.steps import Stepper
-from checker.raft.adapter.views import Confirmation
+from checker.raft.adapter.views import AdaptedServer, Confirmation
 from checker.raft.features import EXPIRE_LEADER, FAIL_CALL
 from checker.raft.view import (
     APPEND,
@@ -177,10 +177,20 @@ class _Trial(FaultFreeRun):
             pass
         finally:
             _show_progress("")
-        types = frozenset(view.type for view, _, _ in self.sent)
-        behaviour = self.greetings, self.sticks_after_start, self.sticks, self.forgets, self.has_lease, self.doubts
-        timers = frozenset(self.working_timers)
-        return TrialResult(frozenset(self.worked), frozenset(self.shown), types, *behaviour, is_whole, error, timers)
+        return TrialResult(
+            worked=frozenset(self.worked),
+            shown=frozenset(self.shown),
+            types=self.types,
+            greetings=self.greetings,
+            sticks_after_start=self.sticks_after_start,
+            sticks=self.sticks,
+            forgets=self.forgets,
+            has_lease=self.has_lease,
+            doubts=self.doubts,
+            is_whole=is_whole,
+            error=error,
+            working_timers=frozenset(self.working_timers),
+        )
 
     def checks(self) -> Iterator[tuple[str, Callable[[], None]]]:
         yield "start", self.check_start
@@ -251,10 +261,10 @@ class _Trial(FaultFreeRun):
         self.may_have_queued.discard(server)
         if has_queued or self.tries_every_timer or "timer" in self.worked or self.stepper.connects_later:
             return True
-        if view.applied is not None and view.applied < view.commit:
+        if view.has_unapplied:
             return True
         requests = self.run.used.get("commands", 0) + self.run.used.get("reads", 0)
-        return view.role == LEADER and (view.commit < view.log.last_index or len(self.answers) < requests)
+        return view.role == LEADER and (view.has_uncommitted or len(self.answers) < requests)
 
     def settle(self, backlog: int = 0) -> bool:
         if super().settle(backlog):
@@ -263,25 +273,25 @@ class _Trial(FaultFreeRun):
             raise _RaftRaised
         raise self.wrong(f"the servers are still sending after {MOST_MESSAGES} messages, without any timer")
 
-    def beat_until(self, leader: str, holds: Callable[[], bool]) -> bool:
+    def beat_until(self, holds: Callable[[], bool]) -> bool:
         for _ in range(MOST_ROUNDS):
             self.settle()
             if holds():
                 return True
-            self.take(leader, "heartbeat")
+            self.take("s1", "heartbeat")
         return False
 
-    def commit(self) -> None:
-        self.beat_until("s1", lambda: self.take("s1", "command"))
-        self.beat_until("s1", lambda: self.view("s1").commit == self.view("s1").log.last_index)
-
-    def elect_and_commit(self) -> None:
+    def elect_first(self) -> None:
         self.take("s1", "timeout")
         self.finish_election()
-        self.commit()
 
-    def count_votes(self) -> int:
-        return sum(view.type == VOTE and bool(view.grant) for view, _, _ in self.sent)
+    def commit(self) -> None:
+        self.beat_until(lambda: self.take("s1", "command"))
+        self.beat_until(lambda: self.first.commit == self.first.log.last_index)
+
+    def elect_and_commit(self) -> None:
+        self.elect_first()
+        self.commit()
 
     def wrong(self, what: str) -> AdapterError:
         rows = [
@@ -299,11 +309,26 @@ class _Trial(FaultFreeRun):
         error.what, error.facts = what, facts
         return error
 
+    @property
+    def first(self) -> ServerView:
+        """The fields of s1, which the checks elect."""
+        return self.view("s1")
+
+    @property
+    def types(self) -> frozenset[str]:
+        return frozenset(view.type for view, _, _ in self.sent)
+
+    def grants(self, kind: str) -> list[MessageView]:
+        return [view for view, _, _ in self.sent if view.type == kind and view.grant]
+
+    def answers_to(self, kind: str) -> list[Confirmation]:
+        return [answer for answer in self.answers if answer.kind == kind]
+
     def values(self, field: str) -> str:
         return ", ".join(f"{show(attrgetter(field)(self.view(name)))} at {name}" for name in self.names)
 
     def first_difference(self) -> str:
-        own = self.view("s1").log
+        own = self.first.log
         for name in self.names:
             if difference := describe_difference(own, self.view(name).log, "at s1", f"at {name}"):
                 return f": {difference}"
@@ -317,15 +342,15 @@ class _Trial(FaultFreeRun):
 
     def check_start(self) -> None:
         self.settle()
-        self.greetings = frozenset(view.type for view, _, _ in self.sent)
+        self.greetings = self.types
         for name in self.names if len(self.names) > 1 else ():
             role = self.view(name).role
             self.expect(role != LEADER, f"{name} begins as a {role}; check `role` {IN_SERVER}")
 
     def check_election(self) -> None:
-        event, term = self.stepper.events["timeout"], self.view("s1").term
+        event, term = self.stepper.events["timeout"], self.first.term
         self.expect(
-            self.take("s1", "timeout") or self.view("s1").role == LEADER,
+            self.take("s1", "timeout") or self.first.role == LEADER,
             f"s1 starts no election on the event {event!r}, however often it is repeated. The event must let the "
             f"election timer fire; `role` and `term` {IN_SERVER} must then show a candidate in a later term",
         )
@@ -334,23 +359,23 @@ class _Trial(FaultFreeRun):
             self.sent or len(self.names) == 1,
             "s1 sends nothing when its election begins; the system must hand its messages to the checker",
         )
-        types = {view.type for view, _, _ in self.sent}
         self.expect(
-            self.view("s1").role == LEADER,
-            f"s1 is not leader after its election, but a {self.view('s1').role}; check `role` {IN_SERVER}, and that "
+            self.first.role == LEADER,
+            f"s1 is not leader after its election, but a {self.first.role}; check `role` {IN_SERVER}, and that "
             "each message is handled at once",
         )
         self.expect(
-            self.view("s1").term > term or len(self.names) == 1,
+            self.first.term > term or len(self.names) == 1,
             f"s1 became leader without increasing its term: it had {term} before its election, and has "
-            f"{self.view('s1').term}; check `term`",
+            f"{self.first.term}; check `term`",
         )
         for kind in (REQUEST_VOTE, VOTE) if len(self.names) > 1 else ():
             self.expect(
-                kind in types, f"s1 was elected without a {kind}; {_MUST_GIVE} that `type`, not {_listed(types)}"
+                kind in self.types,
+                f"s1 was elected without a {kind}; {_MUST_GIVE} that `type`, not {_listed(self.types)}",
             )
         self.expect(
-            PRE_VOTE in types or "prevote" not in self.features or len(self.names) == 1,
+            PRE_VOTE in self.types or "prevote" not in self.features or len(self.names) == 1,
             f"features has 'prevote', but s1 was elected without a message of the type {PRE_VOTE}",
         )
         votes = {self.view(name).vote for name in self.names}
@@ -359,12 +384,12 @@ class _Trial(FaultFreeRun):
     def finish_election(self) -> None:
         """Let s1 win its first election. A voter may refuse for one timeout after its start (dissertation §4.2.3)."""
         self.settle()
-        if self.view("s1").role == LEADER or self.count_votes():
+        if self.first.role == LEADER or self.grants(VOTE):
             return
         lost, known = self.checkpoint(), len(self.sent)
         if not self.elects("s1", self.names[1:], voters_stand=False):
             self.sticks_after_start = self.elects("s1", self.names[1:], voters_stand=True)
-        if self.view("s1").role != LEADER:  # the error shows the first attempt
+        if self.first.role != LEADER:  # the error shows the first attempt
             self.restore(lost)
             del self.sent[known:]
 
@@ -377,15 +402,15 @@ class _Trial(FaultFreeRun):
         commands = []
         for number in (0, 1):
             self.expect(
-                self.beat_until("s1", partial(self.take, "s1", "command")),
+                self.beat_until(partial(self.take, "s1", "command")),
                 f"the leader s1 appends no entry on the event {self.stepper.events['command']!r}; the event must give "
                 f"it a command directly, not in a message, and `log` {IN_SERVER} must show all entries, committed "
                 "or not",
             )
-            log = self.view("s1").log
+            log = self.first.log
             self.expect(
-                log.last_term == self.view("s1").term,
-                f"the new entry of s1 has the term {log.last_term}, but s1 is leader of term {self.view('s1').term}; "
+                log.last_term == self.first.term,
+                f"the new entry of s1 has the term {log.last_term}, but s1 is leader of term {self.first.term}; "
                 f"`log` {IN_SERVER} is a list of pairs (term, command)",
             )
             commands += [entry.command for entry in log.entries[-1:]]
@@ -401,13 +426,13 @@ class _Trial(FaultFreeRun):
             f"two commands are both {show(commands[:1])} in the log; put the event's number into the command, and the "
             f"command into `log`",
         )
-        executed = self.view("s1").executed
+        executed = self.first.executed
         self.expect(
             executed == (0, 1) or (executed is None and "sessions" not in self.features),
             f"the commands 0 and 1 are applied, but `executed` {IN_SERVER} is {show(executed)}; it must list the "
             "numbers of the commands that have taken effect",
         )
-        confirmed = [answer.number for answer in self.answers if answer.kind == "command"]
+        confirmed = [answer.number for answer in self.answers_to("command")]
         self.expect(
             set(confirmed) == {0, 1},
             f"the commands 0 and 1 are applied, but the replies confirm {confirmed}; the server must output a reply, "
@@ -416,10 +441,10 @@ class _Trial(FaultFreeRun):
 
     def _check_commit(self, last: int) -> None:
         def has_reached(field: str, name: str) -> bool:  # each heartbeat may append a further entry
-            return attrgetter(field)(self.view(name)) in range(last, self.view("s1").log.last_index + 1)
+            return attrgetter(field)(self.view(name)) in range(last, self.first.log.last_index + 1)
 
         def is_everywhere(field: str) -> bool:
-            return self.beat_until("s1", lambda: all(has_reached(field, name) for name in self.names))
+            return self.beat_until(lambda: all(has_reached(field, name) for name in self.names))
 
         self.expect(
             is_everywhere("log.last_index"),
@@ -427,11 +452,11 @@ class _Trial(FaultFreeRun):
         )
         for name in ("commit", "applied"):
             # If only a follower lags, the field is read rightly, and the Raft is wrong.
-            if not (getattr(self.view("s1"), name) is None or is_everywhere(name) or has_reached(name, "s1")):
+            if not (getattr(self.first, name) is None or is_everywhere(name) or has_reached(name, "s1")):
                 hint = {
                     last - 1: "if the first entry of a log has the index 0, write first_index=0",
                     last + 1: "`log` lacks an entry at its beginning, or first_index is wrong",
-                }.get(getattr(self.view("s1"), name), f"`{name}` {IN_SERVER} is the index of the last such entry")
+                }.get(getattr(self.first, name), f"`{name}` {IN_SERVER} is the index of the last such entry")
                 raise self.wrong(
                     f"every log has {last} entries, but `{name}` is not that of the last one: it is "
                     f"{self.values(name)}; {hint}"
@@ -451,21 +476,18 @@ class _Trial(FaultFreeRun):
         )
 
     def check_messages(self) -> None:
-        types = {view.type for view, _, _ in self.sent}
         for kind in (APPEND, APPENDED):
             self.expect(
-                kind in types,
-                f"entries were committed without a {kind}; {_MUST_GIVE} that `type`, not {_listed(types)}",
+                kind in self.types,
+                f"entries were committed without a {kind}; {_MUST_GIVE} that `type`, not {_listed(self.types)}",
             )
         for kind in (VOTE, APPENDED):
             self.expect(
-                any(view.grant for view, _, _ in self.sent if view.type == kind),
+                self.grants(kind),
                 f"no {kind} has `grant` True, although the servers agreed; check `grant` {IN_MESSAGE}",
             )
-        last = self.view("s1").log.last_index
-        indexes = [
-            view.index for view, _, _ in self.sent if view.type == APPENDED and view.grant and view.index is not None
-        ]
+        last = self.first.log.last_index
+        indexes = [view.index for view in self.grants(APPENDED) if view.index is not None]
         self.expect(
             max(indexes, default=last) == last,
             f"the followers have stored index {last}, but acknowledge {max(indexes, default=0)}; `index` of an "
@@ -504,9 +526,9 @@ class _Trial(FaultFreeRun):
 
     def check_reads(self) -> None:
         self.take("s1", "read")
-        self.has_lease = any(answer.kind == "read" for answer in self.answers)
-        self.beat_until("s1", lambda: any(answer.kind == "read" for answer in self.answers))
-        reads = [answer for answer in self.answers if answer.kind == "read"]
+        self.has_lease = bool(self.answers_to("read"))
+        self.beat_until(lambda: bool(self.answers_to("read")))
+        reads = self.answers_to("read")
         self.expect(
             reads[:1] == [Confirmation("read", 0, 1)],
             f'read 0 must be answered by {{"read": 0, "value": 1}}, since command 1 is the last one, but the '
@@ -515,10 +537,10 @@ class _Trial(FaultFreeRun):
 
     def check_features(self) -> None:
         if "snapshots" in self.features:
-            before = self.view("s1").log
+            before = self.first.log
             self.take("s1", "compact")
             self.settle()
-            log = self.view("s1").log
+            log = self.first.log
             self.expect(
                 log.last_index == before.last_index and log.base_index > before.base_index and log.starts_with(before),
                 f"after the event 'compact', the log of s1 has the indexes {log.base_index + 1} to {log.last_index}; "
@@ -526,9 +548,9 @@ class _Trial(FaultFreeRun):
                 "the term of the entry before the log's first one",
             )
         self.expect(
-            "membership" not in self.features or self.view("s1").members == tuple(sorted(self.names)),
+            "membership" not in self.features or self.first.members == tuple(sorted(self.names)),
             f"features has 'membership', so `members` {IN_SERVER} must list the voters, the server itself included: "
-            f"{_listed(self.names)}, not {_listed(self.view('s1').members or ())}",
+            f"{_listed(self.names)}, not {_listed(self.first.members or ())}",
         )
 
     def check_learners(self) -> None:
@@ -536,16 +558,15 @@ class _Trial(FaultFreeRun):
         name, everybody = self.names[-1], tuple(sorted(self.names))
         self.take("s1", f"learner {name}")
         self.expect(
-            self.beat_until("s1", lambda: self.view("s1").learners == (name,))
-            and name not in (self.view("s1").members or ()),
+            self.beat_until(lambda: self.first.learners == (name,)) and name not in (self.first.members or ()),
             f"after the event 'demote' for {name}, `learners` {IN_SERVER} must list it, and `members` only the voters; "
-            f"they are {self.view('s1').learners} and {self.view('s1').members}",
+            f"they are {self.first.learners} and {self.first.members}",
         )
         self._await_commit()
         self.take("s1", f"add {name}")
         self.expect(
-            self.beat_until("s1", lambda: self.view("s1").members == everybody),
-            f"the event 'add' must make the learner {name} a voter again, but `members` is {self.view('s1').members}",
+            self.beat_until(lambda: self.first.members == everybody),
+            f"the event 'add' must make the learner {name} a voter again, but `members` is {self.first.members}",
         )
         self._await_commit()
 
@@ -554,9 +575,9 @@ class _Trial(FaultFreeRun):
         others = self.names[:-1]
         self.take("s1", f"voters {' '.join(others)}")
         self.expect(
-            self.beat_until("s1", lambda: self.view("s1").members == tuple(sorted(others))),
+            self.beat_until(lambda: self.first.members == tuple(sorted(others))),
             f"after the event 'change_voters' with the number {2 ** len(others) - 1:#b}, `members` {IN_SERVER} must be "
-            f"{', '.join(others)}, not {_listed(self.view('s1').members or ())}: the number has a bit for each new "
+            f"{', '.join(others)}, not {_listed(self.first.members or ())}: the number has a bit for each new "
             "voter, the lowest one for the first actor",
         )
         self._await_commit()
@@ -566,9 +587,7 @@ class _Trial(FaultFreeRun):
         )
 
     def _await_commit(self) -> None:
-        self.beat_until(
-            "s1", lambda: all(self.view(one).commit == self.view("s1").log.last_index for one in self.names)
-        )
+        self.beat_until(lambda: all(self.view(one).commit == self.first.log.last_index for one in self.names))
 
     def try_failover(self) -> None:
         self.has_read_all = True
@@ -629,15 +648,15 @@ class _Trial(FaultFreeRun):
 class _DiskProbe(_Trial):
     has_written = False
 
+    def _on_disk(self, name: str, server: AdaptedServer) -> object:
+        return [(view.term, view.vote, view.log) for view in self.stepper.stored(name, server)[:1]]
+
     def try_work(self, server: int, kind: str) -> bool:
         name = self.names[server]
         before = self.server(name)
         has_worked = super().try_work(server, kind)
         if has_worked and not self.has_written and kind != "timer":
-            then, now = (self.stepper.stored(name, one)[:1] for one in (before, self.server(name)))
-            self.has_written = [(one.term, one.vote, one.log) for one in then] != [
-                (one.term, one.vote, one.log) for one in now
-            ]
+            self.has_written = self._on_disk(name, before) != self._on_disk(name, self.server(name))
         return has_worked
 
 
@@ -646,7 +665,7 @@ class _ElectionProbe(_Trial):
 
     def deliver(self, packet: Packet) -> bool:
         is_wanted = self.stepper.reader.message(packet.message).type in (*VOTE_TYPES, OTHER)
-        return is_wanted and 0 in (packet.source, packet.target) and super().deliver(packet)
+        return is_wanted and 0 in packet.link and super().deliver(packet)
 
 
 def _probe(*, on_error: bool, kind: type[_Trial] = _Trial) -> Callable[[Callable[[_Trial], bool]], Probe]:
@@ -678,9 +697,8 @@ def grants_a_vote(cluster: _Trial) -> bool:
     """Check whether the messages of a first election are read well enough to show a granted vote."""
     with suppress(Exception):  # the votes before an error count
         cluster.settle()
-        cluster.take("s1", "timeout")
-        cluster.finish_election()
-    return cluster.count_votes() > 0
+        cluster.elect_first()
+    return bool(cluster.grants(VOTE))
 
 
 @_probe(on_error=False)
@@ -697,12 +715,12 @@ def votes_at_once(cluster: _Trial) -> bool:
         for kind in ("timeout", "heartbeat"):
             cluster.take(candidate, kind)
             cluster.settle()
-    return cluster.count_votes() == 2 * len(cluster.names[1:])
+    return len(cluster.grants(VOTE)) == 2 * len(cluster.names[1:])
 
 
 def writes_in_background(stepper: Stepper) -> bool:
     """Check whether background work changes the term, the vote or the log that a restart finds."""
-    if "restart" not in stepper.events or {*stepper.free_kinds} <= {"timer"}:
+    if "restart" not in stepper.events or not stepper.untimed_kinds:
         return False
     probe = _DiskProbe(stepper)  # on saved states, since it restarts a copy of the server after each write
     with suppress(Exception):  # a file will show it
@@ -714,15 +732,14 @@ def writes_in_background(stepper: Stepper) -> bool:
 def sends_snapshots(cluster: _Trial) -> bool:
     """Return False if a follower that has missed compacted entries gets them all the same, as entries."""
     late = cluster.names[-1]
-    cluster.take("s1", "timeout")
-    cluster.finish_election()
+    cluster.elect_first()
     cluster.isolated, base = late, cluster.view(late).log.base_index
     cluster.commit()
     cluster.commit()
     cluster.take("s1", "compact")
     cluster.settle()
     cluster.isolated = ""
-    has_all = cluster.beat_until("s1", lambda: cluster.view(late).commit == cluster.view("s1").commit)
+    has_all = cluster.beat_until(lambda: cluster.view(late).commit == cluster.first.commit)
     return not has_all or cluster.view(late).log.base_index > base
 
 

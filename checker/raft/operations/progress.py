@@ -65,12 +65,15 @@ def _finish_campaigns(raft: RaftControl, group: Collection[int], settle: Callabl
 def _has_news(raft: RaftControl, leader: int, group: Collection[int]) -> bool:
     """Check whether further heartbeats of *leader* could bring a server in *group* up to date."""
     own, peers = raft.view(leader), raft.peers_of(leader, group)
-    is_open = own.log.last_term == own.term and own.commit < own.log.last_index
+    is_open = own.log.last_term == own.term and own.has_uncommitted
     if (is_open or raft.has_open_read((leader, *peers))) and raft.has_majority(leader, peers):
         return True
     for view in map(raft.view, (leader, *peers)):
-        done = view.commit if view.applied is None else view.applied
-        if view.term != own.term or done < own.commit or not (view.log is own.log or view.log.starts_with(own.log)):
+        if (
+            view.term != own.term
+            or view.last_applied < own.commit
+            or not (view.log is own.log or view.log.starts_with(own.log))
+        ):
             return True
     if any(raft.view(peer).role != FOLLOWER for peer in peers):
         return True

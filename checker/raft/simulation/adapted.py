@@ -168,7 +168,7 @@ class AdapterGuide(RaftGuide):
 
     def may_stand(self, server: int, view: ServerView) -> bool:
         """Leave out servers without a vote. To find that they never stand, the adapter ticks for a long time."""
-        return view.is_up and view.role != LEADER and self.reader.voters(view).is_voter(self.reader.names[server])
+        return view.is_up and view.role != LEADER and self.is_voter(server, view)
 
     def preparations(self, kind: EventKind) -> Sequence[tuple[str, bool]]:
         """Let the voters forget their leader before a timeout."""
@@ -183,9 +183,7 @@ class AdapterGuide(RaftGuide):
         if name != "timer" or self._raft.stepper.polls_queues or not self._answers_at_once:
             return True
         view = self.view(state)
-        may_commit = view.role == LEADER and view.commit < view.log.last_index
-        may_apply = view.applied is not None and view.applied < view.commit
-        return may_commit or may_apply or random.random() < COSTLY_RATE
+        return (view.role == LEADER and view.has_uncommitted) or view.has_unapplied or random.random() < COSTLY_RATE
 
     def plainer(self, name: str) -> Sequence[Sequence[str]]:
         """Prefer a whole event to a partial one."""
@@ -210,7 +208,7 @@ class AdapterGuide(RaftGuide):
         """Try each requested change on each view. An adapter may show only the old voters of a joint configuration."""
         if "joint" in self._features:  # validation has seen both halves
             return False
-        others = [name for place, name in enumerate(self.reader.names) if place not in gone]
+        others = self.names_except(gone)
         shown = {frozenset(self.reader.voters(self.view(state)).voters) for state in run.states}
         for (name, servers), old in product(self._requested_changes(run), shown):
             new = old.union(servers) if name == "add" else old.difference(servers)

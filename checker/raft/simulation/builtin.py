@@ -129,7 +129,7 @@ class BuiltinGuide(RaftGuide):
 
     def can_do_without(self, states: Sequence[State], gone: Collection[int]) -> bool:
         """Check whether the others are a majority of every configuration that a server uses or may come to use."""
-        others = [name for place, name in enumerate(self._system.actors) if place not in gone]
+        others = self.names_except(gone)
         configurations = {self._system.configuration}
         for server in map(server_of, states):
             for durable in (server.durable, server.disk.written, server.disk.synced):

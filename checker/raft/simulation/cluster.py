@@ -15,6 +15,7 @@ from checker.raft.client_history import linearizable
 from checker.raft.features import ENOUGH_SESSIONS, SIZES
 from checker.raft.system import WIPE, OperatorEvent, RaftSystem, Request
 from checker.raft.timers import votes_restart_the_timer
+from checker.raft.view import server_names
 from raftframe import Command, Options, Role, StandardStateMap
 from raftframe import events as ev
 from raftframe.membership import Change
@@ -39,8 +40,8 @@ def open_cluster(
 
 
 def _open_arguments(states: StandardStateMap, servers: int, operations: Mapping[str, Hashable]) -> dict[str, Any]:
-    members = [f"s{number}" for number in range(1, servers + 1)]
-    spares = [f"s{servers + number}" for number in range(1, SPARES + 1)] if states.options.membership else []
+    members = server_names(servers)
+    spares = list(server_names(servers + SPARES)[servers:]) if states.options.membership else []
     return {
         "servers": servers,
         "operations": tuple(operations.values()),

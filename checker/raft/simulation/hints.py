@@ -8,7 +8,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Final
 
 from checker.model.state_space import StateSpace
-from checker.model.system import EventKind, State, Step, System
+from checker.model.system import EventKind, State, Step, System, kinds_by_name
 from checker.raft.features import EVENTS, EXPIRE_LEADER, EXPIRIES, FAIL_CALL
 from checker.raft.operations.traits import RaftTraits
 from checker.raft.view import LEADER, ServerView, has_majority, reader_of
@@ -64,7 +64,7 @@ class RaftHints(Guide, ABC):
         assert reader is not None, "a Raft has one"
         self.reader = reader
         self.view: Callable[[State], ServerView] = reader.server
-        self._kinds = {kind.name: kind for kind in system.local_kinds}
+        self._kinds = kinds_by_name(system)
         self._places = {name: place for place, name in enumerate(reader.names)}
         self._by_meaning: dict[str, list[str]] = {}
         for kind, event in reader.events.items():
@@ -96,6 +96,14 @@ class RaftHints(Guide, ABC):
         """Do `forward_kind`, but let no time pass in place of an event that is impossible."""
         return name
 
+    def is_voter(self, server: int, view: ServerView) -> bool:
+        """Check whether *view* counts the server at a place as a voter."""
+        return self.reader.voters(view).is_voter(self.reader.names[server])
+
+    def names_except(self, gone: Collection[int]) -> list[str]:
+        """Return the names of all servers but those at the places *gone*."""
+        return [name for place, name in enumerate(self.reader.names) if place not in gone]
+
     def may_stand(self, server: int, view: ServerView) -> bool:
         """Check whether a timeout at the server at a place is worth a try."""
         return view.is_up
@@ -104,7 +112,7 @@ class RaftHints(Guide, ABC):
         """Check whether a server leads, and is not only waiting for its operator after its removal."""
         if view.role != LEADER:
             return False
-        return self.reader.voters(view).is_voter(self.reader.names[server]) or view.commit < view.log.last_index
+        return self.is_voter(server, view) or view.has_uncommitted
 
     def forget_leader(self, run: Run, server: int) -> None:
         """Let *server* no longer stick to a leader, if it does."""
@@ -180,7 +188,7 @@ class RaftHints(Guide, ABC):
 
     def can_do_without(self, states: Sequence[State], gone: Collection[int]) -> bool:
         """Check whether the servers but those at the places *gone* are a majority, whatever the cluster does next."""
-        others = [name for place, name in enumerate(self.reader.names) if place not in gone]
+        others = self.names_except(gone)
         return all(has_majority(others, self.reader.voters(self.view(state))) for state in states)
 
     def may_need_unseen(self, run: Run, gone: Collection[int]) -> bool:

@@ -14,9 +14,8 @@ from checker.model.system import EventKind
 from checker.raft.features import EXPIRE_LEADER
 from checker.raft.simulation.hints import RaftHints
 from checker.raft.simulation.strategy import RaftStrategy
-from checker.raft.view import CANDIDATE, DOWN, LEADER, ServerView, has_majority
+from checker.raft.view import CANDIDATE, LEADER, ServerView, has_majority
 from checker.runs.run import Run
-from checker.simulation.strategy import MOST_MESSAGES, TRIES
 
 TERM_LENGTHS: Final = ((0, 1, 1, 1), (0, 1, 1, 2, 2, 3, 4, 6), (1, 2, 4, 6, 10), (8, 16, 32))
 """In phases. Logs diverge in short leader terms, and a follower falls far behind only in long ones."""
@@ -75,9 +74,9 @@ class LeaderTermStrategy(RaftStrategy):
         random, leaders = self.random, self.leaders()
         if leaders and self.view(leaders[-1]).term != self._term:
             self._term, self._left = self.view(leaders[-1]).term, random.choice(self.lengths)
-        if len(leaders) > 1 and random.random() < self.visit_rate:
+        if len(leaders) > 1 and self.chance(self.visit_rate):
             self._visit(random.choice(leaders[:-1]), leaders[-1])
-        elif random.random() < self.blind_rate:
+        elif self.chance(self.blind_rate):
             if leaders or self.chance(NO_CAMPAIGN_RATE) or not self._stand(random.choice(self.actors)):
                 super().phase()
             else:
@@ -92,8 +91,8 @@ class LeaderTermStrategy(RaftStrategy):
         """Check whether a leader has entries on a majority that it has not committed, and no answer is on its way."""
         for leader in self.leaders()[-1:]:
             view = self.view(leader)
-            if view.commit < view.log.last_index and view.log.last_term == view.term:
-                end, names = (view.log.last_index, view.term), self.guide.reader.names
+            if view.has_uncommitted and view.log.last_term == view.term:
+                end, names = view.log_end, self.guide.reader.names
                 holders = [names[one] for one in self.actors if self.view(one).log.has(*end)]
                 awaited = {*holders}.intersection(self.guide.reader.voters(view).members)
                 is_waiting = any(
@@ -123,30 +122,30 @@ class LeaderTermStrategy(RaftStrategy):
     def _rule(self, leader: int) -> None:
         """Take a phase that begins at *leader*, or now and then at another server, but with no timeout."""
         random = self.random
-        if not self._reached or leader not in self._reached or self.chance(NEW_PARTITION_RATE):
+        if leader not in self._reached or self.chance(NEW_PARTITION_RATE):
             self._reach(leader)
-        if random.random() < self.old_rate:
+        if self.chance(self.old_rate):
             self.old_messages(random.choice((leader, random.choice(self.actors))))
         self._event_at(leader, is_alone=False)
-        while random.random() < self.burst_rate and self._event_at(leader, is_alone=False):
+        while self.chance(self.burst_rate) and self._event_at(leader, is_alone=False):
             self.flow({*self.closed, *self.ailing}, random.choice((0, 0, 1, 2)))
-        if random.random() < self.old_rate * LATE_OLD_MESSAGES_FACTOR:
+        if self.chance(self.old_rate * LATE_OLD_MESSAGES_FACTOR):
             self.old_messages(leader)
         self.spread()
 
     def _event_at(self, server: int, *, is_alone: bool) -> bool:
         """Let a local event happen at *server*. Unless it *is_alone*, one that any server has may happen elsewhere."""
-        random = self.random
-        for _ in range(TRIES if self.names else 0):
-            kind = self.draw_kind()
+        for kind in self.kinds_to_try():
             if kind is None:
-                if len(self.actors) > 1 and self.run.disconnect(*random.sample(self.actors, 2)):
+                if self.disconnect_any():
                     return True
                 continue
             meaning = self.guide.meaning(kind.name)
             is_elsewhere = meaning in AT_ANY_SERVER or (meaning in AT_FOLLOWERS_TOO and self.chance(AT_FOLLOWER_RATE))
-            actor = random.choice(self.actors) if is_elsewhere and not is_alone and meaning != "timeout" else server
-            if (meaning != "timeout" or self.view(actor).role == LEADER) and self.begin_at(actor, kind):
+            actor = (
+                self.random.choice(self.actors) if is_elsewhere and not is_alone and meaning != "timeout" else server
+            )
+            if (meaning != "timeout" or self.leads(actor)) and self.begin_at(actor, kind):
                 return True
         return False
 
@@ -159,11 +158,11 @@ class LeaderTermStrategy(RaftStrategy):
         everybody, few = [*self.actors], majority[:-1]
         self._reached = [leader, *random.choice((voters, voters, majority, everybody, everybody, few, few))]
         mute = random.choice(self.actors) if self.chance(ONE_WAY_RATE) else leader
-        closed = self.links_around(self._reached if mute == leader else [mute, *self._reached])
+        closed = self.links_around([mute, *self._reached])
         self.closed = closed if mute == leader else {*closed, *((mute, other) for other in self.actors)}
 
     def _settle(self, group: Collection[int]) -> None:
-        self.flow(self.links_around(group), MOST_MESSAGES * len(self.actors), is_sure=True)
+        self.drain(self.links_around(group))
 
     # A deposed leader
 
@@ -203,14 +202,11 @@ class LeaderTermStrategy(RaftStrategy):
 
     def _elect(self, leaders: list[int]) -> None:
         """Elect a server by a majority. The old leader, which is all of *leaders*, mostly hears nothing of it."""
-        random, run = self.random, self.run
         candidate, voters, spares = self._draw_election(leaders)
         if candidate is None:
             super().phase()
             return
-        for server in voters:
-            if self.view(server).role == DOWN:
-                run.fire(server, "restart")
+        self._start(voters)
         self._depose(candidate)
         is_disturbed = self.chance(self.disturb_rate)
         for _ in range(ATTEMPTS):
@@ -218,7 +214,7 @@ class LeaderTermStrategy(RaftStrategy):
             self.closed = self.links_around(voters)
             if not self._stand(candidate, voters):
                 return
-            if random.random() < self.rival_rate:
+            if self.chance(self.rival_rate):
                 self._contest(candidate, [one for one in self.actors if one not in voters])
             if is_disturbed:
                 self._disturb(candidate, voters, leaders)
@@ -226,6 +222,11 @@ class LeaderTermStrategy(RaftStrategy):
                 self._take_office(candidate)
                 return
             voters = [spares[0] if spares and one in leaders else one for one in voters]  # a leader may ignore it
+
+    def _start(self, servers: Collection[int]) -> None:
+        for server in servers:
+            if not self.view(server).is_up:
+                self.run.fire(server, "restart")
 
     def _depose(self, server: int) -> None:
         """End the leader term of *server*, if it has one: by a message of a later term, or else by a restart.
@@ -235,10 +236,10 @@ class LeaderTermStrategy(RaftStrategy):
         run, view = self.run, self.guide.view
         term = self.view(server).term
         later = [one for one in run.flight if one.target == server and view(one.sender).term > term]
-        if self.view(server).role == LEADER and later and self.chance(STEP_DOWN_RATE):
+        if self.leads(server) and later and self.chance(STEP_DOWN_RATE):
             run.deliver(later[0])
             self.work(server)
-        if self.view(server).role == LEADER and run.fire(server, "crash"):
+        if self.leads(server) and run.fire(server, "crash"):
             run.fire(server, "restart")
 
     def _contest(self, candidate: int, others: Sequence[int]) -> None:
@@ -249,12 +250,11 @@ class LeaderTermStrategy(RaftStrategy):
 
     def _take_office(self, leader: int) -> None:
         """Let the new *leader* meet old messages or a first event before anybody knows of it. Then it sends."""
-        random = self.random
         if self.chance(NEW_FOLLOWERS_RATE):
             self._reach(leader)
-        if random.random() < self.old_rate:
+        if self.chance(self.old_rate):
             self.old_messages(leader)
-        if random.random() < self.burst_rate:
+        if self.chance(self.burst_rate):
             self._event_at(leader, is_alone=True)
         self.spread()
 
@@ -285,10 +285,9 @@ class LeaderTermStrategy(RaftStrategy):
 
     def _wins(self, candidate: int) -> bool:
         """Deliver the messages of an election until *candidate* leads."""
-        if self.view(candidate).role != LEADER:
-            most = MOST_MESSAGES * len(self.actors)
-            self.flow(self.closed, most, lambda: self.view(candidate).role == LEADER, is_sure=True)
-        return self.view(candidate).role == LEADER
+        if not self.leads(candidate):
+            self.drain(self.closed, lambda: self.leads(candidate))
+        return self.leads(candidate)
 
     def _disturb(self, candidate: int, voters: Collection[int], leaders: list[int]) -> None:
         """Let things happen to *candidate* and its *voters* while its requests are on their way.
@@ -297,9 +296,9 @@ class LeaderTermStrategy(RaftStrategy):
         messages, and so may the candidate. Each can make it forget that reason. Aimed faults do not replace this,
         because no view of a voter shows that a request is on its way to it.
         """
-        run, most = self.run, MOST_MESSAGES * len(self.actors)
+        run = self.run
         if self.view(candidate).role != CANDIDATE:  # it asks for pre-votes first
-            self.flow(self.closed, most, lambda: self.view(candidate).role in (CANDIDATE, LEADER), is_sure=True)
+            self.drain(self.closed, lambda: self.view(candidate).role in (CANDIDATE, LEADER))
         requests = run.take_sent()
         for leader in leaders:
             if self.chance(HEARTBEAT_RATE) and run.fire(leader, "heartbeat"):

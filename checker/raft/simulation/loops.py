@@ -35,9 +35,10 @@ class LoopFinder:
         """
         signs, clusters = [*map(self._sign, self._run.moves[first:last])], self._clusters(first, last)
         loops = [(last_round - first, len(signs))] if clusters[last_round - first] == clusters[-1] else []
+        steps = [*zip(signs, clusters, strict=False)]  # each move with the cluster before it
         for period in range(1, len(signs) // 2 + 1):
             start = len(signs) - period
-            while start > 0 and signs[start - 1] == signs[start - 1 + period] and _returns(clusters, start - 1, period):
+            while start > 0 and steps[start - 1] == steps[start - 1 + period]:
                 start -= 1
             if len(signs) - start >= max(2 * period, len(signs) // 2):
                 loops.append((start, start + period))
@@ -59,10 +60,6 @@ class LoopFinder:
             if place >= first:
                 clusters.append(_with_ranked_terms(views))
         return clusters
-
-
-def _returns(clusters: Sequence[object], start: int, period: int) -> bool:
-    return clusters[start] == clusters[start + period]
 
 
 def _with_ranked_terms(views: Sequence[ServerView]) -> object:

@@ -15,7 +15,7 @@ from typing import Final
 from checker.raft.simulation.hints import RaftHints
 from checker.raft.simulation.strategy import RaftStrategy
 from checker.runs.run import Run
-from checker.simulation.strategy import MOST_MESSAGES, MOST_OLD
+from checker.simulation.strategy import MOST_OLD
 
 ALWAYS: Final = ("timeouts", "heartbeats", "commands")
 AT_LEADERS: Final = ("heartbeats", "commands", "transfers", "changes", "reports")
@@ -62,13 +62,13 @@ class PlainStrategy(RaftStrategy):
         elif name == OLD_MESSAGES:
             share = random.choice(OLD_MESSAGE_RATES)
             for packet in (*run.flight, *([*run.arrived][-MOST_OLD:] if self._repeats else ())):
-                if random.random() < share and run.deliver(packet):
+                if self.chance(share) and run.deliver(packet):
                     self.work(packet.target)
         elif self.budgets[name]:
             is_aimed = leaders and (name in AT_LEADERS or self.chance(self._at_leader_rate))
             self.begin_at(random.choice(leaders if is_aimed else self.actors), random.choice(self.budgets[name]))
-        elif len(self.actors) > 1:
-            run.disconnect(*random.sample(self.actors, 2))
+        else:
+            self.disconnect_any()
 
 
 class OverlapStrategy(PlainStrategy):
@@ -93,7 +93,7 @@ class OverlapStrategy(PlainStrategy):
     def spread(self) -> None:
         """Deliver some of the messages in flight, or all that it takes to get a leader."""
         if not self.leaders():
-            self.flow((), MOST_MESSAGES * len(self.actors), lambda: bool(self.leaders()), is_sure=True)
+            self.drain(until=lambda: bool(self.leaders()))
         for packet in self.shuffled(self.run.flight):
             if self.chance(self._arrival_rate) and self.run.deliver_in_turn(packet):
                 self.work(packet.target)

@@ -204,9 +204,13 @@ def _one_pass(plans: list[RunPlan], seed: int, *, has_settings: bool) -> list[Ru
     return plans[start:] + plans[:start]
 
 
-def _sampled_plan(guide: RaftHints, run: Run) -> PlanRunner:
+def _plan_for(guide: RaftHints, run: Run, sample: Callable[[Random, int, int], RunPlan]) -> RunPlan:
     voters = guide.electorates(guide.view(run.states[0]))[0]
-    return _perturbed_plan(guide, run, plan=sample_plan(run.random, len(run.states), len(voters)))
+    return sample(run.random, len(run.states), len(voters))
+
+
+def _sampled_plan(guide: RaftHints, run: Run) -> PlanRunner:
+    return _perturbed_plan(guide, run, plan=_plan_for(guide, run, sample_plan))
 
 
 def _perturbed_plan(guide: RaftHints, run: Run, *, plan: RunPlan) -> PlanRunner:
@@ -215,10 +219,9 @@ def _perturbed_plan(guide: RaftHints, run: Run, *, plan: RunPlan) -> PlanRunner:
 
 
 def _failovers(guide: RaftHints, run: Run) -> PlanRunner:
-    voters = guide.electorates(guide.view(run.states[0]))[0]
     if not guide.kinds_of("read") or run.random.random() < BURST_RATE:
         run.after_step = BurstInserter(guide, run).after_step
-    return PlanRunner(guide, run, plan=diverging_plan(run.random, len(run.states), len(voters)), is_randomized=True)
+    return PlanRunner(guide, run, plan=_plan_for(guide, run, diverging_plan), is_randomized=True)
 
 
 _STRATEGIES: Final[dict[str, Callable[[RaftHints, Run], RandomStrategy]]] = {

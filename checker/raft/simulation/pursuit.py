@@ -74,9 +74,7 @@ class _Pursuit(LeaderTermStrategy):
     def _elect_oldest_log(self) -> None:
         """Let the servers campaign in the order of their logs, until one wins. It lacks what any leader can lack."""
         self.run.take_sent()
-        for server in self.actors:
-            if not self.view(server).is_up:
-                self.run.fire(server, "restart")
+        self._start(self.actors)
         order = sorted(self.shuffled(self.actors), key=lambda server: freshness(self.view(server)))
         for candidate in order:
             self._depose(candidate)
@@ -91,7 +89,7 @@ class _Pursuit(LeaderTermStrategy):
 
 def _logs_conflict(views: Sequence[ServerView]) -> bool:
     newest = max(views, key=freshness).log
-    ends = ((view.log.last_index, view.log.last_term) for view in views)
+    ends = (view.log_end for view in views)
     return any(index > newest.base_index and not newest.has(index, term) for index, term in ends)
 
 

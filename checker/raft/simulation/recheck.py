@@ -18,9 +18,7 @@ from checker.model.properties import Property
 from checker.model.state_space import GlobalState, StateSpace
 from checker.model.system import Bounds, System
 from checker.raft.simulation.hints import RaftHints
-from checker.runs.checks import CoverageCounts
 from checker.runs.run import Found, MoveCounts, Run, RunEnds
-from checker.search.problem import Predicates
 from checker.search.report import Counterexample
 from checker.simulation import RECOVERS
 from checker.simulation.findings import counterexample_of
@@ -29,7 +27,7 @@ from checker.simulation.nearby import NearbySearch
 from checker.simulation.recovery import FaultEnding
 from checker.simulation.search import without_bounds
 from checker.simulation.shrink import FailedRun, Finding, confirming
-from checker.simulation.variants import Mode, SimulationConfig, Variant, Variation, every_property
+from checker.simulation.variants import Mode, SimulationConfig, Variant, Variation
 from checker.traces.matching import SavedStep, StepMatcher
 from checker.traces.replay import Properties
 from checker.traces.signature import OTHER_BUG, is_other_bug
@@ -126,7 +124,7 @@ def recovery_config(
     """Return the runs from *start* in which every link works, and only the budgets in *bounds* are limited."""
     checked, bounds = Properties.by_shape(properties), without_bounds(system, network, bounds, has_temporal=False)
     space = StateSpace(system=system, network=network, start=start, bounds=bounds, monitors=checked.monitors)
-    return SimulationConfig(space=space, properties=checked, predicates=Predicates(None, (), ()))
+    return SimulationConfig(space=space, properties=checked)
 
 
 def stuck_after(steps: Sequence[SavedStep], check: RecoveryCheck, config: SimulationConfig) -> Counterexample | None:
@@ -196,8 +194,7 @@ class Recheck:
         return None if failure is None else failure.finding(RECOVERS)
 
     def _new_run(self, variant: Variant, mode: Mode) -> Run:
-        muted = {checked.name for checked in every_property(self._config.properties)}
-        return variant.new_run(mode, 0, Random(0), muted, MoveCounts(), CoverageCounts())
+        return variant.new_run(mode, 0, Random(0), self._config.properties.names, MoveCounts())
 
     def _failure(self, check: RecoveryCheck, variant: Variant, mode: Mode) -> FailedRun | None:
         run = self._new_run(variant, mode)

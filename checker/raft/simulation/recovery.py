@@ -52,15 +52,8 @@ EXACT_TURNS: Final = range(1, 4)  # of each server without progress; with `brief
 HASTY_TURNS: Final = 2  # of each server without progress; few clusters recover after that
 TERM_COUNTS: Final = 2  # for each server and demand; after so many, no follower deposes a leader
 READS: Final = 3  # at the same time; a queue of reads can be wrong about its first, its last, or one in between
-LEADERLESS, COMMIT, JOINT, COMMAND, LOGS, READ, CHANGE = (
-    "leader",
-    "commit",
-    "joint",
-    "command",
-    "logs",
-    "read",
-    "change",
-)
+LEADERLESS, COMMIT, JOINT, COMMAND = "leader", "commit", "joint", "command"
+LOGS, READ, CHANGE = "logs", "read", "change"
 APPLY, ANSWER, TRANSFER, CAMPAIGN = "apply", "answer", "transfer", "campaign"
 ATTEMPTS: Final = 3  # of a transfer or a campaign; an earlier transfer or an open RPC may spoil the first ones
 TRANSFER_ROUNDS: Final = 4  # of heartbeats; a leader may hand over only after the target's next response
@@ -114,8 +107,7 @@ class RaftRecoveryCheck(Recovery):
     def _find_gone(self) -> list[int]:
         run, guide, gone = self._run, self._guide, self._ending.gone
         if "restart" in run.rules.kinds and run.may_spend("restarts"):
-            is_needless = gone is not None and gone < len(run.states) and self._can_do_without([gone])
-            return [gone] if gone is not None and is_needless else []
+            return [gone] if gone is not None and gone < len(run.states) and self._can_do_without([gone]) else []
         down = [server for server, state in enumerate(run.states) if not guide.view(state).is_up]
         if down and not self._can_do_without(down):
             raise Inconclusive
@@ -192,6 +184,10 @@ class RaftRecoveryCheck(Recovery):
 
     def _view(self, server: int) -> ServerView:
         return self._guide.view(self._run.states[server])
+
+    def _lack_of(self, server: int, demand: str, text: str) -> UnmetCondition:
+        """Return the unmet *demand* for which *server* waits. Its name is the subject of *text*."""
+        return UnmetCondition(demand, f"{self._name(server)} {text}", [server])
 
     def _name(self, server: int) -> str:
         return str(self._run.rules.actors[server])
@@ -321,11 +317,9 @@ class RaftRecoveryCheck(Recovery):
     def _unmet_apply(self, leader: int) -> UnmetCondition | None:
         led = self._view(leader)
         for server in self._fair.members(leader):
-            view = self._view(server)
-            done = view.commit if view.applied is None else view.applied
-            if done < led.commit:
+            if (done := self._view(server).last_applied) < led.commit:
                 text = f"never applies the committed entry at index {done + 1} unless a further command arrives"
-                return UnmetCondition(APPLY, f"{self._name(server)} {text}", [server])
+                return self._lack_of(server, APPLY, text)
         return None
 
     def _serve(self) -> None:
@@ -335,19 +329,17 @@ class RaftRecoveryCheck(Recovery):
 
     def _unmet_quiet(self, leader: int) -> UnmetCondition | None:
         """A leader without an entry of its own term may wait for a command (Raft §5.4.2)."""
-        view, name = self._view(leader), self._name(leader)
+        view = self._view(leader)
         if view.log.last_term != view.term:
             return None
-        if view.commit < view.log.last_index:
-            return UnmetCondition(
-                COMMIT, f"{name} leads, and never commits its entry at index {view.log.last_index}", [leader]
-            )
+        if view.has_uncommitted:
+            return self._lack_of(leader, COMMIT, f"leads, and never commits its entry at index {view.log.last_index}")
         return self._unmet_joint(leader)
 
     def _unmet_joint(self, leader: int) -> UnmetCondition | None:
         voters = self._guide.reader.voters(self._view(leader))
-        text = f"{self._name(leader)} leads, and never leaves the joint configuration {voters}"
-        return UnmetCondition(JOINT, text, [leader]) if voters.is_joint else None
+        text = f"leads, and never leaves the joint configuration {voters}"
+        return self._lack_of(leader, JOINT, text) if voters.is_joint else None
 
     def _send(self, key: object, server: int, kind: str, leader: int) -> bool:
         """Send the request *key* to *server*, and again after a refusal or under a new leader. Return False if the
@@ -372,7 +364,7 @@ class RaftRecoveryCheck(Recovery):
         if self._send(key, leader, demand, leader):
             self._fair.settle()
         if not self._answer(key):
-            return UnmetCondition(COMMAND, f"{self._name(leader)} leads, and `{demand}` is never confirmed", [leader])
+            return self._lack_of(leader, COMMAND, f"leads, and `{demand}` is never confirmed")
         self._served = self._requests[key].term if demand == self._guide.demands[0] else self._served
         return None
 
@@ -383,20 +375,16 @@ class RaftRecoveryCheck(Recovery):
             return unmet
         led, name = self._view(leader), self._name(leader)
         for server in self._fair.members(leader):
-            view, log = self._view(server), self._view(server).log
-            if (log.last_index, log.last_term) != (led.log.last_index, led.log.last_term):
-                ends = f"it ends at index {log.last_index}, and that of the leader {name} at {led.log.last_index}"
+            view = self._view(server)
+            if view.log_end != led.log_end:
+                ends = f"it ends at index {view.log.last_index}, and that of the leader {name} at {led.log.last_index}"
                 return UnmetCondition(
                     LOGS, f"the log of {self._name(server)} never equals the leader's: {ends}", [server]
                 )
             if view.commit != led.log.last_index:
-                return UnmetCondition(
-                    LOGS, f"{self._name(server)} never commits the last entry of the leader {name}", [server]
-                )
+                return self._lack_of(server, LOGS, f"never commits the last entry of the leader {name}")
             if view.applied != led.applied:
-                return UnmetCondition(
-                    LOGS, f"{self._name(server)} never applies what the leader {name} has applied", [server]
-                )
+                return self._lack_of(server, LOGS, f"never applies what the leader {name} has applied")
         return self._unmet_joint(leader)
 
     def _read(self) -> None:
@@ -439,8 +427,9 @@ class RaftRecoveryCheck(Recovery):
             if guide.reader.voters(self._view(leader)) == before and self._unmet_quiet(leader) is None:
                 run.fire(leader, next(tries))
                 self._fair.settle()
-            text = f"{self._name(leader)} leads, and no membership change from {before} succeeds"
-            return UnmetCondition(CHANGE, text, [leader]) if guide.reader.voters(self._view(leader)) == before else None
+            if guide.reader.voters(self._view(leader)) != before:
+                return None
+            return self._lack_of(leader, CHANGE, f"leads, and no membership change from {before} succeeds")
 
         if kinds:
             self._achieve(lacking)
@@ -458,8 +447,7 @@ class RaftRecoveryCheck(Recovery):
                     self._run.fire(server, ELAPSE)
             for server in waiting:
                 if requests := self._view(server).open_requests:
-                    text = f"{self._name(server)} never answers `{requests[0]}`, not even with an error"
-                    return UnmetCondition(ANSWER, text, [server])
+                    return self._lack_of(server, ANSWER, f"never answers `{requests[0]}`, not even with an error")
             return None
 
         self._achieve(lacking)
@@ -538,8 +526,8 @@ class RaftRecoveryCheck(Recovery):
             end = len(self._run.moves)
             self._fair.settle()
             self._fair.give_up_calls()
-        text = f"{self._name(untried[0])} is a voter, and never campaigns when it hears no leader"
-        raise NotRecovered(partial(self._stuck, UnmetCondition(CAMPAIGN, text, untried[:1]), [end]))
+        unmet = self._lack_of(untried[0], CAMPAIGN, "is a voter, and never campaigns when it hears no leader")
+        raise NotRecovered(partial(self._stuck, unmet, [end]))
 
     def _campaigns(self, server: int) -> bool:
         run, known = self._run, len(self._run.sent)

@@ -181,10 +181,9 @@ class SituationWatch:
         newest = max(views, key=lambda other: (other.term, other.role == LEADER))
         commit = max(other.commit for other in views)
         progress = [(of.role, of.log.has(of.commit, of.term), of.commit < commit) for of in (view, newest)]
-        is_applying = view.applied is not None and view.applied < view.commit
         voters = guide.reader.voters(view)
         seat = voters.is_voter(guide.reader.names[server]), voters.is_joint, voters == guide.reader.voters(newest)
-        return (*progress, view.term < newest.term, is_applying), (view.role, seat, view.commit < view.log.last_index)
+        return (*progress, view.term < newest.term, view.has_unapplied), (view.role, seat, view.has_uncommitted)
 
     def _read(self, server: int) -> bool:
         """Read at *server*. Return False if that sends nothing, and so hardly changes the run."""

@@ -38,6 +38,10 @@ class RaftStrategy(RandomStrategy):
         """Return the fields of the server at a place."""
         return self.guide.view(self.run.states[server])
 
+    def leads(self, server: int) -> bool:
+        """Check whether *server* is a leader, of any term."""
+        return self.view(server).role == LEADER
+
     def leaders(self) -> list[int]:
         """Return the leaders, the newest one last."""
         view, states = self.guide.view, self.run.states

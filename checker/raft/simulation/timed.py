@@ -8,7 +8,7 @@ from typing import Final
 from checker.raft.features import ELAPSE, ELAPSES, EXPIRIES, FAIL_CALL
 from checker.raft.simulation.hints import RaftHints
 from checker.raft.view import LEADER
-from checker.runs.run import MOST_MESSAGES, Packet, Run
+from checker.runs.run import Packet, Run
 from checker.simulation.timed import TimedStrategy
 
 TIMEOUT_MS: Final = 1_000
@@ -36,7 +36,7 @@ class TimedRaftStrategy(TimedStrategy):
         if not any(self.guide.view(state).role == LEADER for state in self.run.states):
             self.slow = set()
             self.begin_at(0, self.run.rules.kinds["timeout"])
-            self.flow((), MOST_MESSAGES * len(self.actors), is_sure=True)
+            self.drain()
         super().take_phases(count)
 
     def tick(self, node: int, number: int) -> None:
@@ -64,7 +64,7 @@ class TimedRaftStrategy(TimedStrategy):
         """Also restart the election timer, if the message comes from the leader."""
         if not super().arrive(packet):
             return False
-        sender, receiver = (self.guide.view(self.run.states[end]) for end in (packet.source, packet.target))
+        sender, receiver = (self.guide.view(self.run.states[end]) for end in packet.link)
         if sender.role == LEADER and sender.term == receiver.term:
             self._silent_ticks[packet.target] = 0
         return True

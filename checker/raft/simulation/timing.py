@@ -117,7 +117,7 @@ class TimeCheck:
         """Time the election, if the faults have left no leader."""
         with self._timing():
             if self._leader() is None:
-                self._measure({ELECTION: lambda: self._leader() is not None}, "nobody leads", ())
+                self._time_failover("nobody leads", ())
 
     def run_experiment(self, members: Sequence[int]) -> bool:
         """Check that the recovered *members* keep their leader, and run the experiment.
@@ -157,7 +157,7 @@ class TimeCheck:
             back_offs.update(name for left, name in pending() if left > USUAL_TIMER and name not in periodic)
             return self._clock.timeouts >= longest and back_offs.isdisjoint(name for _, name in pending())
 
-        self._members = [server for server in self._members if server not in gone]
+        self._members = self._members_except(*gone)
         longest, back_offs = max((left for left, _ in pending()), default=0), set[str]()
         with self._timing():
             self._cut_off(gone)
@@ -171,6 +171,9 @@ class TimeCheck:
         """Count the times of a cluster that was not stuck. Return its first failure, or else its first warning."""
         self._run.counts.times.update(self._times)
         return min(self._problems, key=lambda problem: problem.is_excused, default=None)
+
+    def _members_except(self, *servers: int) -> list[int]:
+        return [server for server in self._members if server not in servers]
 
     def _leader(self) -> int | None:
         leaders = (server for server in self._members if self._view(server).role == LEADER)
@@ -228,17 +231,20 @@ class TimeCheck:
         leader = self._leader()
         if leader is None:
             return False
-        term, others = self._view(leader).term, (server for server in self._members if server != leader)
+        term, others = self._view(leader).term, self._members_except(leader)
         return all(
             self._view(server).role == FOLLOWER and self._view(server).term == term == self._heard.get(server)
             for server in others
         )
 
+    def _await_leader(self) -> int | None:
+        return self._leader() if self._wait(longest_wait(ELECTION, {}), self._is_healthy) else None
+
     def _stable_leader(self, subject: str = "a healthy cluster", *, is_warning: bool = False) -> int | None:
         """Return a leader that has lasted. The first may be lost to a timer or a transfer that the faults have left."""
         self._heard.clear()
         for _ in range(2):
-            if not self._wait(longest_wait(ELECTION, {}), self._is_healthy) or (leader := self._leader()) is None:
+            if (leader := self._await_leader()) is None:
                 return None
             if not self._wait(STABLE_TIMEOUTS, self._deposal(leader)):
                 return leader
@@ -248,11 +254,11 @@ class TimeCheck:
 
     def _fail_over(self, leader: int) -> None:
         """Cut the leader off with as many servers as the rest can spare. It must not count them as a quorum."""
-        rest = [server for server in self._members if server != leader]
+        rest = self._members_except(leader)
         for server in self._run.random.sample(rest, len(rest)):
             if self._is_quorum({*rest} - {server}, leader):
                 rest.remove(server)
-        side = [server for server in self._members if server not in rest]
+        side = self._members_except(*rest)
         self._cut_off(side)
         goals: dict[str, Callable[[], bool]] = {}
         if self._is_quorum(rest, leader):
@@ -265,9 +271,9 @@ class TimeCheck:
     def _split_votes(self) -> None:
         """Show the effect of equal election timeouts: the last heartbeat has started all of them at the same time."""
         self._cut_off(())
-        if not self._wait(longest_wait(ELECTION, {}), self._is_healthy) or (leader := self._leader()) is None:
+        if (leader := self._await_leader()) is None:
             return
-        rest = [server for server in self._members if server != leader]
+        rest = self._members_except(leader)
         self._cut_off([leader])
         for _ in range(SHOWN_SPLITS):
             for server in rest:
@@ -288,13 +294,15 @@ class TimeCheck:
 
     def _lose_follower(self, leader: int, timeouts: float) -> None:
         """Stop a follower for so many *timeouts*, by a crash or as a frozen machine, and time its return."""
-        run, members = self._run, self._members
-        spare = [server for server in members if server != leader and self._is_quorum({*members} - {server}, leader)]
+        run = self._run
+        spare = [
+            server for server in self._members_except(leader) if self._is_quorum(self._members_except(server), leader)
+        ]
         if not spare:
             return
         set_urgent(is_urgent=self._experiment == LONG_ABSENCE)  # among many short runs, it would outlast the search
         follower, is_deposed = run.random.choice(spare), self._deposal(leader)
-        name, rest = self._names[follower], [server for server in members if server != follower]
+        name, rest = self._names[follower], self._members_except(follower)
         has_crashed = run.random.random() < 0.5 and run.may_spend("restarts") and run.fire(follower, "crash")
         self._cut_off(() if has_crashed else [follower])
         for _ in range(MISSED_COMMANDS):
@@ -331,7 +339,7 @@ class TimeCheck:
 
     def time_majority(self, rest: Sequence[int]) -> None:
         """Give the *rest* a lasting fault, unless they are down already, and time the other servers."""
-        random, majority = self._run.random, [server for server in self._members if server not in rest]
+        random, majority = self._run.random, self._members_except(*rest)
         is_resilient = self._has("prevote") and all(map(self._checks_quorum, self._members))
         fault = random.choice((*HARMLESS_FAULTS, *DISRUPTIVE_FAULTS) if is_resilient else HARMLESS_FAULTS)
         self._members, up = majority, [server for server in rest if self._view(server).is_up]

@@ -17,6 +17,7 @@ from typing import Any, Final
 
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.memory.paths import attributes, identity
+from checker.own_code import top_level
 
 AWAITED_GAP: Final = (
     "a task raised while another one could await it through an attribute, so the exception counted only if that await "
@@ -70,7 +71,7 @@ def _leads_to(wanted: Any, found: list[Any], names: set[str]) -> bool:
 def _parts_of(thing: Any, names: set[str]) -> Iterable[Any]:
     if type(thing) is types.FunctionType:
         return thing.__closure__ or () if thing.__module__ == asyncio.tasks.__name__ else ()
-    if type(thing).__module__.partition(".")[0] in _CARRIERS or issubclass(type(thing), tuple):
+    if top_level(type(thing).__module__) in _CARRIERS or issubclass(type(thing), tuple):
         return gc.get_referents(thing)
     is_read = names and is_service_module(type(thing).__module__)
     return [value for name, value in attributes(thing).items() if name in names] if is_read else ()

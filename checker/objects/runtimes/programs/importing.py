@@ -28,7 +28,7 @@ from checker.objects.runtimes.threads.stacks import passes_on
 from checker.objects.runtimes.threads.usage import ThreadUsage
 from checker.objects.world.guard import GUARD
 from checker.objects.world.process import HIDDEN, REAL_HASH, NodeProcess
-from checker.own_code import PACKAGES
+from checker.own_code import PACKAGES, top_level
 
 _BOOTSTRAP: Final[Any] = vars(importlib)["_bootstrap"]
 _MOST_COPIED_BYTES: Final = 200_000  # of a library's source, since each node executes it again in each run
@@ -148,7 +148,7 @@ class Importer:
 
     def is_own(self, name: str) -> bool:
         """Check whether the process gets its own copy of the module *name*."""
-        top = name.partition(".")[0]
+        top = top_level(name)
         if self._process.modules.get(top) is not HIDDEN:
             return True
         location = None if top in PACKAGES else self._files.locate(top, None)
@@ -161,7 +161,7 @@ class Importer:
     @passes_on
     def load(self, name: str) -> Any:
         """Return a module for which `is_own` holds. Execute it if the process has not done so."""
-        self._hide(name.partition(".")[0])
+        self._hide(top_level(name))
         location = None if name in sys.modules else self._locate(name)
         if name in sys.modules:  # its package may have imported it
             return sys.modules[name]
@@ -203,7 +203,7 @@ class Importer:
     @passes_on
     def run_module(self, main: types.ModuleType, name: str) -> None:
         """Do what `python -m` does. Raise CannotCheckError if there is no such module."""
-        is_known = self._files.locate(name.partition(".")[0], None) is not None
+        is_known = self._files.locate(top_level(name), None) is not None
         location = self._locate(name) if is_known else None
         if location is not None and location.folders is not None:
             name = f"{name}.__main__"

@@ -62,7 +62,7 @@ def install() -> None:
     _in_programs(platform.uname, _platform_uname)
     _in_programs(uuid.getnode, lambda _program: _LOCAL_MAC_PREFIX | zlib.crc32(socket.gethostname().encode()))
     _in_programs(pkgutil.get_importer, _get_importer)
-    _in_programs(vars(pkgutil)["iter_importer_modules"], _list_modules)
+    _list_real_disk(vars(pkgutil)["iter_importer_modules"])
     for function, replacement in settings.replacements():
         _in_programs(function, replacement)
     _on_pipes(io.open, lambda pipe, mode="r", buffering=-1, *_given, **_named: open_pipe(pipe, mode, buffering))
@@ -182,10 +182,14 @@ def _get_importer(_program: RunningProgram, path_item: str) -> Any:
         return original(pkgutil.get_importer)(folder)
 
 
-def _list_modules(_program: RunningProgram, *given: Any) -> list[Any]:
-    """List modules on the real disk, where imports find them."""
-    with outside():
-        return list(original(vars(pkgutil)["iter_importer_modules"])(*given))
+def _list_real_disk(function: Function) -> None:
+    """Let *function* list the real disk, where imports find modules."""
+
+    def search(_program: RunningProgram, *given: Any) -> list[Any]:
+        with outside():
+            return list(original(function)(*given))
+
+    _in_programs(function, search)
 
 
 def _install_sqlite(module: Any) -> None:
@@ -195,12 +199,7 @@ def _install_sqlite(module: Any) -> None:
 
 def _install_metadata(module: Any) -> None:
     """Let libraries look for their versions and plugins on the real disk."""
-
-    def search(_program: RunningProgram, *given: Any) -> list[Any]:
-        with outside():
-            return list(original(module.FastPath.search)(*given))
-
-    _in_programs(module.FastPath.search, search)
+    _list_real_disk(module.FastPath.search)
 
 
 def _install_urllib(module: Any) -> None:

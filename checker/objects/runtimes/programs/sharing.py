@@ -16,6 +16,7 @@ from pathlib import PurePath
 from typing import Final
 
 from checker.objects.ground.sources import SourceFile
+from checker.own_code import top_level
 
 _SETTER: Final = re.compile(r"(set|register|unregister|install|add_|addaudit)\w*|add|append|extend|insert|update|clear")
 _PRIVATE_OR_HARMLESS: Final = re.compile(
@@ -81,7 +82,7 @@ def _imports(nodes: list[ast.AST]) -> Iterator[tuple[str, str]]:
     for node in nodes:
         if isinstance(node, ast.Import):
             for alias in node.names:
-                package = alias.name.partition(".")[0]
+                package = top_level(alias.name)
                 yield (alias.asname, alias.name) if alias.asname else (package, package)
         elif isinstance(node, ast.ImportFrom) and not node.level:
             yield from ((alias.asname or alias.name, f"{node.module}.{alias.name}") for alias in node.names)

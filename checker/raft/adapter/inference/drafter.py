@@ -27,7 +27,7 @@ from checker.model.forward import FORWARD
 from checker.model.live import LiveNodes
 from checker.model.preemption import MERGING, PREEMPTION
 from checker.model.step_runner import describe_error
-from checker.model.system import Local
+from checker.model.system import Local, kinds_by_name
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.runtimes.base import TIMER
 from checker.objects.steps.driver import RESTART
@@ -139,7 +139,7 @@ class Drafter:
         source, calls = self.source, {}
         self.progress("starting the servers")
         with _after_cpu_time(0 if self._has_seen_raft else START_CPU_S, self._end_blind_start):
-            system = self._first_start() if source.arguments > 1 else self._system(source, source.size)
+            system = self._first_start() if source.arguments > 1 else self._system(source)
             if source.arguments > 1 and not self.infers:
                 calls = self._guess_handlers(system)
                 system = self._system_with(calls)
@@ -153,7 +153,7 @@ class Drafter:
         source.messages.keep_samples(cluster.contents)
         self._guess_fields(cluster, start, elected)
         self._guess_network(cluster)
-        if any(kind.name == "command" for kind in cluster.system.local_kinds):
+        if "command" in kinds_by_name(cluster.system):
             self._commit(cluster, "command", (0, 1))
         elif source.arguments > 1:
             cluster = self._try_commands(cluster, calls)
@@ -188,19 +188,19 @@ class Drafter:
 
     def _system_with(self, calls: Mapping[str, Candidate]) -> ObjectSystem:
         events = {kind: Guess(_as_event(call), "") for kind, call in calls.items() if call.is_complete}
-        return self._system(evolve(self.source, handlers=self.source.handlers | events), self.source.size)
+        return self._system(evolve(self.source, handlers=self.source.handlers | events))
 
-    def _system(self, source: AdapterSource, size: int, *, is_probe: bool = False) -> ObjectSystem:
+    def _system(self, source: AdapterSource, probed_size: int = 0) -> ObjectSystem:
         if self._is_overdue:
             raise UsageError(_SLOW_START)
         try:
-            system = source.cluster(size)
+            system = source.cluster(probed_size or source.size)
             if not isinstance(system, ObjectSystem):
                 raise UsageError(f"{source.name}(names) returned {shorten(show(system))}; return an ObjectSystem")
             self._latest = system
             if self.infers:  # as in the adapter, which tells its own errors from those of the Raft
                 system.wrap_events(refusal_wrappers({}))
-            if is_probe and source.program:  # after a failure, `initial` starts all programs again for each server
+            if probed_size and source.program:  # after a failure, `initial` starts all programs again for each server
                 system._made(system.actors[-1])
                 return system
             states = [*map(system.initial, system.actors)]
@@ -220,7 +220,7 @@ class Drafter:
         source = self.source
         while True:
             try:
-                system = self._system(source, source.size)
+                system = self._system(source)
             except UsageError:
                 if self._add_files(self._wanted_files()):
                     continue
@@ -265,12 +265,12 @@ class Drafter:
                     return system
                 wait_ms += 1 + min((timer.left_ms for timer in system._pending_timers(state)), default=0)
                 source = evolve(source, program=evolve(program, start_wait_s=wait_ms / 1000))
-                system = self._system(source, source.size)
+                system = self._system(source)
         return first
 
     def _starts(self, size: int) -> bool:
         try:
-            return len(self._system(self.source, size, is_probe=True).actors) == size
+            return len(self._system(self.source, size).actors) == size
         except UsageError:
             return False
 
@@ -361,7 +361,7 @@ class Drafter:
         return not has_role and not self.source.messages.known(cluster.contents)
 
     def _find_timers(self, system: ObjectSystem) -> None:
-        kinds, events = {kind.name for kind in system.local_kinds}, {}
+        kinds, events = kinds_by_name(system), {}
         with suppress(AdapterError):
             events = find_events(system, {} if "command" in kinds else {"command": None}, ())
         timeout = events.get("timeout") or next((kind for kind in ("timeout", "tick", TIMER) if kind in kinds), None)

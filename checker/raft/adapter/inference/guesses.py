@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache
+from itertools import groupby
 from typing import Any, Final
 
 from attrs import evolve, frozen
@@ -72,31 +73,31 @@ class ServerGuess:
 def guess_server(seen: Observation, first_index: int | None = None, *, has_fixed_size: bool = False) -> ServerGuess:
     """Return the guesses about the fields of a server. *first_index* is the user's hint."""
     term = _guess_term(seen)
-    term_path = term.code or ""
+    term_path = term.place
     shift = int(seen.elected[0].get(term_path) == 0)
-    path = max(grown_lists(seen.elected[0], seen.end[0], 2), key=seen.always_has, default=None)
+    path = max(grown_lists(seen.elected[0], seen.end[0], 2), key=seen.always_has, default="")
     log = _guess_log(seen, path, _changes(seen.history, term_path)[1:], shift)
     indexes = {"commit": _guess_index(seen, "commit", "commit"), "applied": _guess_index(seen, "applied", "appl")}
-    commit_path = indexes["commit"].code or ""
+    commit_path = indexes["commit"].place
     first, last = (values[0].get(commit_path) for values in (seen.start, seen.end))
-    if last is None or seen.end[0].get(indexes["applied"].code or "") != last:
+    if last is None or seen.end[0].get(indexes["applied"].place) != last:
         del indexes["applied"]
     if first_index is None:
-        first_index = 0 if first == -1 or (path is not None and _counts_from_zero(seen, path, last)) else 1
-    is_count = first_index == first == 0 and path is not None and last == _length(seen.end[0], path)
+        first_index = 0 if first == -1 or (path and _counts_from_zero(seen, path, last)) else 1
+    is_count = first_index == first == 0 and bool(path) and last == _length(seen.end[0], path)
     for name, guess in indexes.items():
         if seen.start[0].get(guess.place, 0) is None and name == "commit":
             indexes[name] = evolve(guess, code=f"{first_index - 1} if {guess.code} is None else {guess.code}")
         elif is_count:
             indexes[name] = Guess(f"{guess.code} - 1", f"{guess.reason}; it counts the entries", guess.place)
-        elif first_index == 0 and seen.start[0].get(guess.code or "") == 0:
+        elif first_index == 0 and seen.start[0].get(guess.place) == 0:
             indexes[name] = Guess(f"{guess.code} or -1", f"{guess.reason}; 0 is taken to mean none", guess.place)
     term = evolve(term, code=term.code and term.code + _plus(shift))
     vote = _guess_vote(seen, has_fixed_size=has_fixed_size)
     fields = {"role": guess_role(seen.history), "term": term, "vote": vote, "log": log, **indexes}
-    count = _length(seen.end[0], path or "") - _length(seen.start[0], path or "")
+    count = _length(seen.end[0], path) - _length(seen.start[0], path)
     fields |= _guess_snapshot(seen.end[0], first_index)
-    paths = term_path, path or "", commit_path
+    paths = term_path, path, commit_path
     return ServerGuess(fields, first_index, first_index + count - 1, first_index == first == 0, is_count, shift, *paths)
 
 
@@ -139,15 +140,18 @@ def _last_name(path: str) -> str:
 
 
 def _changes(history: Sequence[Values], path: str) -> list[Any]:
-    values = [one.get(path) for one in history]
-    return [value for place, value in enumerate(values) if place == 0 or value != values[place - 1]]
+    return [value for value, _ in groupby(values.get(path) for values in history)]
+
+
+def _words(values: Iterable[Any]) -> list[Any]:
+    return [value.name if isinstance(value, Named) else value for value in values]
 
 
 def roles_in(history: Sequence[Values]) -> dict[str, list[str]]:
     """Return the roles that each variable has named. Constants are left out."""
     found = {}
     for path in _by_name(history[-1], "role", "state"):
-        words = [value.name if isinstance(value, Named) else value for value in _changes(history, path)]
+        words = _words(_changes(history, path))
         roles = [word for word in words if isinstance(word, str) and plain_name(word) in _ROLES]
         if roles and not any(role in _last_name(path) for role in _ROLES):
             found[path] = [*dict.fromkeys(roles)]
@@ -161,8 +165,7 @@ def guess_role(history: Sequence[Values]) -> Guess:
         path for path in paths if history[0][path] != history[-1][path] and type(history[0][path]) is not Entries
     ]
     for path in changed:
-        values = _changes(history, path)
-        words = [one.name if isinstance(one, Named) else one for one in values]
+        words = _words(_changes(history, path))
         names = [plain_name(word) if isinstance(word, str) else "" for word in words]
         if "leader" in names[-1] and any(role in name for name in names[:-1] for role in _ROLES[:2]):
             reason = f"it was {', '.join(map(str, dict.fromkeys(words)))}"
@@ -172,7 +175,7 @@ def guess_role(history: Sequence[Values]) -> Guess:
     for path in [path for path in changed if re.search("role|state|status|mode", _last_name(path))]:
         values = _changes(history, path)
         if len(values) >= 3 == len(set(map(repr, values))):
-            first = dict.fromkeys(one.name if isinstance(one, Named) else one for one in values)
+            first = dict.fromkeys(_words(values))
             table = literal(dict(zip(first, _ROLES, strict=True)))
             name = ".name" if isinstance(values[0], Named) else ""
             return Guess(f"{table}[{path}{name}]", "it had these values, in this order", path)
@@ -266,9 +269,9 @@ def has_replicated(before: Sequence[Values], after: Sequence[Values], numbers: S
     )
 
 
-def _guess_log(seen: Observation, path: str | None, led_terms: Sequence[Any], shift: int) -> Guess:
+def _guess_log(seen: Observation, path: str, led_terms: Sequence[Any], shift: int) -> Guess:
     missing = Guess(None, "all entries, as pairs (term, command)")
-    if path is None:
+    if not path:
         lists = (path for path, value in seen.end[0].items() if type(value) is Entries)
         named = [path for path in lists if re.search(r"(log|entries)\w*\W*$", path.lower())]
         return Guess(None, f"{missing.reason}; no list grew with the commands", next(iter(named), ""))

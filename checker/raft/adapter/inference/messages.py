@@ -72,16 +72,20 @@ class MessageDraft:
     _aliases: dict[str, str] = field(factory=dict)
     _corrections: list[tuple[str, str, str]] = field(factory=list)  # a condition, a reason and a statement
 
-    def _fields(self, content: Any) -> dict[str, Any] | None:
+    def _fields(self, content: Any) -> dict[str, Any]:
+        """Return the fields of a message, or none if it is no part of Raft."""
         try:
             if self.hint is None:
-                return message_fields(content, self.decode, aliases=self._aliases | self.hinted_aliases)
+                return message_fields(content, self.decode, aliases=self._aliases | self.hinted_aliases) or {}
             fields = self.hint(content)
-            return None if fields is None else _checked(fields)
+            return {} if fields is None else _checked(fields)
         except Exception as error:
             name = "message" if self.hint else "decode"
             way_out = "let it return None for anything but a whole message of Raft, such as a length"
             raise UsageError(f"{name} raised {describe_error(error)} on {sample_of(content)}; {way_out}") from error
+
+    def _of_type(self, kind: str, contents: Sequence[Any]) -> list[dict[str, Any]]:
+        return [fields for fields in map(self._fields, contents) if fields.get("type") == kind]
 
     def known(self, contents: Sequence[Any]) -> dict[str, dict[str, Any]]:
         """Return the fields of the first message of each type."""
@@ -91,7 +95,7 @@ class MessageDraft:
         """Keep a few messages, each with the type that was read."""
         by_type: dict[str, list[str]] = {}
         for content in contents:
-            by_type.setdefault((self._fields(content) or {}).get("type", "unknown"), []).append(sample_of(content))
+            by_type.setdefault(self._fields(content).get("type", "unknown"), []).append(sample_of(content))
         self.samples = [
             f"{kind}: {text}"
             for kind, texts in by_type.items()
@@ -105,14 +109,15 @@ class MessageDraft:
         self._guess_term(contents)
         request = None
         for content in contents:
-            fields = self._fields(content) or {}
+            fields = self._fields(content)
             kind = fields.get("type")
             for names, values in own_fields(content, self.decode)[-1:]:
                 flags = [name for name, value in values.items() if type(value) is bool]
-                if kind in (VOTE, APPENDED) and fields["grant"] is None and len(flags) == 1:
-                    self._guess_grant(flags[0], is_true=values[flags[0]])
-                elif kind is None and request and not names and len(flags) == 1 and values[flags[0]]:
-                    self._guess_response(request, flags[0], has_term="term" in values)
+                if len(flags) == 1 and values[flag := flags[0]]:  # the first answer in a run without faults is a yes
+                    if kind in (VOTE, APPENDED) and fields["grant"] is None:
+                        self._aliases.setdefault(flag, "grant")
+                    elif kind is None and request and not names:
+                        self._guess_response(request, flag, has_term="term" in values)
                 for name, (pattern, usual) in _LOOSE_SPELLINGS.get(str(kind), {}).items():
                     similar = [own for own in values if re.search(pattern, own) and type(values[own]) is int]
                     if fields.get(name) is None and len(similar) == 1:
@@ -126,7 +131,7 @@ class MessageDraft:
             for names, values in own_fields(content, self.decode):
                 if "vote" in " ".join(names).lower():
                     terms = [own for own in values if "term" in own and not re.search("last|pre|log", own)]
-                    if fields is None and len(terms) == 1 and type(values[terms[0]]) is int:
+                    if not fields and len(terms) == 1 and type(values[terms[0]]) is int:
                         self._aliases.setdefault(terms[0], "term")
                     return
 
@@ -140,10 +145,6 @@ class MessageDraft:
                     if fields["index"] is None and re.search(pattern, own) and value == 0:
                         self._aliases.setdefault(own, usual)
 
-    def _guess_grant(self, flag: str, *, is_true: bool) -> None:
-        if is_true:  # the first answer in a run without faults is a yes
-            self._aliases.setdefault(flag, "grant")
-
     def _guess_response(self, request: str, flag: str, *, has_term: bool) -> None:
         """Take a message without a type, such as the body of an HTTP response, for the answer to *request*."""
         is_vote = request == REQUEST_VOTE or "vote" in flag or "grant" in flag
@@ -154,7 +155,7 @@ class MessageDraft:
 
     def last_index(self, content: Any) -> int | None:
         """Return the index at which an AppendEntries ends, or None for any other message."""
-        fields = self._fields(content) or {}
+        fields = self._fields(content)
         index, entries = fields.get("index"), fields.get("entries")
         if index is None or entries is None:
             return None
@@ -194,7 +195,7 @@ class MessageDraft:
 
     def _count_as(self, server: ServerGuess, contents: Sequence[Any], later_request: Callable[[], Any]) -> None:
         least = {"index": server.first_index - 1, "log_term": -1, "commit": server.first_index - 1}
-        appends = [fields for fields in map(self._fields, contents) if fields and fields["type"] == APPEND]
+        appends = self._of_type(APPEND, contents)
         for name, limit in least.items():
             if any((fields[name] or 0) < limit for fields in appends):
                 condition = f'f and f["type"] == "{APPEND}" and (f["{name}"] or 0) < {limit}'
@@ -222,10 +223,9 @@ class MessageDraft:
 
     def _leave_out_other_meanings(self, server: ServerGuess, contents: Sequence[Any]) -> None:
         """Leave out each index that ends elsewhere than the log, such as a next index. Rules would misread it."""
-        read = [fields for fields in map(self._fields, contents) if fields]
-        matched = [one["index"] for one in read if one["type"] == APPENDED and one["grant"]]
-        ends = [self.last_index(one) for one in contents if (self._fields(one) or {}).get("entries")]
-        commits = [one["commit"] for one in read if one["type"] == APPEND]
+        matched = [one["index"] for one in self._of_type(APPENDED, contents) if one["grant"]]
+        ends = [self.last_index(one) for one in contents if self._fields(one).get("entries")]
+        commits = [one["commit"] for one in self._of_type(APPEND, contents)]
         last = server.last_index
         for kind, name, values, allowed in (
             (APPENDED, "index", matched, [last]),

@@ -14,17 +14,13 @@ from checker.raft.adapter.inference.guesses import Guess
 from checker.raft.adapter.inference.messages import MessageDraft
 from checker.raft.adapter.inference.values import literal
 from checker.raft.adapter.programs import Conventions, RaftProgram
+from checker.raft.view import server_names
 
 _IMPORTED: Final = ("ObjectSystem", "RaftAdapter", "message_fields", "running_objects")
 PARAMETERS: Final = {"server": "s", "message": "m", "files": "names", "decode": "data"}
 PROGRAM_HINTS: Final = ("files", "start_wait_s", "ignore")
 PASSED_HINTS: Final = (*PROGRAM_HINTS, "message", "decode", "message_aliases")  # arguments of the short form
 NO_COMMAND: Final = "lambda s, number: ..., the client call; `raftframe help adapter` has examples"
-
-
-def server_names(count: int) -> tuple[str, ...]:
-    """Return s1, s2 and so on."""
-    return tuple(f"s{number}" for number in range(1, count + 1))
 
 
 @define

@@ -19,6 +19,7 @@ from checker.objects.ground.libraries import is_service_module
 from checker.objects.memory.namespaces import Namespace, parts_of_namespace
 from checker.objects.runtimes.programs.inspecting import running_objects
 from checker.objects.world.network.fields import is_protobuf
+from checker.own_code import top_level
 from checker.raft.adapter.spellings import members_of, word_of
 
 _DEEPEST: Final = 7  # attributes on the way to a value
@@ -109,7 +110,7 @@ def is_atom(value: Any) -> bool:
 
 def is_users_module(name: str | None) -> bool:
     """Check whether the module *name* can be a part of a Raft."""
-    return is_service_module(name) and str(name).partition(".")[0] not in _FRAMEWORKS
+    return is_service_module(name) and top_level(name) not in _FRAMEWORKS
 
 
 def is_users(value: Any) -> bool:

@@ -110,7 +110,7 @@ class UnknownServers:
 
     def read(self, position: int, question: Callable[[Any], Any]) -> Any:
         """Return question(server)."""
-        return self.system.read(self._state(self.system.actors[position]), question)
+        return self.system.read(self._run.states[position], question)
 
     def _state(self, actor: ActorId) -> State:
         return self._run.states[self._run.rules.indexes[actor]]
@@ -152,7 +152,9 @@ class UnknownServers:
         if _contents([packet.message]):  # the end of a stream asks for nothing, and a needless timer starts an election
             self._owing.add(target)
         self._run.deliver(packet)
-        may_answer = target in self._owing and before and (self._connects_later or _has_queued(before, self, target))
+        may_answer = (
+            target in self._owing and before and (self._connects_later or _has_queued(before, self.values(target)))
+        )
         threads = len(self.system.actors) if self._connects_later else 1  # each peer may have a sender
         for _ in range(_MOST_POLLS * threads if may_answer else 0):
             if self.take(target, Local(str(poll))):
@@ -191,7 +193,6 @@ def _contents(messages: Iterable[Any]) -> list[Any]:
     return [content for content in contents if content is not None]
 
 
-def _has_queued(before: Values | None, cluster: UnknownServers, target: ActorId) -> bool:
-    """Check whether a message has left the numbers and strings of *target* as they were."""
-    after = cluster.values(target)
-    return before is not None and all(after.get(path) == one for path, one in before.items() if is_atom(one))
+def _has_queued(before: Values, after: Values) -> bool:
+    """Check whether a message has left the numbers and strings of a server as they were."""
+    return all(after.get(path) == one for path, one in before.items() if is_atom(one))

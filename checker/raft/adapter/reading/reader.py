@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from operator import attrgetter
@@ -25,7 +24,7 @@ from checker.raft.adapter.reading.fields import (
     term_of,
 )
 from checker.raft.adapter.reading.messages import MessageReader
-from checker.raft.adapter.spellings import word_of
+from checker.raft.adapter.spellings import plain_name, word_of
 from checker.raft.adapter.views import Confirmation
 from checker.raft.view import CANDIDATE, FOLLOWER, LEADER, PRE_CANDIDATE, EventView, MessageView, RaftReader, ServerView
 from raftframe import Entry, Log
@@ -126,7 +125,7 @@ class Reader(MessageReader):
         return self._views.result(content, self._server_view, fields, role, log)
 
     def _server_view(self, fields: ReturnedFields, role: str, log: Any) -> ServerView:
-        name = re.sub(r"[^a-z]", "", role.lower()).removeprefix("state").removesuffix("state")
+        name = plain_name(role).removeprefix("state").removesuffix("state")
         if name not in ROLES:
             raise fields.wrong(f"role = {role!r}", "give 'follower', 'candidate', 'leader' or 'precandidate'")
         applied, snapshot = fields.get("applied"), fields.get("snapshot")

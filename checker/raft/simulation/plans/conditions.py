@@ -67,6 +67,5 @@ class PlanConditions:
 
 
 def _has_entry(view: ServerView, stage: str, index: int, term: int) -> bool:
-    applied = view.commit if view.applied is None else view.applied
-    end = {"stored": view.log.last_index, "committed": view.commit, "applied": applied}[stage]
+    end = {"stored": view.log.last_index, "committed": view.commit, "applied": view.last_applied}[stage]
     return index <= end and (index <= view.log.base_index or view.log.has(index, term))

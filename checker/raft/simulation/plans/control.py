@@ -62,8 +62,9 @@ class PlanControl(RaftControl):
 
     def matches(self, wanted: PacketFilter, packet: Packet) -> bool:
         """Check whether *wanted* selects *packet*."""
-        is_on_link = (packet.source, packet.target) in wanted.links
-        return is_on_link and (not wanted.types or self.type_of(packet) in wanted.types)
+        return (packet.source, packet.target) in wanted.links and (
+            not wanted.types or self.type_of(packet) in wanted.types
+        )
 
     def is_held(self, packet: Packet) -> bool:
         """Check whether a hold keeps *packet* back."""
@@ -112,7 +113,7 @@ class PlanControl(RaftControl):
 
     def may_time_out(self, server: int) -> bool:
         view = self.view(server)
-        may_be_voter = view.commit < view.log.last_index or self._guide.may_stand(server, view)
+        may_be_voter = view.has_uncommitted or self._guide.may_stand(server, view)
         return may_be_voter and server not in self.timer_is_off
 
     def keeps_term(self, server: int, kind: str) -> bool:

@@ -18,7 +18,7 @@ from checker.raft.simulation.plans.conditions import PlanConditions
 from checker.raft.simulation.plans.control import PacketFilter, PlanControl, PlanRequest, StepAbandoned
 from checker.raft.simulation.plans.plan import PlanStep, RunPlan, Servers
 from checker.raft.simulation.strategy import RaftStrategy
-from checker.raft.view import APPEND, LEADER
+from checker.raft.view import APPEND
 from checker.runs.run import Packet, Run
 from checker.simulation.recovery import FaultEnding
 from checker.simulation.strategy import MOST_OLD
@@ -123,7 +123,7 @@ class PlanRunner(RaftStrategy):
         return self._control.force(server, prefix + self.random.choice(kinds))
 
     def _is_misdirected(self, server: int) -> bool:
-        return "any_role" in self._plan.requires and self.view(server).role != LEADER
+        return "any_role" in self._plan.requires and not self.leads(server)
 
     def _reaches_majority(self, server: int) -> bool:
         return self._control.has_majority(server, self._control.peers_of(server, self.actors))
@@ -134,8 +134,8 @@ class PlanRunner(RaftStrategy):
     def _waiting(self, wanted: PacketFilter) -> list[Packet]:
         return [packet for packet in self._control.waiting() if self._control.matches(wanted, packet)]
 
-    def _unheld(self, wanted: PacketFilter) -> list[Packet]:
-        return [packet for packet in self._waiting(wanted) if not self._control.is_held(packet)]
+    def _unheld(self, step: PlanStep) -> list[Packet]:
+        return [packet for packet in self._waiting(self._filter(step)) if not self._control.is_held(packet)]
 
     # Verbs: blocks
 
@@ -222,11 +222,11 @@ class PlanRunner(RaftStrategy):
 
     def deliver(self, step: PlanStep) -> None:
         """Deliver the oldest waiting message that the step selects."""
-        self._deliver_each(self._unheld(self._filter(step))[:1])
+        self._deliver_each(self._unheld(step)[:1])
 
     def deliver_all(self, step: PlanStep) -> None:
         """Deliver the waiting messages that the step selects, but not the responses."""
-        self._deliver_each(self._unheld(self._filter(step)))
+        self._deliver_each(self._unheld(step))
 
     def resend(self, step: PlanStep) -> None:
         """Deliver the selected messages in the order of sending, whether they have arrived, wait or were lost."""
@@ -242,7 +242,7 @@ class PlanRunner(RaftStrategy):
 
     def _deliver_each(self, packets: Iterable[Packet]) -> None:
         for packet in packets:
-            if (packet.source, packet.target) not in self.run.cut:
+            if packet.link not in self.run.cut:
                 self._control.deliver(packet)
 
     def drop(self, step: PlanStep) -> None:
@@ -322,7 +322,7 @@ class PlanRunner(RaftStrategy):
     def read(self, step: PlanStep) -> None:
         """Give a read to the server."""
         for server in self._subjects(step):
-            if self._send(step.name, server, self.random.choice(self.guide.kinds_of("read") or ["read"])):
+            if self._send(step.name, server, "read"):
                 self._control.reads.append(self._requests[step.name])
 
     def _submit(self, step: PlanStep, send: Callable[[int], bool]) -> None:
@@ -340,8 +340,7 @@ class PlanRunner(RaftStrategy):
         if server is None:
             return
         if step.argument == "append" and progress.awaits_own_entry(control, server, accepts):
-            log = self.view(server).log
-            self._requests[step.name] = PlanRequest("command", -1, server, 0, (log.last_index, log.last_term))
+            self._requests[step.name] = PlanRequest("command", -1, server, 0, self.view(server).log_end)
             return
         progress.fail_calls_until_accepted(control, server, accepts)
         accepts(server)
@@ -349,7 +348,7 @@ class PlanRunner(RaftStrategy):
     def _send_command(self, name: str, server: int) -> bool:
         if self._is_misdirected(server):
             return self._control.fire(server, MISDIRECTED_COMMAND)
-        return self._send(name, server, self.random.choice(self.guide.kinds_of("command") or ["command"]))
+        return self._send(name, server, "command")
 
     def _send_retry(self, name: str, server: int) -> bool:
         first, outputs = self._requests.get(name), len(self.run.outputs)
@@ -358,7 +357,8 @@ class PlanRunner(RaftStrategy):
         self._requests[name] = first._replace(server=server, outputs=outputs)
         return True
 
-    def _send(self, name: str, server: int, kind: str) -> bool:
+    def _send(self, name: str, server: int, meaning: str) -> bool:
+        kind = self.random.choice(self.guide.kinds_of(meaning) or [meaning])
         run, before = self.run, self.view(server).log
         self._requests.pop(name, None)
         if kind not in run.rules.kinds:
@@ -366,8 +366,8 @@ class PlanRunner(RaftStrategy):
         request = PlanRequest(kind, run.next_event(run.rules.kinds[kind]).number, server, len(run.outputs))
         if not self._control.fire(server, kind):
             return False
-        log = self.view(server).log
-        self._requests[name] = request._replace(entry=None if log == before else (log.last_index, log.last_term))
+        view = self.view(server)
+        self._requests[name] = request._replace(entry=None if view.log == before else view.log_end)
         return True
 
     def change_voters(self, step: PlanStep) -> None:
@@ -418,9 +418,9 @@ class PlanRunner(RaftStrategy):
 
     def _deliver_late(self, packet: Packet) -> None:
         """Deliver *packet* even if its link is cut: it has passed that link before."""
-        was_cut = self.run.set_link(packet.source, packet.target, is_cut=False)
+        was_cut = self.run.set_link(*packet.link, is_cut=False)
         self.run.deliver(packet)
-        self.run.set_link(packet.source, packet.target, is_cut=was_cut)
+        self.run.set_link(*packet.link, is_cut=was_cut)
 
     def _stale_messages(self, server: int) -> list[Packet]:
         """Return the late and the delivered messages that would not tell *server* of a later term."""
