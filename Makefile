@@ -78,7 +78,7 @@ record-rafts: $(WITH_RAFTS) ## record anew which files of the portable suite fai
 	RECORD=1 $(TEST_RAFTS) -rP tests/rafts/test_suites.py
 
 plans: $(INSTALLED) ## compile the conformance suite into the plans that `raftframe check` runs
-	$(BIN)/python -m scenarios.raft.adapter.plans
+	$(BIN)/python -m tests.tidy.plans
 
 browser: $(INSTALLED) ## install Chromium for the tests of pages, if the system has none
 	@command -v chromium >/dev/null || \

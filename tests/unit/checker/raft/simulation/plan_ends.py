@@ -10,10 +10,10 @@ from checker.raft.simulation.plans.runner import PlanRunner
 from checker.raft.view import LEADER, view_of
 from scenarios.language import terms, tree
 from scenarios.raft.adapter.dialect import AdaptedRaft
-from scenarios.raft.adapter.plans import compile_plan
 from scenarios.raft.adapter.portable import FOLDER
 from scenarios.runner.files import load_to_run, run_instance
 from tests.differential.sampling import new_run, open_variant
+from tests.tidy.plans import compile_plan
 
 NAMES = sorted({plan.name for plan in conformance_plans()})
 CHECKS = (tree.Expect, tree.Premise, tree.Always, tree.Never)

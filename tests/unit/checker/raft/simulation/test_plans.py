@@ -6,8 +6,8 @@ from checker import UsageError
 from checker.raft.simulation.plans.plan import CONFORMANCE_FILE, conformance_plans
 from checker.raft.simulation.plans.runner import PlanRunner
 from scenarios.language.loader import load
-from scenarios.raft.adapter.plans import compile_plan, compile_suite
 from scenarios.raft.adapter.portable import FOLDER
+from tests.tidy.plans import compile_plan, compile_suite
 
 from .plan_ends import differences, ends_of
 
