@@ -40,69 +40,85 @@ class OptIn(NamedTuple):
     edition: str
     systems: tuple[str, ...]
     text: str
-    is_feature: bool = True
+    is_feature: bool = False
 
 
 OPT_INS: Final[Mapping[str, OptIn]] = {
-    "guarded_commands": OptIn("0.6", (RAFT,), "a server that does not lead must not append a command"),
-    "ticks": OptIn("0.6", (RAFT,), "your event `tick` is a fraction of an election timeout"),
-    "any_role": OptIn("0.6", (RAFT,), "non-leaders must refuse commands and transfers without raising an exception"),
-    "crash_points": OptIn("0.6", _ALL, "a node can crash between two writes of one step"),
-    "disk_faults": OptIn("0.6", _ALL, "a write can fail"),
-    "slow_apply": OptIn("0.6", (RAFT,), "the state machine can lag behind the commit index"),
-    "clock": OptIn("0.6", _ALL, "simulated time also passes between events, and a Raft's recovery is timed"),
+    "guarded_commands": OptIn("0.6", (RAFT,), "a server that does not lead must not append a command", is_feature=True),
+    "ticks": OptIn("0.6", (RAFT,), "your event `tick` is a fraction of an election timeout", is_feature=True),
+    "any_role": OptIn(
+        "0.6", (RAFT,), "non-leaders must refuse commands and transfers without raising an exception", is_feature=True
+    ),
+    "crash_points": OptIn("0.6", _ALL, "a node can crash between two writes of one step", is_feature=True),
+    "disk_faults": OptIn("0.6", _ALL, "a write can fail", is_feature=True),
+    "slow_apply": OptIn("0.6", (RAFT,), "the state machine can lag behind the commit index", is_feature=True),
+    "clock": OptIn(
+        "0.6", _ALL, "simulated time also passes between events, and a Raft's recovery is timed", is_feature=True
+    ),
     # In a service, the conditions must then hold before any call and stay true, and every operation must answer.
     "strict_recovery": OptIn(
-        "0.6", (RAFT, SERVICE), "the recovery check demands more, for example that every voter can start an election"
+        "0.6",
+        (RAFT, SERVICE),
+        "the recovery check demands more, for example that every voter can start an election",
+        is_feature=True,
     ),
     "answers": OptIn(
-        "0.6", (RAFT,), "after faults, every request must get an answer, so `open_requests` becomes empty"
+        "0.6",
+        (RAFT,),
+        "after faults, every request must get an answer, so `open_requests` becomes empty",
+        is_feature=True,
     ),
-    "forward_only": OptIn("0.6", (RAFT,), "properties are also checked after a refused command or an ignored timeout"),
-    "lasting_faults": OptIn("0.6", (RAFT,), "a majority makes progress while the rest stay faulty", is_feature=False),
-    "power_failures": OptIn("0.6", (RAFT,), "every crash loses unsynced writes", is_feature=False),
-    "failed_sync_loses_data": OptIn("0.6", _ALL, "no later sync stores the data of a failed one", is_feature=False),
-    "faults_in_restarts": OptIn("0.6", _ALL, "disk faults also reach the writes of a restart", is_feature=False),
-    "cas-none": OptIn("0.6", (SERVICE,), "if a key is absent, a compare-and-set that expects None must create it"),
-    "cas_on_absent_keys": OptIn("0.6", (SERVICE,), "a client also calls `cas` on a key whose value it has not seen"),
-    "own_properties": OptIn("0.6", _ALL, "`properties=` adds to the system's own properties", is_feature=False),
-    "own_network": OptIn("0.6", _ALL, "the bounds of `check` never replace the system's network", is_feature=False),
-    "timed_deadlines": OptIn("0.6", (RAFT,), "a deadline is an error if the Raft has no clock", is_feature=False),
-    "file_faults": OptIn("0.7", _ALL, "disk faults also reach the real files of a Go node", is_feature=False),
-    "split_votes": OptIn("0.7", (RAFT,), "the election timeouts of the servers differ", is_feature=False),
-    "stable_recovery": OptIn("0.7", (SERVICE,), "after faults, `recovered` must not keep becoming false"),
-    "frequent_ticks": OptIn("0.7", (SERVICE,), "without `tick_period_s`, ticks are at most ten seconds apart"),
-    "answered_calls": OptIn("0.8", (SERVICE,), "after faults, a waiting call must end if the model accepts it"),
-    "preemptions": OptIn("0.8", _ALL, "Python threads, pools and timers are preempted at any line", is_feature=False),
+    "forward_only": OptIn(
+        "0.6", (RAFT,), "properties are also checked after a refused command or an ignored timeout", is_feature=True
+    ),
+    "lasting_faults": OptIn("0.6", (RAFT,), "a majority makes progress while the rest stay faulty"),
+    "power_failures": OptIn("0.6", (RAFT,), "every crash loses unsynced writes"),
+    "failed_sync_loses_data": OptIn("0.6", _ALL, "no later sync stores the data of a failed one"),
+    "faults_in_restarts": OptIn("0.6", _ALL, "disk faults also reach the writes of a restart"),
+    "cas-none": OptIn(
+        "0.6", (SERVICE,), "if a key is absent, a compare-and-set that expects None must create it", is_feature=True
+    ),
+    "cas_on_absent_keys": OptIn(
+        "0.6", (SERVICE,), "a client also calls `cas` on a key whose value it has not seen", is_feature=True
+    ),
+    "own_properties": OptIn("0.6", _ALL, "`properties=` adds to the system's own properties"),
+    "own_network": OptIn("0.6", _ALL, "the bounds of `check` never replace the system's network"),
+    "timed_deadlines": OptIn("0.6", (RAFT,), "a deadline is an error if the Raft has no clock"),
+    "file_faults": OptIn("0.7", _ALL, "disk faults also reach the real files of a Go node"),
+    "split_votes": OptIn("0.7", (RAFT,), "the election timeouts of the servers differ"),
+    "stable_recovery": OptIn(
+        "0.7", (SERVICE,), "after faults, `recovered` must not keep becoming false", is_feature=True
+    ),
+    "frequent_ticks": OptIn(
+        "0.7", (SERVICE,), "without `tick_period_s`, ticks are at most ten seconds apart", is_feature=True
+    ),
+    "answered_calls": OptIn(
+        "0.8", (SERVICE,), "after faults, a waiting call must end if the model accepts it", is_feature=True
+    ),
+    "preemptions": OptIn("0.8", _ALL, "Python threads, pools and timers are preempted at any line"),
     "brief_timers": OptIn(
         "0.8",
         (RAFT,),
         "in Python, a heartbeat that waits for an RPC ends after one election timeout, and random runs fire "
         "timers without undoing them, which is faster",
-        is_feature=False,
     ),
-    "torn_writes": OptIn("0.8", _ALL, "a power failure can keep some sectors of a write", is_feature=False),
-    "partial_writes": OptIn("0.8", _ALL, "a failed write can store a part of its data", is_feature=False),
-    "faults_in_starts": OptIn("0.8", _ALL, "disk faults also reach the first start of a node", is_feature=False),
-    "late_writes": OptIn("0.8", _ALL, "random runs aim disk faults at every write of a long step", is_feature=False),
-    "listing_order": OptIn("0.8", _ALL, "random runs list folders in any order", is_feature=False),
-    "media_faults": OptIn("0.8", _ALL, "a search or a scenario can ask for a damaged disk", is_feature=False),
-    "graceful_stops": OptIn("0.8", _ALL, "a Python node that handles SIGTERM gets it", is_feature=False),
-    "stream_ends": OptIn(
-        "0.8", _ALL, "the peers of a dead Python node can read the end of the stream", is_feature=False
-    ),
-    "silent_peers": OptIn(
-        "0.8", _ALL, "a power failure can leave a Python node's connections half-open", is_feature=False
-    ),
-    "short_reads": OptIn(
-        "0.8", _ALL, "a Python node's read from a stream can return a part of a write", is_feature=False
-    ),
-    "backpressure": OptIn("0.8", _ALL, "a writer in Python waits for a peer that does not read", is_feature=False),
+    "torn_writes": OptIn("0.8", _ALL, "a power failure can keep some sectors of a write"),
+    "partial_writes": OptIn("0.8", _ALL, "a failed write can store a part of its data"),
+    "faults_in_starts": OptIn("0.8", _ALL, "disk faults also reach the first start of a node"),
+    "late_writes": OptIn("0.8", _ALL, "random runs aim disk faults at every write of a long step"),
+    "listing_order": OptIn("0.8", _ALL, "random runs list folders in any order"),
+    "media_faults": OptIn("0.8", _ALL, "a search or a scenario can ask for a damaged disk"),
+    "graceful_stops": OptIn("0.8", _ALL, "a Python node that handles SIGTERM gets it"),
+    "stream_ends": OptIn("0.8", _ALL, "the peers of a dead Python node can read the end of the stream"),
+    "silent_peers": OptIn("0.8", _ALL, "a power failure can leave a Python node's connections half-open"),
+    "short_reads": OptIn("0.8", _ALL, "a Python node's read from a stream can return a part of a write"),
+    "backpressure": OptIn("0.8", _ALL, "a writer in Python waits for a peer that does not read"),
     "frozen_readers": OptIn(
         "0.8",
         (SERVICE,),
         "if a service with large writes survives the death of a node that gets no requests, it must also survive when "
         "that node stops reading",
+        is_feature=True,
     ),
 }
 PROCESS_FAULTS: Final = frozenset({"graceful_stops", "stream_ends", "silent_peers", "short_reads", "backpressure"})

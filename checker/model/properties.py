@@ -84,12 +84,6 @@ def failed_assertion(error: BaseException) -> Reason:
     return with_assertion(reason, error)
 
 
-def raised_by_property(error: BaseException, text: str) -> str:
-    """Return the reason of a property that has raised *error*, which *text* describes."""
-    mistake = f"the property raised {text}"
-    return failed_assertion(error) or with_details(mistake, explain(error), PropertyMistake)
-
-
 class ReturnedFalse(Detailed):
     """The reason of a property that has only returned False. It shows the states, which a page shows elsewhere."""
 
@@ -231,9 +225,7 @@ def as_property(given: AnyProperty) -> Property:
         raise UsageError(
             f"a property is an Invariant, a StepRule, a Monitor or a function of the actors' states, not {show(given)}"
         )
-    function = given
-    name = getattr(function, "__name__", repr(function))
-    return Invariant(name, check=partial(_check_function, function))
+    return Invariant(getattr(given, "__name__", repr(given)), check=partial(_check_function, given))
 
 
 class ExactProperties(tuple[Any, ...]):

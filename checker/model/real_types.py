@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any, Final
 
+from checker.model.introspection import codes_in, names_used_by, read_cell
 from checker.own_code import package_of
 
 _OWN_PACKAGES: Final = frozenset({"checker", "raftframe", "scenarios", *sys.stdlib_module_names})
@@ -90,14 +91,6 @@ def builtin_type() -> Iterator[None]:
             space["type"] = RealType
 
 
-def codes_in(code: types.CodeType) -> Iterator[types.CodeType]:
-    """Yield *code*, and that of the functions and comprehensions inside of it."""
-    yield code
-    for value in code.co_consts:
-        if isinstance(value, types.CodeType):
-            yield from codes_in(value)
-
-
 def _calls_type(code: types.CodeType) -> bool:
     steps = (step for one in codes_in(code) if "type" in one.co_names for step in dis.get_instructions(one))
     return any(step.opname == "LOAD_GLOBAL" and step.argval == "type" for step in steps)
@@ -122,7 +115,7 @@ def _callables_in(thing: Any) -> Iterator[Any]:
     elif isinstance(thing, types.MethodType):
         yield from (thing.__func__, type(thing.__self__))
     elif isinstance(thing, types.FunctionType):
-        yield from (cell.cell_contents for cell in thing.__closure__ or () if cell != types.CellType())
+        yield from (value for cell in thing.__closure__ or () for value in read_cell(cell))
         yield from thing.__defaults__ or ()
         if not _is_own(thing.__globals__.get("__name__")):
             yield from _globals_of(thing)
@@ -134,7 +127,7 @@ def _callables_in(thing: Any) -> Iterator[Any]:
 
 
 def _globals_of(function: types.FunctionType) -> Iterator[Callable[..., Any]]:
-    names = {name for code in codes_in(function.__code__) for name in code.co_names}
+    names = names_used_by(function.__code__)
     for value in (function.__globals__[name] for name in names & function.__globals__.keys()):
         if isinstance(value, types.ModuleType) and not _is_own(value.__name__):
             yield from (vars(value)[name] for name in names & vars(value).keys())

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Mapping, Sequence
 from enum import Enum
+from functools import cache
 from types import NoneType
 from typing import Any, TypeVar
 
@@ -21,7 +22,6 @@ Renamer = Callable[[Any, "Renaming"], Any]
 
 MOST_REMEMBERED = 2_000  # parts, for each renaming
 
-_KNOWN: dict[type, Fields] = {}
 _RENAMERS: dict[type, Renamer] = {}
 
 
@@ -100,7 +100,8 @@ def _remembered(thing: Any, names: Renaming) -> Any:
 
 
 def _fields(thing: Any, names: Renaming) -> Any:
-    read, arguments = _KNOWN.get(type(thing)) or _learn_fields(type(thing))
+    kind: Any = type(thing)
+    read, arguments = _learn_fields(kind)
     before = read(thing)
     after = None
     for place, was in enumerate(before):
@@ -112,17 +113,17 @@ def _fields(thing: Any, names: Renaming) -> Any:
                 after[place] = now
     if after is None:
         return thing
-    return type(thing)(*after) if arguments is None else type(thing)(**dict(zip(arguments, after, strict=True)))
+    return kind(*after) if arguments is None else kind(**dict(zip(arguments, after, strict=True)))
 
 
+@cache
 def _learn_fields(kind: Any) -> Fields:
     """Remember how to read the fields of an attrs class, and the names of its arguments, or None if they have an order.
     Other classes have no fields here.
     """
     fields = [field for field in attrs.fields(kind) if field.init] if attrs.has(kind) else []
     read = fields_reader([field.name for field in fields])
-    found = _KNOWN[kind] = read, [field.alias for field in fields] if any(field.kw_only for field in fields) else None
-    return found
+    return read, [field.alias for field in fields] if any(field.kw_only for field in fields) else None
 
 
 def _key(one: Any) -> Any:

@@ -28,20 +28,8 @@ class Sample:
         self._last: dict[Hashable, int] = {}  # that was chosen
         self.has_all = True  # so far
 
-    def has_next(self, kind: Hashable, *, cost: int = 1) -> bool:
+    def has_next(self, kind: Hashable, *, cost: int = 1, first: int = FIRST) -> bool:
         """Count a step of *kind*, and check whether it is in the sample. Its test takes *cost* runs of the code."""
-        return self._has_next(kind, FIRST, cost)
-
-    def has_next_step(self, event: str, difference: Hashable = None) -> bool:
-        """Count a step on *event*, and check whether it is in the sample.
-
-        If there is a *difference* between the two states that its test begins with, this is a kind of its own.
-        """
-        if difference is None:
-            return self._has_next(event, FIRST)
-        return self._has_next((event, difference), FIRST_ALIKE, cost=2)
-
-    def _has_next(self, kind: Hashable, first: int, cost: int = 1) -> bool:
         met = self._met[kind] = self._met.get(kind, 0) + 1
         gap = met - self._last.get(kind, 0)
         if self._least:
@@ -51,3 +39,12 @@ class Sample:
             return False
         self._last[kind] = met
         return True
+
+    def has_next_step(self, event: str, difference: Hashable = None) -> bool:
+        """Count a step on *event*, and check whether it is in the sample.
+
+        If there is a *difference* between the two states that its test begins with, this is a kind of its own.
+        """
+        if difference is None:
+            return self.has_next(event)
+        return self.has_next((event, difference), cost=2, first=FIRST_ALIKE)

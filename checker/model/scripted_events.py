@@ -9,7 +9,7 @@ from attrs import evolve
 
 from checker.model.abilities import abilities_of
 from checker.model.environment import ENVIRONMENT_EVENT
-from checker.model.system import EventKind, System
+from checker.model.system import EventKind, System, kinds_by_name
 
 
 def scripted_kinds(system: System, texts: Iterable[str] = ()) -> tuple[EventKind, ...]:
@@ -18,7 +18,7 @@ def scripted_kinds(system: System, texts: Iterable[str] = ()) -> tuple[EventKind
     named = ENVIRONMENT_EVENT.findall(text) if abilities_of(system)._pending_timers else ()
     late: list[EventKind] = []
     for name, fault in dict.fromkeys(re.findall(r"(((?:crash after|power_failure after|fail) write) \d+)", text)):
-        declared = {kind.name: kind for kind in system.local_kinds}
+        declared = kinds_by_name(system)
         if name not in declared and (sibling := declared.get(f"{fault} 2")):  # `fail write` has no number 1
             late.append(evolve(sibling, name=name))
     return (*abilities_of(system).scripted_kinds, *map(EventKind, dict.fromkeys(named)), *late)

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import os
 import sys
-import traceback
 from collections.abc import Collection, Iterable, Mapping
 from typing import Final, NamedTuple
 
 from checker.model.abilities import abilities_of
 from checker.model.editions import EDITIONS, NODES, OPT_INS, edition_of, missing_opt_ins
-from checker.model.network import DISCONNECTS, DROPS, DUPLICATES, rules_of
-from checker.model.system import System
+from checker.model.introspection import frames_from, module_of_frame
+from checker.model.network import FAULT_EVENTS, rules_of
+from checker.model.system import System, kinds_by_name
 from checker.model.write_faults import SWARM_BUDGETS, armed_by
 from checker.own_code import package_of
 
@@ -22,7 +22,6 @@ _EDITION: Final = "edition: "  # begins the part of a fault model that gets its 
 _WHOLE_EDITIONS: Final = {f"edition {name}" for name in EDITIONS}
 _ALWAYS_NAMED: Final = {"own_properties", "own_network", "timed_deadlines", "media_faults", "backpressure"}
 _CRASH_EVENTS: Final = ("crash", "restart", "power_failure")
-_NETWORK_EVENTS: Final = {DROPS: "drop", DUPLICATES: "duplicate", DISCONNECTS: "disconnect"}
 
 
 class SystemInfo(NamedTuple):
@@ -105,8 +104,7 @@ def system_name(system: object) -> str:
 
 def calling_modules() -> tuple[str, ...]:
     """Return the modules on the stack above the calling function, the innermost first."""
-    frames = traceback.walk_stack(sys._getframe(2))
-    return tuple(dict.fromkeys(str(frame.f_globals.get("__name__")) for frame, _ in frames))
+    return tuple(dict.fromkeys(map(module_of_frame, frames_from(sys._getframe(2)))))
 
 
 def variable_name(system: object, modules: Iterable[str]) -> str | None:
@@ -127,7 +125,7 @@ def crash_effects_of(system: System) -> Mapping[str, str]:
 
 def default_crash_effects(system: System) -> Mapping[str, str]:
     """Return the events of *system* that are crashes by their names, each with an unknown effect."""
-    kinds = {kind.name for kind in system.local_kinds}
+    kinds = kinds_by_name(system)
     return {name: SYSTEM_DECIDES for name in _CRASH_EVENTS if name in kinds}
 
 
@@ -150,7 +148,7 @@ def describe_crashes(system: System, excluded: Collection[str] = (), *, has_torn
 def describe_network(network: str, excluded: Collection[str] = ()) -> str:
     """Return what *network* may do to messages. The events *excluded* could not happen."""
     rules = rules_of(network)
-    faults = [_NETWORK_EVENTS[budget] for budget in rules.faults if _NETWORK_EVENTS[budget] not in excluded]
+    faults = [FAULT_EVENTS[budget] for budget in rules.faults if FAULT_EVENTS[budget] not in excluded]
     faults = ["reorder"] * (not rules.is_ordered) + (["drop", "duplicate"] if rules.keeps_messages else faults)
     return f"network {network} ({', '.join(faults) or 'no faults'})"
 

@@ -32,7 +32,7 @@ from checker.model.describing.description import type_of_message
 from checker.model.describing.message_text import describe_message, kind_of
 from checker.model.late_threads import request_if_named
 from checker.model.properties import AnyPredicate, AnyProperty, Predicate, as_predicate, as_tuple
-from checker.model.system import Disconnected, Message, System
+from checker.model.system import Disconnected, Message, System, kinds_by_name
 
 Strength: TypeAlias = Literal["none", "weak", "strong"]
 """The strength of the fairness that a liveness check assumes for a kind of event: `none`, `weak` or `strong`."""
@@ -172,7 +172,7 @@ class Fairness:
 
     def problem_with_names(self, sent: Iterable[Message]) -> str | None:
         """Return a sentence about the first name of a type that none of the messages *sent* has, or None."""
-        kinds = {kind.name for kind in self.system.local_kinds}
+        kinds = kinds_by_name(self.system)
         named = [name for name in self.chosen if name.startswith(f"{DELIVER} ") and name not in kinds]
         known = sorted({name for message in sent for name in self._names_of(message)}) if named else []
         for name in named:

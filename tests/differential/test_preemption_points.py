@@ -79,7 +79,7 @@ RULES = {
     "libraries and atomic calls": (scheduler, "is_preemptible", lambda *_, **__: True),
     "turns without the service": (loop, "surely_runs_service", lambda _: True),
     "inside queues and events": (NodeThread, "inner_locks", ALWAYS_ZERO, False),
-    "a library that a packet wakes": (scheduler._Step, "skips_library", ALWAYS_ZERO, False),
+    "a library that a packet wakes": (scheduler.SchedulerStep, "skips_library", ALWAYS_ZERO, False),
     "limit of points": (choices, "MAX_POINTS", 100),
 }
 # Each race has its two threads, and an outcome that needs the preemption point which its name says.

@@ -210,11 +210,10 @@ def _writes(name: str, scope: _Scope) -> Iterator[tuple[ast.stmt, ast.expr, _Sco
     """Yield the statements that have contributed to a variable, with their values. An added item counts as a list."""
     for statement, earlier in scope.earlier_statements():
         match statement:
-            case ast.Assign([ast.Name(target)], ast.BoolOp() | ast.BinOp() as value) if target == name:
-                if _keeps(name, value, earlier):
-                    continue
-                yield statement, value, earlier
-                return
+            case ast.Assign([ast.Name(target)], ast.BoolOp() | ast.BinOp() as value) if target == name and _keeps(
+                name, value, earlier
+            ):
+                continue
             case ast.Assign([ast.Name(target)], value) | ast.AnnAssign(ast.Name(target), _, ast.expr() as value) if (
                 target == name
             ):

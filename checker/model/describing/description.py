@@ -22,7 +22,7 @@ from attrs import define, field, frozen
 
 from checker.model.describing.unreadable import UnreadableError, read_value
 from checker.model.live import StaleState
-from checker.own_code import package_of
+from checker.own_code import package_of, top_level
 from raftframe.values import fields_shown, has_generated_text
 
 ABSENT: Final = "absent"
@@ -137,7 +137,7 @@ def _parts_of(thing: Any, opens_objects: bool) -> Iterable[object]:
         return chain.from_iterable(thing.items())
     if isinstance(thing, tuple | list | set | frozenset | deque):
         return thing
-    package = thing.__class__.__module__.partition(".")[0]
+    package = top_level(thing.__class__.__module__)
     if not opens_objects or package in CARRIERS or (package in sys.stdlib_module_names and package != "types"):
         return ()
     kind = type(thing)
@@ -398,15 +398,11 @@ def _fields_of(thing: Any, *, opened: bool, ignore: Collection[str] = ()) -> dic
         data = {name: value for name, value in read_value(fields_shown, thing) if not is_surrounding(value)}
     except (Exception, SystemExit):  # the class has a `__getstate__`, or its objects lack a field
         return None
-    ignored = {name.rpartition(".")[2] for name in ignore if name.partition(".")[0] in _owners(name, kind)}
+    classes = {base.__name__ for base in kind.__mro__}
+    ignored = {name.rpartition(".")[2] for name in ignore if "." not in name or top_level(name) in classes}
     data = {name: value for name, value in data.items() if name not in ignored}
     plain = {name: _as_written(name, kind) for name in data}
     return {plain[name]: value for name, value in data.items()} if len({*plain.values()}) == len(data) else data
-
-
-def _owners(name: str, kind: type) -> Collection[str]:
-    """Return what may stand before the point in *name*. Without a point, it is the attribute of any class."""
-    return [base.__name__ for base in kind.__mro__] if "." in name else [name]
 
 
 def _as_written(name: str, kind: type) -> str:

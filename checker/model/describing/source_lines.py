@@ -23,7 +23,8 @@ from attrs import evolve, frozen
 
 from checker.model.describing.description import CARRIERS
 from checker.model.describing.tracebacks import is_users
-from checker.own_code import package_of
+from checker.model.introspection import frames_from
+from checker.own_code import package_of, top_level
 
 _MOST_WORK: Final = 1_000_000  # values that are compared in one step, which must stay far below its time limit
 _MOST_NAMES: Final = 16  # of a function whose lines are all compared with every name; it may write through an alias
@@ -144,15 +145,12 @@ class LazyWaits(LazySource):
 def is_checked_code(frame: FrameType) -> bool:
     """Check whether *frame* belongs neither to raftframe, nor to Python, nor to a common library."""
     module = frame.f_globals.get("__name__")  # Our copies of the functions of `socket` have no module.
-    return module is not None and is_users(frame) and str(module).partition(".")[0] not in _LIBRARIES
+    return module is not None and is_users(frame) and top_level(module) not in _LIBRARIES
 
 
 def checked_frames(frame: FrameType | None) -> Iterator[FrameType]:
     """Yield the user's frames on the stack of *frame*, the innermost first."""
-    while frame is not None:
-        if is_checked_code(frame):
-            yield frame
-        frame = frame.f_back
+    return filter(is_checked_code, frames_from(frame))
 
 
 def note_disk_fault() -> None:
@@ -180,7 +178,6 @@ class LineTracer:
         self._executed: dict[PythonLine, None] = {}
         self._lines: dict[FrameType, int] = {}  # the line that each frame is executing
         self._known: dict[str, list[list[Any]]] = {}  # by a variable's name: pairs of its owner and its contents
-        self._names: dict[CodeType, dict[int | None, dict[str, None]]] = {}  # by line
         self._count_sends: Callable[[], int] = int
         self._sent, self._work_left = 0, _MOST_WORK
 
@@ -285,12 +282,7 @@ class LineTracer:
         code = frame.f_code
         if len(code.co_names) <= _MOST_NAMES:
             return code.co_names
-        if code not in self._names:
-            lines = self._names[code] = {}
-            for instruction in dis.get_instructions(code):
-                if instruction.opcode in dis.hasname and instruction.positions is not None:
-                    lines.setdefault(instruction.positions.lineno, {})[instruction.argval] = None
-        return self._names[code].get(self._lines[frame], ())
+        return _names_by_line(code).get(self._lines[frame], ())
 
 
 def _variables_of(frame: FrameType, names: Collection[str]) -> Iterator[tuple[object, str, object]]:
@@ -304,6 +296,15 @@ def _variables_of(frame: FrameType, names: Collection[str]) -> Iterator[tuple[ob
         variables = [(owner, name, _attribute(owner, name)) for owner in filter(_has_data, owners) for name in names]
         yield from variables
         owners = [value for _, _, value in variables]
+
+
+@lru_cache(maxsize=1024)
+def _names_by_line(code: CodeType) -> dict[int | None, dict[str, None]]:
+    lines: dict[int | None, dict[str, None]] = {}
+    for instruction in dis.get_instructions(code):
+        if instruction.opcode in dis.hasname and instruction.positions is not None:
+            lines.setdefault(instruction.positions.lineno, {})[instruction.argval] = None
+    return lines
 
 
 @lru_cache(maxsize=1024)

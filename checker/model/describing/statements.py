@@ -24,18 +24,23 @@ def assertion_at(code: CodeType, line: int) -> str | None:
     It is empty without the source. It is None in a helper such as `check(condition)`, whose caller has the condition.
     """
     linecache.checkcache(code.co_filename)
-    return _assertion_at(_source_of(code), line, code.co_varnames[: code.co_argcount])
+    return _assertion_at(source_of_file(code), line, code.co_varnames[: code.co_argcount])
 
 
 @lru_cache(maxsize=64)
 def words_at(code: CodeType, line: int) -> frozenset[str]:
     """Return the words in the string literals of the statement at *line* of *code*."""
-    nodes = (node for statement in _around(parse_source(_source_of(code)), line)[-1:] for node in ast.walk(statement))
+    nodes = (
+        node
+        for statement in statements_around(parse_source(source_of_file(code)), line)[-1:]
+        for node in ast.walk(statement)
+    )
     texts = (str(node.value) for node in nodes if isinstance(node, ast.Constant))
     return frozenset(re.findall(r"\w+", " ".join(texts)))
 
 
-def _around(module: ast.Module, line: int) -> list[ast.stmt]:
+def statements_around(module: ast.Module, line: int) -> list[ast.stmt]:
+    """Return the statements that contain *line*, the outermost first."""
     return [node for node in ast.walk(module) if isinstance(node, ast.stmt) and node.lineno <= line <= _last_line(node)]
 
 
@@ -50,7 +55,7 @@ class FunctionSource:
         self._positions = [*code.co_positions()]
         ends = {(line, column) for _, line, _, column in self._positions}
         self.is_comprehension = code.co_name.startswith("<") and code.co_name != "<lambda>"
-        module = parse_source(_source_of(code))
+        module = parse_source(source_of_file(code))
         functions = [node for node in ast.walk(module) if _is_definition(node, code, ends)]
         self._function = functions[0] if functions else None
         self.name = text_of(self._function) if isinstance(self._function, ast.Lambda) else code.co_name
@@ -116,7 +121,8 @@ def function_source(code: CodeType) -> FunctionSource:
     return FunctionSource(code)
 
 
-def _source_of(code: CodeType) -> str:
+def source_of_file(code: CodeType) -> str:
+    """Return the text of the file that has *code*."""
     return "".join(linecache.getlines(code.co_filename))
 
 
@@ -136,7 +142,7 @@ def text_of(node: ast.AST) -> str:
 @lru_cache(maxsize=64)  # a search can meet the same `assert` in thousands of states
 def _assertion_at(source: str, line: int, parameters: tuple[str, ...]) -> str | None:
     module = parse_source(source)
-    around = _around(module, line)
+    around = statements_around(module, line)
     if not around:
         return ""
     statement = around[-1]  # the walk is breadth first

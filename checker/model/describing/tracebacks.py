@@ -16,10 +16,18 @@ from typing import Any, Final
 
 from checker.model.describing.description import describe, excerpts, strings_in
 from checker.model.describing.logged_errors import LOGGED_HINT, is_logged
-from checker.model.describing.statements import assertion_at, function_source, parse_source, words_at
+from checker.model.describing.statements import (
+    assertion_at,
+    function_source,
+    parse_source,
+    source_of_file,
+    statements_around,
+    words_at,
+)
 from checker.model.describing.unreadable import message_of, read_in_time
+from checker.model.introspection import frames_from
 from checker.model.sentences import condition_for
-from checker.own_code import package_of
+from checker.own_code import package_of, top_level
 
 OUR_FOLDERS: Final = tuple(
     f"{Path(__file__).resolve().parents[3] / name}/" for name in ("checker", "raftframe", "scenarios")
@@ -238,8 +246,7 @@ def _is_handled_by_caller(context: BaseException, error: BaseException) -> bool:
     """Check whether *context* was caught outside all calls that *error* has left, so that it is unrelated."""
     if context.__traceback__ is None or error.__traceback__ is None:
         return False
-    _, *callers = traceback.walk_stack(error.__traceback__.tb_frame)
-    return any(frame is context.__traceback__.tb_frame for frame, _ in callers)
+    return context.__traceback__.tb_frame in frames_from(error.__traceback__.tb_frame.f_back)
 
 
 def frames_of(error: BaseException) -> list[tuple[FrameType, int]]:
@@ -251,7 +258,7 @@ def is_users(frame: FrameType) -> bool:
     """Check whether *frame* runs code of neither raftframe nor Python."""
     return (
         not frame.f_code.co_filename.startswith((*OUR_FOLDERS, "<"))
-        and str(frame.f_globals.get("__name__")).partition(".")[0] not in sys.stdlib_module_names
+        and top_level(frame.f_globals.get("__name__")) not in sys.stdlib_module_names
     )
 
 
@@ -273,7 +280,7 @@ def _values_in_assert(frames: list[tuple[FrameType, int]]) -> Iterator[str]:
     """Yield a line such as `where node.term = 3 (s1)` for each value that the failed `assert` reads."""
     frame, line = frames[-1]
     space, states = {**frame.f_globals, **frame.f_locals}, _states_in(frames[0][0])
-    whole, parts = _parts_of_assert("".join(linecache.getlines(frame.f_code.co_filename)), line)
+    whole, parts = _parts_of_assert(source_of_file(frame.f_code), line)
     for source, code, variable in parts:
         with suppress(Exception):  # the `assert` has not evaluated this part either
             value = read_in_time(eval, code, space)
@@ -299,8 +306,7 @@ def _parts_of_assert(module: str, line: int) -> tuple[CodeType | None, tuple[tup
 
     The test is None if it may have an effect.
     """
-    statements = [one for one in ast.walk(parse_source(module)) if isinstance(one, ast.Assert)]
-    tests = [one.test for one in statements if one.lineno <= line <= (one.end_lineno or one.lineno)]
+    tests = [one.test for one in statements_around(parse_source(module), line) if isinstance(one, ast.Assert)]
     parts = {ast.unparse(part): part for test in tests[:1] for part in _readable_parts(test)}
     is_pure = bool(parts) and all(map(_has_no_effect, ast.walk(tests[0])))
     return compile(ast.Expression(tests[0]), "<assert>", "eval") if is_pure else None, tuple(

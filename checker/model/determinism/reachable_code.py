@@ -37,8 +37,8 @@ from typing import Any, Final, Literal, TypeAlias
 
 import attrs
 
-from checker.model.real_types import codes_in
-from checker.own_code import PACKAGES, package_of
+from checker.model.introspection import codes_in, read_cell
+from checker.own_code import PACKAGES, package_of, top_level
 
 Origin: TypeAlias = Literal["standard", "shipped", "foreign"]
 
@@ -174,7 +174,7 @@ class ReachableCode:
 
     def _parts_of_function(self, function: types.FunctionType) -> Iterator[object]:
         namespace, module = function.__globals__, str(function.__globals__.get("__name__"))
-        yield tuple(map(_content_of_cell, function.__closure__ or ())), _attributes(function)
+        yield tuple(map(read_cell, function.__closure__ or ())), _attributes(function)
         is_generated = function.__code__.co_filename.startswith("<attrs generated")  # its class has the origin
         origin = "shipped" if is_generated else origin_of(module)
         if is_generated and function.__name__ == "__hash__":  # it has a constant that differs in each process
@@ -274,24 +274,19 @@ class ReachableCode:
 def origin_of(module: object) -> Origin:
     """Return whose code the module with this name is. A module of the user may have the name of one of ours."""
     name = str(module)
-    package, file = name.partition(".")[0], getattr(sys.modules.get(name), "__file__", None)
+    package, file = top_level(name), getattr(sys.modules.get(name), "__file__", None)
     if package in PACKAGES and isinstance(file, str):
         return "shipped" if package_of(name) else "foreign"
     if package in ("attr", "attrs") or name.startswith("namedtuple_"):
         return "standard"
     if package in sys.stdlib_module_names:
-        return "standard" if not isinstance(file, str) or _is_below(file, _standard_library()) else "foreign"
+        return "standard" if not isinstance(file, str) or _is_in_standard_library(file) else "foreign"
     return "foreign"
 
 
 @cache
-def _standard_library() -> Path:
-    return Path(sysconfig.get_path("stdlib")).resolve()
-
-
-@cache
-def _is_below(file: str, folder: Path) -> bool:
-    return Path(file).resolve().is_relative_to(folder)
+def _is_in_standard_library(file: str) -> bool:
+    return Path(file).resolve().is_relative_to(Path(sysconfig.get_path("stdlib")).resolve())
 
 
 @cache
@@ -360,13 +355,6 @@ def _in_order(things: Iterable[object]) -> tuple[object, ...]:
     return tuple(sorted(things, key=lambda one: str(getattr(one, "__qualname__", None) or repr(one))))
 
 
-def _content_of_cell(cell: types.CellType) -> object:
-    try:
-        return (cell.cell_contents,)
-    except ValueError:  # the variable has no value yet
-        return None
-
-
 def _loads_global(code: types.CodeType, name: str) -> bool:
     return any(one.opname == "LOAD_GLOBAL" and one.argval == name for one in dis.get_instructions(code))
 
@@ -380,7 +368,7 @@ def _imported_by(code: types.CodeType, namespace: Mapping[str, Any]) -> Iterator
         if step.opname != "IMPORT_NAME":
             continue
         name = importlib.util.resolve_name("." * level.argval + step.argval, namespace.get("__package__"))
-        package = name.partition(".")[0]
+        package = top_level(name)
         if package not in PACKAGES or origin_of(package) == "foreign":
             with suppress(ImportError):
                 __import__(name, fromlist=members.argval)

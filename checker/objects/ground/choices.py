@@ -120,14 +120,14 @@ class Choices:
             raise too_many_choices()
         texts = option_texts(given)
         order = sorted(range(len(given)), key=texts.__getitem__)
-        number = self._select([texts[place] for place in order])
-        self.taken += ((number, len(given)),)
-        self.texts += (texts[order[number]],)
-        return given[order[number]]
+        return given[order[self._take([texts[place] for place in order])]]
 
     def select(self, texts: list[str]) -> int:
         """Return the place of one of *texts*, whose order is the same in every run."""
-        texts = _distinct(texts)
+        return self._take(_distinct(texts))
+
+    def _take(self, texts: list[str]) -> int:
+        """Select one of the distinct *texts*, record that choice, and return its number."""
         number = self._select(texts)
         self.taken += ((number, len(texts)),)
         self.texts += (texts[number],)

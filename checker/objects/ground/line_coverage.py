@@ -17,7 +17,7 @@ from typing import Any, Final
 
 from attrs import frozen
 
-from checker.model.real_types import codes_in
+from checker.model.introspection import codes_in
 from checker.objects.ground import raw_memory
 from checker.objects.ground.inline_caches import possible_lines
 from checker.objects.ground.installation import is_user_file

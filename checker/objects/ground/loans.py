@@ -14,12 +14,14 @@ from typing import Any, Final, TypeAlias
 
 from checker.objects.ground.redirects import RUNNING, Function, Redirection, change_of, real_thread, rename
 
+LOCK: Final[Any] = _thread.LockType
+RLOCK: Final[Any] = vars(_thread)["RLock"]
 Loan: TypeAlias = Sequence[Redirection]
 # The real methods of the C classes that loans change.
 C_METHODS: Final[dict[type, dict[str, Any]]] = {
-    kind: dict(vars(kind)) for kind in (_thread.LockType, vars(_thread)["RLock"], _thread._local, queue.SimpleQueue)
+    kind: dict(vars(kind)) for kind in (LOCK, RLOCK, _thread._local, queue.SimpleQueue)
 }
-_try_lock, _unlock = C_METHODS[_thread.LockType]["acquire"], C_METHODS[_thread.LockType]["release"]
+_try_lock, _unlock = C_METHODS[LOCK]["acquire"], C_METHODS[LOCK]["release"]
 
 
 class Lender:

@@ -77,6 +77,11 @@ def outside() -> Iterator[None]:
             RUNNING.thread = thread
 
 
+def note_run_gap(gap: str) -> None:
+    """Record on the running node that its run has used something which is not modelled exactly."""
+    RUNNING.node._note_run_gap(gap)
+
+
 def original(function: Function) -> Function:
     """Return a function that does what *function* did before it was redirected."""
     return _ORIGINALS.get(id(function), (function, function))[1]
@@ -145,11 +150,9 @@ def _in_place(function: Any, switch: Function) -> Redirection:
     return Redirection(*builtin_patch(function, switch))
 
 
-def redirect_method(kind: type, name: str, replacement: Function) -> Function:
-    """Redirect a method that *kind* has or inherits from a C class. Return the original."""
-    real: Function = getattr(kind, name)
-    _set(kind, name, _switch(real, replacement))
-    return real
+def redirect_method(kind: type, name: str, replacement: Function) -> None:
+    """Redirect a method that *kind* has or inherits from a C class."""
+    _set(kind, name, _switch(getattr(kind, name), replacement))
 
 
 def redirect_class_method(kind: type, name: str, replacement: Function) -> None:

@@ -20,7 +20,7 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Any, Final
 
-from checker.model.real_types import codes_in
+from checker.model.introspection import codes_in, names_used_by
 from checker.own_code import top_level
 
 _BY_NAME: Final[dict[int, SourceFile]] = {}
@@ -38,7 +38,7 @@ class SourceFile:
         self._interned = sys.intern(name)  # so that Python never hands out `self.name` in its place
         self.name, self.path = name.swapcase().swapcase(), path  # a new string, even for a single letter
         codes = list(codes_in(self.code))
-        self.names = {name for code in codes for name in code.co_names}
+        self.names = names_used_by(self.code)
         self.may_call_hash = any("hash" in code.co_names for code in codes if code.co_name != "__hash__")
         importing = [code for code in codes if dis.opmap["IMPORT_NAME"] in code.co_code[::2]]
         steps = [step for code in importing for step in dis.get_instructions(code)]

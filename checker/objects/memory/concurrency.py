@@ -16,7 +16,7 @@ import zlib
 from collections.abc import Collection, Iterable, Iterator
 from typing import Final
 
-from checker.model.real_types import codes_in
+from checker.model.introspection import codes_in
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.redirects import real_thread
 from checker.own_code import package_of

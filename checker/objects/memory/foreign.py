@@ -8,7 +8,6 @@ import logging
 import random
 import socket
 import sys
-import threading
 import types
 import weakref
 from collections.abc import Callable, Iterable, Mapping
@@ -17,6 +16,7 @@ from typing import Any, Final
 
 from checker.model.system import Send
 from checker.objects.ground.libraries import CARRIERS, is_service_module
+from checker.objects.ground.loans import LOCK, RLOCK
 from checker.objects.ground.raw_memory import addresses_in, body_of
 from checker.objects.ground.sources import source_named
 from checker.objects.memory.awaitables import Contents
@@ -25,14 +25,12 @@ from checker.objects.memory.key_parts import Marker
 from checker.objects.memory.paths import identity
 from checker.objects.memory.restoring import depth_of, is_locked, put_lock, put_rlock
 from checker.objects.memory.saved_contents import OtherContents, Walk
-from checker.own_code import package_of
+from checker.own_code import package_of, top_level
 
 OF_NODE: Final = "_is_made_by_a_step"  # an attribute of a handler of `logging`
 SEEDED: Final = "_is_seeded_by_a_step"  # an attribute of a generator of random numbers
 OPAQUE, WEAK = Marker("opaque"), Marker("weak")
 _CARRIERS: Final = CARRIERS | {"asyncio", "_asyncio"}  # their weak references only serve to clean up
-_LOCK: Final = type(threading.Lock())
-_RLOCK: Final = type(threading.RLock())
 _GENERATOR: Final = BASIC[random.Random.__mro__[1]]
 
 
@@ -95,7 +93,7 @@ class ForeignObjects:
         raise NotImplementedError
 
     def _foreign_handlers(self) -> dict[type, Callable[[Any], None]]:
-        return {_LOCK: self._lock, _RLOCK: self._rlock, CACHE: self._cache, object: self._sentinel, Send: self._send}
+        return {LOCK: self._lock, RLOCK: self._rlock, CACHE: self._cache, object: self._sentinel, Send: self._send}
 
     def _send(self, thing: Send) -> None:
         """Visit a message that `make` has sent, and that waits for the first event."""
@@ -144,13 +142,13 @@ class ForeignObjects:
         if not self._is_known(thing):
             locked = is_locked(thing)
             self._others.append((put_lock, thing, locked))
-            self._out += (_LOCK, int(locked))
+            self._out += (LOCK, int(locked))
 
     def _rlock(self, thing: Any) -> None:
         if not self._is_known(thing):
             depth = depth_of(thing)
             self._others.append((put_rlock, thing, depth))
-            self._out += (_RLOCK, depth)
+            self._out += (RLOCK, depth)
 
     def _random(self, thing: random.Random) -> None:
         """Visit a generator. Its position matters only if a step has seeded it: see `randomness.py`."""
@@ -194,7 +192,7 @@ class ForeignObjects:
         self._out += (WEAK, type(thing))
         owner = getattr(target, "__self__", target) if type(thing) is weakref.WeakMethod else target
         is_lasting = owner is None or identity(owner) in self.statics or isinstance(owner, type)
-        if not is_lasting and _CARRIERS.isdisjoint(base.__module__.partition(".")[0] for base in type(owner).__mro__):
+        if not is_lasting and _CARRIERS.isdisjoint(top_level(base.__module__) for base in type(owner).__mro__):
             self.weak_targets.append(owner)
         self.has_weak_callbacks |= has_callback(thing)
         self._follow(target)

@@ -12,9 +12,10 @@ import io
 import itertools
 import queue
 import types
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any, Final, NamedTuple
 
+from checker.model.introspection import read_cell
 from checker.objects.ground.loans import C_METHODS
 from checker.objects.ground.raw_memory import exchange_counters
 
@@ -140,18 +141,16 @@ def _is_index(thing: Any) -> bool:
     return type(thing) is dict and any(type(one).__name__ == "_lru_list_elem" for one in thing.values())
 
 
-def _read_cell(cell: types.CellType) -> Items:
-    try:
-        return (cell.cell_contents,)
-    except ValueError:  # it is empty
-        return ()
-
-
 def _write_cell(cell: types.CellType, items: Items) -> None:
     if items:
         cell.cell_contents = items[0]
-    elif _read_cell(cell):
+    elif read_cell(cell):
         del cell.cell_contents
+
+
+def in_pairs(items: Items) -> Iterator[tuple[Any, Any]]:
+    """Return the pairs of *items*, in which keys and values alternate."""
+    return zip(items[::2], items[1::2], strict=True)
 
 
 def write_dict(target: dict[Any, Any], pairs: Any) -> None:
@@ -192,12 +191,12 @@ _BY_NAME: Final = {
 
 # Snapshots have faster ways for these. The watch over global variables uses them.
 BASIC: Final[dict[type, Holder]] = {
-    dict: Holder(_read_dict, lambda target, items: write_dict(target, zip(items[::2], items[1::2], strict=True))),
+    dict: Holder(_read_dict, lambda target, items: write_dict(target, in_pairs(items))),
     list: _collection(list, list.extend),
     set: _collection(set, set.update),
     collections.deque: _collection(collections.deque, collections.deque.extend),
     bytearray: Holder(lambda data: (bytes(data),), lambda data, items: bytearray.__init__(data, items[0])),
-    types.CellType: Holder(_read_cell, _write_cell),
+    types.CellType: Holder(read_cell, _write_cell),
     _random.Random: Holder(
         lambda generator: (array.array("L", _random.Random.getstate(generator)).tobytes(),),
         lambda generator, items: _random.Random.setstate(generator, tuple(array.array("L", items[0]))),

@@ -161,7 +161,7 @@ class ValueSplit:
                 floats.append(place)
             elif kind in INSTANTS:
                 moments.append(place)
-            elif kind is tuple or _is_metaclass(kind):
+            elif kind is tuple or issubclass(kind, type):
                 constants.append(place)
             else:
                 parts.append(place)
@@ -215,10 +215,6 @@ def _constant(thing: Any) -> Any:
         return None if is_copy(thing) else thing
     types = tuple(map(type, thing))
     is_constant = _EXACT.issuperset(types) or all(
-        type(part) in _EXACT or (_is_metaclass(type(part)) and not is_copy(part)) for part in thing
+        type(part) in _EXACT or (issubclass(type(part), type) and not is_copy(part)) for part in thing
     )
     return (types, thing) if is_constant else None
-
-
-def _is_metaclass(kind: type) -> bool:
-    return issubclass(kind, type)

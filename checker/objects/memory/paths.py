@@ -16,7 +16,7 @@ from typing import Any, Final, TypeVar
 import attrs
 
 from checker.model.describing.description import show
-from checker.model.real_types import codes_in
+from checker.model.introspection import names_used_by, read_cell
 from checker.objects.ground.clock import INSTANTS
 from checker.objects.memory.holders import holder_of
 from checker.objects.memory.namespaces import Namespace
@@ -63,8 +63,8 @@ def parts(thing: Any) -> Iterator[tuple[str, Any]]:
         yield ".__self__", thing.__self__
     elif isinstance(thing, types.FunctionType):
         for name, cell in zip(thing.__code__.co_freevars, thing.__closure__ or (), strict=True):
-            if cell != types.CellType():
-                yield f"<{name}>", cell.cell_contents
+            for value in read_cell(cell):
+                yield f"<{name}>", value
         yield from (("()", value) for value in thing.__defaults__ or ())
     elif isinstance(thing, functools.partial):
         yield from ((".func", thing.func), (".args", thing.args), (".keywords", thing.keywords))
@@ -238,7 +238,7 @@ def _names_in(member: object) -> list[str]:
         case types.FunctionType():
             return _names_in(getattr(inspect.unwrap(member), "__code__", None))
         case types.CodeType():
-            return [name for code in codes_in(member) for name in code.co_names]
+            return list(names_used_by(member))
     return []
 
 

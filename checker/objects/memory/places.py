@@ -28,8 +28,10 @@ from typing import Any, Final
 from attrs import define, evolve, frozen
 
 from checker.model.describing.description import show
+from checker.model.introspection import codes_in, names_used_by
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.libraries import LIBRARIES, is_service_module
+from checker.objects.ground.loans import LOCK, RLOCK
 from checker.objects.ground.raw_memory import body_of
 from checker.objects.ground.redirects import namespace_of
 from checker.objects.ground.sources import is_copy
@@ -51,8 +53,8 @@ _ASYNCIO_DATA: Final = ("asyncio.locks", "asyncio.queues")
 _CONSTANT_PACKAGES: Final = ("pydantic_core", "numpy")
 _FUNCTION_FIELDS: Final = ("__func__", "fget", "fset", "fdel")
 _LOCKS: Final = {
-    type(threading.Lock()): Holder(lambda lock: (is_locked(lock),), lambda lock, items: put_lock(lock, *items)),
-    type(threading.RLock()): Holder(lambda lock: (depth_of(lock),), lambda lock, items: put_rlock(lock, *items)),
+    LOCK: Holder(lambda lock: (is_locked(lock),), lambda lock, items: put_lock(lock, *items)),
+    RLOCK: Holder(lambda lock: (depth_of(lock),), lambda lock, items: put_rlock(lock, *items)),
 }
 _WAITED_FOR: Final = (*_LOCKS, threading.Condition, queue.SimpleQueue)
 
@@ -281,15 +283,15 @@ class PlaceFinder:
             self.foreign.add(top_level(module))
             if not code.co_filename.startswith("<") and module not in ("functools", "contextlib"):
                 return
-        inside = evolve(way, text="", is_shared=way.is_shared and "<locals>" in function.__qualname__)
-        title = "" if inside.is_shared else function.__qualname__
+        is_shared = way.is_shared and "<locals>" in function.__qualname__
+        inside = evolve(way, text="" if is_shared else function.__qualname__, is_shared=is_shared)
         for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
             if name != "__classdict__":  # lazy annotations read their class through it; `_class` tracks that class
-                self._push(cell, self._named(evolve(inside, text=title), name))
+                self._push(cell, self._named(inside, name))
         names = reversed(code.co_varnames[: code.co_argcount])
         defaults = [*zip(names, reversed(function.__defaults__ or ()), strict=False)]
         for name, value in (*defaults, *(function.__kwdefaults__ or {}).items()):
-            self._push(value, self._named(evolve(inside, text=title), name))
+            self._push(value, self._named(inside, name))
         self._push(getattr(function, "__wrapped__", None), way)
         if is_tracked:
             is_method = code.co_varnames[:1] in (("self",), ("cls",))  # its attributes cannot be set through an object
@@ -301,7 +303,7 @@ class PlaceFinder:
                 self._push(space.get(name), Way(name))
 
     def _code(self, code: types.CodeType, space: dict[str, Any]) -> None:
-        names = set(_names_in(code))
+        names = _names_in(code)
         module = sys.modules.get(str(space.get("__name__")))
         self._globals(space, module, everything=not _DYNAMIC.isdisjoint(names))
         package = str(space.get("__package__") or "").split(".")
@@ -435,21 +437,17 @@ def _is_code(value: Any) -> bool:
     return type(value) in (types.FunctionType, classmethod, staticmethod, property)
 
 
-def _names_in(code: types.CodeType) -> Iterator[str]:
-    """Yield the names in *code* and in the functions inside of it. A text may be a name for `getattr`."""
-    yield from code.co_names
-    for constant in code.co_consts:
-        if isinstance(constant, types.CodeType):
-            yield from _names_in(constant)
-        elif isinstance(constant, str) and constant.replace(".", "_").isidentifier():
-            yield constant
+def _names_in(code: types.CodeType) -> set[str]:
+    """Return the names in *code* and in the functions inside of it. A text may be a name for `getattr`."""
+    texts = (text for one in codes_in(code) for text in one.co_consts if isinstance(text, str))
+    return names_used_by(code) | {text for text in texts if text.replace(".", "_").isidentifier()}
 
 
 def _read_iterator(iterator: Any) -> Items:
     """Return something that changes whenever an iterator goes on."""
     frame = getattr(iterator, "gi_frame", None)
     if frame is not None:
-        return frame.f_lasti, *frame.f_locals.values(), *(repr(one) for one in _iterators_in(iterator))
+        return frame.f_lasti, *frame.f_locals.values(), *map(repr, _iterators_in(iterator))
     return () if isinstance(iterator, types.GeneratorType) else (body_of(iterator), *_iterators_in(iterator))
 
 

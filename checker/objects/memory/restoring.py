@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-import _thread
 import collections
 import types
 from typing import Any, Final
 
-from checker.objects.ground.loans import C_METHODS
+from checker.objects.ground.loans import C_METHODS, LOCK, RLOCK
 from checker.objects.memory.paths import identity, slot_values
 
 # Within a step, the methods of locks may be those of the node's threads, which keep their locks to themselves.
-_LOCK: Final[Any] = types.SimpleNamespace(**C_METHODS[_thread.LockType])
-_RLOCK: Final[Any] = types.SimpleNamespace(**C_METHODS[vars(_thread)["RLock"]])
+_LOCK: Final[Any] = types.SimpleNamespace(**C_METHODS[LOCK])
+_RLOCK: Final[Any] = types.SimpleNamespace(**C_METHODS[RLOCK])
 is_locked: Final = _LOCK.locked
 _PADDING: Final = [[one + 0.5 for one in range(size)] for size in (5, 20)]
 """Members that make the table of a small set grow to 32 and 128 places."""

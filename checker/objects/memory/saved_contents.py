@@ -7,6 +7,8 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from itertools import compress
 from typing import Any, Final, TypeAlias
 
+from attrs import Factory, define
+
 from checker.objects.memory.holders import write_dict
 from checker.objects.memory.key_parts import KeyPart
 from checker.objects.memory.paths import identity, slot_values
@@ -112,6 +114,7 @@ class PresentContents:
         self.known = known
 
 
+@define(eq=False, repr=False)
 class Walk:
     """The objects that a snapshot has met, in order. The next one uses it, as long as all objects refer to the same
     others.
@@ -125,36 +128,28 @@ class Walk:
     `addresses` has the identities of the collections with contents.
     """
 
-    __slots__ = (
-        "addresses",
-        "can_repeat",
-        "hidden_places",
-        "owners",
-        "places",
-        "sets",
-        "shared",
-        "sorted_by",
-        "timed",
-    )
-
-    def __init__(self) -> None:
-        self.can_repeat = True
-        self.places: list[int] = []
-        self.hidden_places: dict[int, int] = {}
-        self.timed: list[tuple[int, int, bool]] = []
-        self.owners: list[tuple[Any, type, dict[str, Any]]] = []
-        self.sorted_by: set[int] = set()
-        self.shared: list[int] = []
-        self.addresses: list[int] = []
-        self.sets: list[set[Any]] | None = None  # that can get another order, if somebody has asked
+    can_repeat: bool = True
+    places: list[int] = Factory(list)
+    hidden_places: dict[int, int] = Factory(dict)
+    timed: list[tuple[int, int, bool]] = Factory(list)
+    owners: list[tuple[Any, type, dict[str, Any]]] = Factory(list)
+    sorted_by: set[int] = Factory(set)
+    shared: list[int] = Factory(list)
+    addresses: list[int] = Factory(list)
+    sets: list[set[Any]] | None = None  # that can get another order, if somebody has asked
 
     def copy(self) -> Walk:
         """Return a walk whose objects can be replaced."""
-        walk = Walk()
-        walk.can_repeat, walk.places, walk.hidden_places = self.can_repeat, self.places, self.hidden_places
-        walk.timed, walk.sorted_by, walk.shared = self.timed, self.sorted_by, self.shared
-        walk.owners, walk.addresses = self.owners.copy(), self.addresses.copy()
-        return walk
+        return Walk(
+            self.can_repeat,
+            self.places,
+            self.hidden_places,
+            self.timed,
+            self.owners.copy(),
+            self.sorted_by,
+            self.shared,
+            self.addresses.copy(),
+        )
 
     def replace_owner(self, old: Any, new: Any) -> tuple[dict[str, Any], dict[str, Any]]:
         """Put an object of the same class in the place of *old*. Return the attributes of both."""
@@ -179,26 +174,18 @@ class Walk:
                 object.__setattr__(owner, "__dict__", space)
 
 
+@define(eq=False, repr=False)
 class ObjectSnapshot:
     """The contents of an object and of everything that it refers to."""
 
-    __slots__ = ("can_put_back", "contents", "hidden", "key", "now", "others", "root", "walk")
-
-    def __init__(
-        self,
-        root: Any,
-        now: float,
-        key: tuple[Any, ...],
-        hidden: tuple[Any, ...],
-        contents: list[SavedContents],
-        others: list[OtherContents],
-        walk: Walk,
-        can_put_back: bool = True,
-    ) -> None:
-        self.key, self.hidden, self.now, self.can_put_back = key, hidden, now, can_put_back
-        self.root: Any = root if can_put_back else None  # else it would keep every object of the step alive
-        self.contents, self.others = (contents, others) if can_put_back else ([], [])
-        self.walk = walk if can_put_back else Walk()
+    root: Any
+    now: float
+    key: tuple[Any, ...]
+    hidden: tuple[Any, ...]
+    contents: list[SavedContents]
+    others: list[OtherContents]
+    walk: Walk
+    can_put_back: bool = True
 
     def with_contents(
         self, contents: list[SavedContents], changed: Collection[int], walk: Walk, now: float
@@ -335,5 +322,3 @@ _CHECKS: Final[dict[Any, Callable[[Any, Any], bool]]] = {
     put_set: _is_same_set,
     put_slots: _has_same_slots,
 }
-
-__all__ = ["PRESENT", "ObjectSnapshot", "SavedContents", "Walk"]

@@ -64,7 +64,7 @@ from checker.objects.memory.restoring import (
 )
 from checker.objects.memory.saved_contents import ObjectSnapshot, SavedContents, Walk
 
-Handler: TypeAlias = Callable[[Any], None]
+Handler: TypeAlias = Callable[[Any], object]
 
 
 TRUE, FALSE, FLOAT, NAN, INSTANT, VALUE = map(Marker, ["true", "false", "float", "nan", "instant", "value"])
@@ -106,7 +106,7 @@ class Snapshotter(ForeignObjects):
             list: self._list,
             dict: self._dict,
             set: self._set,
-            frozenset: self._frozenset,
+            frozenset: self._sorted,
             collections.deque: self._deque,
             bytearray: self._bytearray,
             types.MethodType: self._method,
@@ -175,8 +175,10 @@ class Snapshotter(ForeignObjects):
         if self._has_met_program:
             self._forget_copies()
         key, hidden = tuple(self._out[:size]), tuple(self._out[size:])
-        can_put_back = self._can_put_back or self._is_partial
-        return ObjectSnapshot(root, now, key, hidden, self._contents, self._others, self._walk, can_put_back)
+        if self._can_put_back or self._is_partial:
+            return ObjectSnapshot(root, now, key, hidden, self._contents, self._others, self._walk)
+        # The contents would only keep every object of the step alive.
+        return ObjectSnapshot(None, now, key, hidden, [], [], Walk(), can_put_back=False)
 
     def _forget_copies(self) -> None:
         """Put one class for all of its copies into the key, and let go of the process that has them."""
@@ -586,9 +588,6 @@ class Snapshotter(ForeignObjects):
                     ordered.sort(key=lambda member: (places[identity(member)], self._text_of(member)))
                 self._others.append((put_set, thing, ordered))
                 self._each(ordered)
-
-    def _frozenset(self, thing: frozenset[Any]) -> None:
-        self._sorted(thing)
 
     def _sorted(self, members: Any) -> list[Any]:
         """Visit the members of a set in an order that depends on them only, and return them in it."""

@@ -5,18 +5,18 @@ from __future__ import annotations
 import itertools
 import marshal
 import sys
-import traceback
 import types
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
+from checker.model.introspection import frames_from
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.memory.holders import BASIC, holder_of
 from checker.objects.memory.paths import contents, has_dict
-from checker.own_code import package_of
+from checker.own_code import package_of, top_level
 
 MAX_OBJECTS: Final = 200  # behind one variable
 MAX_MODULES: Final = 60  # of one package
@@ -38,21 +38,22 @@ class Survey:
 
     def advice(self, variable: str) -> str:
         """Return the words that put the library of *variable* under control."""
-        return f"write {self.form.format(variable.partition('.')[0])}"
+        return f"write {self.form.format(top_level(variable))}"
 
     def add(self, packages: Iterable[str]) -> None:
         """Look at those of *packages* that are libraries, and new."""
         for package in set(packages) - self._first.keys() - HARMLESS_PACKAGES:
             file = getattr(sys.modules.get(package), "__file__", None)
             if package and is_service_module(package) and not is_user_file(file):
-                texts = ((name, _plain(value), _text(value)) for name, _, value in _variables_of(package))
-                self._first[package] = {name: (plain, text) for name, plain, text in texts if text}
+                self._first[package] = {
+                    name: (_plain(value), text) for name, _, value in _variables_of(package) if (text := _text(value))
+                }
                 with suppress(Exception):  # a foreign object may refuse to be read
                     self._undo.setdefault(package, []).extend(_undo_steps(package))
 
     def calling_library(self) -> str | None:
         """Return the package that has made the running call, if it is one of these."""
-        modules = (frame.f_globals.get("__name__") for frame, _ in traceback.walk_stack(sys._getframe()))
+        modules = (frame.f_globals.get("__name__") for frame in frames_from(sys._getframe()))
         package = package_of(next(filter(is_service_module, modules), ""))
         return package if package in self._first else None
 

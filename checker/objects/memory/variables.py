@@ -17,7 +17,7 @@ from typing import Any, Final
 from checker.errors import CannotCheckError
 from checker.objects.ground.raw_memory import addresses_in
 from checker.objects.ground.values import ATOMS
-from checker.objects.memory.holders import BASIC, Holder, Items, read_cache
+from checker.objects.memory.holders import BASIC, Holder, Items, in_pairs, read_cache
 from checker.objects.memory.paths import identity
 from checker.objects.memory.places import ABSENT, PlaceFinder, StatePlace, Way, is_special
 
@@ -151,7 +151,7 @@ class Variables:
                 )
         elif place.holder is None and not place.way.is_ignored:
             parts: tuple[list[Any], list[Any]] = [], []
-            for name, value in zip(items[::2], items[1::2], strict=True):
+            for name, value in in_pairs(items):
                 parts[self.finder.is_ignored(place.way, name)].extend((name, value))
             for changes, part in zip(found, parts, strict=True):
                 changes += [(place.number, tuple(part))] if part else []
@@ -241,7 +241,7 @@ def _write(place: StatePlace, items: Items) -> None:
             is_packed = place.holder is _SET and items is not place.first
             place.holder.write(place.thing, tuple(items[0]) if is_packed else items)
         return
-    for name, value in zip(items[::2], items[1::2], strict=True):
+    for name, value in in_pairs(items):
         _assign(place, name, value)
 
 
@@ -303,5 +303,5 @@ def _changes_only(place: StatePlace, items: Items, key: Hashable) -> bool:
     """Check whether *items* differ from the first contents of a dict under *key* only."""
     if place.holder is not _DICT:
         return False
-    first, now = (dict(zip(one[::2], one[1::2], strict=True)) for one in (place.first, items))
+    first, now = dict(in_pairs(place.first)), dict(in_pairs(items))
     return all(first.get(name, ABSENT) is now.get(name, ABSENT) for name in {*first, *now} - {key})

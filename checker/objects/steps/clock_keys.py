@@ -21,7 +21,7 @@ from types import CodeType
 from typing import Final, NamedTuple
 
 from checker.model.caveats import untried
-from checker.model.real_types import codes_in
+from checker.model.introspection import codes_in
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.memory.survey import HARMLESS_PACKAGES
 from checker.objects.steps.control import Control

@@ -22,11 +22,11 @@ from typing import Any, Final
 from checker.errors import UsageError, did_you_mean
 from checker.model.caveats import untried
 from checker.model.exclusive import acquire_process, exclusive, owns_process, release_process
-from checker.model.real_types import codes_in
+from checker.model.introspection import codes_in
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.libraries import LIBRARIES
 from checker.objects.ground.loans import LENDER, Loan
-from checker.objects.ground.redirects import RUNNING, Function, original, outside, real_thread, redirect
+from checker.objects.ground.redirects import RUNNING, Function, note_run_gap, original, outside, real_thread, redirect
 from checker.objects.ground.sources import SourceFile
 from checker.objects.memory import lifetimes
 from checker.objects.memory.holders import Holder
@@ -282,7 +282,7 @@ class Control:
                 from numpy.random import mtrand
             self.variables.watch(mtrand._rand, "numpy.random", _NUMPY_GENERATOR)
             mtrand.seed(int.from_bytes(unique_bytes(4)))
-            RUNNING.node._note_run_gap(_NUMPY_GAP)
+            note_run_gap(_NUMPY_GAP)
 
     def suspend(self) -> Changes:
         """Take back the changes of the running step, and return them."""

@@ -8,10 +8,11 @@ from collections.abc import Iterable
 from typing import Any
 
 from checker.model.describing.tracebacks import OUR_FOLDERS, lines_of
+from checker.model.introspection import frames_from
 from checker.objects.ground.redirects import RUNNING, outside
 from checker.objects.memory.awaitables import frames_of_task
 from checker.objects.memory.paths import identity
-from checker.objects.runtimes.threads.stacks import frames_from, read_stack
+from checker.objects.runtimes.threads.stacks import read_stack
 
 
 def stack_with(value: object, _object: object) -> list[str] | None:

@@ -13,7 +13,7 @@ import types
 from functools import lru_cache
 from typing import Any, Final
 
-from checker.model.real_types import codes_in
+from checker.model.introspection import codes_in
 
 _BUILTINS: Final = frozenset(
     {

@@ -26,6 +26,7 @@ from checker.objects.ground.raw_memory import require_known_layout
 from checker.objects.ground.redirects import (
     RUNNING,
     Function,
+    note_run_gap,
     original,
     outside,
     redirect,
@@ -177,19 +178,23 @@ def _install_logging() -> None:
     redirect(logging.Filterer.addFilter, _add_filter)
     redirect(logging.disable, _disable_logging)
     # Python keeps the handlers of all nodes and of the real process in one list.
-    redirect(logging.shutdown, lambda *_given, **_named: RUNNING.node._note_run_gap(_SHUTDOWN_GAP))
+    redirect(logging.shutdown, lambda *_given, **_named: note_run_gap(_SHUTDOWN_GAP))
     redirect(logging.Handler.__init__, _make_handler)
     redirect(logging.Handler.handle, _handle)
 
 
-def _configure(method: Function, logger: logging.Logger, value: Any) -> None:
+def _watch_logger(logger: logging.Logger) -> None:
     RUNNING.watch(logger, f"the logger {logger.name!r}", _LOGGER)
+
+
+def _configure(method: Function, logger: logging.Logger, value: Any) -> None:
+    _watch_logger(logger)
     original(method)(logger, value)
 
 
 def _add_filter(owner: logging.Filterer, filter: Any) -> None:
     if isinstance(owner, logging.Logger):
-        RUNNING.watch(owner, f"the logger {owner.name!r}", _LOGGER)
+        _watch_logger(owner)
     original(logging.Filterer.addFilter)(owner, filter)
 
 
@@ -218,7 +223,7 @@ def _handle_in_program(handler: logging.Handler, record: logging.LogRecord) -> A
         return False
     if not isinstance(handler, logging.FileHandler):
         return original(logging.Handler.handle)(handler, record)
-    RUNNING.node._note_run_gap(_LOG_FILE_GAP)
+    note_run_gap(_LOG_FILE_GAP)
     if DEBUGGING.is_on:
         with suppress(Exception):  # `logging` survives a wrong format
             shown_step.show_output(f"{handler.format(record)}\n".encode())
@@ -238,7 +243,7 @@ def _install_log_configuration(module: Any) -> None:
     def watch_all_loggers() -> None:
         for logger in (logging.root, *logging.root.manager.loggerDict.values()):
             if isinstance(logger, logging.Logger):
-                RUNNING.watch(logger, f"the logger {logger.name!r}", _LOGGER)
+                _watch_logger(logger)
 
     redirect(module._clearExistingHandlers, watch_all_loggers)  # each way to configure begins with this
 

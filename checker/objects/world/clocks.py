@@ -20,10 +20,11 @@ from typing import Any, Final
 
 from checker.model.caveats import Remedy, untried
 from checker.objects.ground.clock import START
-from checker.objects.ground.loans import Loan, borrow
+from checker.objects.ground.loans import LOCK, Loan, borrow
 from checker.objects.ground.redirects import (
     RUNNING,
     Function,
+    note_run_gap,
     original,
     redirect,
     redirect_class_method,
@@ -80,7 +81,7 @@ def _separate_reading() -> None:
 
 
 def _processor_time() -> float:
-    RUNNING.node._note_run_gap(_PROCESSOR_GAP)
+    note_run_gap(_PROCESSOR_GAP)
     return _PROCESSOR_S
 
 
@@ -206,6 +207,6 @@ def _get(real: Function, items: Any, block: bool = True, timeout: float | None =
 # Each replacement gets the real method first.
 TIMED_WAITS: Final[dict[tuple[Any, str], Function]] = {
     (threading.Condition, "wait"): _wait,
-    (type(threading.Lock()), "acquire"): _acquire,
+    (LOCK, "acquire"): _acquire,
     (queue.SimpleQueue, "get"): _get,
 }

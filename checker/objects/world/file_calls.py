@@ -15,7 +15,7 @@ from typing import Any, Final
 
 from checker.model.write_faults import FAIL_READ
 from checker.objects.ground.installation import is_installed
-from checker.objects.ground.redirects import RUNNING, original, outside, redirect
+from checker.objects.ground.redirects import RUNNING, note_run_gap, original, outside, redirect
 from checker.objects.world import disk, listings
 from checker.objects.world.disk import File, OpenFile, fail, find, names, opened, resolve
 from checker.objects.world.file_status import FOLDER_MODE, Status, is_same_file, set_mode
@@ -33,10 +33,6 @@ _ONLY_FOLDER: Final = getattr(os, "O_DIRECTORY", 0)
 _SEEK_DATA, _SEEK_HOLE = getattr(os, "SEEK_DATA", None), getattr(os, "SEEK_HOLE", None)
 _DEVICES: Final = ("/dev/null", "/dev/random", "/dev/urandom")
 _OWNER_GAP: Final = "the code changes a file's owner or group, but all files kept their owner"
-
-
-def _is_installed(path: str) -> bool:
-    return path not in names() and is_installed(path)
 
 
 def _on_disk(number: int, error: int = errno.ESPIPE) -> OpenFile:
@@ -63,7 +59,9 @@ def stat(path: Any, *, dir_fd: int | None = None, follow_symlinks: bool = True) 
     if isinstance(path, int):
         return fstat(path)
     name = resolve(path, dir_fd)
-    return original(os.stat)(name) if _is_installed(name) or name in _DEVICES else Status(name, find(name, path))
+    return (
+        original(os.stat)(name) if disk.is_only_installed(name) or name in _DEVICES else Status(name, find(name, path))
+    )
 
 
 def access(path: Any, mode: int, *, dir_fd: int | None = None, **_named: Any) -> bool:
@@ -220,7 +218,7 @@ def chown(path: Any, uid: int, gid: int, *, dir_fd: int | None = None, **_named:
     """Leave the owner as it is."""
     status = stat(path, dir_fd=dir_fd)
     if operator.index(uid) not in (-1, status.st_uid) or operator.index(gid) not in (-1, status.st_gid):
-        RUNNING.node._note_run_gap(_OWNER_GAP)
+        note_run_gap(_OWNER_GAP)
 
 
 def umask(mask: int) -> int:
@@ -446,7 +444,7 @@ def lockf(fd: int, command: int, _length: int, /) -> None:
 
 def fsync(fd: Any) -> None:
     """Make a file, or the names in a folder, survive a power failure."""
-    target = _on_disk(fd if isinstance(fd, int) else fd.fileno(), errno.EINVAL)
+    target = _on_disk(disk.descriptor_of(fd), errno.EINVAL)
     sync_point(target.file, target.path)
     if target.file is None:
         disk.sync_folder(target.path)
@@ -476,12 +474,23 @@ def install() -> None:
     calls: dict[str, Any] = {
         call.__name__: call for call in (*own, get_inheritable, set_inheritable, get_blocking, set_blocking)
     }
-    calls |= {"rename": _with_both_names(rename), "replace": _with_both_names(rename), "link": _with_both_names(link)}
-    calls |= {"lstat": stat, "remove": unlink, "ftruncate": truncate, "fchdir": chdir, "preadv": readv}
-    calls |= {"fchmod": chmod, "fchown": chown, "lchown": chown}
-    calls |= {"fdatasync": fsync, "sync": disk.sync_all, "close": disk.close_descriptor}
-    calls |= dict.fromkeys(("utime", "posix_fadvise"), _expect_file)
     calls |= {
+        "rename": _with_both_names(rename),
+        "replace": _with_both_names(rename),
+        "link": _with_both_names(link),
+        "lstat": stat,
+        "remove": unlink,
+        "ftruncate": truncate,
+        "fchdir": chdir,
+        "preadv": readv,
+        "fchmod": chmod,
+        "fchown": chown,
+        "lchown": chown,
+        "fdatasync": fsync,
+        "sync": disk.sync_all,
+        "close": disk.close_descriptor,
+        "utime": _expect_file,
+        "posix_fadvise": _expect_file,
         "dup": lambda fd: disk.new_descriptor(opened(fd)),
         "pipe": lambda: pipe2(os.O_CLOEXEC),
         "_fcopyfile": lambda *_given: fail(errno.ENOTSUP),

@@ -34,7 +34,7 @@ def install(fcntl: Any) -> None:
 
 
 def _number_of(fd: Any) -> int:
-    number: int = fd if isinstance(fd, int) else fd.fileno()
+    number = disk.descriptor_of(fd)
     if number < 0:
         raise ValueError(f"file descriptor cannot be a negative integer ({number})")
     return number

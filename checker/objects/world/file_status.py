@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from checker.objects.ground.clock import START
-from checker.objects.ground.redirects import RUNNING, original
+from checker.objects.ground.redirects import RUNNING, note_run_gap, original
 from checker.objects.world import disk
 from checker.objects.world.callers import calling_module
 from checker.objects.world.disk import File
@@ -98,7 +98,7 @@ class Status:
 
 def _note(gap: str) -> None:
     if calling_module() != "shutil":  # it only copies what it reads
-        RUNNING.node._note_run_gap(gap)
+        note_run_gap(gap)
 
 
 def is_same_file(one: Any, other: Any) -> bool:
@@ -112,7 +112,7 @@ def set_mode(path: str, file: File | None, mode: int) -> None:
     """Set the permissions of a file, or of the folder at *path*."""
     mode, memory = modes.S_IMODE(mode), RUNNING.node.memory
     if ~mode & (0o700 if file is None else 0o600):
-        RUNNING.node._note_run_gap(_RIGHTS_GAP)
+        note_run_gap(_RIGHTS_GAP)
     if file is not None:
         disk.set_or_forget(file, "mode", mode)
     else:

@@ -358,5 +358,3 @@ GUARD: Final = StepGuard()
 TimeLimit.context = GUARD.between_steps
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=GUARD.stop_timer)  # a child has neither the timer nor the thread
-
-__all__ = ["GUARD", "BlockingCallError", "RefusedCallError", "StepAborted", "StepInterrupted", "refuse"]

@@ -14,7 +14,6 @@ import itertools
 import linecache
 import re
 import sys
-import traceback
 import types
 import weakref
 import zlib
@@ -23,6 +22,7 @@ from functools import cache
 from typing import Any, Final
 
 from checker.model.caveats import Remedy, untried
+from checker.model.introspection import frames_from
 from checker.objects.ground import raw_memory
 from checker.objects.ground.libraries import CARRIERS, is_service_module
 from checker.objects.ground.redirects import RUNNING, outside, redirect
@@ -31,6 +31,7 @@ from checker.objects.memory import awaitables
 from checker.objects.memory.key_parts import AttributeLayout, ValuesWord
 from checker.objects.memory.paths import identity
 from checker.objects.memory.snapshots import Snapshotter
+from checker.own_code import top_level
 
 ID_GAP: Final = untried(
     "id() gave objects one order, and never the number of a dead object: if that can matter, use a counter", Remedy.CODE
@@ -153,14 +154,14 @@ def _id(thing: object, /) -> int:
 
 def _is_hashing(caller: types.FrameType, thing: object) -> bool:
     own = getattr(type(thing).__hash__, "__code__", None)
-    codes = (frame.f_code for frame, _ in itertools.islice(traceback.walk_stack(caller), 3))
+    codes = (frame.f_code for frame in itertools.islice(frames_from(caller), 3))
     return any(code.co_name == "__hash__" or code is own for code in codes)
 
 
 @cache
 def _numbering_package(module: str | None, file: str) -> str | None:
     """Return the package of a module, or None if it needs addresses: with ctypes, a number would crash the process."""
-    package = str(module).partition(".")[0].replace("__mp_main__", "__main__")
+    package = top_level(module).replace("__mp_main__", "__main__")
     if not is_service_module(module) and package not in CARRIERS:
         return None
     with outside():

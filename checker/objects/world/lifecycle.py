@@ -60,9 +60,9 @@ FailedExit.__name__ = "SystemExit"  # reports and baselines name what the user's
 
 def is_clean_exit(node: Node, end: BaseException) -> bool:
     """Check whether *end* is an exit with the code 0 or after SIGTERM, and follows no disk fault."""
-    is_zero = isinstance(end, SystemExit) and (end.code is None or (isinstance(end.code, int) and not end.code % 256))
-    is_expected = is_zero or (isinstance(end, SystemExit) and node.memory.is_stopping)
-    return is_expected and not (node.memory.has_failed_write or node.crash_image)
+    if not isinstance(end, SystemExit) or node.memory.has_failed_write or node.crash_image:
+        return False
+    return end.code is None or (isinstance(end.code, int) and not end.code % 256) or node.memory.is_stopping
 
 
 def is_injected(node: Node, error: BaseException | None, depth: int = 0) -> bool:

@@ -21,7 +21,6 @@ from checker.model.caveats import untried
 from checker.model.channels import ExactMessage
 from checker.model.system import Step, Steps
 from checker.model.write_faults import SHUFFLE_LISTINGS
-from checker.objects.ground.installation import is_installed
 from checker.objects.ground.redirects import RUNNING, StandIn, outside
 from checker.objects.world import disk
 from checker.objects.world.callers import calling_module
@@ -113,7 +112,7 @@ def listdir(path: Any = None) -> list[Any]:
     """Return the names in a folder."""
     path = "." if path is None else path
     folder = disk.resolve(path)
-    if folder not in disk.names() and is_installed(folder):
+    if disk.is_only_installed(folder):
         with outside():
             return sorted(os.listdir(folder if isinstance(path, int) else path))  # noqa: PTH208  # it takes bytes too
     found = _in_chosen_order([os.path.basename(child) for child in paths_in(folder, path)])  # noqa: PTH119  # a Path is slower
@@ -124,7 +123,7 @@ def scandir(path: Any = None) -> Any:
     """Return the entries of a folder."""
     path = "." if path is None else path
     folder, join = disk.resolve(path), os.path.join
-    if folder not in disk.names() and is_installed(folder):
+    if disk.is_only_installed(folder):
         with outside():
             return os.scandir(path)
     start = "" if isinstance(path, int) else os.fspath(path)

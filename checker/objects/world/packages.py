@@ -11,7 +11,13 @@ from collections.abc import Callable
 from functools import lru_cache, partial
 from typing import Any, Final
 
-from checker.objects.ground.redirects import RUNNING, Function, redirect, redirect_constructor, redirect_method
+from checker.objects.ground.redirects import (
+    Function,
+    note_run_gap,
+    redirect,
+    redirect_constructor,
+    redirect_method,
+)
 from checker.objects.world.guard import refuse
 from checker.objects.world.refusals import refusal
 
@@ -55,7 +61,7 @@ def _watch_pydantic(module: Any) -> None:
 def _validate(method: Function, validator: Any, /, *given: Any, **named: Any) -> Any:
     """Warn of a validator that reads the real clock. Refuse if that has rejected a value as not in the future."""
     if _reads_clock(validator):
-        RUNNING.node._note_run_gap(_REAL_CLOCK)
+        note_run_gap(_REAL_CLOCK)
     try:
         return method(validator, *given, **named)
     except ValueError as error:

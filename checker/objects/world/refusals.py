@@ -12,13 +12,13 @@ import os
 import socket
 import sys
 import threading
-import traceback
 import types
 from collections.abc import Callable, Collection
 from functools import cache, partial
 from multiprocessing.process import BaseProcess
 from typing import Any, Final, NoReturn
 
+from checker.model.introspection import frames_from, module_of_frame
 from checker.objects.ground import raw_memory
 from checker.objects.ground.installation import is_installed
 from checker.objects.ground.line_coverage import LINES
@@ -150,7 +150,7 @@ def refusal(text: str) -> Function:
     """Return a function that ends the step with *text*."""
 
     def refuse_call(*_given: Any, **_named: Any) -> NoReturn:
-        modules = (str(frame.f_globals.get("__name__")) for frame, _ in traceback.walk_stack(sys._getframe()))
+        modules = map(module_of_frame, frames_from(sys._getframe()))
         of_step = [*itertools.takewhile(lambda name: not name.startswith("checker.objects.runtimes."), modules)]
         if any(name.startswith("uvicorn.supervisors.") for name in of_step):
             refuse(f"starts a process (uvicorn), {_NO_ANSWER}: give uvicorn reload=False and workers=1")

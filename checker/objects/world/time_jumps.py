@@ -19,9 +19,10 @@ from typing import Any, Final
 from attrs import frozen
 
 from checker.model.caveats import Remedy, untried
-from checker.model.real_types import codes_in
+from checker.model.introspection import codes_in, names_used_by
 from checker.objects.ground.clock import START, Instant
 from checker.objects.ground.libraries import is_service_module
+from checker.objects.ground.values import ATOMS
 from checker.objects.memory.messages import unpack
 from checker.objects.memory.paths import MAX_OBJECTS, attributes, identity, parts
 from checker.objects.world.network.packets import PACKETS, RpcMessage
@@ -48,7 +49,6 @@ MAX_AMOUNTS: Final = 32
 MAX_FREE_SLEEPS: Final = 4  # of a node with a plain time: each later one would make new states for ever
 _SET_BACK_S: Final = 5 * DAY_S  # before the earliest time that a node has kept from before a power failure
 _FACTORS: Final = (10**3, 10**6, 10**9)  # between seconds and smaller units
-_ATOMS: Final = frozenset({str, bytes, int, float, bool, type(None)})
 CLOCK_NAMES: Final = frozenset(
     {"time", "monotonic", "perf_counter", "time_ns", "monotonic_ns", "perf_counter_ns", "now", "utcnow"}
 )
@@ -72,8 +72,9 @@ def jump(node: Node) -> None:
     distances |= {time + node.lead_s - node.now for time in _of_clock(node, times, node.lead_s)}
     durations = {number for thing in things for number in _durations_of(thing)}
     instants = [PlainTime(float(thing)) for thing in things if isinstance(thing, Instant) and thing < math.inf]
-    near = {*_of_clock(node, instants, 0), *_of_clock(node, instants, node.lead_s)}
-    if any(one.seconds not in near for one in instants) or any(length >= LONG_S for length in distances | durations):
+    if not all(_is_of_a_clock(node, one) for one in instants) or any(
+        length >= LONG_S for length in distances | durations
+    ):
         node.gaps.add(_FAR_GAP)
     deadlines = distances | {start + length for start in (0.0, *distances) for length in durations}
     amounts = sorted({round(deadline + MARGIN_S, 6) for deadline in deadlines if 0 <= deadline < LONG_S - 1})
@@ -100,14 +101,12 @@ def has_slept_with_plain_times(node: Node, times: Iterable[PlainTime]) -> bool:
     """Check whether timers or sleeps have moved the clocks of *node*, and one of *times* may come from them."""
     if abs(node.now - START - node.memory.jumped_s) < 1e-6:
         return False
-    times = list(times)
-    return bool(times and (_of_clock(node, times, 0) or _of_clock(node, times, node.lead_s)))
+    return any(_is_of_a_clock(node, time) for time in times)
 
 
 def has_sent_time(node: Node) -> bool:
     """Check whether the last step has sent a reading of either clock."""
-    times = _sent_times(node)
-    return bool(_of_clock(node, times, 0) or _of_clock(node, times, node.lead_s))
+    return any(_is_of_a_clock(node, time) for time in _sent_times(node))
 
 
 def note_sent_uptime(node: Node) -> None:
@@ -140,6 +139,11 @@ def _stored_times(node: Node, things: Iterable[Any]) -> list[PlainTime]:
     return found
 
 
+def _is_of_a_clock(node: Node, time: PlainTime) -> bool:
+    """Check whether *time* is near the wall clock or the monotonic clock of *node*."""
+    return time.is_near(START, node.now) or time.is_near(START - node.lead_s, node.now - node.lead_s)
+
+
 def _of_clock(node: Node, times: Iterable[PlainTime], lead_s: float) -> list[float]:
     """Return those *times* that may come from the clock which is *lead_s* behind the wall clock."""
     return [time.seconds for time in times if time.is_near(START - lead_s, node.now - lead_s)]
@@ -150,7 +154,7 @@ def _reachable(things: list[Any]) -> Iterator[Any]:
     known = set(map(identity, things))
     for thing in things:
         yield thing
-        for part in () if type(thing) in _ATOMS else _data_of(thing):
+        for part in () if type(thing) in ATOMS else _data_of(thing):
             if identity(part) not in known and len(things) < MAX_OBJECTS:
                 known.add(identity(part))
                 things.append(part)
@@ -173,12 +177,11 @@ def _durations_of(thing: Any) -> Iterator[float]:
     for member in [member for kind in classes for member in vars(kind).values()]:
         function = getattr(member, "fget", member)
         if isinstance(function, types.FunctionType):
-            codes = list(codes_in(function.__code__))
-            names = {name for code in codes for name in code.co_names}
+            names = names_used_by(function.__code__)
             if not CLOCK_NAMES.isdisjoint(names):
                 spaces = [function.__globals__, attributes(thing), *map(vars, classes)]
                 values = [space[name] for space in spaces for name in names if name in space]
-                values += [value for code in codes for value in code.co_consts]
+                values += [value for code in codes_in(function.__code__) for value in code.co_consts]
                 yield from _seconds(values, counts_nanoseconds=any(name.endswith("_ns") for name in names))
 
 

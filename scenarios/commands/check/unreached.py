@@ -19,7 +19,7 @@ from attrs import evolve
 
 from checker.errors import UsageError
 from checker.model.abilities import innermost_system
-from checker.model.real_types import codes_in
+from checker.model.introspection import codes_in
 from checker.objects.ground.line_coverage import LINES
 from checker.objects.world.refusals import record_lines
 from checker.pipes.system import PipeSystem

@@ -18,8 +18,6 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from typing import Any, Final, NoReturn
 
-from attrs import frozen
-
 from checker.errors import is_refusal
 from checker.model.caveats import untried
 from checker.model.describing.logged_errors import IGNORED_GAP, LOGGED_ERRORS, mark_as_logged
@@ -47,7 +45,7 @@ from checker.objects.world.network.sockets import SPLIT_GAP, Sockets
 from checker.objects.world.node import Node
 from checker.objects.world.replacements import LoopTimer
 from checker.objects.world.signals import set_handler
-from checker.own_code import package_of
+from checker.own_code import package_of, top_level
 
 _SAID_BY_GARBAGE: Final = ("was never retrieved", "was destroyed but it is pending!")  # when it is collected: any time
 PAUSED: Final = "the loop pauses"
@@ -117,17 +115,6 @@ class HandlerTask(NumberedTask):
     """Runs the coroutine that the handler of an event has returned. It counts as the main thread of its process."""
 
     __slots__ = ()
-
-
-@frozen(repr=False)
-class PendingTimer:
-    """A timer that can fire next, at its place in the order of deadlines."""
-
-    name: str
-    place: int
-
-    def __repr__(self) -> str:
-        return self.name
 
 
 _AnyLoop: Any = asyncio.AbstractEventLoop  # its abstract methods that are missing here raise NotImplementedError
@@ -293,16 +280,20 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
 
     def next_timer_choice(self) -> str:
         """Return the `choice` that fires the next timer."""
-        return option_texts([PendingTimer(_name_of(self.timers[0]), 0)])[0]
+        return option_texts([self._timer_option(0)])[0]
 
     def fire(self, in_order: bool) -> None:
         """Advance the clock to the deadline of a timer, and make its callback ready.
 
         It is the next timer if they fire *in_order*. Otherwise the search chooses.
         """
-        possible = self.timers[:1] if in_order else self.timers
-        chosen = self.node.choose([PendingTimer(_name_of(timer), place) for place, timer in enumerate(possible)])
-        timer = self.timers.pop(chosen.place)
+        self.node.choose(map(self._timer_option, range(1 if in_order else len(self.timers)))).finish()
+
+    def _timer_option(self, place: int) -> Unfinished:
+        return Unfinished(_name_of(self.timers[place]), partial(self._fire_at, place))
+
+    def _fire_at(self, place: int) -> None:
+        timer = self.timers.pop(place)
         self.node.sleep_until(timer.when())
         self._ready.append(timer)
 
@@ -410,8 +401,7 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
         if calls:
             calls[0].finish()
         elif self.timers and not self.sockets.connections and not self.sockets.endpoints:
-            self.node.sleep_until(self.timers[0].when())
-            self._ready.append(self.timers.pop(0))
+            self._fire_at(0)
         else:
             self.close_tasks()
             raise StepInterrupted(
@@ -522,7 +512,7 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
         if when <= now:
             self._due.append(timer)
         elif when < now + NEVER_S:  # else it means "for ever", or is a time of the wall clock
-            bisect.insort_right(self.timers, timer, key=lambda one: one.when())
+            bisect.insort_right(self.timers, timer, key=asyncio.TimerHandle.when)
         return timer
 
     def _timer_handle_cancelled(self, handle: asyncio.TimerHandle) -> None:
@@ -658,11 +648,11 @@ def _name_of(timer: asyncio.TimerHandle) -> str:
     name = getattr(callback, "__qualname__", type(callback).__name__)
     if isinstance(owner, asyncio.Timeout):
         return f"timeout in {place_of(owner._task)}"  # type: ignore[attr-defined]  # private to asyncio
-    if type(owner).__name__ == "CancelScope" and getattr(owner, "_host_task", None) is not None:  # of anyio
-        return f"timeout in {place_of(getattr(owner, '_host_task', None))}"
+    if type(owner).__name__ == "CancelScope" and (host := getattr(owner, "_host_task", None)):  # of anyio
+        return f"timeout in {place_of(host)}"
     if isinstance(owner, LoopTimer):
         return str(getattr(owner.function, "__qualname__", "timer"))
-    if str(getattr(callback, "__module__", "")).partition(".")[0] != "asyncio":
+    if top_level(getattr(callback, "__module__", "")) != "asyncio":
         return str(name)
     futures = [one for one in timer._args if isinstance(one, asyncio.Future)]
     tasks = [getattr(waiting, "__self__", None) for future in futures for waiting, _ in future._callbacks or ()]

@@ -54,7 +54,11 @@ class Threads:
         if may_defer and self._node.interleave == "none":
             self._node.gaps.add(AWAIT_GAP)
             may_defer = False
-        must_wait = may_defer and executor is not None and any(self._waits_for(executor, one) for one in self._calls)
+        must_wait = (
+            may_defer
+            and executor is not None
+            and any(one.executor is executor and not one.is_ready for one in self._calls)
+        )
         if may_defer:
             self._node.gaps.add(THREAD_GAP)
             STEP.thread_futures.append(call.future)
@@ -74,9 +78,6 @@ class Threads:
             before = sum(other.executor is call.executor for other in self._calls[:place])
             if not call.is_ready and before < getattr(call.executor, "_max_workers", place + 1):
                 yield Unfinished(f"{call!r} {'runs' if call.outcome is None else 'returns'}", partial(self._go, call))
-
-    def _waits_for(self, executor: Any, call: ThreadCall) -> bool:
-        return call.executor is executor and not call.is_ready
 
     def _run_at_once(self, call: ThreadCall) -> None:
         self._calls.remove(call)

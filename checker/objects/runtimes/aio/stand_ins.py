@@ -122,11 +122,6 @@ def _recorded(make: Callable[..., Any]) -> Callable[..., Any]:
     return make_recorded
 
 
-def _skipped(method: Callable[..., Any]) -> Callable[..., Any]:
-    """Return a method that loads no certificates. That would read real files, and take 20 ms in each replay."""
-    return lambda *given, **named: method(*given, **named) if not RUNNING.is_here else None
-
-
 def _in_steps(stand_in: Callable[..., Any], real: Callable[..., Any]) -> Callable[..., Any]:
     return lambda *given, **named: (stand_in if RUNNING.is_here else real)(*given, **named)
 
@@ -184,8 +179,9 @@ def _patches() -> Iterator[Patch]:
     yield from _ALWAYS
     if hasattr(modules.get("ssl"), "SSLContext"):
         context = modules["ssl"].SSLContext
+        # Loading certificates would read real files, and take 20 ms in each replay.
         for name in ("load_verify_locations", "load_cert_chain", "set_default_verify_paths"):
-            yield context, name, _skipped(getattr(context, name))
+            yield context, name, _in_steps(lambda *_given, **_named: None, getattr(context, name))
     if hasattr(modules.get("aiohttp"), "ClientSession"):
         _quieten_aiohttp()
         with suppress(ImportError):  # an old version has only one reader
@@ -193,12 +189,8 @@ def _patches() -> Iterator[Patch]:
     for user, name, home, twin in _TWINS:
         if hasattr(modules.get(user), name) and hasattr(modules.get(home), twin):
             yield modules[user], name, getattr(modules[home], twin)
-    if "httpcore._backends.anyio" in modules:
-        yield (
-            modules["httpcore._backends.anyio"],
-            "is_socket_readable",
-            _in_steps(_is_readable, modules["httpcore._backends.anyio"].is_socket_readable),
-        )
+    if module := modules.get("httpcore._backends.anyio"):
+        yield module, "is_socket_readable", _in_steps(_is_readable, module.is_socket_readable)
     backend = getattr(modules.get("anyio._backends._asyncio"), "AsyncIOBackend", None)
     if backend is not None:
         yield (

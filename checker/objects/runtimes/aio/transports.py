@@ -235,9 +235,8 @@ class StreamConnection(StreamEnd, TransportBase):
     def receive(self, segment: Segment) -> None:
         """Also fail a pending write at a reset, even if the protocol does not read."""
         super().receive(segment)
-        if self._overflow and segment.kind in ("reset", "refuse") and not self.was_closed:
-            self.write_eof()
-            self.lose(os_error(errno.ECONNRESET))
+        if self._overflow and segment.kind in ("reset", "refuse"):
+            self.close_with(os_error(errno.ECONNRESET))
 
     def read_or_delay(self, *, may_delay: bool) -> None:
         """Let the search decide whether the protocol reads its backlog in this step."""
@@ -281,9 +280,7 @@ class StreamConnection(StreamEnd, TransportBase):
                 self.fail(segment.kind)
         except Exception as error:
             self._report(error, "data_received" if segment.kind == "data" else "eof_received")
-            if not self.was_closed:
-                self.write_eof()
-                self.lose(error)
+            self.close_with(error)
         self.sockets.free_number(self)
 
     def _feed(self, segment: Segment) -> None:

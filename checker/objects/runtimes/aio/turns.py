@@ -15,9 +15,11 @@ import types
 from collections.abc import Callable
 from typing import Any, Final
 
+from checker.model.introspection import frames_from, module_of_frame
 from checker.objects.ground.libraries import LIBRARIES, is_service_module
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.memory.awaitables import frames_of_task
+from checker.own_code import top_level
 
 _READ: Final = asyncio.StreamReader.read
 
@@ -156,12 +158,12 @@ def is_awaited_by_service() -> bool:
 
     A library that is about to connect, or has just done so, waits for its peer too. A further pause would add nothing.
     """
-    frame: types.FrameType | None = sys._getframe(1)
-    while frame is not None and frame.f_code.co_flags & inspect.CO_COROUTINE:
-        module = str(frame.f_globals.get("__name__"))
+    for frame in frames_from(sys._getframe(1)):
+        if not frame.f_code.co_flags & inspect.CO_COROUTINE:
+            break
+        module = module_of_frame(frame)
         if is_service_module(module):
             return True
-        if module.partition(".")[0] in LIBRARIES and "connect" in frame.f_code.co_name:
-            return False
-        frame = frame.f_back
+        if top_level(module) in LIBRARIES and "connect" in frame.f_code.co_name:
+            break
     return False

@@ -11,7 +11,13 @@ import sys
 from functools import cache, partial
 from typing import Any, Final
 
-from checker.objects.ground.redirects import RUNNING, original, outside, redirect_constructor, rehash_tables
+from checker.objects.ground.redirects import (
+    note_run_gap,
+    original,
+    outside,
+    redirect_constructor,
+    rehash_tables,
+)
 from checker.objects.runtimes.aio.stand_ins import STAND_INS
 from checker.objects.runtimes.blocking import selecting
 from checker.objects.runtimes.blocking.sockets import (
@@ -131,7 +137,7 @@ def _note_error(owner: str) -> None:
     """Let the report say that a handler has raised, unless its client has just gone away."""
     error = sys.exception()
     if not isinstance(error, ConnectionError | TimeoutError):
-        RUNNING.node._note_run_gap(
+        note_run_gap(
             f"a handler of {owner} raised {type(error).__name__}, which the server only logs: to see the run, let the "
             f"client raise if it gets no good answer"
         )

@@ -13,7 +13,7 @@ import types
 from functools import lru_cache
 from typing import Any, Final
 
-from checker.model.real_types import codes_in
+from checker.model.introspection import codes_in
 from checker.objects.ground.redirects import original
 from checker.objects.ground.sources import source_named
 from checker.objects.ground.values import ATOMS

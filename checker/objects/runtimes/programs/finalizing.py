@@ -18,7 +18,7 @@ from typing import Any, Final, NoReturn
 
 from checker.errors import CheckerError
 from checker.objects.ground.raw_memory import mark_finalized
-from checker.objects.ground.redirects import RUNNING, referrers
+from checker.objects.ground.redirects import RUNNING, note_run_gap, referrers
 from checker.objects.ground.sources import is_copy, source_named
 from checker.objects.memory.lifetimes import has_finalizer
 from checker.objects.memory.namespaces import source_of
@@ -71,7 +71,7 @@ class ProgramObjects:
             if identity(thing) in ages or is_copy(type(thing)):
                 things.append(thing)
             else:  # a library shares it
-                RUNNING.node._note_run_gap(f"a {type(thing).__name__} was not finalized at exit: close it yourself")
+                note_run_gap(f"a {type(thing).__name__} was not finalized at exit: close it yourself")
         owners = Counter(key for thing in things for key in _reachable([thing], enters_modules=False))
         for thing in sorted(things, key=lambda thing: (owners[identity(thing)], ages.get(identity(thing), 0))):
             if finalizer := _finalizer_of(thing):
@@ -126,7 +126,7 @@ def _call(finalizer: Callable[[], object]) -> None:
     except CheckerError:
         raise
     except (Exception, SystemExit) as error:
-        RUNNING.node._note_run_gap(f"a finalizer raised {type(error).__name__} at exit, which Python only prints")
+        note_run_gap(f"a finalizer raised {type(error).__name__} at exit, which Python only prints")
         sys.stderr.write(f"Exception ignored in a finalizer: {error!r}\n")
 
 

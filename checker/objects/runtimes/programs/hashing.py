@@ -17,11 +17,11 @@ from pathlib import PurePath, PureWindowsPath
 from typing import Any, Final
 
 from checker.model.caveats import Remedy, untried
-from checker.objects.ground.redirects import RUNNING
+from checker.model.introspection import frames_from
+from checker.objects.ground.redirects import RUNNING, note_run_gap
 from checker.objects.ground.sources import source_named
 from checker.objects.memory.namespaces import locals_of
 from checker.objects.runtimes.threads.scheduler import running_scheduler
-from checker.objects.runtimes.threads.stacks import frames_from
 from checker.objects.world.process import REAL_HASH
 from checker.objects.world.randomness import unique_bytes
 
@@ -98,7 +98,7 @@ class ProcessHash:
 
     def _note(self, gap: str) -> None:
         if self._is_random:
-            RUNNING.node._note_run_gap(gap)
+            note_run_gap(gap)
 
 
 class _KnownHash:

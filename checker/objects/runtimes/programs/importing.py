@@ -19,7 +19,7 @@ from typing import Any, Final, NamedTuple
 from checker.errors import CannotCheckError
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.libraries import is_service_module
-from checker.objects.ground.redirects import RUNNING, outside
+from checker.objects.ground.redirects import note_run_gap, outside
 from checker.objects.ground.sources import REAL_MODULES, SourceFile
 from checker.objects.memory.survey import HARMLESS_PACKAGES
 from checker.objects.runtimes.programs.hashing import ProcessHash
@@ -227,7 +227,7 @@ class Importer:
         self._step.usage = self._files.usage(self._sources)
         self._files.on_source(source)
         for gap in shared_changes(source):
-            RUNNING.node._note_run_gap(gap)
+            note_run_gap(gap)
         if source.may_call_hash and builtins.hash is REAL_HASH:  # a salt makes the state after each restart a new one
             builtins.hash = ProcessHash(self._process.hash_seed)
         for top in source.packages:  # an `import` statement takes what `sys.modules` has, and asks nobody

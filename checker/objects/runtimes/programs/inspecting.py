@@ -10,12 +10,12 @@ from typing import Any, Self, cast
 
 from checker.errors import UsageError
 from checker.model.forward import LAZY_LOOKUPS
+from checker.model.introspection import frames_from
 from checker.objects.ground.sources import is_copy
 from checker.objects.memory.awaitables import frames_of_task
 from checker.objects.memory.namespaces import Namespace, locals_of, parts_of_namespace, source_of
 from checker.objects.runtimes.programs.running import RunningProgram, _is_own_function
 from checker.objects.runtimes.threads.scheduler import Scheduler
-from checker.objects.runtimes.threads.stacks import frames_from
 
 
 def running_objects(program: Any) -> dict[str, Any]:

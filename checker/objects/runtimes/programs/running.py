@@ -19,6 +19,7 @@ from itertools import islice
 from typing import Any, Final
 
 from checker.errors import CannotCheckError
+from checker.model.introspection import frames_from
 from checker.objects.ground.sources import source_named
 from checker.objects.memory.awaitables import frames_of_task, read_only_attributes
 from checker.objects.memory.namespaces import Namespace, locals_of, source_of
@@ -30,7 +31,7 @@ from checker.objects.runtimes.programs.settings import check_environment
 from checker.objects.runtimes.programs.streams import InputPipe, OutputPipe, open_pipe
 from checker.objects.runtimes.threads import loop as thread_loop
 from checker.objects.runtimes.threads.scheduler import Scheduler
-from checker.objects.runtimes.threads.stacks import frames_from, passes_on
+from checker.objects.runtimes.threads.stacks import passes_on
 from checker.objects.runtimes.threads.thread import place_of
 from checker.objects.world import disk
 from checker.objects.world.lifecycle import ProgramExitError, stop

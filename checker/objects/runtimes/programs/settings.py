@@ -14,7 +14,7 @@ from functools import partial
 from typing import Any, Final
 
 from checker.errors import CannotCheckError
-from checker.objects.ground.redirects import RUNNING, Function, original
+from checker.objects.ground.redirects import RUNNING, Function, note_run_gap, original
 from checker.objects.memory.holders import Holder
 from checker.objects.world.process import NodeProcess
 
@@ -37,7 +37,7 @@ def check_environment(env: Mapping[str, str]) -> None:
         raise CannotCheckError("PYTHONOPTIMIZE is not supported, like Python's option -O: remove it from the command")
     for name, value in env.items():
         if _READ_AT_START.fullmatch(name) and not _MODELLED_OR_HARMLESS.fullmatch(name) and os.getenv(name) != value:
-            RUNNING.node._note_run_gap(_VARIABLE_GAP.format(name))
+            note_run_gap(_VARIABLE_GAP.format(name))
 
 
 def replacements() -> Iterator[tuple[Function, Function]]:
@@ -77,6 +77,6 @@ def _set(setter: Function, holder: Holder, _program: object, *given: Any, **name
 
 def _set_recursion_limit(set_limit: Function, program: object, limit: int) -> None:
     if 0 < limit < _LEAST_RECURSION_LIMIT:
-        RUNNING.node._note_run_gap(_RECURSION_GAP)
+        note_run_gap(_RECURSION_GAP)
         limit = _LEAST_RECURSION_LIMIT
     set_limit(program, limit)

@@ -6,8 +6,8 @@ import sys
 import types
 from typing import Any, Final
 
+from checker.model.introspection import frames_from
 from checker.objects.ground.libraries import CARRIERS, is_service_module
-from checker.objects.runtimes.threads.stacks import frames_from
 from checker.objects.world.switches import ATOMIC_CALL
 from checker.own_code import package_of
 

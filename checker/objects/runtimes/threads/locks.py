@@ -18,7 +18,7 @@ from functools import partial
 from typing import Any, Final, TypeVar
 
 from checker.objects.ground import loans
-from checker.objects.ground.loans import C_METHODS
+from checker.objects.ground.loans import C_METHODS, LOCK, RLOCK
 from checker.objects.ground.redirects import Function
 from checker.objects.memory.paths import identity
 from checker.objects.runtimes.threads.call_sites import caller
@@ -28,8 +28,6 @@ from checker.objects.runtimes.threads.thread import never
 from checker.objects.runtimes.threads.usage import releases_its_locks
 from checker.objects.world.guard import refuse
 
-LOCK: Final[Any] = _thread.LockType
-RLOCK: Final[Any] = vars(_thread)["RLock"]
 OWN_MODULES: Final = {__name__, loans.__name__}  # between a lock and its caller; `primitives` adds itself
 REAL_THREAD: Final = "{} a real thread, which was started before the search: start it in make="
 _QUEUE_METHODS: Final = ("Queue.put", "Queue.get", "Queue.empty", "Queue.qsize")

@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import cache, partial, partialmethod
 from typing import Any, Final, cast
 
+from checker.model.introspection import frames_from, module_of_frame
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.ground.redirects import original
 from checker.objects.runtimes.aio.event_loop import HandlerTask, VirtualLoop
@@ -17,8 +18,8 @@ from checker.objects.runtimes.aio.failed_tasks import can_be_read
 from checker.objects.runtimes.aio.turns import surely_runs_service
 from checker.objects.runtimes.threads.primitives import in_threads
 from checker.objects.runtimes.threads.scheduler import Scheduler
-from checker.objects.runtimes.threads.stacks import frames_from
 from checker.objects.runtimes.threads.thread import place_of
+from checker.objects.world.disk import descriptor_of
 from checker.objects.world.guard import refuse
 from checker.objects.world.lifecycle import is_clean_exit, is_injected
 from checker.objects.world.network.buffers import READABLE, WRITABLE
@@ -126,13 +127,11 @@ class ThreadLoop(VirtualLoop):
         if (end := pipe_end(self.node, fd)) is None:
             refuse("uses loop.add_reader() or add_writer(), which are modelled only for pipes: use asyncio's streams")
         self._unwatch(mask, fd)
-        self._watchers += (
-            (end, fd if isinstance(fd, int) else fd.fileno(), mask, asyncio.Handle(callback, args, self)),
-        )
+        self._watchers += ((end, descriptor_of(fd), mask, asyncio.Handle(callback, args, self)),)
 
     def _unwatch(self, mask: int, fd: Any) -> bool:
         for watcher in self._watchers:
-            if watcher[1:3] == (fd if isinstance(fd, int) else fd.fileno(), mask):
+            if watcher[1:3] == (descriptor_of(fd), mask):
                 watcher[3].cancel()
                 self._watchers = tuple(one for one in self._watchers if one is not watcher)
                 return True
@@ -261,7 +260,7 @@ class ThreadLoop(VirtualLoop):
 def _calling_module() -> str:
     """Return the module of the innermost frame that belongs neither to asyncio nor to a method of a loop."""
     frames = (one for one in frames_from(sys._getframe(1)) if not one.f_code.co_qualname.startswith("ThreadLoop."))
-    modules = (str(frame.f_globals.get("__name__")) for frame in frames)
+    modules = map(module_of_frame, frames)
     return next(
         (name for name in modules if not name.startswith(("asyncio", "checker.objects.runtimes.aio."))), "asyncio"
     )

@@ -17,11 +17,12 @@ import types
 from collections.abc import Callable, Hashable
 from typing import Any, Final, TypeAlias
 
+from checker.model.introspection import frames_from
 from checker.objects.ground.clock import INSTANTS
 from checker.objects.ground.values import ATOMS
 from checker.objects.memory.paths import identity
 from checker.objects.runtimes.threads.read_only import ReadOnlyTrace
-from checker.objects.runtimes.threads.stacks import frames_from, offset_of, read_stack
+from checker.objects.runtimes.threads.stacks import offset_of, read_stack
 from checker.objects.runtimes.threads.thread import NodeThread
 
 MAX_POLLS: Final = 100  # without a wait between them; then the thread is watched

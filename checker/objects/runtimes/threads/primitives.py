@@ -16,12 +16,12 @@ from functools import cache, partial
 from inspect import isfunction
 from typing import Any, Final
 
+from checker.model.introspection import frames_from
 from checker.objects.ground.clock import LateInstant
-from checker.objects.ground.loans import C_METHODS, Loan, borrow, set_in_local
+from checker.objects.ground.loans import C_METHODS, LOCK, RLOCK, Loan, borrow, set_in_local
 from checker.objects.ground.redirects import (
     RUNNING,
     Function,
-    Redirection,
     change_of,
     original,
     redirect,
@@ -32,7 +32,7 @@ from checker.objects.memory.paths import identity
 from checker.objects.runtimes.threads import hashes, locks
 from checker.objects.runtimes.threads.read_only import LOOKS
 from checker.objects.runtimes.threads.scheduler import Scheduler, running_scheduler
-from checker.objects.runtimes.threads.stacks import frames_from, passes_on
+from checker.objects.runtimes.threads.stacks import passes_on
 from checker.objects.runtimes.threads.thread import NodeThread, never
 from checker.objects.world.clocks import TIMED_WAITS, checked_duration, wall_time
 from checker.objects.world.guard import refuse
@@ -92,15 +92,13 @@ def install() -> Loan:
         *vars(LateInstant).values(),
     )
     LOOKS.update(one.__code__ for one in looks if isfunction(one))
-    condition = threading.Condition
     return [
         *(borrow(owner, name, partial(_with_scheduler, owner, name, one)) for owner, name, one in _replacements()),
-        *(_method_of_lock(condition, name) for name in ("acquire", "release", "locked", "_is_owned")),
+        *(
+            change_of(threading.Condition, name, partial(locks.MethodOfLock, name))
+            for name in ("acquire", "release", "locked", "_is_owned")
+        ),
     ]
-
-
-def _method_of_lock(kind: type, name: str) -> Redirection:
-    return change_of(kind, name, partial(locks.MethodOfLock, name))
 
 
 def _with_scheduler(owner: Any, name: str, replacement: Function, real: Function) -> Function:
@@ -121,8 +119,8 @@ def _replacements() -> Iterator[tuple[Any, str, Function]]:
     of_locks: dict[str, Any] = {"acquire": locks.acquire, "__enter__": locks.enter, "locked": locks.locked}
     of_locks |= dict.fromkeys(("release", "__exit__"), locks.release)
     tables: dict[Any, dict[str, Any]] = {
-        locks.LOCK: of_locks,
-        locks.RLOCK: {**of_locks, "_is_owned": locks.is_owned},
+        LOCK: of_locks,
+        RLOCK: {**of_locks, "_is_owned": locks.is_owned},
         threading.Condition: {
             **{"__enter__": locks.enter_condition, "__exit__": locks.exit_condition},
             **{"wait": locks.wait, "notify": locks.notify, "notify_all": locks.notify_all},
@@ -145,7 +143,7 @@ def _replacements() -> Iterator[tuple[Any, str, Function]]:
         ThreadPoolExecutor: {"__init__": _make_pool},
         vars(concurrent.futures._base)["_AcquireFutures"]: {"__init__": _keep_order},
     }
-    for kind in (locks.LOCK, locks.RLOCK, threading.Condition, threading.Thread, queue.Queue, queue.SimpleQueue):
+    for kind in (LOCK, RLOCK, threading.Condition, threading.Thread, queue.Queue, queue.SimpleQueue):
         tables.setdefault(kind, {})["__repr__"] = _describe
     return ((owner, name, one) for owner, table in tables.items() for name, one in table.items())
 

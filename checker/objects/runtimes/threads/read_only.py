@@ -12,18 +12,13 @@ import types
 from itertools import filterfalse, takewhile
 from typing import Any, Final
 
+from checker.model.introspection import frames_from
 from checker.objects.ground.clock import INSTANTS
 from checker.objects.ground.line_coverage import LINES
 from checker.objects.ground.redirects import replacement_of
 from checker.objects.ground.values import ATOMS
 from checker.objects.runtimes.threads.call_sites import is_own_frame
-from checker.objects.runtimes.threads.stacks import (
-    frames_from,
-    is_passing_on,
-    next_instruction,
-    operands,
-    runs_for_signal,
-)
+from checker.objects.runtimes.threads.stacks import is_passing_on, next_instruction, operands, runs_for_signal
 
 MOST_INSTRUCTIONS: Final = 5_000  # a traced one takes some fifty times as long
 

@@ -18,6 +18,7 @@ from checker.model.exclusive import owns_process, without_logs
 from checker.model.preemption import ADAPTER_GAP, LOCK_GAP
 from checker.objects.ground.choices import Unfinished
 from checker.objects.ground.clock import LateInstant
+from checker.objects.ground.loans import LOCK
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.memory.holders import Holder
 from checker.objects.memory.places import PlaceFinder
@@ -28,9 +29,8 @@ from checker.objects.runtimes.base import LOOP_TURN, TIMER, Action
 from checker.objects.runtimes.blocking.install import install as install_sockets
 from checker.objects.runtimes.threads import loop, primitives
 from checker.objects.runtimes.threads.deadlocks import raise_for_deadlock
-from checker.objects.runtimes.threads.locks import LOCK
 from checker.objects.runtimes.threads.polling import MOST_POLLS, Fingerprint
-from checker.objects.runtimes.threads.scheduler import ENDED, Claim, Scheduler, SchedulerSettings
+from checker.objects.runtimes.threads.scheduler import ENDED, Claim, Scheduler, SchedulerStep
 from checker.objects.runtimes.threads.thread import NodeThread
 from checker.objects.runtimes.threads.tracing import Follower
 from checker.objects.runtimes.threads.usage import ThreadUsage
@@ -93,8 +93,8 @@ class ThreadRuntime:
         follower = Follower(finder.is_tracked)
         gap = _SWITCH_GAPS.get(interleave, LOCK_GAP if shown is None else ADAPTER_GAP)
         usage = ThreadUsage(finder.code.initial)
-        self._settings = SchedulerSettings(
-            gap, fingerprint, follower, shown, usage, finder.statics, has_serial_handlers
+        self._new_step = partial(
+            SchedulerStep, gap, fingerprint, follower, shown, usage, finder.statics, has_serial_handlers
         )
         self.is_threaded = interleave == "lines"
         self.with_loop: set[Hashable] = set()
@@ -104,12 +104,12 @@ class ThreadRuntime:
 
     def start(self, node: Node, make: Action) -> Any:
         """Return the object that *make* gives. Raise UsageError if that waits for a later event."""
-        scheduler = node.memory.runtime = Scheduler(node, self._settings)
+        scheduler = node.memory.runtime = Scheduler(node, self._new_step())
         node.on_clock, node.on_sleep, node.can_start_threads = _poll, _sleep, True
         node.on_send, node.reading = _point_behind_send, LateInstant
         if self.is_threaded:
             scheduler.become_threaded()
-        if "excepthook" in self._settings.usage.names:
+        if "excepthook" in scheduler.step.usage.names:
             RUNNING.watch(threading, "threading.excepthook", _EXCEPTHOOK)
         node.gaps.update(RunGap(_BOUND_GAP.format(way.text)) for way in self._finder.bound_waits)
         for place in self._finder.places:
@@ -153,7 +153,7 @@ class ThreadRuntime:
     def handle(self, node: Node, act: Action, name: str | None, sender: Hashable = None) -> Any:
         """Call *act*, on a thread if it is the user's code. An event that waits or is held has been possible."""
         scheduler: Scheduler = node.memory.runtime
-        is_overtaker = name in self._free_kinds and self._has_held(scheduler)
+        is_overtaker = name in self._free_kinds and scheduler.has_held()
         if is_overtaker and not self._may_overtake(scheduler):
             return False
         return self._step(scheduler, partial(self._react, scheduler, act, name, sender, is_overtaker))
@@ -187,10 +187,8 @@ class ThreadRuntime:
 
     def _add_handler(self, scheduler: Scheduler, act: Action) -> NodeThread:
         handler = scheduler.add(partial(_call_handler, scheduler, act))
-        if handler.number == 0:
-            handler.stack.gr_context = getcurrent().gr_context  # events share the context variables of their node
-        else:
-            handler.stack.gr_context = getcurrent().gr_context.copy()
+        context = getcurrent().gr_context  # events share the context variables of their node
+        handler.stack.gr_context = context if handler.number == 0 else context.copy()
         return handler
 
     def _step(self, scheduler: Scheduler, act: Callable[[], Any]) -> Any:
@@ -200,7 +198,7 @@ class ThreadRuntime:
         try:
             with STAND_INS:
                 if scheduler.step.traces_lines:
-                    with self._settings.follower.tracing_lines():
+                    with scheduler.step.follower.tracing_lines():
                         result = act()
                 else:
                     result = act()
@@ -218,16 +216,13 @@ class ThreadRuntime:
         """Return `timer` if a thread has a deadline, and `loop_turn` if one is held or data is unread."""
         scheduler: Scheduler = node.memory.runtime
         pending: dict[str, Action] = {}
-        has_held = self._has_held(scheduler)
+        has_held = scheduler.has_held()
         if has_held or any(True for _ in node.memory.sockets.unfinished()):
             pending[LOOP_TURN] = partial(self._proceed, scheduler)
         overtakes = has_held and TIMER in self._free_kinds
         if scheduler.timers() and (not overtakes or self._may_overtake(scheduler)):
             pending[TIMER] = partial(self._fire, scheduler, overtakes)
         return pending
-
-    def _has_held(self, scheduler: Scheduler) -> bool:
-        return True in [thread.is_held for thread in scheduler.threads]
 
     def _may_overtake(self, scheduler: Scheduler) -> bool:
         if scheduler.overtakers >= MAX_OVERTAKERS:

@@ -17,6 +17,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, Final, NamedTuple
 
+from attrs import Factory, define
 from greenlet import getcurrent
 
 from checker.model.caveats import Remedy, untried
@@ -56,10 +57,13 @@ class Claim(NamedTuple):
     is_inner: bool = False  # it is part of a queue, an event or the like
 
 
-class SchedulerSettings(NamedTuple):
-    """The settings that all processes of a system share. `gap` tells the user where threads are switched."""
+@define(eq=False, repr=False)
+class SchedulerStep:
+    """The settings of a system, and notes on the step that runs now. They are no part of a state."""
 
-    gap: str
+    IS_ENVIRONMENT = True
+
+    gap: str  # tells the user where threads are switched
     fingerprint: Fingerprint
     follower: Follower
     shown: Callable[[Any], object] | None  # no thread is held while it has half changed shown(object)
@@ -67,29 +71,21 @@ class SchedulerSettings(NamedTuple):
     statics: Container[int]  # the addresses of the user's objects that exist before the search
     has_serial_handlers: bool  # the node has threads only for its jobs, so each handler waits for the last one
 
-
-class _Step:
-    """Notes on the step that runs now, and the settings. They are no part of a state."""
-
-    IS_ENVIRONMENT = True
-
-    def __init__(self, settings: SchedulerSettings) -> None:
-        self.fingerprint, self.follower, self.gap = settings.fingerprint, settings.follower, settings.gap
-        self.usage, self.statics = settings.usage, settings.statics
-        self.has_serial_handlers = settings.has_serial_handlers
-        self.line_visits = Counter[Hashable]()
-        self.is_open = False  # else the node is read, or its process is over
-        self.is_over = self.is_stopped = False
-        self.could_race = False  # a thread has come to a point beside another one, as behind a call of `start`
-        self.may_hold = self.traces_lines = False
-        self.chooses_line: Callable[[types.FrameType], bool] | None = None  # see `Node.line_chooser`
-        self.skips_library = False  # the first thread that wakes is not held if it runs only a library
-        self.maker: NodeThread | None = None  # the thread of `make`, until the object exists
-        self.awaits_program = False  # the maker goes on when all other threads wait
-        self.clock_reads = 0
-        self.shown, self.watches_shown = settings.shown, False
-        self.whole: object = None  # what was shown when the running thread began, or when it last let go of its locks
-        self.was_whole = False  # when it took the first of these
+    line_visits: Counter[Hashable] = Factory(Counter)
+    is_open: bool = False  # else the node is read, or its process is over
+    is_over: bool = False
+    is_stopped: bool = False
+    could_race: bool = False  # a thread has come to a point beside another one, as behind a call of `start`
+    may_hold: bool = False
+    traces_lines: bool = False
+    chooses_line: Callable[[types.FrameType], bool] | None = None  # see `Node.line_chooser`
+    skips_library: bool = False  # the first thread that wakes is not held if it runs only a library
+    maker: NodeThread | None = None  # the thread of `make`, until the object exists
+    awaits_program: bool = False  # the maker goes on when all other threads wait
+    clock_reads: int = 0
+    watches_shown: bool = False
+    whole: object = None  # what was shown when the running thread began, or when it last let go of its locks
+    was_whole: bool = False  # when it took the first of these
 
 
 class Scheduler:
@@ -103,8 +99,8 @@ class Scheduler:
     has_started_thread = False  # only noted for a `line_chooser`, since it tells states apart
     is_armed = False  # by the event `preempt`
 
-    def __init__(self, node: Node, settings: SchedulerSettings) -> None:
-        self.node, self.step, self.sockets = node, _Step(settings), node.memory.sockets
+    def __init__(self, node: Node, step: SchedulerStep) -> None:
+        self.node, self.step, self.sockets = node, step, node.memory.sockets
         self.is_threaded = False
         self.threads: list[NodeThread] = []
         self.current: NodeThread | None = None
@@ -173,8 +169,12 @@ class Scheduler:
     def is_interrupted(self) -> bool:
         """True if code has stopped at a place at which only the opt-in `preemptions` stops it."""
         if self.step.has_serial_handlers and not self.node.memory.has_exited:
-            return bool(self._handlers()) or any(thread.is_held for thread in self.threads)
+            return bool(self._handlers()) or self.has_held()
         return any(thread.is_at_line and thread.is_held for thread in self.threads)
+
+    def has_held(self) -> bool:
+        """Check whether any thread is held."""
+        return True in [thread.is_held for thread in self.threads]
 
     def _handlers(self) -> list[NodeThread]:
         return [] if self.main_loop else [one for one in self.threads if one.thread is None and not one.is_main]
@@ -335,7 +335,7 @@ class Scheduler:
     def timers(self) -> list[NodeThread]:
         """Return the threads that wait with a deadline, the next one first."""
         waiting = [thread for thread in self.threads if thread.deadline is not None and not thread.is_held]
-        if _FILE_LOCK in [thread.awaited for thread in waiting] and any(thread.is_held for thread in self.threads):
+        if _FILE_LOCK in [thread.awaited for thread in waiting] and self.has_held():
             self.node.gaps.add(_BUSY_GAP)  # or any two threads that write would get "database is locked"
             waiting = [thread for thread in waiting if thread.awaited is not _FILE_LOCK]
         return sorted(waiting, key=_deadline_of)

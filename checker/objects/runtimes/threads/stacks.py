@@ -15,11 +15,13 @@ import dis
 import functools
 import inspect
 import types
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Any, Final, NamedTuple, TypeVar
 
+from checker.model.introspection import frames_from
 from checker.objects.ground.raw_memory import CAN_READ_FRAMES, FrameSlots
 from checker.objects.ground.redirects import original
+from checker.objects.memory.holders import CACHE
 from checker.objects.memory.key_parts import Marker
 from checker.objects.memory.paths import identity
 
@@ -40,7 +42,6 @@ _OPERANDS: Final = {
 _PLAIN_ITERATORS: Final = (types.GeneratorType, enumerate, type(iter(int, 0)))
 _PLAIN_CALLERS: Final = (next, getattr, setattr, contextvars.Context.run, types.GeneratorType.send)
 _SUSPENDS: Final = inspect.CO_GENERATOR | inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR
-_CACHE: Final = type(functools.cache(len))
 # The frames of these modules only pass a call on. The scheduler's own frames have nothing that its threads lack.
 _SKIPPED: Final = frozenset(
     {
@@ -72,13 +73,6 @@ def passes_on(function: AnyFunction) -> AnyFunction:
     """Leave the frames of *function* out of stacks. Their callers and callees must have all that decides anything."""
     _PASSING_ON.add(identity(function.__code__))
     return function
-
-
-def frames_from(frame: types.FrameType | None) -> Iterator[types.FrameType]:
-    """Yield *frame* and its callers."""
-    while frame is not None:
-        yield frame
-        frame = frame.f_back
 
 
 def offset_of(frame: types.FrameType) -> int:
@@ -178,7 +172,7 @@ def _is_first_argument(thing: Any, frame: types.FrameType) -> bool:
 
 def _keeps_nothing(function: Any, inner: types.FrameType) -> bool:
     """Check whether a call of *function* has no value beside those in the frame of *inner*."""
-    while type(function) in (types.MethodType, functools.partial, _CACHE):
+    while type(function) in (types.MethodType, functools.partial, CACHE):
         function = getattr(function, "__func__", None) or getattr(function, "func", None) or function.__wrapped__
     if type(function) is types.FunctionType or any(function is one for one in _PLAIN_CALLERS):
         return True

@@ -12,12 +12,13 @@ from typing import Any, Final
 
 from greenlet import GreenletExit, greenlet
 
+from checker.model.introspection import frames_from
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.ground.redirects import RUNNING, real_thread
 from checker.objects.memory.awaitables import read_only_attributes
 from checker.objects.runtimes.aio.turns import name_of
 from checker.objects.runtimes.threads.call_sites import all_service_frames
-from checker.objects.runtimes.threads.stacks import frames_from, read_stack
+from checker.objects.runtimes.threads.stacks import read_stack
 from checker.objects.world.lifecycle import is_injected
 
 _DEFAULT_NAME: Final = re.compile(r"(Thread|ThreadPoolExecutor)-\d|asyncio_\d")

@@ -14,9 +14,10 @@ from typing import Any
 from greenlet import getcurrent
 
 from checker.model.describing.source_lines import LineTracer
+from checker.model.introspection import frames_from
 from checker.objects.ground.line_coverage import LINES
 from checker.objects.ground.redirects import RUNNING
-from checker.objects.runtimes.threads.stacks import frames_from, runs_for_signal
+from checker.objects.runtimes.threads.stacks import runs_for_signal
 from checker.objects.world.guard import GUARD
 
 

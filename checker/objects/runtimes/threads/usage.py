@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator
 from functools import cached_property, lru_cache
 from typing import Final, NamedTuple
 
-from checker.model.real_types import codes_in
+from checker.model.introspection import codes_in
 
 _ATTRIBUTE_LOADS: Final = ("LOAD_ATTR", "LOAD_METHOD")
 _ASSIGN_ANY_NAME: Final = frozenset({"setattr", "__setattr__", "__dict__", "vars", "globals"})

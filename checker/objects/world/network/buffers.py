@@ -226,9 +226,8 @@ class TcpConnection(StreamBuffer, StreamEnd):
             self.has_got_end = self.has_ended = True
         else:
             self.fail(segment.kind)
-        if self.is_broken and not self.was_closed and not self.has_sent_end:
-            self.write_eof()
-            self.lose(os_error(errno.EPIPE))
+        if self.is_broken and not self.has_sent_end:
+            self.close_with(os_error(errno.EPIPE))
         self.sockets.free_number(self)
 
     def tell_answer(self, error: OSError | None) -> bool:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Final, TypeAlias
 
-from attrs import field, frozen
+from attrs import frozen
 
 from checker.model.describing.description import describe, shorten
 from checker.objects.world.network.addresses import Address
@@ -37,7 +37,7 @@ class Segment:
     to_server: bool
     data: bytes = b""
     port: int = 0
-    source: Address = field(default=("", 0))
+    source: Address = ("", 0)
 
     def __repr__(self) -> str:
         if self.kind == "connect":

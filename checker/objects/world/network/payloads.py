@@ -24,7 +24,6 @@ _COMPRESSED: Final = 0x40
 _LENGTH_SIZES: Final = (4, 2, 8, 1)  # bytes of a length in front of a message
 _MAX_HEADER: Final = 32  # bytes in front of msgpack, such as the identifier of a request
 _MAX_DECODED: Final = 100_000
-_NOTHING: Final = object()
 
 
 @lru_cache(maxsize=256)  # each attempt of shrinking compares the same messages
@@ -40,7 +39,7 @@ def _fields(data: bytes) -> str | None:
     """Describe a value in JSON or msgpack, or one for each line, or one behind each length."""
     for pieces in ([data], data.splitlines(), *(_split_by_lengths(data, size) for size in _LENGTH_SIZES)):
         values = [_decode(piece) for piece in pieces]
-        if values and all(value is not _NOTHING for value in values):
+        if values and None not in values:
             return " + ".join(map(_line, values))
     return None
 
@@ -58,7 +57,7 @@ def _decode(data: bytes, kinds: tuple[type, ...] = (dict, list)) -> Any:
             continue
         if isinstance(value, kinds) and (value or data.startswith((b"{", b"["))):
             return value
-    return _NOTHING
+    return None
 
 
 def _line(value: Any) -> str:
@@ -85,7 +84,7 @@ def _behind_header(data: bytes) -> str | None:
     """Describe msgpack or JSON behind a binary header, whose first bytes are shown too."""
     for size in range(1, min(_MAX_HEADER, len(data) - 3)):
         value = _decode(data[size:], (dict, list, bytes, str))
-        if value is not _NOTHING and not data[:size].decode("latin-1").isprintable():
+        if value is not None and not data[:size].decode("latin-1").isprintable():
             line = f"data {shorten(repr(value))}" if isinstance(value, bytes | str) else _line(value)
             return f"{line} header={data[: min(size, 4)].hex()}{'…' if size > 4 else ''}"
     return None

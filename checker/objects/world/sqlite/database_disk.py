@@ -48,10 +48,15 @@ class Databases:
 add_holder(Databases, Holder(Databases.read_contents))
 
 
+def open_handles() -> list[Handle]:
+    """Return the files that SQLite has in use on the running node."""
+    databases: Databases | None = RUNNING.node.memory.databases
+    return [] if databases is None else databases.handles
+
+
 def store_copies() -> None:
     """Write the changes of all working copies into the node's files."""
-    databases = RUNNING.node.memory.databases
-    for handle in () if databases is None else databases.handles:
+    for handle in open_handles():
         if isinstance(handle, JournalHandle):
             handle.copy.store()
 
@@ -90,9 +95,7 @@ class Handle:
 
     def _others(self) -> list[Any]:
         """Return the other handles of the same file that are in use."""
-        databases = RUNNING.node.memory.databases
-        handles = () if databases is None else databases.handles
-        return [one for one in handles if one.file is self.file and type(one) is type(self) and one is not self]
+        return [one for one in open_handles() if one.file is self.file and type(one) is type(self) and one is not self]
 
     def read_contents(self) -> tuple[int, ...]:
         """Return what later calls depend on, beside the file."""

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, Final
 
-from checker.objects.ground.redirects import RUNNING
+from checker.objects.world.sqlite.database_disk import open_handles
 from checker.objects.world.switches import running_threads, system_call
 
 
@@ -47,8 +47,7 @@ def run_statement(function: Callable[..., Any], *given: Any) -> Any:
 
 
 def _locks() -> list[tuple[Any, ...]]:
-    databases = RUNNING.node.memory.databases
-    return sorted((one.path, *one.read_contents()) for one in (databases.handles if databases else ()))
+    return sorted((one.path, *one.read_contents()) for one in open_handles())
 
 
 def _have_locks_changed(before: list[tuple[Any, ...]]) -> bool:

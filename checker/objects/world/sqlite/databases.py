@@ -16,7 +16,7 @@ from functools import cache, partial, update_wrapper
 from typing import Any, Final
 from urllib.parse import parse_qsl, quote, urlencode, urlsplit
 
-from checker.objects.ground.redirects import RUNNING, original, outside, redirect
+from checker.objects.ground.redirects import RUNNING, note_run_gap, original, outside, redirect
 from checker.objects.memory.holders import Holder, add_holder
 from checker.objects.world import refusals
 from checker.objects.world.guard import StepInterrupted, refuse
@@ -148,7 +148,7 @@ class _Settings:
         if running_threads() is not None:
             raise sqlite3.ProgrammingError("SQLite objects created in a thread can only be used in that same thread.")
         if not RUNNING.node.can_start_threads:
-            RUNNING.node._note_run_gap(_THREAD_GAP)
+            note_run_gap(_THREAD_GAP)
 
     def note_statement(self, sql: object) -> None:
         """Check the thread of a statement. Allow `VACUUM INTO`, which attaches its file for a moment."""
@@ -337,7 +337,7 @@ def connect(database: Any, *given: Any, **named: Any) -> DatabaseConnection:
         if name and options.get("cache") == "shared":  # SQLite shares it by its name, in the whole real process
             name, options["mode"] = f"{handle.join().number}-{name}", "memory"
     elif options.get("cache") == "shared":
-        RUNNING.node._note_run_gap(_OPTION_GAP.format("cache", options.pop("cache")))
+        note_run_gap(_OPTION_GAP.format("cache", options.pop("cache")))
     if not isinstance(factory := named.pop("factory", DatabaseConnection), type):
         refuse("gives sqlite3.connect a function as factory, which is not modelled: use a subclass of Connection")
     kind = _combined(factory, DatabaseConnection)
@@ -365,7 +365,7 @@ def _name_and_options(name: str, is_address: bool) -> tuple[str, dict[str, str]]
     if (system := options.pop("vfs", "unix")) == "memdb":
         options |= {"mode": "memory", "cache": "shared" if address.path.startswith("/") else "private"}
     elif system != "unix":
-        RUNNING.node._note_run_gap(_OPTION_GAP.format("vfs", system))
+        note_run_gap(_OPTION_GAP.format("vfs", system))
     return address.path, options
 
 

@@ -19,7 +19,7 @@ from typing import Any, Final
 
 from checker.model.caveats import Remedy, untried
 from checker.objects.ground.raw_memory import fill_buffer, read_bytes, register_vfs, set_file_open
-from checker.objects.ground.redirects import RUNNING, outside
+from checker.objects.ground.redirects import RUNNING, note_run_gap, outside
 from checker.objects.world import disk
 from checker.objects.world.clocks import wall_time
 from checker.objects.world.guard import GUARD, refuse
@@ -72,10 +72,6 @@ def _sync(handle: Handle, _flags: int) -> int:
     return _IO_ERROR if write_fails("sync", handle.path) else handle.sync()
 
 
-def _close(handle: Handle) -> int:
-    return handle.close()
-
-
 def _control(handle: Handle, operation: int, argument: Any) -> int:
     if operation == _HAS_MOVED:
         return _answer(argument, isinstance(handle, DatabaseHandle) and handle.has_moved)
@@ -91,7 +87,7 @@ def _answer(target: Any, value: int | None) -> int:
 
 
 _FILE_CALLS: Final[tuple[tuple[Any, ...], ...]] = (  # each function with its arguments in C, in SQLite's order
-    (_close,),
+    (Handle.close,),
     (_read, c_void_p, c_int, c_int64),
     (lambda handle, data, size, offset: handle.write(read_bytes(data, size), offset), c_void_p, c_int, c_int64),
     (lambda handle, size: handle.truncate(size), c_int64),
@@ -112,7 +108,7 @@ _FILE_CALLS: Final[tuple[tuple[Any, ...], ...]] = (  # each function with its ar
 
 def _for_file(function: Callable[..., int]) -> Callable[..., int]:
     def call(is_in_step: bool, address: int, *given: Any) -> int:
-        handle = _HANDLES.pop(address) if function is _close else _HANDLES[address]
+        handle = _HANDLES.pop(address) if function is Handle.close else _HANDLES[address]
         return function(handle, *given) if is_in_step and handle.is_current else _IO_ERROR
 
     return call
@@ -170,7 +166,7 @@ def _full_path(name: bytes, size: int, target: int) -> int:
 
 def _sleep(microseconds: int) -> int:
     if BUSY_WAIT.seconds is None:
-        RUNNING.node._note_run_gap(WAIT_GAP)
+        note_run_gap(WAIT_GAP)
         RUNNING.node.advance(microseconds / 1e6)
     else:
         BUSY_WAIT.seconds += microseconds / 1e6
