@@ -22,6 +22,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from checker.model.determinism.reachable_code import origin_of
+from checker.own_code import top_level
 
 _ONLY_CLEAN_UP: Final = frozenset(
     {"logging", "weakref", "multiprocessing", "concurrent", "tempfile", "site", "rlcompleter", "readline"}
@@ -60,7 +61,7 @@ def _exit_handlers() -> Iterator[str]:
     atexit.unregister(collector)
     for handler in map(_unwrapped, collector.handlers):
         module = _module_of(handler)
-        if origin_of(module) != "shipped" and module.partition(".")[0] not in _ONLY_CLEAN_UP:
+        if origin_of(module) != "shipped" and top_level(module) not in _ONLY_CLEAN_UP:
             yield f"the exit handler {module}.{getattr(handler, '__qualname__', type(handler).__name__)}"
 
 

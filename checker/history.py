@@ -34,6 +34,7 @@ from checker.model.describing.description import show
 from checker.model.properties import Monitor, MonitorMove
 from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, Deliver, Event, Local, State, Step
+from checker.own_code import top_level
 from raftframe.values import copy_of, key_of, text_of
 
 if TYPE_CHECKING:
@@ -241,7 +242,7 @@ def _refuse_wrong_arguments(method: Callable[..., Any], owner: str, operation: A
 def _own_module(make: Any) -> list[str]:
     """Return the module of a user's class, but none of Python's own."""
     module = str(getattr(make, "__module__", "builtins"))
-    return [] if module.partition(".")[0] in sys.stdlib_module_names - {"__main__"} else [module]
+    return [] if top_level(module) in sys.stdlib_module_names - {"__main__"} else [module]
 
 
 def as_specification(given: Any) -> Specification:
@@ -328,8 +329,9 @@ class HistoryMonitor:
         if isinstance(event, Call):
             return self._after_call(known, event, call)
         if isinstance(event, ClientRestart):
-            marked = () if call is None else (evolve(call, may_be_forgotten=True),)
-            return evolve(known, open_calls=(known.open_calls - {call}).union(marked)) if marked else known
+            if call is None:
+                return known
+            return evolve(known, open_calls=known.open_calls - {call} | {evolve(call, may_be_forgotten=True)})
         if call is None:
             return self._after_repeated(known, event)
         if isinstance(event, NoEffect):

@@ -21,12 +21,11 @@ from checker.model.system import Bounds, System
 from checker.model.system_info import SystemInfo, describe_fault_model, record_for_pytest, system_name
 from checker.model.temporal import Strength, TemporalProperty, split_properties
 from checker.model.write_faults import late_write_warning
-from checker.traces.fitting import PRINTED_WIDTH
 from checker.traces.matching import SavedBounds, StepMatcher
 from checker.traces.recorder import print_output_of, stop_before_blamed_step
 from checker.traces.replay import Execution, Properties, replay_in_space, replay_schedule
-from checker.traces.schedule import Schedule, exact_transition, saved_step
-from checker.views.text import render_text
+from checker.traces.schedule import Schedule, exact_transition
+from checker.views.text import render_brief
 
 if TYPE_CHECKING:
     from checker.explore import Report
@@ -110,7 +109,7 @@ def _judge_replay(run: Execution, *, stops: bool) -> None:
         print_output_of(trace)
         if stops:
             stop_before_blamed_step(trace)
-        raise AssertionError(render_text(trace, width=PRINTED_WIDTH, brief=True))
+        raise AssertionError(render_brief(trace))
     if DEBUGGING.is_on:
         print_output_of(run.trace(""))
 
@@ -136,7 +135,7 @@ def _judge_nearby(
             note += f", and an exhaustive search was stopped by {', '.join(report.limits_hit)}"
     if trace.violation is not None:
         trace = evolve(trace, title=f"{trace.violation.property}: {trace.violation.reason}")
-        text = render_text(trace, width=PRINTED_WIDTH, brief=True)
+        text = render_brief(trace)
         raise AssertionError(f"{trace.title}\n\nThe schedule no longer fits the code: {note}:\n\n{text}")
     if note and (violates is not None or done < len(schedule.lines)):
         warnings.warn(f"the schedule no longer fits the code: {note}", stacklevel=4)
@@ -146,8 +145,7 @@ def _judge_nearby(
 
 def late_writes_of(schedule: Schedule) -> str:
     """Return the `late_write_warning` of *schedule*, after the search near it."""
-    steps = (saved_step(schedule.system, line) for line in schedule.lines)
-    return late_write_warning(schedule.system, (step.kind for step in steps if step is not None))
+    return late_write_warning(schedule.system, (step.kind for step in schedule.saved_steps()))
 
 
 def divergence_of(schedule: Schedule, run: Execution, network: str) -> str:
@@ -185,7 +183,7 @@ def search_near(
     if violates is not None and violates not in known:
         raise UsageError(f"the saved run violates {violates}, which is not checked; {did_you_mean(violates, known)}")
     system, names = run.system, known if violates is None else [violates]
-    steps = [step for line in schedule.lines if (step := saved_step(system, line))]
+    steps = schedule.saved_steps()
     space = StateSpace(system=system, network=network, start=run.states[0])
     search = NearbySearch(space=space, properties=checked, steps=steps, matcher=StepMatcher(system), bounds=bounds)
     found = search.find_violation(names, reason, signature, has_diverged=bool(divergence))
@@ -246,11 +244,11 @@ def _check_endless_run(
     run = EndlessRun.replay(given, schedule, network=network, bounds=bounds, fairness=fairness)
     if run is not None and run.is_violation():
         trace = run.trace()  # pytest draws what is in a variable
-        raise AssertionError(render_text(trace, width=PRINTED_WIDTH, brief=True))
+        raise AssertionError(render_brief(trace))
     report = search_endless_runs(schedule.system, given, network, bounds, fairness)
     if report.violations:
         found = report.violations[0]
-        text = render_text(found.trace, width=PRINTED_WIDTH, brief=True)
+        text = render_brief(found.trace)
         raise AssertionError(
             f"{found.property}: {found.reason}\n\nThe saved run passes now, but this one fails:\n\n{text}"
         )

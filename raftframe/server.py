@@ -181,8 +181,8 @@ class Server:
         self._store, self._comms, self._timers = store, comms, timers
         self._monitors, self._event_log = tuple(monitors), event_log
         self._together = all(isinstance(one, SupportsBatchedSteps) and one.shares_steps for one in monitors)
-        self._timing = timing if timing is not None else Timing()
-        self._rng = rng if rng is not None else random.Random()
+        self._timing = timing or Timing()
+        self._rng = rng or random.Random()
         self._in_place = not monitors  # the application may change its state in place: nobody keeps earlier ones
         self._publishing = threading.RLock()
         self._state = self._latest = protocol.start(identity, configuration, states)

@@ -185,10 +185,11 @@ class Alarms(Generic[K]):
         """Wait for the next due alarm, and return its function. None when stopped."""
         with self._changed:
             while not self._stopped:
-                first = None if self._paused or not self._alarms else min(self._alarms, key=self._deadline)
-                until_s = None if first is None else self._alarms[first].at_s
-                if first is not None and until_s is not None and until_s <= self._clock.now_s():
-                    return self._alarms.pop(first).fire
+                until_s = None
+                if self._alarms and not self._paused:
+                    first = min(self._alarms, key=self._deadline)
+                    if (until_s := self._deadline(first)) <= self._clock.now_s():
+                        return self._alarms.pop(first).fire
                 self._asleep_until_s = math.inf if until_s is None else until_s
                 self._clock.wait(self._changed, until_s)
                 self._asleep_until_s = -math.inf

@@ -24,7 +24,7 @@ from collections import deque
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import AbstractContextManager, ExitStack
 from functools import partial
-from itertools import islice, product, takewhile
+from itertools import islice, product
 from numbers import Number
 from random import Random
 from typing import Any, Final, NamedTuple
@@ -325,8 +325,7 @@ def _parts_of(value: Any) -> Mapping[Any, object]:
 def _shown(*values: object) -> list[str]:
     """Return the texts of *values*. Long ones begin shortly before their first difference."""
     texts = [repr(value) if isinstance(value, str) else text_of(value) for value in values]
-    common = takewhile(lambda letters: len(set(letters)) == 1, zip(*texts, strict=False))
-    start = len(list(common)) - MOST_SHOWN // 4
+    start = len(os.path.commonprefix(texts)) - MOST_SHOWN // 4  # noqa: RUF071  # They are no paths.
     if start > 0 and max(map(len, texts)) > MOST_SHOWN:
         texts = [f"...{text[start:]}" for text in texts]
     return [shorten(text, MOST_SHOWN) for text in texts]

@@ -156,8 +156,9 @@ def _in_effect(then: ServerState | None, now: ServerState, event: Event, index: 
         has_left = now.role is Role.LEADER and not now.configuration.is_joint
         if has_left:
             return now.configuration
-    was_there = isinstance(event, Deliver) and then is not None and index <= then.log.last_index
-    return then.configuration if was_there and then is not None else now.configuration
+    if then is not None and isinstance(event, Deliver) and index <= then.log.last_index:
+        return then.configuration
+    return now.configuration
 
 
 def _remember_committed(known: Committed, news: _News) -> MonitorMove:
@@ -351,9 +352,9 @@ def _agree(log: Log, other: Log, index: Index) -> bool:
     """Check whether both logs are equal up to *index*, as far as they show. A snapshot shows only its last term."""
     if log.base_index == other.base_index == 0:
         return log.up_to(index) == other.up_to(index)
-    covered = max(log.base_index, other.base_index)
-    if index < covered or index > min(log.last_index, other.last_index):
-        return index <= min(log.last_index, other.last_index)
+    covered, last = max(log.base_index, other.base_index), min(log.last_index, other.last_index)
+    if not covered <= index <= last:
+        return index <= last
     if log.term_at(covered) != other.term_at(covered):
         return False
     return log.up_to(index).common_prefix(other.up_to(index)) == index

@@ -136,10 +136,13 @@ def check_recovery(
     unclear: list[Gap] = []
     for one in properties:
         lasso = find_lasso(fair, *violation_masks(one, graph.where, known))
-        if lasso is not None and not _repeats(graph.space, _kinds(graph, fair, lasso.stem), _loop(graph, fair, lasso)):
+        if lasso is None:
+            continue
+        stem, loop = _kinds(graph, fair, lasso.stem), _loop(graph, fair, lasso)
+        if not _repeats(space, stem, loop):
             unclear.append(Gap(GapKind.LOOP_DOES_NOT_REPEAT, one.name))
-        elif lasso is not None:
-            found.append(_counterexample(one, graph, fair, lasso))
+        else:
+            found.append(_counterexample(one, space, stem, loop))
             if stop_at_first:
                 break
     complete = not graph.limits_hit and not unclear
@@ -212,18 +215,19 @@ def _loop(graph: ClusterGraph, fair: FairGraph, lasso: Lasso) -> list[str]:
     return loop if _repeats(space, stem, loop) else []
 
 
-def _counterexample(given: RecoveryProperty, graph: ClusterGraph, fair: FairGraph, lasso: Lasso) -> Counterexample:
+def _counterexample(
+    given: RecoveryProperty, space: SynchronousRaft, stem: list[str], cycle: list[str]
+) -> Counterexample:
     """Return the run of *lasso* on the ordinary network, where each message is an event."""
-    kinds = [*_kinds(graph, fair, lasso.stem), *_loop(graph, fair, lasso)]
-    parts = [actions for _cluster, actions in _replay(graph.space, kinds)]
+    parts = [actions for _cluster, actions in _replay(space, stem + cycle)]
     actions = [action for part in parts for action in part]
-    raft = graph.space.raft
+    raft = space.raft
     many = {kind.budget: len(actions) for kind in raft.local_kinds if kind.budget is not None}
     network = StateSpace(
-        system=raft, bounds=Bounds({**many, DROPS: len(actions)}), start=evolve(graph.space.start, monitors=())
+        system=raft, bounds=Bounds({**many, DROPS: len(actions)}), start=evolve(space.start, monitors=())
     )
     run = replay_in_space(network, Properties(), actions)
-    loop = sum(map(len, parts[: len(lasso.stem)]))
+    loop = sum(map(len, parts[: len(stem)]))
     reason = _reason(given)
     run = evolve(run, violation=Violation(given.name, reason, len(actions)))
     trace = run.trace(f"{given.name}: {reason}", {"network": "synchronous"})

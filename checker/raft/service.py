@@ -88,7 +88,6 @@ class RaftServiceStrategy(ServiceStrategy):
 
     def __init__(self, guide: ServiceGuide, run: Run) -> None:
         super().__init__(guide, run)
-        self._names, self._events = guide.service.servers, guide.service.client_events
         self.time_rate /= 3  # elections need no rounds of time here
         if self.chance(CALM_RATE):
             self.complete_rate, self.link_rate = 1.0, max(self.link_rate, 0.15)
@@ -199,9 +198,7 @@ class RaftServiceStrategy(ServiceStrategy):
             self._call_at(self.random.choice(leaders if leaders and self.chance(LEADER_RATE) else self.actors))
 
     def _call_at(self, server: int) -> None:
-        target = self._names[server]
-        kind: EventKind = self.random.choice(
-            [one for one in self.budgets[CALLS] if self._events[one.name][1] == target]
-        )
+        target, events = self._service.servers[server], self._service.client_events
+        kind: EventKind = self.random.choice([one for one in self.budgets[CALLS] if events[one.name][1] == target])
         if any(self.begin_at(client, kind) for client in self.places_for(kind)):
             self.spread()

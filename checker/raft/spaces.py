@@ -74,25 +74,22 @@ class Space:
     def start(self, system: RaftSystem) -> GlobalState | None:
         """Return the initial state of the search, or None for a new cluster."""
         if self.prelude:
-            return self._after_prelude(system)
+            *_, last = self._prelude_transitions(system)
+            return last.state
         if not self.initial_logs and not self.initial_term:
             return None
-        servers: dict[ActorId, State] = {
-            actor: _restart_with_log(system, actor, self.initial_logs.get(str(actor), ()), self._term_of(str(actor)))
-            for actor in system.actors
-        }
+        servers: dict[ActorId, State] = {actor: self._restarted(system, str(actor)) for actor in system.actors}
         return make_state(system, network=self.network, states=servers)
 
-    def _term_of(self, server: str) -> int:
-        return self.initial_terms.get(server, self.initial_term)
+    def _restarted(self, system: RaftSystem, server: str) -> RaftServer:
+        """Return *server* with its initial log. Entries with equal index and term are equal, as log matching needs."""
+        log = Log(tuple(Entry(term, NOOP) for term in self.initial_logs.get(server, ())))
+        stored = DurableState(term=self.initial_terms.get(server, self.initial_term), log=log)
+        return system.restarted(server, RaftServer.down_with(stored))
 
     def prelude_events(self, system: RaftSystem) -> tuple[Action, ...]:
         """Return the actions of `prelude`, starting from a new cluster."""
         return tuple(transition.action for transition in self._prelude_transitions(system))
-
-    def _after_prelude(self, system: RaftSystem) -> GlobalState:
-        *_, last = self._prelude_transitions(system)
-        return last.state
 
     def _prelude_transitions(self, system: RaftSystem) -> Iterator[Transition]:
         system = self._cluster(system.states, self.prelude_requests)
@@ -123,11 +120,3 @@ def _prelude_event(state: GlobalState, words: list[str]) -> Action:
     content = dict(state.channels)[actor, target]
     alike = [message for message in content.choices() if type(message).__name__ == what]
     return Delivery(actor, target, alike[int(nth)])
-
-
-def _restart_with_log(system: RaftSystem, actor: ActorId, terms: tuple[int, ...], term: int) -> RaftServer:
-    """Return a server whose disk holds a log of these terms. Entries with equal index and term are equal, as log
-    matching demands.
-    """
-    stored = DurableState(term=term, voted_for=None, log=Log(tuple(Entry(t, NOOP) for t in terms)))
-    return system.restarted(str(actor), RaftServer.down_with(stored))

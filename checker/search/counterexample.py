@@ -10,6 +10,7 @@ from attrs import evolve, field, frozen
 
 from checker.engine.liveness.endless_run import EndlessRun
 from checker.errors import UsageError
+from checker.grouping import grouped
 from checker.model.properties import Property, as_given
 from checker.model.state_space import Action, StateSpace
 from checker.model.step_runner import DETERMINISTIC_STEP, UNCHANGED_INPUT
@@ -113,9 +114,7 @@ def distinct(counterexamples: Iterable[Counterexample]) -> tuple[Counterexample,
 
     A run that only combines the bugs of simpler signatures is counted for the first of them.
     """
-    groups: dict[Signature, list[Counterexample]] = {}
-    for found in counterexamples:
-        groups.setdefault(found.signature(), []).append(found)
+    groups = grouped((found.signature(), found) for found in counterexamples)
     counts = {signature: sum(found.count for found in group) for signature, group in groups.items()}
     texts = {*map(str, groups)}
     for mixture in [signature for signature in groups if signature.is_mixture_of(texts)]:

@@ -12,8 +12,8 @@ from checker.search.counterexample import Counterexample, Witness
 from checker.search.facts import ReportFacts, SometimesResult, Verdict
 from checker.traces.baseline import outdated_hint
 from checker.traces.files import write_file
-from checker.traces.fitting import PRINTED_WIDTH, cut_line, wrap_line
-from checker.views.text import render_text
+from checker.traces.fitting import cut_line, wrap_line
+from checker.views.text import render_brief
 
 _TITLE_WIDTH = 70  # leaves room for pytest's words around a `repr`
 
@@ -33,7 +33,7 @@ class Report(ReportFacts):
         `notes` has the details that this leaves out.
         """
         shown = next((one.trace for one in (*self.violations, self.reached, *self.departures) if one is not None), None)
-        table = [render_text(shown, width=PRINTED_WIDTH, brief=True)] if shown is not None else []
+        table = [render_brief(shown)] if shown is not None else []
         lines = [f"also violated: {other.trace.title}" for other in self.violations[1:]]
         lines += [f"known: {known.signature}  ({known.why})" for known in self.known]
         lines += [outdated_hint("FILE")] if any(known.is_outdated for known in self.known) else []

@@ -28,6 +28,7 @@ from checker.search.facts import (
     UnreachedCode,
     Why,
 )
+from checker.traces.fitting import counted
 from checker.traces.lines import one_line
 from checker.traces.signature import SHARED_SIGNATURE
 
@@ -123,16 +124,16 @@ def summary(report: ReportFacts, bounds: str) -> str:
         return f"found by trying sequences of the commands on the application alone, {how}"
     sampling = report.sampling
     if sampling is not None and len(report.violations) > 1:
-        return f"{len(report.violations)} findings in {_counted(sampling.runs, 'run')} of random simulation"
+        return f"{len(report.violations)} findings in {counted(sampling.runs, 'run')} of random simulation"
     if sampling is not None and (report.violations or report.reached):
-        return f"found by random simulation, after {_counted(sampling.runs, 'run')}; seed {sampling.seed} repeats it"
+        return f"found by random simulation, after {counted(sampling.runs, 'run')}; seed {sampling.seed} repeats it"
     if sampling is not None and not report.complete:
         ending = ", then it was interrupted" if "interrupted" in report.limits_hit else ""
         doubt = "this is no proof" if report.verdict == "pass" else shortfall(sampling)
         doubt = why_void(report) or doubt
         count = len(_checked(report))
         properties = f" of {count} properties" if count > 1 else ""
-        runs = f"{_counted(sampling.runs, 'random run')} with seed {sampling.seed}"
+        runs = f"{counted(sampling.runs, 'random run')} with seed {sampling.seed}"
         return f"no {'new ' if report.known else ''}violation{properties} in {runs}{ending}; {doubt}"
     bounds = bounds or "its bounds"
     if report.decided_by is not None:
@@ -143,12 +144,12 @@ def summary(report: ReportFacts, bounds: str) -> str:
     cut = f", cut by {', '.join(report.limits_hit)}" if report.limits_hit else ""
     space = f"the whole space within {bounds}" if report.complete else f"part of the space{cut}"
     if report.violations and not report.complete:
-        return f"found after {_counted(report.states, 'state')} of a search with event counts limited to {bounds}{cut}"
+        return f"found after {counted(report.states, 'state')} of a search with event counts limited to {bounds}{cut}"
     searched = ""
     if report.verdict == "unknown" and report.searched_events:
         events = "1 event" if report.searched_events == 1 else f"up to {report.searched_events} events"
         searched = f"; every run of {events} was searched{f' by {report.searched_by}' if report.searched_by else ''}"
-    size = f"{_counted(report.states, 'state')}, {_counted(report.transitions, 'transition')}"
+    size = f"{counted(report.states, 'state')}, {counted(report.transitions, 'transition')}"
     return f"{space}, {size}, depth {report.depth}{searched}"
 
 
@@ -170,7 +171,7 @@ def shortfall(sampling: Sampling) -> str:
             lacking = (f"{name} {had[name]} of {count}" for name, count in least.items() if had[name] < count)
             return f"the runs reached too little for a pass: {', '.join(lacking)}"
         case Shortfall.FEW_RUNS:
-            return f"{_counted(sampling.runs, 'run')} ended, and a pass needs {sampling.least_runs}"
+            return f"{counted(sampling.runs, 'run')} ended, and a pass needs {sampling.least_runs}"
         case Shortfall.NO_EVENT:
             return "no event was ever possible"
         case Shortfall.NO_SUCCESS:
@@ -229,7 +230,7 @@ def brief_notes(report: ReportFacts, details: str) -> Iterator[str]:
     if sampling is not None and sampling.complete_within and not report.complete:
         yield f"exhaustive: {_exhaustive_part(sampling)}"
     shown = main_warnings(every := warnings(report))
-    hidden = [_counted(len(every) - len(shown), "further warning" if shown else "minor warning")]
+    hidden = [counted(len(every) - len(shown), "further warning" if shown else "minor warning")]
     if omissions := "; ".join([*_omissions(report), *hidden * (len(every) > len(shown))]):
         yield f"not checked: {omissions} (see {details})"
     yield from _constant_inputs(report)
@@ -249,7 +250,7 @@ def _largest_unreached(unreached: Sequence[UnreachedCode], details: str) -> str:
     for count in range(MOST_NAMES, 0, -1):
         rest = sum(code.lines for code in unreached[count:])
         line = f"never ran: {', '.join(map(_unreached, unreached[:count]))}"
-        line += f"; {_counted(rest, 'more line')} (see {details})" if rest else ""
+        line += f"; {counted(rest, 'more line')} (see {details})" if rest else ""
         if len(line) <= WIDTH:
             break
     return line
@@ -275,7 +276,7 @@ def _omissions(report: ReportFacts) -> Iterator[str]:
     if names:
         yield ", ".join(dict.fromkeys(names))
     if options:
-        yield _counted(len(options), "disabled option")
+        yield counted(len(options), "disabled option")
     if unseen:
         events = " or ".join(f"`{missed.name}`" for missed in unseen)
         yield f"no {events} event ran" if len(unseen) <= MOST_NAMES else f"{len(unseen)} events never ran"
@@ -302,7 +303,7 @@ def _last_notes(report: ReportFacts, doubts: Iterable[str]) -> Iterator[str]:
         yield "this relies on an earlier run of the same code, from which the results of steps were taken"
     for run in report.violations:
         if run.sampled_size is not None:
-            size = _counted(run.sampled_size, "server")
+            size = counted(run.sampled_size, "server")
             yield f"this run of {run.property} has {size}, but other sizes may fail too: {_fixed_size(report)}"
     yield from unfinished_shrink(report.violations)
     if any(known.counterexample.signature().names_statement for known in report.known):
@@ -325,8 +326,8 @@ def unfinished_shrink(runs: Sequence[Counterexample]) -> list[str]:
 
 def _finding(found: Counterexample) -> str:
     faults = found.trace.faults_end
-    steps = _counted(len(found.schedule), "step") if faults is None else f"{_counted(faults, 'step')} before recovery"
-    facts = found.count and _counted(found.count, "run"), steps, found.seed is not None and f"seed {found.seed}"
+    steps = counted(len(found.schedule), "step") if faults is None else f"{counted(faults, 'step')} before recovery"
+    facts = found.count and counted(found.count, "run"), steps, found.seed is not None and f"seed {found.seed}"
     return one_line(f"{found.signature()}: {', '.join(str(fact) for fact in (*facts, found.found_by) if fact)}")
 
 
@@ -373,10 +374,6 @@ def _wrapped(title: str, names: list[str]) -> Iterator[str]:
     return (line.replace("\0", " ") for line in lines if names)
 
 
-def _counted(count: int, noun: str) -> str:
-    return f"{count:,} {noun}{'' if count == 1 else 's'}"
-
-
 # --- what was covered ------------------------------------------------------------------------------------------------
 
 
@@ -410,7 +407,7 @@ def _sampled_coverage(report: ReportFacts, sampling: Sampling) -> dict[str, list
     return {
         "application alone": _application_coverage(report),
         "exhaustive": [_exhaustive_part(sampling)],
-        "sampled": [f"{_counted(sampling.runs, 'random run')}{where}", *sizes, f"seed {sampling.seed}"],
+        "sampled": [f"{counted(sampling.runs, 'random run')}{where}", *sizes, f"seed {sampling.seed}"],
         "reached": _reached(sampling),
         "strategies": _strategies(sampling),
         "varied between runs": [
@@ -433,7 +430,7 @@ def _reached(sampling: Sampling) -> list[str]:
 def _strategies(sampling: Sampling) -> list[str]:
     events = sum(counts["events"] for counts in sampling.strategies.values()) or 1
     return [
-        f"{name} {_counted(counts['runs'], 'run')} ({counts['events'] / events:.0%} of events)"
+        f"{name} {counted(counts['runs'], 'run')} ({counts['events'] / events:.0%} of events)"
         for name, counts in sampling.strategies.items()
     ]
 
@@ -451,9 +448,9 @@ def _application_coverage(report: ReportFacts) -> list[str]:
     if alone is None:
         return []
     if alone.complete:
-        return ["every sequence of the commands", _counted(alone.states, "state")]
-    every = f"every sequence of up to {_counted(alone.depth, 'command')}"
-    return [every, _counted(alone.states, "state"), _counted(alone.sequences, "random longer sequence")]
+        return ["every sequence of the commands", counted(alone.states, "state")]
+    every = f"every sequence of up to {counted(alone.depth, 'command')}"
+    return [every, counted(alone.states, "state"), counted(alone.sequences, "random longer sequence")]
 
 
 def left_out(missed: Iterable[Missed]) -> Iterator[str]:
@@ -567,7 +564,7 @@ def _gap(gap: Gap) -> str:
         detail=gap.detail or "its monitor has observed nothing",
         names=", ".join(gap.names),
         count=gap.count,
-        states=_counted(gap.count, "state"),
+        states=counted(gap.count, "state"),
     )
 
 

@@ -12,6 +12,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from attrs import evolve
 
+from checker.grouping import grouped
 from checker.model.abilities import abilities_of
 from checker.model.describing.description import differences
 from checker.model.describing.message_text import describe_message
@@ -24,7 +25,7 @@ from checker.model.step_runner import (
     run_step,
 )
 from checker.model.system import ActorId, Event, Reference, State, Step, System
-from checker.traces.recording import describe_state
+from checker.traces.recording import changed_fields, describe_state
 from checker.traces.trace import MARKS, NOTHING, Departure, ResultDifference, StepKind, Trace, TraceStep
 
 
@@ -43,10 +44,10 @@ def without_harmless_departures(system: System, steps: Sequence[TraceStep]) -> t
     rules = abilities_of(system).rules_about_crashes
     last_crash = last_crashes(steps)
 
-    def shown(at: int, step: TraceStep) -> TraceStep:
-        return step if at < last_crash.get(step.actor, 0) else _without(step, rules)
-
-    return tuple(map(shown, range(len(steps)), steps)) if rules else tuple(steps)
+    return tuple(
+        _without(step, rules) if rules and at >= last_crash.get(step.actor, 0) else step
+        for at, step in enumerate(steps)
+    )
 
 
 def without_rules(trace: Trace, rules: Collection[str]) -> Trace:
@@ -128,16 +129,13 @@ def _compare_states(
 def _compare_fields(ours: Mapping[str, str], theirs: Mapping[str, str]) -> list[ResultDifference]:
     return [
         ResultDifference(name, ours.get(name, NOTHING), theirs.get(name, NOTHING))
-        for name in {**ours, **theirs}
-        if ours.get(name) != theirs.get(name)
+        for name in changed_fields(ours, theirs)
     ]
 
 
 def _sends_of(system: System, step: Step) -> list[str]:
     """Return what *step* sends, with the targets of equal messages together."""
-    targets: dict[str, list[str]] = {}
-    for send in step.sends:
-        targets.setdefault(describe_message(system, send.message), []).append(str(send.target))
+    targets = grouped((describe_message(system, send.message), str(send.target)) for send in step.sends)
     return [f"{text} to {' '.join(sorted(names))}" for text, names in targets.items()]
 
 

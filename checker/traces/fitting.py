@@ -36,3 +36,8 @@ def wrap_line(text: str, width: int = PRINTED_WIDTH) -> list[str]:
 def cut_line(text: str, width: int = PRINTED_WIDTH) -> str:
     """Return *text* with at most *width* columns. If its end is missing, the last character is `…`."""
     return text if len(text) <= width else f"{text[: width - 1]}…"
+
+
+def counted(number: int, noun: str) -> str:
+    """Return *number* with *noun*, as in `1 step` or `1,200 steps`."""
+    return f"{number:,} {noun}{'' if number == 1 else 's'}"

@@ -13,6 +13,7 @@ from typing import Final, TypeAlias
 
 from attrs import evolve
 
+from checker.grouping import grouped
 from checker.model.describing.message_text import kind_of
 from checker.model.describing.source_lines import PythonLine
 from checker.traces.lines import event_line, message_line, messages_of, one_line
@@ -63,20 +64,20 @@ def waiting_lines(trace: Trace) -> dict[PythonLine, list[str]]:
     A task that only sleeps or accepts connections is left out.
     """
     latest = {step.actor: step for step in trace.steps if step.actor is not None and step.after}
-    nodes: dict[PythonLine, list[str]] = {}
-    for actor in trace.actors:
-        if actor in latest:
-            for line in dict.fromkeys(latest[actor].source.waits()):
-                if not _IDLE.search(line.text):
-                    nodes.setdefault(line, []).append(actor)
-    return nodes
+    return grouped(
+        (line, actor)
+        for actor in trace.actors
+        if actor in latest
+        for line in dict.fromkeys(latest[actor].source.waits())
+        if not _IDLE.search(line.text)
+    )
 
 
 def hang_lines(trace: Trace, event_text: EventText = event_line) -> list[str]:
     """Return a line for each place at which handlers wait, and lines with the latest faults and lost messages."""
-    waits = [*waiting_lines(trace).items()]
     lines = [
-        f"{', '.join(nodes)} {'wait' if nodes[1:] else 'waits'} at {line}{_callers_of(line)}" for line, nodes in waits
+        f"{', '.join(nodes)} {'wait' if nodes[1:] else 'waits'} at {line}{_callers_of(line)}"
+        for line, nodes in waiting_lines(trace).items()
     ]
     if len(lines) > 2 * _MOST_NAMED:
         lines[_MOST_NAMED:-_MOST_NAMED] = [f"tasks or threads wait at {len(lines) - 2 * _MOST_NAMED} more lines"]

@@ -47,7 +47,7 @@ import json
 from collections.abc import Callable, Collection, Mapping
 from functools import partial
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 from attrs import asdict, evolve
 
@@ -77,6 +77,7 @@ VERSION = 2
 PLAIN_VERSION: Final = 1
 LONGEST_TRACE: Final = 1 << 27  # characters
 
+T = TypeVar("T")
 _Json = Any  # the boundary: what json.loads returns
 _Reader = Callable[[_Json, str], Any]  # converts a value; the string names its place in the file, for errors
 
@@ -92,7 +93,7 @@ def to_json(trace: Trace) -> str:
     """Return *trace* as indented JSON that ends with a newline. Equal traces give equal bytes."""
     logs: dict[str, ActorLog] = {}
     is_plain = not any(step.printed or step.applied for step in trace.steps) and not any(
-        _optional_facts(one) for one in trace.violations
+        map(_optional_facts, trace.violations)
     )
     document = {
         "format": FORMAT,
@@ -100,12 +101,12 @@ def to_json(trace: Trace) -> str:
         "title": trace.title,
         "about": dict(trace.about),
         "described": trace.described,
-        "actors": list(trace.actors),
+        "actors": trace.actors,
         "before": {actor: dict(fields) for actor, fields in trace.before.items()},
         "logs": _logs_out(trace.logs, logs),
         "in_flight": [_message_json(message) for message in trace.in_flight],
         "steps": [_step_out(step, logs) for step in trace.steps],
-        "schedule": list(trace.schedule),
+        "schedule": trace.schedule,
         "violation": None if trace.violation is None else _violation_out(trace.violation),
         "violations": [_violation_out(violation) for violation in trace.violations],
         **({} if trace.loop is None else {"loop": trace.loop}),
@@ -165,17 +166,17 @@ def _step_out(step: TraceStep, logs: dict[str, ActorLog]) -> dict[str, object]:
         "message": step.message,
         "line": step.line,
         "sent": [_message_json(message) for message in step.sent],
-        "lost": list(step.lost),
-        "marks": list(step.marks),
-        "outputs": list(step.outputs),
-        "printed": list(step.printed),
+        "lost": step.lost,
+        "marks": step.marks,
+        "outputs": step.outputs,
+        "printed": step.printed,
         "after": {actor: dict(fields) for actor, fields in step.after.items()},
         "changes": [asdict(change) for change in step.changes],
         "applied": [asdict(command) for command in step.applied],
         "logs": _logs_out(step.logs, logs),
         "departure": None if step.departure is None else asdict(step.departure),
     }
-    kept = {key: value for key, value in optional.items() if value not in (None, [], {})}
+    kept = {key: value for key, value in optional.items() if value not in (None, (), [], {})}
     return with_old_keys({"kind": step.kind.value, "name": step.name, **kept})
 
 
@@ -242,7 +243,7 @@ def _violation_out(violation: Violation) -> dict[str, _Json]:
 
 def _optional_facts(violation: Violation) -> dict[str, _Json]:
     reason = violation.reason
-    facts = {"details": list(details_of(reason)), "returned_false": isinstance(reason, ReturnedFalse)}
+    facts = {"details": details_of(reason), "returned_false": isinstance(reason, ReturnedFalse)}
     return {key: value for key, value in facts.items() if value}
 
 
@@ -296,7 +297,7 @@ def _kind(value: _Json, where: str) -> StepKind:
     try:
         return StepKind(value)
     except ValueError:
-        known = ", ".join(kind.value for kind in StepKind)
+        known = ", ".join(StepKind)
         raise TraceFileError(f"{where} should be one of {known}, not {_quote(value)}") from None
 
 
@@ -310,28 +311,20 @@ def _check_keys(found: Mapping[str, _Json], where: str, required: Collection[str
             raise TraceFileError(f"{where}: unknown key {_quote(key)}; known are {known}")
 
 
-def _object(value: _Json, where: str) -> Mapping[str, _Json]:
-    if not isinstance(value, dict):
-        raise TraceFileError(f"{where} should be an object, not {_quote(value)}")
-    return value
+def _of_type(kind: type[T], expected: str) -> Callable[[_Json, str], T]:
+    def read(value: _Json, where: str) -> T:
+        if type(value) is not kind:
+            raise TraceFileError(f"{where} should be {expected}, not {_quote(value)}")
+        return value
+
+    return read
 
 
-def _text(value: _Json, where: str) -> str:
-    if not isinstance(value, str):
-        raise TraceFileError(f"{where} should be a string, not {_quote(value)}")
-    return value
-
-
-def _number(value: _Json, where: str) -> int:
-    if not isinstance(value, int) or isinstance(value, bool):
-        raise TraceFileError(f"{where} should be a whole number, not {_quote(value)}")
-    return value
-
-
-def _boolean(value: _Json, where: str) -> bool:
-    if not isinstance(value, bool):
-        raise TraceFileError(f"{where} should be true or false, not {_quote(value)}")
-    return value
+_object: Callable[[_Json, str], Mapping[str, _Json]] = _of_type(dict, "an object")
+_list: Callable[[_Json, str], list[_Json]] = _of_type(list, "a list")
+_text = _of_type(str, "a string")
+_number = _of_type(int, "a whole number")
+_boolean = _of_type(bool, "true or false")
 
 
 def _optional(read: _Reader) -> _Reader:
@@ -339,12 +332,7 @@ def _optional(read: _Reader) -> _Reader:
 
 
 def _list_of(read: _Reader) -> _Reader:
-    def read_list(value: _Json, where: str) -> tuple[Any, ...]:
-        if not isinstance(value, list):
-            raise TraceFileError(f"{where} should be a list, not {_quote(value)}")
-        return tuple(read(item, f"{where}[{number}]") for number, item in enumerate(value))
-
-    return read_list
+    return lambda value, where: tuple(read(item, f"{where}[{at}]") for at, item in enumerate(_list(value, where)))
 
 
 def _dict_of(read: _Reader) -> _Reader:

@@ -134,8 +134,9 @@ def render_pytest(
         subject = "made_system" if system.name == "system" else "system"
         setup = f"{subject} = {system.expression}\n    "
     arguments = [subject, "SCHEDULE"]
-    arguments += [f"properties=[{violated.expression}]"] if violated is not None else []
-    if violated is None and own is not None:
+    if violated is not None:
+        arguments += [f"properties=[{violated.expression}]"]
+    elif own is not None:
         arguments += [f"properties=[one for one in {subject}.{own} if one.name == {json.dumps(name)}]"]
     arguments += [f'network="{network}"'] if network != "unordered" else []
     arguments += [f"{option}={json.dumps(value, ensure_ascii=False)}" for option, value in options.items() if value]

@@ -144,7 +144,9 @@ class Recorder:
         step = TraceStep(
             kind, name, actor, number, messages, marks, outputs, {}, self.line, lost_numbers, own=own, source=source
         )
-        self.steps.append(step if change is None or actor is None else self._with_change(step, actor, *change))
+        if change is not None and actor is not None:
+            step = with_change(self.system, step, self._actors[actor], *change)
+        self.steps.append(step)
         if self._commands_between is not None and change is not None:
             self._changes.setdefault(len(self.steps) - 1, change)
         is_shown = DEBUGGING.is_on and (self._show_step is not None or hasattr(self.system, "states_per_step"))
@@ -157,9 +159,6 @@ class Recorder:
         if self._show_step is None:
             return DEBUGGING.calls_of(self.system, actor, before, event, result)
         return [HandlerCall(before, event, None, partial(self._show_step, actor, before, event))]
-
-    def _with_change(self, step: TraceStep, name: str, was: State, now: State) -> TraceStep:
-        return with_change(self.system, step, self._actors[name], was, now)
 
     def remember_reaction(self, before: State, event: Any, result: Step | str) -> None:  # Any: see `departure_of`
         """Remember the next step, for a comparison with the reference: its *result* is a text if the code raised."""

@@ -53,6 +53,11 @@ def describe_state(system: System, actor: ActorId, state: State) -> Mapping[str,
     return _fields(system, _description(system, actor, state))
 
 
+def changed_fields(one: Mapping[str, str], other: Mapping[str, str]) -> tuple[str, ...]:
+    """Return the names of the fields that differ, those of *one* first."""
+    return tuple(name for name in {**one, **other} if one.get(name) != other.get(name))
+
+
 def _fields(system: System, description: Description) -> dict[str, str]:
     """Return texts by field name. Those of the system itself are never shortened."""
     return description.fields(sys.maxsize) if hasattr(system, "describe_state") else description.fields()

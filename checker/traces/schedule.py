@@ -44,13 +44,25 @@ from checker.model.state_space import (
     Transition,
 )
 from checker.model.system import ActorId, System
-from checker.traces.lines import event_line, one_line
-from checker.traces.matching import DISCONNECT, EVENT, MESSAGE_VERBS, SavedStep, StepMatcher, rank_choices
+from checker.traces.lines import event_line, message_line, one_line
+from checker.traces.matching import (
+    DELIVER,
+    DISCONNECT,
+    DROP,
+    DUPLICATE,
+    EVENT,
+    MESSAGE_VERBS,
+    SavedStep,
+    StepMatcher,
+    rank_choices,
+)
 from checker.traces.recording import choice_text, disconnect_text
 from checker.traces.trace import SentMessage, StepKind, TraceStep
 
 REPEAT: Final = "repeat forever"
-_FAULTS = {StepKind.DROP: DROPS, StepKind.DUPLICATE: DUPLICATES}
+_MessageAction = Delivery | Drop | Duplication
+_VERBS: Final = {Delivery: DELIVER, Drop: DROP, Duplication: DUPLICATE}
+_FAULTS: Final = {DROP: DROPS, DUPLICATE: DUPLICATES}
 _STRING: Final = r'"(?:[^"\\]|\\.)*"'
 _ENDS: Final = rf"(?:deliver|drop|duplicate) {_STRING} -> {_STRING} {_STRING}(?: nth \d+)?"
 _QUOTED: Final = re.compile(rf"((?:event|disconnect) {_STRING} {_STRING}|{_ENDS})(?: \(({_STRING})\))?")
@@ -73,7 +85,7 @@ def _line(system: System, state: GlobalState, action: Action, others: Counter[st
     choice = action.choice if isinstance(action, LocalEvent | Delivery) else ""
     line = _plain_line(system, state, action) + choice_text(choice)
     rivals, has_route = Counter[str](), True
-    if isinstance(action, Delivery | Drop | Duplication):
+    if isinstance(action, _MessageAction):
         texts = [describe_message(system, one) for one in dict(state.channels)[action.source, action.target].choices()]
         lines = Counter(_message_line(action, text) for text in texts)
         rivals.update(_nth(one, number + 1) for one, count in lines.items() for number in range(count))
@@ -102,7 +114,7 @@ def _quoted_line(system: System, state: GlobalState, action: Action) -> str:
     source, target = _quoted(action.source), _quoted(action.target)
     if isinstance(action, Disconnect):
         return disconnect_text(source, target)
-    verb = _kind_of(action).value
+    verb = _VERBS[type(action)]
     return _numbered(system, state, action, lambda text: f"{verb} {source} -> {target} {_quoted(text)}")
 
 
@@ -114,9 +126,7 @@ def _quoted(thing: object) -> str:
     return json.dumps(str(thing), ensure_ascii=not str(thing).isprintable())
 
 
-def _numbered(
-    system: System, state: GlobalState, action: Delivery | Drop | Duplication, line_of: Callable[[str], str]
-) -> str:
+def _numbered(system: System, state: GlobalState, action: _MessageAction, line_of: Callable[[str], str]) -> str:
     """Return *line_of* the text of the message, with its place among those of its channel that have the same line."""
     contents = dict(state.channels)[action.source, action.target].choices()
     line = line_of(describe_message(system, contents[place_of(action.message, contents)]))
@@ -132,16 +142,9 @@ def _local_line(kind: str, actor: ActorId) -> str:
     return one_line(event_line(TraceStep(StepKind.LOCAL, kind, str(actor)), {}))
 
 
-def _message_line(action: Delivery | Drop | Duplication, text: str) -> str:
-    kind = _kind_of(action)
+def _message_line(action: _MessageAction, text: str) -> str:
     sent = SentMessage(1, str(action.source), str(action.target), text)
-    return one_line(event_line(TraceStep(kind, kind.value, message=1), {1: sent})).strip()
-
-
-def _kind_of(action: Delivery | Drop | Duplication) -> StepKind:
-    if isinstance(action, Delivery):
-        return StepKind.DELIVER
-    return StepKind.DROP if isinstance(action, Drop) else StepKind.DUPLICATE
+    return one_line(f"{_VERBS[type(action)]} {message_line(sent)}").strip()
 
 
 def exact_transition(space: StateSpace, state: GlobalState, line: str) -> Transition | None:
@@ -160,7 +163,7 @@ def exact_transition(space: StateSpace, state: GlobalState, line: str) -> Transi
         return None if action is None else space.apply(state, action)
     actions = {_plain_line(space.system, state, action): action for action in space.replayable_actions(state, line)}
     for action in [*actions.values()]:  # a file may name a message by its plain text, where the system has a better one
-        if isinstance(action, Delivery | Drop | Duplication):
+        if isinstance(action, _MessageAction):
             actions.setdefault(_message_line(action, describe_as_message(action.message)), action)
     for written, action in actions.items():
         found = None
@@ -183,13 +186,9 @@ def similar_transition(space: StateSpace, state: GlobalState, line: str) -> Tran
         events = (action for action in space.replayable_actions(state, line) if isinstance(action, LocalEvent))
         candidates = [event for event in events if (event.kind, str(event.actor)) == (step.kind, step.target)]
     else:
-        moves = (
-            action
-            for action in space.replayable_actions(state, line)
-            if isinstance(action, Delivery | Drop | Duplication)
-        )
+        moves = (action for action in space.replayable_actions(state, line) if isinstance(action, _MessageAction))
         wanted = step.verb, step.source, step.target
-        channel = [move for move in moves if (_kind_of(move).value, str(move.source), str(move.target)) == wanted]
+        channel = [move for move in moves if (_VERBS[type(move)], str(move.source), str(move.target)) == wanted]
         candidates = StepMatcher(space.system).rank(step, channel)
     for action in candidates:
         outcomes = {getattr(outcome.action, "choice", ""): outcome for outcome in space.perform(state, action)}
@@ -269,6 +268,10 @@ class Schedule:
         """Return how often the lines from number *first* on spend each budget."""
         return dict(Counter(filter(None, map(self._budget, self.lines[first:]))))
 
+    def saved_steps(self) -> list[SavedStep]:
+        """Return the steps of the lines that name the system's actors and events."""
+        return [step for line in self.lines if (step := saved_step(self.system, line))]
+
     def _events(self) -> Iterator[str]:
         return (_local_line(kind.name, actor) for kind in replayable_kinds(self.system) for actor in self.system.actors)
 
@@ -280,8 +283,8 @@ class Schedule:
                 event = (_quoted_event if is_quoted else _local_line)(kind.name, actor)
                 if line == event or line.startswith(f"{event} ("):
                     return kind.budget or ""
-        for step, budget in _FAULTS.items():
-            if line.startswith(f"{step.value} "):
+        for verb, budget in _FAULTS.items():
+            if line.startswith(f"{verb} "):
                 return budget
         pairs = product(map(_quoted, self.system.actors) if is_quoted else self.system.actors, repeat=2)
         return DISCONNECTS if any(line == disconnect_text(*pair) for pair in pairs) else None

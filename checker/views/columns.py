@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Final
 
+from checker.grouping import grouped
+
 Fields = Mapping[str, str]
 Moment = tuple[Mapping[str, Fields], Mapping[str, Collection[str]]]  # by actor: its fields, and those that changed
 
@@ -28,9 +30,7 @@ def choose_columns(actors: Iterable[str], moments: Sequence[Moment], *, describe
     fields = {
         actor: tuple(dict.fromkeys(name for states, _ in moments for name in states.get(actor, {}))) for actor in actors
     }
-    kinds: dict[tuple[str, ...], list[str]] = {}
-    for actor, names in fields.items():
-        kinds.setdefault(names, []).append(actor)
+    kinds = grouped((names, actor) for actor, names in fields.items())
     chosen = {names: _choose(names, [] if described else members, moments) for names, members in kinds.items()}
     return {actor: chosen[names] for actor, names in fields.items()}
 
@@ -40,10 +40,13 @@ def _choose(fields: tuple[str, ...], actors: Sequence[str], moments: Sequence[Mo
     if "role" in fields:
         found = (next((name for name in names if name in fields), None) for names in _PREFERRED)
         return tuple(name for name in found if name is not None)
-    steps: dict[str, list[int]] = {}
-    for number, (_, changed) in enumerate(moments):
-        for name in (name for actor in actors for name in changed.get(actor, ()) if name in fields):
-            steps.setdefault(name, []).append(number)
+    steps = grouped(
+        (name, number)
+        for number, (_, changed) in enumerate(moments)
+        for actor in actors
+        for name in changed.get(actor, ())
+        if name in fields
+    )
     seen = [states.get(actor, {}) for states, _ in moments for actor in actors]
     short = [name for name in steps if all(len(state.get(name, "")) <= LONGEST for state in seen)]
     latest = sorted(short or steps, key=lambda name: (-steps[name][-1], len(steps[name]), fields.index(name)))

@@ -13,13 +13,15 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from enum import StrEnum
+from itertools import accumulate
 from typing import Final
 
-from attrs import field, frozen
+from attrs import frozen
 
 from checker.model.describing.description import ABSENT
 from checker.traces.hangs import with_losses
 from checker.traces.lines import event_line, messages_of, one_line
+from checker.traces.recording import changed_fields
 from checker.traces.trace import FieldChange, SentMessage, StepKind, Trace, TraceStep
 from checker.views.columns import Fields, choose_columns
 from checker.views.plain_words import plain_change, plain_fields
@@ -71,8 +73,8 @@ class Diagram:
     lanes: tuple[str, ...]
     steps: tuple[DrawnStep, ...]
     flights: Mapping[int, Flight]
-    roles: Mapping[str, str] = field(factory=dict)  # every role that occurs, and its letter
-    columns: Mapping[str, tuple[str, ...]] = field(factory=dict)  # by actor: the fields to show first
+    roles: Mapping[str, str]  # every role that occurs, and its letter
+    columns: Mapping[str, tuple[str, ...]]  # by actor: the fields to show first
 
     def headline(self, actor: str, fields: Fields) -> str:
         """Return the short form of a state, such as `L 4`. Without a role, it is the text of the first column."""
@@ -121,7 +123,7 @@ def _moments(trace: Trace) -> Iterator[DrawnStep]:
     yield DrawnStep(0, None, "initial state", dict(states), dict(conditions), {})
     for number, step in enumerate(trace.steps, 1):
         before, after = dict(states), {actor: plain_fields(fields) for actor, fields in step.after.items()}
-        changed = {actor: _changed_fields(before.get(actor, {}), fields) for actor, fields in after.items()}
+        changed = {actor: changed_fields(fields, before.get(actor, {})) for actor, fields in after.items()}
         states.update(after)
         if step.actor is not None and step.kind in _CONDITION_AFTER:
             conditions[step.actor] = _CONDITION_AFTER[step.kind]
@@ -147,10 +149,6 @@ _CONDITION_AFTER = {
 }
 
 
-def _changed_fields(before: Fields, after: Fields) -> tuple[str, ...]:
-    return tuple(name for name in {**after, **before} if before.get(name) != after.get(name))
-
-
 def _changes(
     before: Mapping[str, Fields], after: Mapping[str, Fields], changed: Mapping[str, tuple[str, ...]]
 ) -> Iterator[FieldChange]:
@@ -168,12 +166,8 @@ def _role_letters(trace: Trace) -> dict[str, str]:
     states = [*trace.before.values(), *(after for step in trace.steps for after in step.after.values())]
     seen = dict.fromkeys(fields["role"] for fields in states if fields.get("role"))
     letters: dict[str, str] = {}
-    for role in sorted(seen, key=_well_known_first):
-        lengths = range(1, len(role) + 1)
-        free = (role[:length].upper() for length in lengths if role[:length].upper() not in letters.values())
+    well_known = (role for role in _WELL_KNOWN_ROLES if role in seen)
+    for role in dict.fromkeys([*well_known, *seen]):
+        free = (prefix for prefix in map(str.upper, accumulate(role)) if prefix not in letters.values())
         letters[role] = next(free, role)
     return letters
-
-
-def _well_known_first(role: str) -> int:
-    return _WELL_KNOWN_ROLES.index(role) if role in _WELL_KNOWN_ROLES else len(_WELL_KNOWN_ROLES)

@@ -7,7 +7,9 @@ import hashlib
 import html
 from collections.abc import Iterable
 from importlib.resources import files
+from pathlib import Path
 from typing import Final
+from urllib.parse import quote
 
 from checker.traces.lines import one_line
 
@@ -40,6 +42,11 @@ def hash_for_policy(text: str) -> str:
 def escaped(text: str) -> str:
     """Return *text* on one line, without markup."""
     return html.escape(one_line(text))
+
+
+def link_to(path: Path | str, text: str) -> str:
+    """Return the markup of a link to a file."""
+    return f'<a href="{quote(Path(path).as_posix(), errors="surrogateescape")}">{escaped(text)}</a>'
 
 
 def static_page(title: str, style: str, body: Iterable[str]) -> str:

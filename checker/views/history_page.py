@@ -87,7 +87,7 @@ class Timeline:
     calls: Sequence[ClientCall]
     marked: frozenset[tuple[str, float]]  # clients and times of the calls that contradict each other
     faults: Sequence[InjectedFault]
-    places: dict[float, float]
+    places: dict[float | None, float]
     width: float
     omitted: int
     end: float | None  # the time when the history stops being linearizable
@@ -95,10 +95,10 @@ class Timeline:
     @classmethod
     def of(cls, history: RecordedHistory, found: UnexplainedCalls | None) -> Timeline:
         """Choose what is drawn: of a history that is not linearizable, the part with its first wrong return."""
-        calls = history.calls if found is None else found.part
-        marked = frozenset([(call.client, call.called) for call in (found.smallest if found else ())])
+        calls, smallest = (found.part, found.smallest) if found else (history.calls, ())
+        marked = frozenset([(call.client, call.called) for call in smallest])
         chosen = [call for call in calls if (call.client, call.called) not in marked][-MOST_CALLS:]
-        chosen = sorted([*chosen, *(found.smallest if found else ())], key=lambda call: call.called)
+        chosen = sorted([*chosen, *smallest], key=lambda call: call.called)
         begin = chosen[0].called if chosen else 0.0
         end = found.last.returned if found else None
         faults = [fault for fault in history.faults if begin <= fault.time and (end is None or fault.time <= end)]
@@ -109,7 +109,8 @@ class Timeline:
             has_text = len(chosen) <= MOST_LABELLED_CALLS or (call.client, call.called) in marked
             gap = min(LETTER * len(describe_call(call)) + 16, WIDEST) if has_text else GAP
             gaps[call.called] = max(gap, gaps.get(call.called, 0))
-        places, place = {}, 12.0
+        places: dict[float | None, float] = {}
+        place = 12.0
         for time in sorted(gaps):
             places[time] = place
             place += gaps[time]
@@ -153,8 +154,8 @@ class Timeline:
     def _draw_call(self, call: ClientCall, top: float) -> Iterator[str]:
         is_marked = (call.client, call.called) in self.marked
         begin = self.places[call.called]
-        is_open = call.returned is None or call.returned not in self.places
-        end = self.width if is_open or call.returned is None else self.places[call.returned]
+        is_open = call.returned not in self.places
+        end = self.places.get(call.returned, self.width)
         kind = f"{' marked' if is_marked else ''}{' open' if is_open else ''}"
         server = f" from {call.server}" if call.server else ""
         title = f"{call.client}: {describe_call(call, LONGEST_TITLE)}{server}"

@@ -18,6 +18,7 @@ from typing import Final
 from attrs import evolve, frozen
 
 from checker.model.properties import ReturnedFalse
+from checker.traces.fitting import counted
 from checker.traces.hangs import hang_lines, looping_steps
 from checker.traces.lines import contrast, loop_text, one_line
 from checker.traces.quotes import is_hang, source_quotes
@@ -109,10 +110,9 @@ def landmarks(trace: Trace) -> tuple[Landmark, ...]:
 
 def _header(trace: Trace, diagram: Diagram, title: str) -> Iterator[str]:
     """Yield what broke, where, and the steps to look at first."""
-    count = f"{len(trace.steps):,} step{'' if len(trace.steps) == 1 else 's'}"
     if trace.violation is None:
         yield f'<h1 class="fine"><span>✓</span> {escaped(title)}</h1>'
-        yield f"<p>{count}, no property violated</p>"
+        yield f"<p>{counted(len(trace.steps), 'step')}, no property violated</p>"
     else:
         step = trace.violation.step
         where = f"step {step:,} of {len(trace.steps):,}" if step else "the initial state"

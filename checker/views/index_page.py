@@ -4,13 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from pathlib import Path
 from typing import Final, NamedTuple
-from urllib.parse import quote
 
 from checker.traces.signature import Signature
 from checker.traces.trace import FAILING_RUNS, STRATEGY, Trace
-from checker.views.embedding import escaped, read_asset, static_page
+from checker.views.embedding import escaped, link_to, read_asset, static_page
 
 LONGEST_NAME: Final = 100  # characters of a signature in the name of a file
 _COLUMNS: Final = ("", "signature", FAILING_RUNS, "steps", STRATEGY, "files")
@@ -58,12 +56,8 @@ def _cells(entry: IndexEntry) -> Iterator[str]:
     name = trace.title if violation is None else str(Signature.of(violation, trace))
     reason = "" if violation is None else headline(violation)
     yield entry.status
-    yield f"<b>{_link(links.pop('html'), name) if 'html' in links else escaped(name)}</b><p>{escaped(reason)}</p>"
+    yield f"<b>{link_to(links.pop('html'), name) if 'html' in links else escaped(name)}</b><p>{escaped(reason)}</p>"
     yield escaped(trace.about.get(FAILING_RUNS, ""))
     yield str(len(trace.steps)) if trace.faults_end is None else f"{trace.faults_end} + recovery"
     yield escaped(trace.about.get(STRATEGY, ""))
-    yield " ".join(_link(path, kind) for kind, path in links.items())
-
-
-def _link(path: str, text: str) -> str:
-    return f'<a href="{quote(Path(path).as_posix(), errors="surrogateescape")}">{escaped(text)}</a>'
+    yield " ".join(link_to(path, kind) for kind, path in links.items())

@@ -51,6 +51,7 @@ from checker.model.describing.tracebacks import details_of
 from checker.traces.hangs import idle_ranges, looping_steps
 from checker.traces.lines import message_line, messages_of, one_line
 from checker.traces.log_changes import LogChange
+from checker.traces.recording import changed_fields
 from checker.traces.trace import ActorLog, AppliedCommand, Departure, LogEntry, StepKind, TraceStep
 from checker.views.calls import CallBar, call_bars
 from checker.views.columns import Fields
@@ -124,11 +125,9 @@ class _Writer:
 
     def _fields(self, before: Fields, after: Fields) -> dict[int, int | None]:
         """Return the fields that differ. A field that is gone is None."""
-        names = {**before, **after}
         return {
             self._text(name): self._text(after[name]) if name in after else None
-            for name in names
-            if before.get(name) != after.get(name)
+            for name in changed_fields(before, after)
         }
 
     def _logs(self, logs: Mapping[str, ActorLog]) -> dict[int, list[object]]:

@@ -64,12 +64,11 @@ def add_pages(report: pytest.TestReport, error: BaseException, folder: Path) -> 
 
 def _add_counterexample(report: pytest.TestReport, error: BaseException) -> None:
     """Show the first counterexample of a `check()`, if the test has only asserted its verdict."""
-    from checker.traces.fitting import PRINTED_WIDTH
-    from checker.views.text import render_text
+    from checker.views.text import render_brief
 
     for trace in traces_of(error)[:1]:
         is_of_search = trace.violation is not None and "scenario" not in trace.about and "network" in trace.about
-        text = render_text(trace, width=PRINTED_WIDTH, brief=True) if is_of_search else ""
+        text = render_brief(trace) if is_of_search else ""
         # The message has the counterexample already if the test has written `assert ..., str(report)`.
         if text.partition("\n")[0] not in str(error):
             report.sections.append(("counterexample", text))

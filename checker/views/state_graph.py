@@ -11,7 +11,9 @@ from typing import Final
 
 from attrs import frozen
 
+from checker.grouping import grouped
 from checker.model.describing.description import ABSENT, shorten
+from checker.traces.recording import changed_fields
 from checker.views.embedding import escaped, hash_for_policy, read_asset
 
 MAX_STATES: Final = 500
@@ -55,9 +57,7 @@ class GraphLayout:
             if edge.source in levels and levels[edge.target] > levels[edge.source]:
                 sources.setdefault(edge.target, []).append(edge.source)
         self.entry |= {edge.target: edge for edge in graph.marked if levels[edge.target] > levels[edge.source]}
-        rows: dict[int, list[int]] = {}
-        for state, level in levels.items():
-            rows.setdefault(level, []).append(state)
+        rows = grouped((level, state) for state, level in levels.items())
         columns = {0: 0}
 
         def rank(state: int) -> tuple[bool, float]:
@@ -159,8 +159,7 @@ def _changes(before: Fields, after: Fields) -> list[str]:
     return [
         f"{actor}.{name} = {fields.get(name, ABSENT)}"
         for actor, fields in after.items()
-        for name in {**before[actor], **fields}
-        if before[actor].get(name) != fields.get(name)
+        for name in changed_fields(before[actor], fields)
     ]
 
 
@@ -170,15 +169,12 @@ def _texts(state: Fields) -> list[str]:
 
 def _table(graph: GraphTexts) -> Iterator[str]:
     """Yield a row for each state, with the fields that vary and with its transitions."""
-    first, leaving = graph.states[0], dict[int, list[GraphEdge]]()
-    for edge in graph.edges:
-        leaving.setdefault(edge.source, []).append(edge)
+    first, leaving = graph.states[0], grouped((edge.source, edge) for edge in graph.edges)
     varying = {
         (actor, name)
         for state in graph.states
         for actor, fields in state.items()
-        for name in {**first[actor], **fields}
-        if first[actor].get(name) != fields.get(name)
+        for name in changed_fields(first[actor], fields)
     }
     titles = "".join(f'<th scope="col">{escaped(name)}</th>' for name in ("state", *first, "transitions"))
     yield f"<table><thead><tr>{titles}</tr></thead><tbody>\n"

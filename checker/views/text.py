@@ -27,6 +27,7 @@ from typing import IO
 from attrs import evolve, frozen
 
 from checker.deprecated.traces import is_generated_title
+from checker.grouping import grouped
 from checker.model.describing.description import MAX_TEXT
 from checker.model.describing.source_lines import SURVIVED_ERROR
 from checker.model.describing.tracebacks import details_of
@@ -79,6 +80,11 @@ def render_text(trace: Trace, *, width: int | None = None, colour: bool = False,
     if width is not None and width < 20:
         raise ValueError(f"width must be at least 20 characters, not {width}")
     return _joined(_lines(trace, width, is_brief=brief), has_colour=colour)
+
+
+def render_brief(trace: Trace) -> str:
+    """Return the brief table of *trace* in a fixed width, for an assertion or a stored report."""
+    return render_text(trace, width=PRINTED_WIDTH, brief=True)
 
 
 def print_text(trace: Trace, file: IO[str] | None = None, *, brief: bool = False) -> None:
@@ -246,7 +252,7 @@ class _Table:
         active = [number for number, step in steps.items() if step.sent or step.message is not None]
         calls = [number for number, step in steps.items() if step.actor in self.clients][-_MOST_SCRIPTED_STEPS:]
         shown = {*(active if len(active) <= _MOST_SCRIPTED_STEPS else active[-_LAST_SCRIPTED_STEPS:])}
-        return (number for number, step in steps.items() if number not in shown and number not in calls)
+        return (number for number in steps if number not in shown and number not in calls)
 
     def is_about_connection(self, moment: DrawnStep) -> bool:
         """Check whether a step only opens or closes a connection, and changes no field."""
@@ -384,23 +390,17 @@ def _rows_of(texts: Iterable[str], width: int, indent: str) -> list[str]:
 
 def _sent_text(sent: Iterable[SentMessage]) -> str:
     """Return the sent messages, with the targets of equal messages together: `RequestVote term=1 to s2 s3`."""
-    targets: dict[str, list[str]] = {}
-    for message in sent:
-        targets.setdefault(message.text, []).append(message.target)
+    targets = grouped((message.text, message.target) for message in sent)
     return one_line(", ".join(f"{text} to {' '.join(names)}" for text, names in targets.items()))
-
-
-def _states_of(diagram: Diagram, actor: str) -> Iterable[Fields]:
-    return (moment.states.get(actor, {}) for moment in diagram.steps)
 
 
 def _fitting_table(diagram: Diagram, width: int | None, *, is_brief: bool) -> _Table:
     """Return the table, with the fields of each column reduced until the events have room."""
     trace = diagram.trace
     bars, messages = call_bars(trace), messages_of(trace)
-    cause, clients = blamed_step(trace), frozenset(bar.client for bar in bars)
+    clients = frozenset(bar.client for bar in bars)
     abandoning = frozenset(bar.last for bar in bars if bar.outcome == "unknown") & {bar.first for bar in bars}
-    cause = cause if trace.violation is not None else 0
+    cause = blamed_step(trace) if trace.violation else 0
     fields = dict(diagram.columns)
     if is_brief:
         fields = {actor: names for actor, names in fields.items() if trace.described and actor not in clients}
@@ -420,7 +420,7 @@ def _field_widths(diagram: Diagram, fields: _Shown) -> _Widths:
     widths: dict[tuple[tuple[str, ...], str], int] = {}
     for actor, names in fields.items():
         for name in names:
-            longest = max(len(_field_text(diagram, state, name)) for state in _states_of(diagram, actor))
+            longest = max(len(_field_text(diagram, moment.states.get(actor, {}), name)) for moment in diagram.steps)
             widths[names, name] = max(widths.get((names, name), 0), longest)
     return widths
 
@@ -503,18 +503,19 @@ def _commands(trace: Trace, width: int | None) -> list[_Line]:
 
 def _legend(table: _Table) -> list[_Line]:
     """Return the meanings of the signs. A brief table has few, and names its fields in its header."""
-    diagram = table.diagram
+    diagram, steps = table.diagram, table.diagram.trace.steps
+    conditions = {condition for moment in diagram.steps for condition in moment.conditions.values()}
     roles = [f"{letter} {one_line(role)}" for role, letter in diagram.roles.items()]
     signs = {
         "* changed in this step": any(moment.changed for moment in diagram.steps),
-        "† down": any(Condition.DOWN in moment.conditions.values() for moment in diagram.steps),
-        "‖ paused": any(Condition.PAUSED in moment.conditions.values() for moment in diagram.steps),
+        "† down": Condition.DOWN in conditions,
+        "‖ paused": Condition.PAUSED in conditions,
         "! violation": any(not is_hang(diagram.trace, violation) for violation in diagram.trace.violations),
-        "[coverage points]": any(step.marks for step in diagram.trace.steps),
-        "=> output": any(step.outputs for step in diagram.trace.steps),
-        "│ prints": any(step.printed for step in diagram.trace.steps),
-        "> sends": any(step.sent for step in diagram.trace.steps),
-        "× loses": any(step.lost for step in diagram.trace.steps),
+        "[coverage points]": any(step.marks for step in steps),
+        "=> output": any(step.outputs for step in steps),
+        "│ prints": any(step.printed for step in steps),
+        "> sends": any(step.sent for step in steps),
+        "× loses": any(step.lost for step in steps),
     }
     parts = [*roles, *(sign for sign, is_used in signs.items() if is_used)]
     if table.is_brief:
@@ -527,10 +528,7 @@ def _legend(table: _Table) -> list[_Line]:
 
 def _legend_of_columns(fields: _Shown) -> list[str]:
     """Return one text if all columns have the same fields, else one for each group of actors with equal fields."""
-    actors: dict[tuple[str, ...], list[str]] = {}
-    for actor, names in fields.items():
-        if names:
-            actors.setdefault(names, []).append(one_line(actor))
+    actors = grouped((names, one_line(actor)) for actor, names in fields.items() if names)
     texts = {names: ", ".join(map(one_line, names)) for names in actors}
     if len(actors) == 1:
         return [f"columns: {text}" for text in texts.values()]

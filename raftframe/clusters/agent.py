@@ -270,7 +270,7 @@ class Agent:
             gates=self.gates,
             monitors=self.monitors,
             timing=spec.timing,
-            rng=random.Random(spec.seed) if spec.rng is None else spec.rng,
+            rng=spec.rng or random.Random(spec.seed),
             event_log=open_event_log(spec.event_logs, identity, states.options),
         )
         self.port = ClientPort(self.server, addresses[identity], cluster=spec.cluster, key=spec.key, codec=spec.codec)
@@ -314,10 +314,9 @@ class Agent:
         self.gates.arm(self.points[number])
 
     def _report_pause(self, pause: Pause) -> None:
-        reached = [number for number, point in self.points.items() if point is pause.point]
-        for number in reached:
-            del self.points[number]
-        point = reached[0] if reached else None
+        point = next((number for number, armed in self.points.items() if armed is pause.point), None)
+        if point is not None:
+            del self.points[point]
         self.send_news(Paused(self.spec.identity, pause.reason, point, pause.message, pause.marks))
 
 

@@ -10,6 +10,7 @@ from typing import Final, Self
 
 from raftframe.configuration import Configuration
 from raftframe.ids import ServerId
+from raftframe.server import ServerError
 from raftframe.server_state import Role
 from raftframe.server_status import Phase, ServerStatus
 
@@ -51,6 +52,13 @@ class ServerCluster(ABC):
     @abstractmethod
     def statuses(self) -> Mapping[ServerId, ServerStatus]:
         """Return the status of every server that was ever started."""
+
+    @abstractmethod
+    def phase(self, name: ServerId) -> Phase:
+        """Return whether the server *name* is running, paused or down."""
+
+    def _phase_error(self, name: ServerId, consequence: str) -> ServerError:
+        return ServerError(f"{name} is {self.phase(name)}: {consequence}")
 
     def leader(self) -> ServerId | None:
         """Return the server that believes that it leads, with the highest term; None if there is none.

@@ -16,6 +16,7 @@ import threading
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from functools import partial
+from itertools import count
 from types import ModuleType
 from typing import Any, Final, Literal, TypeAlias, TypeVar, TypeVarTuple, cast
 
@@ -71,7 +72,7 @@ class Remote:
         self._on_news = on_news
         self._lock = threading.Lock()
         self._sending = threading.Lock()
-        self._calls = 0
+        self._numbers = count(1)
         self._ready: Future[ServerStatus] = Future()
         self._waiting: dict[int, Future[Any]] = {READY: self._ready}
         name = spec.identity
@@ -129,8 +130,7 @@ class Remote:
             if self.frozen or self.ended.is_set() or len(self._waiting) >= MAX_CALLS:
                 future.set_exception(self._cannot_ask())
                 return future
-            self._calls += 1
-            number = self._calls
+            number = next(self._numbers)
             self._waiting[number] = future
         try:
             with self._sending:

@@ -219,13 +219,13 @@ class PausingCluster(ServerCluster):
         """Empty the disk of *name*. Raise ServerError if it is up."""
         with self._lifecycle_lock:
             if self.phase(name).is_up:
-                raise ServerError(f"{name} is {self.phase(name)}: crash or stop it before its disk is emptied")
+                raise self._phase_error(name, "crash or stop it before its disk is emptied")
             self._slots[name].store = None
 
     def _start(self, name: ServerId, *, paused: bool) -> None:
         place = self._slots[name]
         if self.phase(name).is_up:
-            raise ServerError(f"{name} is {self.phase(name)}: it cannot be started")
+            raise self._phase_error(name, "it cannot be started")
         place.store = self._stores(name, place.store, losing_unsynced=place.loses_unsynced)
         place.loses_unsynced = False
         place.server = GatedServer(
@@ -253,7 +253,7 @@ class PausingCluster(ServerCluster):
 
     def _up(self, name: ServerId, verb: str) -> GatedServer:
         if not self.phase(name).is_up:
-            raise ServerError(f"{name} is {self.phase(name)}: there is nothing to {verb}")
+            raise self._phase_error(name, f"there is nothing to {verb}")
         return self.server(name)
 
     # Pausing
@@ -263,7 +263,7 @@ class PausingCluster(ServerCluster):
         rest.
         """
         if self.phase(name) is not Phase.RUNNING:
-            raise ServerError(f"{name} is {self.phase(name)}: only a running server can be paused")
+            raise self._phase_error(name, "only a running server can be paused")
         return self._wait_complete(self.gates.close([name], "pause"), timeout_s)
 
     def pause_all(self, *, timeout_s: float = PAUSE_TIMEOUT_S) -> Pause:
@@ -275,7 +275,7 @@ class PausingCluster(ServerCluster):
     def resume(self, name: ServerId) -> None:
         """Resume *name* with the remaining time of its timers. Raise ServerError unless it is paused."""
         if self.phase(name) is not Phase.PAUSED:
-            raise ServerError(f"{name} is {self.phase(name)}: only a paused server can be resumed")
+            raise self._phase_error(name, "only a paused server can be resumed")
         self.gates.open([name])
 
     def resume_all(self) -> tuple[ServerId, ...]:
@@ -343,7 +343,7 @@ class PausingCluster(ServerCluster):
         Raise ServerError unless the server is paused, and ValueError if *state* belongs to another server.
         """
         if self.phase(name) is not Phase.PAUSED:
-            raise ServerError(f"{name} is {self.phase(name)}: pause it before its state is changed")
+            raise self._phase_error(name, "pause it before its state is changed")
         self.call(name, lambda server: server.replace_state(state))
 
     def call(self, name: ServerId, function: Callable[[GatedServer], T], *, timeout_s: float = PAUSE_TIMEOUT_S) -> T:
@@ -401,7 +401,7 @@ class PausingCluster(ServerCluster):
         The counters are compared because a server that was visited first may receive a message from one that is visited
         later.
         """
-        running = [server for name in self.names if self.phase(name) is Phase.RUNNING for server in [self.server(name)]]
+        running = [self.server(name) for name in self.names if self.phase(name) is Phase.RUNNING]
         before = [server.status().counters for server in running]
         for server in running:
             wait([server.call(lambda: None)], PAUSE_TIMEOUT_S)

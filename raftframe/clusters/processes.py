@@ -34,6 +34,7 @@ from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import ExitStack
 from functools import partial
+from itertools import count
 from pathlib import Path
 from typing import Any, Final, TypeVar, TypeVarTuple
 
@@ -158,13 +159,14 @@ class ProcessCluster(ServerCluster, LinkControl):
     ) -> None:
         super().__init__(servers, joining, learners)
         self.addresses = dict(addresses) if addresses is not None else loopback_addresses(self.names)
-        self.cluster, self.key = cluster, key if key is not None else ClusterKey.random()
-        self.codec = codec if codec is not None else Codec()
+        self.cluster, self.key = cluster, key or ClusterKey.random()
+        self.codec = codec or Codec()
         self.data = None if data is None else Path(data)
-        self._states, self._store, self._timing, self._seed = states, store, timing, seed
-        self._monitors, self._on_news, self._prepare = monitors, on_news, prepare
+        self._seed, self._on_news, self._prepare = seed, on_news, prepare
+        self._make_spec = partial(
+            ServerSpec, states=states, store=store, timing=timing, monitors=monitors, event_logs=event_logs
+        )
         self._method: StartMethod = method
-        self._event_logs = event_logs
         is_new = self.data is None or not any(self.data.glob("*.sqlite"))
         if is_new:
             remove_event_logs(event_logs, self.names)
@@ -174,7 +176,7 @@ class ProcessCluster(ServerCluster, LinkControl):
         self._rules: dict[str, MessageRule] = {}
         self._disks: dict[ServerId, DiskTrouble] = {}
         self._points: dict[int, RemotePoint] = {}
-        self._numbers = 0
+        self._numbers = count(1)
         self._lifecycle_lock = threading.RLock()
         self._starter: ThreadPoolExecutor | None = None
 
@@ -320,7 +322,7 @@ class ProcessCluster(ServerCluster, LinkControl):
         """Empty the disk of *name*. Raise ServerError if it is up."""
         with self._lifecycle_lock:
             if self.is_up(name):
-                raise ServerError(f"{name} is {self.phase(name)}: crash or stop it before its disk is emptied")
+                raise self._phase_error(name, "crash or stop it before its disk is emptied")
             self._slots[name].incarnations, self._slots[name].is_new = 0, True
             if self.data is not None:
                 for file in sorted(self.data.glob(f"{name}.sqlite*")):
@@ -348,17 +350,17 @@ class ProcessCluster(ServerCluster, LinkControl):
 
     def pause_all(self) -> None:
         """Pause every server that is up and return when all rest. They do not pause at the same instant."""
-        for pending in [self._up(name, "pause").ask(calls.pause) for name in self.names if self.is_up(name)]:
+        for pending in self._ask_all("pause", calls.pause).values():
             pending.result(CALL_TIMEOUT_S)
 
     def resume(self, name: ServerId) -> None:
         """Resume *name* with the remaining time of its timers. Raise ServerError unless it is paused."""
         if not self.ask(name, calls.resume):
-            raise ServerError(f"{name} is {self.phase(name)}: only a paused server can be resumed")
+            raise self._phase_error(name, "only a paused server can be resumed")
 
     def resume_all(self) -> tuple[ServerId, ...]:
         """Resume every paused server and return their names."""
-        pending = {name: self._up(name, "resume").ask(calls.resume) for name in self.names if self.is_up(name)}
+        pending = self._ask_all("resume", calls.resume)
         return tuple(name for name, going in pending.items() if going.result(CALL_TIMEOUT_S))
 
     def pause_on(self, trigger: PauseTrigger, server: ServerId, *, scope: Scope = "server") -> RemotePoint:
@@ -367,8 +369,7 @@ class ProcessCluster(ServerCluster, LinkControl):
         With scope "all" the other servers are paused when this process learns of it. They may take steps until then.
         """
         with self._lifecycle_lock:
-            self._numbers += 1
-            number = self._numbers
+            number = next(self._numbers)
             point = self._points[number] = RemotePoint(str(trigger), scope)
         self.ask(server, Agent.arm, number, trigger, str(trigger))
         return point
@@ -437,7 +438,7 @@ class ProcessCluster(ServerCluster, LinkControl):
 
         If the process ends first, the future gets a ServerError, and the outcome is unknown.
         """
-        return self._up(name, "ask").ask_for_future(calls.submit, operation, client, serial)
+        return self.begin(name, calls.submit, operation, client, serial)
 
     def fire(self, name: ServerId, timer: Timer) -> None:
         """Make *timer* of *name* time out now, whether it runs or not."""
@@ -479,9 +480,8 @@ class ProcessCluster(ServerCluster, LinkControl):
     def _begin(self, name: ServerId, *, paused: bool, empty: bool) -> None:
         place = self._slots[name]
         if self.is_up(name):
-            raise ServerError(f"{name} is {self.phase(name)}: it cannot be started")
-        if place.remote is not None:
-            self._note_end(name)
+            raise self._phase_error(name, "it cannot be started")
+        self._note_end(name)
         if empty:
             self.wipe(name)
         if self.data is None and place.incarnations:
@@ -491,29 +491,24 @@ class ProcessCluster(ServerCluster, LinkControl):
         if self.data is not None:
             self.data.mkdir(parents=True, exist_ok=True)
         spec = self._prepare(self._spec(name, place, paused))
-        place.remote = Remote(spec, self._thread(), lambda news: self._take_news(name, news), self._method)
+        place.remote = Remote(spec, self._thread(), partial(self._take_news, name), self._method)
 
     def _spec(self, name: ServerId, place: _ProcessSlot, paused: bool) -> ServerSpec:
-        return ServerSpec(
+        return self._make_spec(
             identity=name,
             addresses=dict(self.addresses),
             configuration=self.configuration,
             cluster=self.cluster,
             key=self.key,
             codec=self.codec,
-            states=self._states,
-            store=self._store,
             data=self.data,
             create=place.is_new and not (self.data is not None and (self.data / f"{name}.sqlite").exists()),
-            timing=self._timing,
             seed=f"{self._seed} {name} {place.incarnations}",
-            monitors=self._monitors,
             paused=paused,
             cut=self._cut,
             holds=dict(self._holds),
             rules=dict(self._rules),
             disk=self._disks.get(name),
-            event_logs=self._event_logs,
         )
 
     def _wait_ready(self, names: Sequence[ServerId]) -> None:
@@ -584,10 +579,12 @@ class ProcessCluster(ServerCluster, LinkControl):
         phase, reason = (Phase.PAUSED, "frozen by SIGSTOP") if frozen_now else (place.phase, place.reason)
         return evolve(place.last, phase=phase, reason=reason)
 
+    def _ask_all(self, verb: str, function: Callable[[Agent, *Ts], T], *args: *Ts) -> dict[ServerId, Future[T]]:
+        return {name: self._up(name, verb).ask(function, *args) for name in self.names if self.is_up(name)}
+
     def _call_all(self, function: Callable[[Agent, *Ts], T], *args: *Ts) -> None:
         """Call *function* in every process that is up. Ignore processes that end during the call."""
-        pending = [(name, self._up(name, "tell").ask(function, *args)) for name in self.names if self.is_up(name)]
-        for name, future in pending:
+        for name, future in self._ask_all("tell", function, *args).items():
             try:
                 future.result(CALL_TIMEOUT_S)
             except ServerError:

@@ -180,9 +180,7 @@ class MemoryNetwork(LinkControl):
         self._holds: dict[str, Predicate] = {}
         self._delays: Alarms[int] | None = None
         self._numbers = 0
-        self._quiet = False
-        with self._lock:
-            self._update_quiet()
+        self._quiet = not interceptor
 
     def comms(self, identity: ServerId) -> MemoryComms:
         """Return the connection of *identity*. A restarted server needs a new one; messages on the wire stay there."""
@@ -228,8 +226,7 @@ class MemoryNetwork(LinkControl):
     def wire(self, target: ServerId | None = None) -> tuple[WireMessage, ...]:
         """Return the messages on the wire to *target*, or to all servers, in the order in which they would arrive."""
         with self._lock:
-            wires = self._wires.values() if target is None else [self._wires.get(target, [])]
-            return tuple(envelope for wire in wires for envelope in wire)
+            return tuple(self._all_envelopes() if target is None else self._wires.get(target, ()))
 
     def may_move(self) -> bool:
         """Return whether any message on the wire is neither held nor addressed to a stalled server."""
@@ -264,12 +261,10 @@ class MemoryNetwork(LinkControl):
         If the target is stalled, the message stays on the wire without a hold.
         """
         with self._lock:
-            wire = self._wires.get(envelope.message.target, [])
-            if envelope not in wire:
+            if not self._remove(envelope):
                 return False
             envelope.held.clear()
-            wire.remove(envelope)
-            wire.insert(0, envelope)
+            self._wires[envelope.message.target].insert(0, envelope)
         self._move(envelope.message.target)
         return True
 

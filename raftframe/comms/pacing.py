@@ -107,15 +107,15 @@ class Pacer:
     def reset(self) -> None:
         """Drop everything that is queued, because the peer has restarted."""
         self._waiting.clear()
-        self._message, self._at, self._completed = b"", 0, self._sent
-        self._requested_acks.clear()
+        self._abandon_message()
 
     def _next(self) -> Fragment:
         """Return the next fragment of the current message, or the first one of the next message."""
         if self._at >= len(self._message):
             self._message, self._at = self._waiting.popleft(), 0
-            self._first = self.reserve_sequence_numbers(-(-len(self._message) // self.chunk_bytes))
         number, count = self._at // self.chunk_bytes, -(-len(self._message) // self.chunk_bytes)
+        if number == 0:
+            self._first = self.reserve_sequence_numbers(count)
         payload = self._message[self._at : self._at + self.chunk_bytes]
         self._at += self.chunk_bytes
         self._sent += 1
@@ -127,6 +127,9 @@ class Pacer:
 
     def _on_ack_timeout(self) -> None:
         """Consider all fragments in flight lost, and with them the current message."""
+        self._abandon_message()
+        self.window = max(1, self.window // 2)
+
+    def _abandon_message(self) -> None:
         self._message, self._at, self._completed = b"", 0, self._sent
         self._requested_acks.clear()
-        self.window = max(1, self.window // 2)

@@ -292,7 +292,7 @@ class AuthenticatedPeers:
 
     def knows(self, peer: ServerId) -> bool:
         """Return whether the handshake with *peer* is done, so that messages can be sent there."""
-        return peer in self._peers and self._peers[peer].incarnation > 0
+        return self.incarnation_of(peer) > 0
 
     def handshakes(self) -> dict[ServerId, bytes]:
         """Return the handshake for each peer, to be sent when the server starts."""

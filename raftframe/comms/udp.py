@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import contextlib
 import errno
-import ipaddress
 import logging
 import os
 import random
@@ -117,7 +116,7 @@ class UDPComms:
             datagram_bytes=datagram_bytes,
             message_bytes=message_bytes,
         )
-        self._socket = _bound(identity, self._book.own) if listening is None else listening
+        self._socket = _bound(identity, self._book.family, self._book.own) if listening is None else listening
         self._socket.setblocking(False)
         self._waker, self._woken = socket.socketpair()
         self._thread: threading.Thread | None = None
@@ -349,9 +348,8 @@ def _reserved_ports(_process: int) -> Iterator[int | None]:
         yield from range(first + 1, first + _BLOCK_PORTS)
 
 
-def _bound(identity: ServerId, address: Address) -> socket.socket:
+def _bound(identity: ServerId, family: socket.AddressFamily, address: Address) -> socket.socket:
     """Return a socket that is bound to *address*. Raise CommsError."""
-    family = socket.AF_INET6 if ipaddress.ip_address(address[0]).version == 6 else socket.AF_INET
     bound = socket.socket(family, socket.SOCK_DGRAM)
     for option in (socket.SO_RCVBUF, socket.SO_SNDBUF):
         bound.setsockopt(socket.SOL_SOCKET, option, SOCKET_BUFFER_BYTES)

@@ -171,7 +171,8 @@ class Codec:
         """Return the bytes of *entry*. Raise WireError if its operation cannot be encoded."""
         command = entry.command
         if not isinstance(command, Command):
-            return _pack(self._entry_to_plain(entry))
+            parts = _configuration_parts(command) if isinstance(command, Configuration) else ()
+            return _pack([entry.term, *parts])
         return _ARRAY_OF_4 + _pack(entry.term) + self._command_bytes(command)
 
     def decode_entry(self, data: bytes) -> Entry:
@@ -302,12 +303,6 @@ class Codec:
         if serials != sorted(set(serials)):
             raise WireError("the answers of a session are in the order of their serials")
         return Session(parts[0], used, answers, given_up)
-
-    def _entry_to_plain(self, entry: Entry) -> list[object]:
-        command = entry.command
-        if isinstance(command, Configuration):
-            return [entry.term, *_configuration_parts(command)]
-        return [entry.term]
 
     def _entries_bytes(self, entries: Iterable[Entry]) -> bytes:
         """Return the concatenated bytes of *entries*.
@@ -485,13 +480,12 @@ def _configuration(parts: tuple[Any, ...]) -> Configuration:
     """Return the configuration that *parts* encode. Raise WireError if encoding would have written other parts."""
     if len(parts) not in (5, 6):
         raise WireError(f"a configuration has 5 parts or 6, not {len(parts)}")
-    voters, outgoing, learners, next_learners, auto_leave, *addresses = parts
-    groups = (voters, outgoing, learners, next_learners)
+    *groups, auto_leave = parts[:5]
     named = all(type(group) is tuple and all(type(name) is str for name in group) for group in groups)
     if not named or type(auto_leave) is not bool:
         raise WireError("a configuration has four arrays of names, and true or false")
     try:
-        configuration = Configuration(voters, outgoing, learners, next_learners, auto_leave, *addresses)
+        configuration = Configuration(*parts)
     except (ValueError, TypeError) as error:
         raise WireError(f"no configuration: {error!s:.200}") from error
     if _configuration_parts(configuration) != parts:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from attrs import define, field
+from functools import reduce
+
+from attrs import evolve
 
 from raftframe.api.storage import StorageError
 from raftframe.effects import (
@@ -15,49 +17,32 @@ from raftframe.effects import (
     WriteTermAndVote,
     written,
 )
-from raftframe.entries import Entry
-from raftframe.ids import Index, ServerId, Term
 from raftframe.log import Log
-from raftframe.server_state import DurableState, OwnFields, Snapshot
+from raftframe.server_state import DurableState
 
 
-@define
 class _Synced:
     """A mutable `DurableState`. With it the cost of a sync depends on the new writes, not on the size of the log."""
 
-    term: Term = 0
-    voted_for: ServerId | None = None
-    entries: list[Entry] = field(factory=list)
-    base_index: Index = 0
-    base_term: Term = 0
-    snapshot: Snapshot | None = None
-    own_fields: OwnFields = ()
-
-    @classmethod
-    def of(cls, stored: DurableState) -> _Synced:
-        log = stored.log
-        return cls(
-            stored.term, stored.voted_for, list(log), log.base_index, log.base_term, stored.snapshot, stored.own_fields
-        )
+    def __init__(self, stored: DurableState) -> None:
+        self._stored = stored
+        self._entries = list(stored.log)  # They replace the entries of `_stored`.
 
     def apply(self, write: Write) -> None:
         match write:
-            case WriteTermAndVote():
-                self.term, self.voted_for = write.term, write.voted_for
-            case WriteOwnFields():
-                self.own_fields = write.values
+            case WriteTermAndVote() | WriteOwnFields():
+                self._stored = written(self._stored, write)
             case TruncateLog():
-                del self.entries[write.last_index - self.base_index :]
+                del self._entries[write.last_index - self._stored.log.base_index :]
             case AppendToLog():
-                self.entries.extend(write.entries)
+                self._entries.extend(write.entries)
             case StoreSnapshot() | CompactLog():
-                after = _Synced.of(written(self.state(), write))
-                self.entries, self.base_index, self.base_term = after.entries, after.base_index, after.base_term
-                self.snapshot = after.snapshot
+                after = written(self.state(), write)
+                self._stored, self._entries = after, list(after.log)
 
     def state(self) -> DurableState:
-        log = Log(tuple(self.entries), self.base_index, self.base_term)
-        return DurableState(self.term, self.voted_for, log, self.snapshot, self.own_fields)
+        log = self._stored.log
+        return evolve(self._stored, log=Log(tuple(self._entries), log.base_index, log.base_term))
 
 
 class MemoryLogStore:
@@ -69,7 +54,7 @@ class MemoryLogStore:
 
     def __init__(self, stored: DurableState | None = None) -> None:
         stored = stored or DurableState()
-        self._synced = _Synced.of(stored)
+        self._synced = _Synced(stored)
         self._pending: list[Write] = []
         self._last_index = stored.log.last_index
         self._closed = False
@@ -85,10 +70,7 @@ class MemoryLogStore:
     @property
     def written(self) -> DurableState:
         """Return all written data, synced or not."""
-        state = self.synced
-        for write in self._pending:
-            state = written(state, write)
-        return state
+        return reduce(written, self._pending, self.synced)
 
     def crashed(self) -> MemoryLogStore:
         """Return a new store with the synced data of this one. This one does not change."""

@@ -62,7 +62,7 @@ def _verified_head(connection: sqlite3.Connection, path: Path, owner: StoreIdent
     rows = connection.execute(f"SELECT {_COLUMNS} FROM head").fetchall()
     if len(rows) != 1 or rows[0][-1] != sqlite_file.digest_of([owner.seed, *rows[0][:-1]]):
         raise damaged("the row with term and vote fails its checksum")
-    head, bodies = Head(*rows[0][:-1]), _snapshot_rows(connection)
+    head, bodies = Head(*rows[0][:-1]), sqlite_file.snapshot_rows(connection)
     if head.snapshot != (digest_of_snapshot(owner, bodies) if bodies else b""):
         raise damaged("the snapshot fails its checksum")
     tail, index = head.base, head.base_index
@@ -85,7 +85,7 @@ def _convert(connection: sqlite3.Connection, owner: StoreIdentity, head: Head) -
         tail = digest_of_entry(tail, index, body)
         digests.append((tail, index))
     connection.executemany("UPDATE entries SET digest = ? WHERE idx = ?", digests)
-    bodies = _snapshot_rows(connection)
+    bodies = sqlite_file.snapshot_rows(connection)
     unsplit = len(bodies) == 2 and bodies[1].startswith(_BINARY)  # the metadata, and one part that is bytes
     snapshot = digest_of_snapshot(owner, bodies, unsplit=unsplit) if bodies else b""
     connection.execute("DROP TABLE head")
@@ -98,7 +98,3 @@ def _convert(connection: sqlite3.Connection, owner: StoreIdentity, head: Head) -
 
 def _entry_rows(connection: sqlite3.Connection) -> Iterator[tuple[int, bytes, bytes]]:
     return connection.execute("SELECT idx, body, digest FROM entries ORDER BY idx")
-
-
-def _snapshot_rows(connection: sqlite3.Connection) -> list[bytes]:
-    return [body for (body,) in connection.execute("SELECT body FROM snapshot ORDER BY number")]

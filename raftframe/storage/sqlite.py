@@ -152,10 +152,13 @@ class SqliteLogStore:
         self._broken = "this store was closed"
         self._release()
 
-    def _known_head(self) -> Head:
-        """Return the head as last written."""
+    def _check_usable(self) -> None:
         if self._broken is not None:
             raise StorageError(f"{self.path}: {self._broken}")
+
+    def _known_head(self) -> Head:
+        """Return the head as last written."""
+        self._check_usable()
         if self._head is None:
             self.load()
         assert self._head is not None
@@ -244,8 +247,7 @@ class SqliteLogStore:
 
     def _load_snapshot(self, head: Head) -> Snapshot | None:
         """Return the snapshot after checking its digest. Raise StorageError."""
-        rows = self._connection.execute("SELECT body FROM snapshot ORDER BY number").fetchall()
-        bodies = [body for (body,) in rows]
+        bodies = sqlite_file.snapshot_rows(self._connection)
         sound = all(isinstance(body, bytes) for body in bodies)
         digest = sqlite_file.digest_of_snapshot(self._owner, bodies) if sound and bodies else b""
         if sound and digest != head.snapshot == sqlite_file.digest_of_snapshot(self._owner, bodies, unsplit=True):
@@ -317,8 +319,7 @@ class SqliteLogStore:
     @contextmanager
     def _guarded(self, doing: str) -> Iterator[None]:
         """Turn every error into a StorageError. After the first one, refuse all further use."""
-        if self._broken is not None:
-            raise StorageError(f"{self.path}: {self._broken}")
+        self._check_usable()
         try:
             yield
         except (*SqliteProblem, OSError, WireError, OverflowError, StorageError) as error:

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Final
 
 import msgpack
-from attrs import define, frozen
+from attrs import astuple, define, frozen
 
 from raftframe.api.storage import StorageError
 from raftframe.ids import Index, ServerId, Term
@@ -110,9 +110,8 @@ class Head:
     @property
     def values(self) -> tuple[object, ...]:
         """Return the columns of the row, without the seal."""
-        log = (self.last_index, self.tail, self.base_index, self.base_term, self.base)
-        extension = () if self.own_fields is None else (self.own_fields,)
-        return self.term, self.voted_for, *log, self.snapshot, self.syncs, *extension
+        values = astuple(self, recurse=False)
+        return values[:-1] if self.own_fields is None else values
 
 
 def new_head(owner: StoreIdentity) -> Head:
@@ -224,6 +223,11 @@ def read_head(connection: sqlite3.Connection, owner: StoreIdentity) -> Head:
         f"{path}: the row with term and vote fails its checksum: term and vote are lost, and nothing shows which "
         f"entries were there. Nothing was changed. A server must not continue without its synced data."
     )
+
+
+def snapshot_rows(connection: sqlite3.Connection) -> list[bytes]:
+    """Return the snapshot's metadata and parts, without verifying them."""
+    return [body for (body,) in connection.execute("SELECT body FROM snapshot ORDER BY number")]
 
 
 def write_head(connection: sqlite3.Connection, owner: StoreIdentity, head: Head) -> None:

@@ -57,7 +57,7 @@ def problem_with_wal(path: Path) -> str | None:
     sums = _sums(data[: _HEADER.size - 8], (0, 0), order)
     frames = _frames(data, header[2])
     if header[0] & ~1 == _MAGIC and sums == header[6:8]:
-        salt = (header[4], header[5])
+        salt = header[4:6]
         bad = _first_bad(frames, salt, sums, order)
     else:
         salt = frames[0].salt if frames else (0, 0)

@@ -7,11 +7,13 @@ import sys
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager, redirect_stdout
 from functools import wraps
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
 
 from checker.errors import UsageError
+from checker.traces.fitting import report_width, wrap_line
 from scenarios.deprecated.command_line import with_old_keys
 
 if TYPE_CHECKING:
@@ -21,6 +23,7 @@ NO_ESTIMATE = 10**12  # states: early estimates can have a hundred digits, and a
 EXIT_CODES = {"pass": 0, "known-bug": 0, "skip": 0, "fail": 1, "unknown": 3}
 
 NETWORK = click.Choice(["unordered", "fifo", "ever-sent", "tcp"])
+PATH = click.Path(path_type=Path)
 HELP_ALL = "--help-all"
 STDOUT = "raftframe.stdout"  # in the context of a command that prints JSON: the standard output
 
@@ -115,6 +118,9 @@ def setting_option(command: Callable[..., None]) -> Callable[..., None]:
     )(command)
 
 
+system_option = click.option("--system", metavar="FILE.py:NAME", help="Override the scenario's `system:` header.")
+
+
 def deadline_pairs(texts: Iterable[str]) -> tuple[tuple[str, str], ...]:
     """Return each `--deadline` as the setting that carries it."""
     from scenarios.language.settings import deadline_settings  # slow to import, and help is not
@@ -150,9 +156,14 @@ def pairs(texts: Iterable[str], option: str, example: str) -> dict[str, str]:
     return values
 
 
-def counted(number: int, noun: str) -> str:
-    """Return a number with its noun: `1 state`, `2,000 states`."""
-    return f"{number:,} {noun}" if number == 1 else f"{number:,} {noun}s"
+def print_wrapped(text: str, *, err: bool = False) -> None:
+    """Print *text* in the width of a report."""
+    click.echo("\n".join(wrap_line(text, report_width())), err=err)
+
+
+def print_warning(text: str) -> None:
+    """Print a warning to standard error."""
+    click.echo(f"warning: {text}", err=True)
 
 
 @contextmanager

@@ -34,8 +34,9 @@ def command(paths: tuple[str, ...], as_json: bool) -> None:
 
     selections = list(load_each(paths))
     refuse_errors(selections)
-    print_header_warnings(instance for each in selections for instance in each.file.instances)
-    covers = {instance.id: instance.header.covers for each in selections for instance in each.file.instances}
+    instances = [one for each in selections for one in each.file.instances]
+    print_header_warnings(instances)
+    covers = {instance.id: instance.header.covers for instance in instances}
     results, is_interrupted = [], False
     try:
         for each in (each for each in selections if each.file.instances):
@@ -48,7 +49,7 @@ def command(paths: tuple[str, ...], as_json: bool) -> None:
         {identity for instance in ran for identity in covers[instance.id]},
         {identity for instance in ran if instance.ok for identity in covers[instance.id]},
     )
-    systems = {instance.header.system for each in selections for instance in each.file.instances}
+    systems = {instance.header.system for instance in instances}
     has_own_system = not systems <= {None, *NAMED_SYSTEMS}
     marks = mark_hits(results, lists_rules=not has_own_system or not systems.isdisjoint({None, *NAMED_SYSTEMS}))
     failed = [instance.id for instance in ran if not instance.ok]

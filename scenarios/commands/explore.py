@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import click
 
 from checker.errors import UsageError
-from scenarios.commands.common import NETWORK, GroupedCommand, rules_options, setting_option
+from scenarios.commands.common import NETWORK, GroupedCommand, print_warning, rules_options, setting_option
 
 if TYPE_CHECKING:
     from scenarios.explorer.explorer import Explorer
@@ -67,27 +67,24 @@ def command(
 
     project = settings_of(Path.cwd()) if file is None and reference in (None, STANDARD_SYSTEM) and not app else None
     if file is None and reference is None and (app or state_map) and (own := project_system()):
-        click.echo(
-            f"warning: --app, --mutant and --state-map select the built-in Raft, so {own} is not explored", err=True
-        )
+        print_warning(f"--app, --mutant and --state-map select the built-in Raft, so {own} is not explored")
     if project is not None:  # the run is a scenario, which takes the rest from the table itself
         app, system = (one and project.seen_from(Path.cwd(), one) for one in (project.app, project.system))
         reference = reference or (system if state_map is None else None)
     if reference in (None, STANDARD_SYSTEM) or file is not None:
-        _refuse(invariant=bool(invariants), needed="--system without a FILE; a FILE has `invariant:` in its header")
-        _refuse(network=network not in (None, "unordered"), needed="--system FILE.py:NAME without a FILE")
-        _refuse(at=file is None and at_line is not None, needed="a FILE")
+        _refuse(invariant=invariants or None, needed="--system without a FILE; a FILE has `invariant:` in its header")
+        _refuse(network=None if network == "unordered" else network, needed="--system FILE.py:NAME without a FILE")
         if file is not None and (servers is not None or app is not None):
             raise UsageError(f"--{'app' if servers is None else 'servers'} is for new servers; {file} has its own")
         if file is None:
-            _refuse(setting=bool(settings), needed="a system of your own: add --system FILE.py:NAME")
+            _refuse(at=at_line, needed="a FILE")
+            _refuse(setting=settings or None, needed="a system of your own: add --system FILE.py:NAME")
             explorer = _explore_new(servers or 3, app or "bank", state_map, seed)
         else:
             explorer = explore_file(file, at_line, state_map, seed, reference, settings)
     else:
-        _refuse(at=at_line is not None, needed="a FILE")
-        given = {"app": app, "mutant": state_map, "seed": seed}
-        _refuse(**{name: value is not None for name, value in given.items()}, needed="Raft: leave out --system")
+        _refuse(at=at_line, needed="a FILE")
+        _refuse(app=app, mutant=state_map, seed=seed, needed="Raft: leave out --system")
         explorer = _explore_system(reference, servers, invariants, network, settings)
     try:
         server = ExplorerServer(explorer, port)
@@ -102,10 +99,10 @@ def command(
         click.echo()
 
 
-def _refuse(*, needed: str, **given: bool) -> None:
-    """Raise UsageError if an option is given without what it needs."""
-    for name, is_given in given.items():
-        if is_given:
+def _refuse(*, needed: str, **flags: object) -> None:
+    """Raise UsageError for the first of *flags* that is not None."""
+    for name, value in flags.items():
+        if value is not None:
             raise UsageError(f"--{name} needs {needed}")
 
 

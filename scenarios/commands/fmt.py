@@ -8,13 +8,13 @@ import click
 
 from checker.errors import UsageError
 from checker.traces.files import write_file
-from scenarios.commands.common import json_option, print_json
+from scenarios.commands.common import PATH, json_option, print_json
 from scenarios.commands.lint import skip_others_option
 from scenarios.saved_reports import scenarios_in
 
 
 @click.command("fmt")
-@click.argument("paths", nargs=-1, required=True, type=click.Path(path_type=Path))
+@click.argument("paths", nargs=-1, required=True, type=PATH)
 @click.option("--check", "only_check", is_flag=True, help="Change nothing; exit 1 if a file needs formatting.")
 @click.option("--upgrade", is_flag=True, help="Write `format: 3`. Some verbs then take other steps: run the files.")
 @skip_others_option

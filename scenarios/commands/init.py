@@ -18,7 +18,7 @@ from click.core import ParameterSource
 from checker.errors import UsageError
 from checker.pipes.build import missing_tool
 from checker.project import FILES, read_table
-from scenarios.commands.common import json_option, print_json
+from scenarios.commands.common import json_option, print_json, print_warning
 from scenarios.commands.projects import cargo, go_module
 from scenarios.commands.projects.installation import source_url, wheel, wheel_name
 from scenarios.commands.projects.scaffold import (
@@ -110,11 +110,11 @@ def command(subject: str, language: str, as_json: bool) -> None:
     except OSError as error:
         raise UsageError(f"{error.filename} cannot be written: {error.strerror}; run this in another folder") from error
     if not project_edition(folder):
-        click.echo(f"warning: this project has no edition; to get all checks and faults, write {SET_EDITION}", err=True)
+        print_warning(f"this project has no edition; to get all checks and faults, write {SET_EDITION}")
     if language in _LANGUAGES and (way_out := missing_tool(*_LANGUAGES[language].tools)) is not None:
-        click.echo(f"warning: the project cannot be built yet: {way_out}", err=True)
+        print_warning(f"the project cannot be built yet: {way_out}")
     if language == "rust" and cargo.is_member(repository_root(start) / ".github"):
-        click.echo('warning: Cargo takes .github for a crate; add exclude = [".github"] to your [workspace]', err=True)
+        print_warning('Cargo takes .github for a crate; add exclude = [".github"] to your [workspace]')
     prefix, kept = f"{folder.name}/" * (folder != start), [name for name in files if name not in written]
     if as_json:
         paths = [[os.path.normpath(prefix + name) for name in names] for names in (written, kept)]
@@ -152,10 +152,9 @@ def _write_project(subject: str, language: str, folder: Path, start: Path) -> tu
         outdated, edited = compare_library(folder, files) if language in _LANGUAGES else ([], [])
         if edited:  # the files of two releases do not compile together, so the SDK changes as a whole or not at all
             library = os.path.relpath(LIBRARY, start)
-            click.echo(
-                f"warning: {library} is not updated, because {os.path.relpath(edited[0], start)} is not as a release "
-                f"wrote it; to get this release's SDK, move {library} away, and run this again in {folder}",
-                err=True,
+            print_warning(
+                f"{library} is not updated, because {os.path.relpath(edited[0], start)} is not as a release "
+                f"wrote it; to get this release's SDK, move {library} away, and run this again in {folder}"
             )
             files = {name: text for name, text in files.items() if not is_in_library(name) or Path(name).exists()}
             outdated = []
@@ -163,7 +162,7 @@ def _write_project(subject: str, language: str, folder: Path, start: Path) -> tu
         if outdated and Path(workflow).is_file():  # CI must run the raftframe that the new SDK belongs to
             text = Path(workflow).read_text(encoding="utf-8", errors="surrogateescape")
             if (old := _COPY.search(text)) is None:
-                click.echo(f"warning: the SDK is updated; let {workflow} install this raftframe too", err=True)
+                print_warning(f"the SDK is updated; let {workflow} install this raftframe too")
             elif old[0] != copy:
                 files[workflow] = text.replace(old[0], copy)
                 outdated += [workflow, old[0]]
@@ -177,7 +176,7 @@ def _write_project(subject: str, language: str, folder: Path, start: Path) -> tu
 
 def _print_changes(changes: go_module.SetupReport, *, as_json: bool) -> None:
     for warning in changes.warnings:
-        click.echo(f"warning: {warning}", err=True)
+        print_warning(warning)
     if as_json:
         print_json({"format": 1, "written": changes.written, "kept": changes.kept})
         return
@@ -280,7 +279,7 @@ def _check_existing_settings(subject: str) -> None:
             f'{problem}; run this in a new subfolder, or write system = "{table[key]}" in [tool.raftframe], '
             "without app, options and commands"
         )
-    click.echo(f"warning: {problem}; add --{key} {table[key]}, or change [tool.raftframe]", err=True)
+    print_warning(f"{problem}; add --{key} {table[key]}, or change [tool.raftframe]")
 
 
 def _table_of(subject: str) -> dict[str, Any]:

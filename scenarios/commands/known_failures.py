@@ -18,10 +18,10 @@ from typing import Final
 from attrs import evolve
 
 from checker.traces.baseline import Baseline, KnownFailure
+from checker.traces.fitting import counted
 from checker.traces.signature import SHARED_SIGNATURE
 from checker.traces.system_names import is_same_system
 from scenarios.baseline import add_to_covered, is_newer_than, name_in
-from scenarios.commands.common import counted
 from scenarios.language.diagnostics import Diagnostic, Severity
 from scenarios.language.loaded import Instance
 from scenarios.language.project import split_instance_id

@@ -13,6 +13,7 @@ import click
 from checker.errors import UsageError
 from checker.traces.files import write_file
 from scenarios.commands import check, run
+from scenarios.commands.common import PATH
 from scenarios.saved_reports import REPORTS
 
 _ADAPTER: Final = '''"""A solution of the lab, for --system of any command. `raftframe lab` writes this file."""
@@ -25,7 +26,7 @@ _STRICT: Final = ("strict_recovery", "clock", "any_role")
 
 
 @click.command("lab")
-@click.argument("folder", type=click.Path(path_type=Path))
+@click.argument("folder", type=PATH)
 @click.option(
     "--fields",
     type=click.Path(path_type=Path, exists=True, dir_okay=False),

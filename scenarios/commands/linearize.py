@@ -14,7 +14,8 @@ from attrs import evolve
 
 from checker.errors import UsageError, did_you_mean
 from checker.traces.files import write_file
-from scenarios.commands.common import EXIT_CODES, counted, json_option, pairs, print_json
+from checker.traces.fitting import counted
+from scenarios.commands.common import EXIT_CODES, PATH, json_option, pairs, print_json
 from scenarios.commands.output import printable
 
 if TYPE_CHECKING:
@@ -27,7 +28,7 @@ MOST_SHOWN = 20  # calls that contradict each other; the page and the JSON have 
 
 
 @click.command("linearize")
-@click.argument("file", type=click.Path(path_type=Path))
+@click.argument("file", type=PATH)
 @click.option(
     "--model",
     metavar="NAME",
@@ -40,7 +41,7 @@ MOST_SHOWN = 20  # calls that contradict each other; the page and the JSON have 
     help="Whether Jepsen's values are key-value pairs. Detected from the calls by default.",
 )
 @click.option("--limit", "limits", multiple=True, metavar="time=SECONDS", help="Stop the search after this time.")
-@click.option("--html", "page", type=click.Path(path_type=Path), metavar="FILE", help="Render the history as HTML.")
+@click.option("--html", "page", type=PATH, metavar="FILE", help="Render the history as HTML.")
 @json_option
 def command(
     file: Path,
@@ -97,7 +98,7 @@ def command(
     if page is not None:
         from checker.views.history_page import render_history
 
-        write_file(page, render_history(history, contradiction, judgement.verdict).encode(errors="backslashreplace"))
+        write_file(page, render_history(history, contradiction, judgement.verdict))
         click.echo(f"wrote {page}", err=True)
     if as_json:
         print_json(_as_json(history, specification, judgement, contradiction))

@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING
 
 import click
 
-from scenarios.commands.common import counted, json_option, print_json
+from checker.traces.fitting import counted
+from scenarios.commands.common import json_option, print_json
 from scenarios.commands.loading import load_each, print_header_warnings
 
 if TYPE_CHECKING:

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import click
 from attrs import evolve, frozen
 
 from checker.errors import UsageError
 from checker.programs import programs_of
-from scenarios.commands.common import counted
+from checker.traces.fitting import counted
 from scenarios.language.project import split_instance_id
 from scenarios.saved_reports import scenarios_in
 
@@ -28,9 +28,14 @@ class FileSelection:
     binding: str | None = None
     is_named: bool = False  # on the command line; otherwise it was found in a folder
 
-    def picks(self, instance: Instance) -> bool:
-        """Check whether *instance* is one of the instances to use."""
-        return self.binding is None or instance.id.endswith(f"[{self.binding}]")
+    @property
+    def picked(self) -> list[Instance]:
+        """Return the instances of the file that the command line asks for."""
+        return [one for one in self.file.instances if self.binding is None or one.id.endswith(f"[{self.binding}]")]
+
+    def with_file(self, **changes: Any) -> FileSelection:
+        """Return this selection with *changes* to the fields of its file."""
+        return evolve(self, file=evolve(self.file, **changes))
 
 
 def load_each(
@@ -87,13 +92,11 @@ def one_instance(source: str, state_map: str | None, system: str | None = None, 
     (selection,) = load_each([source], system=system, settings=settings)
     refuse_errors([selection])
     refuse_unknown_instances([selection])
-    chosen = [instance for instance in selection.file.instances if selection.picks(instance)]
+    chosen = selection.picked
     if len(chosen) > 1:
         others = ", ".join(instance.id for instance in chosen[1:])
         click.echo(f"{chosen[0].id} (the file also has {others})", err=True)
-    if with_header_errors([evolve(selection, file=evolve(selection.file, instances=(chosen[0],)))], state_map)[
-        0
-    ].file.errors:
+    if with_header_errors([selection.with_file(instances=(chosen[0],))], state_map)[0].file.errors:
         raise click.exceptions.Exit(2)
     print_header_warnings(chosen[:1])
     return chosen[0]
@@ -134,8 +137,8 @@ def _checked(selection: FileSelection, state_map: str | None, printed: set[str])
     from scenarios.runner.setting_up import diagnostic_of, dialect_of
 
     found: dict[str, Diagnostic] = {}
-    for instance in selection.file.instances:
-        if selection.picks(instance) and instance.skip_reason is None:
+    for instance in selection.picked:
+        if instance.skip_reason is None:
             try:
                 header = instance.header
                 keeps_its_own = header.system is not None and header.names_its_rules and not selection.is_named
@@ -148,15 +151,13 @@ def _checked(selection: FileSelection, state_map: str | None, printed: set[str])
                 printed.add(str(error))
     if not found:
         return selection
-    return evolve(
-        selection, file=evolve(selection.file, instances=(), diagnostics=(*selection.file.diagnostics, *found.values()))
-    )
+    return selection.with_file(instances=(), diagnostics=(*selection.file.diagnostics, *found.values()))
 
 
 def refuse_unknown_instances(selections: Iterable[FileSelection]) -> None:
     """Raise UsageError for a file on the command line that lacks the instance in brackets."""
     for each in selections:
-        if each.is_named and not any(map(each.picks, each.file.instances)):
+        if each.is_named and not each.picked:
             known = ", ".join(instance.id for instance in each.file.instances)
             binding = "" if each.binding is None else f"[{each.binding}]"
             raise UsageError(

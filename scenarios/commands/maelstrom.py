@@ -14,6 +14,7 @@ import click
 from checker.errors import UsageError
 from checker.traces.files import write_file
 from scenarios.commands import check
+from scenarios.commands.common import PATH
 from scenarios.saved_reports import REPORTS
 
 _SYSTEM: Final = '''"""A Maelstrom test, for scenarios and --system. `raftframe maelstrom test` writes this file."""
@@ -59,7 +60,7 @@ def _fraction(availability: str) -> float:
 @click.command("maelstrom")
 @click.argument("action", metavar="test")
 @click.argument("args", nargs=-1, metavar="[-- ARGUMENTS]")
-@click.option("--bin", "program", type=click.Path(path_type=Path), metavar="FILE", help="The Python script of a node.")
+@click.option("--bin", "program", type=PATH, metavar="FILE", help="The Python script of a node.")
 @click.option(
     "-w",
     "--workload",

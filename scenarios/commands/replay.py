@@ -16,12 +16,15 @@ from checker.model.late_threads import restarts_for_threads
 from checker.model.system_info import SystemInfo, describe_fault_model, without_edition
 from scenarios.commands.common import (
     EXIT_CODES,
+    PATH,
     json_option,
     pairs,
     print_json,
+    print_wrapped,
     rules_options,
     setting_option,
     setting_pairs,
+    system_option,
 )
 from scenarios.commands.ignoring import ignore_option, ignoring, refuse_unknown_rules
 from scenarios.commands.loading import is_scenario_name, one_instance
@@ -51,7 +54,7 @@ _LONGEST_UNASKED: Final = 60  # lines of source; more would push the steps off t
 @click.option("--to", "to_line", type=click.IntRange(1), help="Stop before the first line after this one.")
 @rules_options
 @click.option("--seed", type=int, help="Use this seed instead of the scenario's own.")
-@click.option("--system", metavar="FILE.py:NAME", help="Override the scenario's `system:` header.")
+@system_option
 @setting_option
 @ignore_option
 @click.option(
@@ -59,7 +62,7 @@ _LONGEST_UNASKED: Final = 60  # lines of source; more would push the steps off t
     help="Open Python's debugger at an exception, before the step that fails, or else at the line of --to.",
 )  # fmt: skip
 @click.option(
-    "--html", "page", type=click.Path(path_type=Path), metavar="FILE",
+    "--html", "page", type=PATH, metavar="FILE",
     help="Also render the run as HTML, with your own fields of servers and messages.",
 )  # fmt: skip
 @click.option(
@@ -376,15 +379,13 @@ def _check_recovery(
     from checker.model.properties import as_property
     from checker.raft.simulation.recheck import RecoveryCheck, recovery_config, stuck_after
     from checker.simulation.guide import Inconclusive, guide_of
-    from checker.traces.schedule import saved_step
 
     if not guide_of(faults.system).tests_recovery:
         raise UsageError("the trace is about a Raft that does not recover, and this system is no Raft: name an adapter")
-    steps = [step for line in faults.lines if (step := saved_step(faults.system, line))]
     question = recovery_config(faults.system, map(as_property, properties), **space)
     check = RecoveryCheck.of(trace)
     try:
-        found = stuck_after(steps, check, question)
+        found = stuck_after(faults.saved_steps(), check, question)
     except Inconclusive:
         return "unknown", "the cluster never settles after the saved faults: search again", None
     if found is None:
@@ -403,7 +404,7 @@ def _end_with(
     as_json: bool,
     debugs: bool,
 ) -> None:
-    from checker.traces.fitting import cut_line, report_width, wrap_line
+    from checker.traces.fitting import cut_line, report_width
     from checker.traces.json_format import to_json
     from checker.traces.recorder import stop_before_blamed_step
     from checker.views import print_text
@@ -416,9 +417,7 @@ def _end_with(
         _print_source(trace, steps)
         line = f"{verdict}: {source}{f' ({reason})' if reason else ''}"
         is_stated = any(reason == _stated(found) for found in trace.violations)
-        click.echo(
-            cut_line(line.splitlines()[0], report_width()) if is_stated else "\n".join(wrap_line(line, report_width()))
-        )
+        print_wrapped(cut_line(line.splitlines()[0], report_width()) if is_stated else line)
     if debugs:
         _say_why_not_stopped(stop_before_blamed_step(trace))
     raise click.exceptions.Exit(EXIT_CODES[verdict])

@@ -12,7 +12,7 @@ import click
 
 from checker.errors import UsageError
 from checker.traces.files import write_file
-from scenarios.commands.common import rules_options
+from scenarios.commands.common import PATH, rules_options, system_option
 from scenarios.commands.loading import is_scenario_name, one_instance
 from scenarios.commands.output import print_document
 
@@ -30,10 +30,10 @@ if TYPE_CHECKING:
     help="The default is html for an output that ends in .html, and else text.",
 )
 @click.option("--json", "as_json", is_flag=True, help="The same as --format json.")
-@click.option("-o", "--output", type=click.Path(path_type=Path), help="Write here, not to the terminal.")
+@click.option("-o", "--output", type=PATH, help="Write here, not to the terminal.")
 @rules_options
 @click.option("--seed", type=int, help="Override the scenario's seed.")
-@click.option("--system", metavar="FILE.py:NAME", help="Override the scenario's `system:` header.")
+@system_option
 def command(
     source: str,
     form: str | None,

@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from checker.errors import UsageError
-from scenarios.commands.common import EXIT_CODES, counted, json_option, print_json
+from checker.traces.fitting import counted
+from scenarios.commands.common import EXIT_CODES, PATH, json_option, print_json
 from scenarios.commands.output import printable
 
 if TYPE_CHECKING:
@@ -20,7 +21,7 @@ MOST_SHOWN = 10  # places where events are missing
 
 
 @click.command("validate")
-@click.argument("paths", metavar="LOG...", nargs=-1, required=True, type=click.Path(path_type=Path))
+@click.argument("paths", metavar="LOG...", nargs=-1, required=True, type=PATH)
 @json_option
 def command(paths: tuple[Path, ...], as_json: bool) -> None:
     """Check that the events in LOG conform to Raft, and report the first divergence.

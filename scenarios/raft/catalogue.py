@@ -12,6 +12,8 @@ from pathlib import Path
 
 from attrs import frozen
 
+from checker.grouping import grouped
+
 
 @frozen
 class CatalogueEntry:
@@ -72,12 +74,8 @@ def coverage(
 
     An id that no list has counts for nothing, and stands in the row of its prefix; prefixes unknown too come last.
     """
-    by_source: dict[str, list[str]] = {}
-    for entry in entries().values():
-        by_source.setdefault(entry.source, []).append(entry.id)
-    unknown: dict[str, list[str]] = {}
-    for identity in sorted(set(written) - entries().keys()):
-        unknown.setdefault(identity.partition("/")[0], []).append(identity)
+    by_source = grouped((entry.source, entry.id) for entry in entries().values())
+    unknown = grouped((identity.partition("/")[0], identity) for identity in sorted(set(written) - entries().keys()))
     rows = []
     for source in by_source | unknown:
         ids = set(by_source.get(source, ()))

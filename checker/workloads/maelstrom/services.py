@@ -102,9 +102,14 @@ def _apply(store: Store, request: Body) -> tuple[Body, str | None]:
     return {"type": "error", "code": PRECONDITION_FAILED, "text": text}, None
 
 
-def _linearizable(state: StoreState, _node: str, request: Body) -> tuple[StoreState, Body]:
-    reply, written = _apply(state.versions[0], request)
+def _apply_at(state: StoreState, age: int, request: Body) -> tuple[StoreState, Body]:
+    """Answer *request* from the version of that *age*. A write goes on top of the latest version."""
+    reply, written = _apply(state.versions[age], request)
     return state if written is None else state.with_value(_field(request, "key"), written), reply
+
+
+def _linearizable(state: StoreState, _node: str, request: Body) -> tuple[StoreState, Body]:
+    return _apply_at(state, 0, request)
 
 
 def _sequential(state: StoreState, node: str, request: Body) -> tuple[StoreState, Body]:
@@ -120,9 +125,8 @@ def _sequential(state: StoreState, node: str, request: Body) -> tuple[StoreState
 def _last_write_wins(state: StoreState, node: str, request: Body) -> tuple[StoreState, Body]:
     """Serve a request at a replica that may lag. Its write overwrites those that the replica has missed."""
     age = state.draw_age(node, is_monotonic=False)
-    reply, written = _apply(state.versions[age], request)
     state = evolve(state, versions=state.versions[: age + 1]).seen_by(node, age)  # the older replicas catch up
-    return state if written is None else state.with_value(_field(request, "key"), written), reply
+    return _apply_at(state, age, request)
 
 
 def _timestamp(state: StoreState, _node: str, _request: Body) -> tuple[StoreState, Body]:

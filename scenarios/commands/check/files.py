@@ -6,6 +6,7 @@ import os
 import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from itertools import chain, count
 from pathlib import Path
 from typing import Any, Final
@@ -165,15 +166,9 @@ def _write_failure(
         trace = _with_output(trace, failure)
     origin = {"generated": command, "ignore": ", ".join(options.ignore)}
     is_test = options.scenario_file is not None and options.scenario_file.suffix == ".py"
+    write = partial(_test, options, subject) if is_test else subject.write
     texts: dict[str, tuple[Path | None, Callable[[Path], str]]] = {
-        "test": (
-            options.scenario_file if is_test else None,
-            lambda path: _test(options, subject, failure, path, origin),
-        ),
-        "scenario": (
-            None if is_test else options.scenario_file,
-            lambda path: subject.write(failure, path, origin),
-        ),
+        "test" if is_test else "scenario": (options.scenario_file, lambda path: write(failure, path, origin)),
         "html": (options.html_file, lambda _path: render_html(trace)),
         "trace": (options.trace_file, lambda _path: to_json(trace)),
     }

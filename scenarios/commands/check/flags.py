@@ -19,7 +19,7 @@ import click
 from attrs import evolve, frozen
 
 from checker.errors import UsageError
-from scenarios.commands.common import NETWORK, chosen_rules, pairs
+from scenarios.commands.common import NETWORK, PATH, chosen_rules, pairs, print_warning
 
 
 class SearchKind(enum.Flag):
@@ -57,7 +57,7 @@ HEADINGS: Final = (
     "Output",
 )
 RUNS, HOLDS, SIZE, METHOD, LARGE, OUTPUT = HEADINGS
-_FOLDER: Final = click.Path(path_type=Path)
+_FOLDER: Final = PATH
 _FILE: Final = click.Path(path_type=Path, dir_okay=False)  # refused before the search, not after it
 MOST_SERVERS: Final = 1_000
 _COUNT, _SEED = click.IntRange(1), click.IntRange(0)
@@ -321,7 +321,7 @@ class CheckOptions:
         )
         if settings is not None and settings.system and (wants_ours or given.app):
             flags = "--app, --mutant, --state-map, --option and --command"
-            click.echo(f"warning: {flags} select the built-in Raft, so {settings.system} is not checked", err=True)
+            print_warning(f"{flags} select the built-in Raft, so {settings.system} is not checked")
         if settings is None or not settings.is_about(given, here) or (settings.system and wants_ours):
             return self
         header = with_settings(given, here / "check")
@@ -341,7 +341,7 @@ class CheckOptions:
         if chosen.searches is not SearchKind.RECOVERY:
             return evolve(chosen, invariants=header.invariants, network=self.network or settings.network)
         if settings.invariants:
-            click.echo(f"warning: --eventually does not check {', '.join(settings.invariants)}", err=True)
+            print_warning(f"--eventually does not check {', '.join(settings.invariants)}")
         return chosen
 
     def command_line(self) -> str:

@@ -12,10 +12,10 @@ from checker.search.known import KnownFindings, entry_of, may_be_known, without_
 from checker.search.report import Report
 from checker.search.wording import shortfall, why_void
 from checker.traces.baseline import Baseline
+from checker.traces.fitting import counted
 from checker.traces.system_names import is_same_system, settings_in
 from scenarios.baseline import name_in, open_baseline, project_baseline
 from scenarios.commands.check.flags import CheckOptions
-from scenarios.commands.common import counted
 
 
 @frozen

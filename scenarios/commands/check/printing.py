@@ -13,16 +13,17 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 from attrs import asdict
 
+from checker.grouping import grouped
 from checker.model.abilities import abilities_of
 from checker.model.system import System
 from checker.search.known import is_known
 from checker.search.wording import brief_notes, unfinished_shrink
-from checker.traces.fitting import PRINTED_WIDTH, cut_line, report_width, wrap_line
+from checker.traces.fitting import counted, cut_line, report_width
 from checker.traces.lines import one_line
 from checker.traces.trace import FAILING_RUNS, SCRIPT
-from checker.views.text import render_text
+from checker.views.text import render_brief
 from scenarios.commands.check.flags import CheckOptions, Source
-from scenarios.commands.common import counted
+from scenarios.commands.common import print_wrapped
 from scenarios.language.vocabulary import NETWORK_BUDGETS
 
 if TYPE_CHECKING:
@@ -48,7 +49,7 @@ def report_as_json(result: BaselineResult, files: WrittenFiles) -> dict[str, Any
         "format": 1,
         "verdict": result.verdict,
         "complete": report.complete,
-        "limits_hit": list(report.limits_hit),
+        "limits_hit": report.limits_hit,
         "states": report.states,
         "transitions": report.transitions,
         "depth": report.depth,
@@ -64,13 +65,13 @@ def report_as_json(result: BaselineResult, files: WrittenFiles) -> dict[str, Any
         "not_reused": report.not_reused,
         "steps_compared": report.steps_compared,
         "not_compared": report.not_compared,
-        "not_covered": list(report.not_covered),
+        "not_covered": report.not_covered,
         "not_explored": report.not_explored,
         "deadlocks": report.deadlocks,
         "visited_bytes": report.visited_bytes,
         "disk_bytes": report.disk_bytes,
         "collision_probability": report.collision_probability,
-        "reduced_by": list(report.reduced_by),
+        "reduced_by": report.reduced_by,
         "not_reduced": dict(report.not_reduced),
         "decided_by": report.decided_by,
         "states_represented": report.states_represented,
@@ -79,15 +80,15 @@ def report_as_json(result: BaselineResult, files: WrittenFiles) -> dict[str, Any
         "marks": dict(report.marks),
         "events": dict(report.events),
         "first_depth": dict(report.first_depth),
-        "never_enabled": list(report.never_enabled),
+        "never_enabled": report.never_enabled,
         **report.system_info._asdict(),
-        "properties": list(report.properties),
-        "happened": list(report.happened),
-        "unconfirmed": list(report.unconfirmed),
-        "exercised": list(report.exercised),
+        "properties": report.properties,
+        "happened": report.happened,
+        "unconfirmed": report.unconfirmed,
+        "exercised": report.exercised,
         "not_exercised": dict(report.not_exercised),
         "missed": [{"name": one.name, "why": one.why.value} for one in report.missed],
-        "warnings": list(report.warnings),
+        "warnings": report.warnings,
         "never_ran": None if report.never_ran is None else [asdict(code) for code in report.never_ran],
         "lines_not_measured": report.lines_not_measured,
         "next_step": report.next_step or (result.summary if result.verdict == "unknown" else None),
@@ -113,7 +114,7 @@ def _plain(_owner: object, _field: object, value: object) -> object:
 
 
 def _counterexample_as_json(failure: Counterexample, files: Mapping[str, str]) -> dict[str, Any]:
-    table = render_text(failure.trace, width=PRINTED_WIDTH, brief=True)
+    table = render_brief(failure.trace)
     return {
         "property": failure.property,
         "signature": str(failure.signature()),
@@ -143,24 +144,22 @@ def print_report(result: BaselineResult, options: CheckOptions, system: System) 
     report = result.report
     _print_runs(report, is_brief=not options.verbose)
     _print_known(report)
-    _echo(f"{result.verdict}: {result.summary or report.summary(' '.join(options.bounds))} ({report.seconds:.1f} s)")
+    print_wrapped(
+        f"{result.verdict}: {result.summary or report.summary(' '.join(options.bounds))} ({report.seconds:.1f} s)"
+    )
     if options.verbose:
         _print_engine(report, options)
     _print_memory(report)
     if report.reached is None and options.goal is not None:
-        _echo(f"  {options.goal} was not reached" + (": nothing leads to it" if report.complete else ""))
+        print_wrapped(f"  {options.goal} was not reached" + (": nothing leads to it" if report.complete else ""))
     for line in report.notes() if options.verbose else brief_notes(report, "-v"):
-        _echo(f"  {line}")
+        print_wrapped(f"  {line}")
     if report.verdict != "fail" and not report.known and not options.eventually and options.state_map:
         _print_mutant_hint(options.state_map)
     if report.violations and options.seed is not None:
         _print_exclusions(report, options)
     if options.coverage:
         click.echo(_coverage_text(report, system))
-
-
-def _echo(text: str) -> None:
-    click.echo("\n".join(wrap_line(text, report_width())))
 
 
 def _print_engine(report: Report, options: CheckOptions) -> None:
@@ -193,7 +192,7 @@ def _print_runs(report: Report, *, is_brief: bool) -> None:
         click.echo("")
     for departure in report.departures:
         if is_brief and report.violations:
-            _echo(one_line(f"warning: another run, which -v shows, violates {departure.trace.title}"))
+            print_wrapped(one_line(f"warning: another run, which -v shows, violates {departure.trace.title}"))
             continue
         if departure.sampled_size is not None and departure.property in report.properties:
             click.echo(f"warning: this run has {departure.sampled_size} servers, a size that you did not ask for")
@@ -205,7 +204,7 @@ def _print_runs(report: Report, *, is_brief: bool) -> None:
 
 def _print_known(report: Report) -> None:
     for known in report.known:
-        _echo(one_line(f"known: {known.counterexample.signature()}  ({known.why})"))
+        print_wrapped(one_line(f"known: {known.counterexample.signature()}  ({known.why})"))
         if (runs := known.counterexample.trace.about.get(FAILING_RUNS)) is not None:
             click.echo(f"  in {runs} runs")
     if report.known:
@@ -223,7 +222,7 @@ def _print_exclusions(report: Report, options: CheckOptions) -> None:
         click.echo(f"  this run has {budget}; if your network has none, add --without {budget}")
     own = [f"--without {budget}" for budget in spent if budget not in NETWORK_BUDGETS.values()]
     if own and options.verbose:
-        _echo(f"  without --bound, every event may happen; leave out one of this run with {' or '.join(own)}")
+        print_wrapped(f"  without --bound, every event may happen; leave out one of this run with {' or '.join(own)}")
 
 
 def _print_samples(report: Report) -> None:
@@ -237,7 +236,7 @@ def _print_samples(report: Report) -> None:
             f"  {counted(report.steps_reused, 'result')} came from an earlier run, and a sample was the same again"
         )
     if report.not_compared is not None and os.environ.get(SWITCH) != "off":
-        _echo(f"  not compared with a process that has another hash seed: {report.not_compared}")
+        print_wrapped(f"  not compared with a process that has another hash seed: {report.not_compared}")
     elif 0 < report.steps_compared < report.distinct_steps:
         click.echo(f"  {counted(report.steps_compared, 'step')} of these were compared with another process, and equal")
 
@@ -291,9 +290,8 @@ def _print_reductions(report: Report) -> None:
     """Print what symmetry has saved, and why the search did not use other reductions."""
     if report.states_represented is not None:
         click.echo(f"  symmetry alone: {report.states_represented / report.states:.2f} times fewer states")
-    for reason in dict.fromkeys(report.not_reduced.values()):
-        names = [name for name, why in report.not_reduced.items() if why == reason]
-        _echo(f"  not reduced by {', '.join(names)}: {reason}")
+    for reason, names in grouped((why, name) for name, why in report.not_reduced.items()).items():
+        print_wrapped(f"  not reduced by {', '.join(names)}: {reason}")
 
 
 def print_files(files: WrittenFiles) -> None:

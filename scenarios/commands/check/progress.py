@@ -13,12 +13,12 @@ from checker.engine.watchdog import ProgressCallback, SearchProgress
 from checker.model.caveats import join_caveats
 from checker.model.describing.description import shorten
 from checker.search.report import Report
+from checker.traces.fitting import counted
 from checker.traces.lines import one_line
 from checker.traces.signature import Signature
 from scenarios.commands.check.flags import CheckOptions
 from scenarios.commands.check.known_findings import BaselineResult
 from scenarios.commands.check.printing import announce
-from scenarios.commands.common import counted
 from scenarios.commands.processes.signals import keep_failure
 
 

@@ -27,7 +27,7 @@ from checker.search.facts import Missed
 from checker.search.report import Counterexample
 from checker.simulation import RECOVERS
 from scenarios.commands.check.flags import CheckOptions, SearchKind, Source
-from scenarios.commands.common import deadline_pairs, pairs, setting_pairs
+from scenarios.commands.common import deadline_pairs, pairs, print_warning, setting_pairs
 from scenarios.commands.loading import print_header_warnings
 from scenarios.language.loaded import Header
 from scenarios.runner.importing import importing_from
@@ -164,7 +164,7 @@ def _after_scenario(options: CheckOptions, path: Path) -> Iterator[Subject]:
         try:
             plan = plan_of(session.run, (), ())
             for one in plan.temporal:
-                click.echo(f"warning: this search does not check {one.name}: write an `explore` for it", err=True)
+                print_warning(f"this search does not check {one.name}: write an `explore` for it")
             for line, reason in plan.left_out:
                 click.echo(f"{line.span}: warning: this search does not check this line: {reason}", err=True)
             plan.temporal.clear()

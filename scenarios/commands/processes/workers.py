@@ -31,6 +31,7 @@ from checker.errors import CheckerError, UsageError
 from checker.exit_work import find_exit_work
 from checker.machine import end_with_parent, require_unix, usable_cores
 from checker.own_code import package_of
+from scenarios.commands.common import print_warning
 from scenarios.commands.processes import signals
 from scenarios.runner.importing import OURS
 from scenarios.stalls import watch_calls
@@ -84,7 +85,7 @@ def run_in_workers(
             if outcome.exit_work is not None and not has_warned:
                 has_warned = True
                 lost = f"what the workers collect for {outcome.exit_work} is lost"
-                click.echo(f"warning: {lost}; pass --workers 1 to keep it", err=True)
+                print_warning(f"{lost}; pass --workers 1 to keep it")
             yield from outcome.replay()
         if pool.is_stopping or is_interrupted():
             raise KeyboardInterrupt

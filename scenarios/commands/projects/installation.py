@@ -14,10 +14,10 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from checker.own_code import PACKAGES
 from checker.pipes.libraries import INSTALLED_SDK, sdk_folder
 
 HOME: Final = Path(__file__).resolve().parents[3]
-_PACKAGES: Final = ("raftframe", "checker", "scenarios", "bank_app")
 _MANUAL: Final = "raftframe_manual"
 _BUILT: Final = ("__pycache__", "target", "Cargo.lock")
 _PUBLIC_URL: Final = re.compile(r"https://[\w./~%+-]+")  # without a user, a port or a query, which may hold a secret
@@ -77,7 +77,7 @@ def wheel() -> bytes:
 
 def _installed_files() -> Iterator[tuple[str, Path]]:
     yield "raftframe_entry.py", HOME / "raftframe_entry.py"
-    folders = {package: HOME / package for package in _PACKAGES} | {
+    folders = {package: HOME / package for package in PACKAGES} | {
         _MANUAL: manual_folder(),
         INSTALLED_SDK: sdk_folder(),
     }

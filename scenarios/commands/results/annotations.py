@@ -85,16 +85,13 @@ def _of_instance(instance: InstanceResult) -> Iterator[Annotation]:
         yield annotation
         trace = None  # one picture has all failures of a run
     if instance.unmet_premise is not None:
-        place = Span(instance.id.partition("[")[0], instance.unmet_premise.line, 1, 0)
-        yield Annotation(
-            rule="not-exercised", subject=instance.id, headline=instance.reason, place=place, is_error=False
-        )
+        rule, line = "not-exercised", instance.unmet_premise.line
     elif not instance.failures:
-        line = next((search.line for search in instance.explorations if not search.complete), 1)
-        place = Span(instance.id.partition("[")[0], line, 1, 0)
-        yield Annotation(
-            rule=instance.verdict, subject=instance.id, headline=instance.reason, place=place, is_error=False
-        )
+        rule, line = instance.verdict, next((search.line for search in instance.explorations if not search.complete), 1)
+    else:
+        return
+    place = Span(instance.id.partition("[")[0], line, 1, 0)
+    yield Annotation(rule=rule, subject=instance.id, headline=instance.reason, place=place, is_error=False)
 
 
 def _quoted_line(trace: Trace) -> Span | None:

@@ -14,6 +14,7 @@ from attrs import define, field
 from checker.activity import ACTIVITY
 from checker.deprecated.traces import is_generated_title
 from checker.errors import UsageError
+from checker.grouping import grouped
 from checker.model.describing.message_text import kind_of
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.system_info import summarize_systems
@@ -21,6 +22,7 @@ from checker.traces.files import write_file
 from checker.traces.fitting import cut_line, report_width, wrap_line
 from checker.traces.lines import one_line
 from checker.traces.signature import Signature
+from scenarios.commands.common import print_wrapped
 from scenarios.raft.adapter.portable import is_in_suite, short_name, table_of
 from scenarios.runner.failure_report import diagnostic_lines, explain, loop_lines, repeated_rejections, report_lines
 from scenarios.runner.results import InstanceResult
@@ -31,9 +33,8 @@ def groups_of(results: Iterable[InstanceResult]) -> list[list[InstanceResult]]:
 
     The first result of a group shows its cause in the fewest steps.
     """
-    groups: dict[tuple[bool, Hashable], list[InstanceResult]] = {}
-    for result in sorted((one for one in results if not one.ok and one.cause is not None), key=_length_of):
-        groups.setdefault(_key_of(result), []).append(result)
+    failed = sorted((one for one in results if not one.ok and one.cause is not None), key=_length_of)
+    groups = grouped((_key_of(result), result) for result in failed)
     return [groups[key] for key in sorted(groups, key=lambda key: (not key[0], -len(groups[key])))]
 
 
@@ -161,7 +162,7 @@ class SuitePrinter:
             click.echo("\n".join([*table, ""]))
         systems = summarize_systems((result.system_info for result in self._results), is_brief=not self.is_verbose)
         for line in (*self._skips(), *systems):
-            click.echo("\n".join(wrap_line(line, width)))
+            print_wrapped(line)
 
     def _skips(self) -> Iterator[str]:
         """Give the reasons if all of the user's own files are skipped. The suite's table has them for several files."""
@@ -169,10 +170,11 @@ class SuitePrinter:
         results = own or (self._results if len(self._results) == 1 else [])
         if self.is_verbose or any(result.verdict != "skip" for result in results):
             return
-        by_reason: dict[str, list[str]] = {}
-        for result in results:
-            if not (result.warnings or result.unmet_premise):  # `add` has printed those
-                by_reason.setdefault(result.reason, []).append(short_name(result.id))
+        by_reason = grouped(
+            (result.reason, short_name(result.id))
+            for result in results
+            if not (result.warnings or result.unmet_premise)  # `add` has printed those
+        )
         for reason, (first, *others) in by_reason.items():
             yield f"{'SKIP':9} {first}{f' and {len(others)} more' if others else ''}  ({reason})"
 

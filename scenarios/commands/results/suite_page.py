@@ -9,13 +9,12 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
-from urllib.parse import quote
 
 from attrs import frozen
 
 from checker.model.system_info import summarize_systems
-from checker.views.embedding import escaped, read_asset, static_page
-from scenarios.commands.common import counted
+from checker.traces.fitting import counted
+from checker.views.embedding import escaped, link_to, read_asset, static_page
 from scenarios.language.project import split_instance_id
 from scenarios.raft.adapter.portable import is_in_suite, short_name
 from scenarios.runner.failure_report import explain, loop_lines
@@ -97,10 +96,8 @@ class SuitePage:
         return f'<tr class="{_classes([one], results, topics)} {look}"><td>{"</td><td>".join(cells)}</td></tr>'
 
     def _link(self, one: InstanceResult, text: str = "") -> str:
-        name = escaped(text or short_name(one.id))
-        if one.id not in self.pages:
-            return name
-        return f'<a href="{quote(self.pages[one.id].as_posix(), errors="surrogateescape")}">{name}</a>'
+        name = text or short_name(one.id)
+        return link_to(self.pages[one.id], name) if one.id in self.pages else escaped(name)
 
 
 def is_index(path: Path) -> bool:

@@ -16,6 +16,7 @@ from types import MappingProxyType
 
 from attrs import evolve, field, frozen
 
+from checker.grouping import grouped
 from checker.model.describing.description import shorten
 from checker.model.properties import Property
 from checker.model.state_space import Action
@@ -337,9 +338,7 @@ def _minimised_file(
 
 def headers_of(setup: Dialect, place: Path | None) -> dict[str, str]:
     """Return the header lines with which the file at *place* builds *setup*."""
-    named: dict[str, list[str]] = {}
-    for key, reference in setup.references:
-        named.setdefault(key, []).append(reference_for(place or Path("untitled"), reference))
+    named = grouped((key, reference_for(place or Path("untitled"), reference)) for key, reference in setup.references)
     return {key: ", ".join(references) for key, references in named.items()} | setup.headers
 
 
