@@ -139,6 +139,8 @@ def main() -> None:
     signal.signal(signal.SIGINT, signal.default_int_handler)  # A background job inherits that it ignores Ctrl-C.
     clocks = resolve_name("checker.engine.search_clock")
     clocks.REAL_CLOCK = clocks.SearchClock.of(time.process_time)  # Other modules copy the name when they are imported.
+    # After Ctrl-C, a search has only a few seconds by the wall clock to end. A busy machine would lose its report.
+    resolve_name("scenarios.commands.processes.signals").CTRL_C_S = 600
     profiler = Profiler(limit_s)
     profiler.install()
     try:
