@@ -73,12 +73,13 @@ class _Verdicts(dict[str, bool]):
 def _add_audit_hook() -> None:
     """Add the only hook. A second one for `LINES` would double the cost of each event."""
     verdicts, running, recorded = _Verdicts(), RUNNING, LINES.events
+    lines = LINES  # The hook outlives this module's variables when Python exits.
 
     def on_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
         if running.thread is not None and verdicts[event] and running.is_here:  # every `id()` comes here
             _check(event, arguments)
         if event in recorded:
-            LINES.on_audit_event(event, arguments)
+            lines.on_audit_event(event, arguments)
 
     sys.addaudithook(on_audit_event)
 
