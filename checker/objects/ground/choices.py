@@ -137,12 +137,10 @@ class Choices:
     def can_hold(self) -> bool:
         """Check whether `holds` has to be asked in this step."""
         chooser = self.chooser
-        if self.passed_points is not None:
-            return self.is_open
         if isinstance(chooser, str):
             return self.is_open and holds_thread(chooser)
         if chooser is None:
-            return self.is_open and (bool(self._planned) or not self.is_repeating)
+            return self.is_open and (bool(self._planned) or not self.is_repeating or self.passed_points is not None)
         return self.is_open and PREEMPTION.is_on
 
     @property

@@ -20,16 +20,17 @@ from checker.raft.adapter.reading.reader import Reader
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.timers import joined
 from checker.raft.adapter.views import AdaptedServer
-from checker.raft.features import PARTIAL_EXPIRE, PARTIAL_TIMER
+from checker.raft.features import PARTIAL_EXPIRE
 from checker.raft.view import LEADER, OTHER, ServerView
 
 HOLDING_GAP: Final = untried(
-    "no thread of a server was preempted while it started and connected, in a timer that did nothing, or while it "
-    "changed the fields that the adapter reads: a search of the ObjectSystem itself tries that",
+    "no thread of a server was preempted while it started and connected, or while it changed the fields that the "
+    "adapter reads, and few timers were, apart from campaigns and heartbeats: a search of the ObjectSystem itself "
+    "tries that",
     Remedy.NONE,
 )
 _FIELDS: Final = ("role", "term", "vote", "commit", "applied", "log", "snapshot", "members", "data")
-_PLAIN: Final = ("crash", "restart", "start", "expire", PARTIAL_EXPIRE, PARTIAL_TIMER, "timer", "timeout", "heartbeat")
+_PLAIN: Final = ("crash", "restart", "start", "expire", PARTIAL_EXPIRE, "timer", "timeout", "heartbeat")
 
 
 def shown_by(server: Callable[[Any], Any] | None) -> Callable[[Any], str]:

@@ -10,7 +10,9 @@ from checker import ObjectSystem, RaftAdapter, Unbounded, check
 from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.system import EVENT_IGNORED, Local, as_steps
 from checker.objects.runtimes.programs.running import RunningProgram
+from checker.objects.steps.driver import NodeDriver
 from checker.raft.adapter import trial
+from checker.raft.adapter.fault_free import first_leader
 from checker.raft.adapter.live import _MomentSystem
 from checker.raft.features import PARTIAL_TIMER, PREEMPTIBLE_EVENTS
 from checker.raft.simulation.adapted import AdapterGuide
@@ -169,3 +171,25 @@ def test_the_variables_of_a_main_coroutine_are_searched_only_once(on_asyncio, mo
 
     assert views() == remembered
     assert count == 0 < len(searches)
+
+
+def test_a_poll_can_hold_the_thread_that_applies_entries():
+    raft = runpy.run_path(f"{PROGRAMS}/raft_apply_loop/glue.py")["raft"]
+    with PREEMPTION.only_if(False):
+        leader = first_leader(raft.stepper, ["timeout"]).server("s1")
+
+    plain, *held = as_steps(raft.step("s1", leader, Local(PARTIAL_TIMER)))
+
+    assert (leader.applied, plain.state.applied) == (0, 1)
+    assert any("apply_loop is held" in step.choice and step.state.applied == 0 for step in held)
+    assert not any(EVENT_IGNORED in step.marks for step in held)
+
+
+def test_a_repeated_preemptible_event_does_not_replay_each_of_its_timers(polling, monkeypatch):
+    with PREEMPTION.only_if(False):
+        polling.step("s3", polling.initial("s3"), Local("preemptible timeout"))
+        starts = spy(monkeypatch, NodeDriver, "begin")
+
+        polling.step("s3", polling.initial("s3"), Local("preemptible timeout"))
+
+    assert 2 * len(starts) < polling.stepper.timers_to_campaign
