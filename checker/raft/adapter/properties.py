@@ -149,13 +149,16 @@ class _Commit:
 def may_have_voted_alone(name: str, then: ServerView, now: ServerView) -> bool:
     """Check whether the leader *name* may have been the only voter between the views of one step.
 
-    With queued membership changes, it can remove the other voter, commit that alone, and add a voter again.
+    With queued membership changes, it can remove the other voter, commit that alone, and add a voter again. If the
+    old configuration commits that too, as in hashicorp/raft, it can append a second addition, but not commit it.
     """
     last = then.log.last_index
     if now.commit <= last or now.log.last_index < last + 2:
         return False
+    most = 3 if last + 2 <= now.commit < now.log.last_index else 2
     return all(
-        view.role == LEADER and len(voters := view.members or ()) == 2 and name in voters for view in (then, now)
+        view.role == LEADER and 2 <= len(voters := view.members or ()) <= size and name in voters
+        for view, size in ((then, 2), (now, most))
     )
 
 
