@@ -6,7 +6,8 @@
 
 * search: the search without bounds, with one worker. Its cell has the time until a run violates any property, the
   time until that run is minimised and confirmed, and the number of seeds that find a violation.
-* plain: the same with the runs of `plain_simulator.py`.
+* plain: the same with the runs of `plain_simulator.py`. The comparison favours the search, which tries the conformance
+  scenarios first, because many of those were written for these bugs.
 * findings: `check --keep-going` with a time limit. Its cell has the median number of signatures, and each seed's.
   `-v` lists them. Two signatures may have one cause, so compare them with docs/project/bugs.md.
 * suite: the whole portable suite, with the files that pass, fail and are skipped.
