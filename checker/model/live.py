@@ -81,6 +81,9 @@ class LiveNodes:
             state = step.state
         return state
 
+    def _expect_forward_events(self) -> None:  # Few nodes have events that look ahead.
+        """Note that the runs may replace events by their guide's `forward_kind`."""
+
     def resume(self, run: int, states: Sequence[State]) -> list[State] | None:
         """Begin *run* where another one had *states*, and return its own. Return None if the nodes cannot do that."""
         return None

@@ -159,6 +159,8 @@ class Variant:
         self._nodes: LiveNodes | None = None
         if may_be_live and config.why_not_live() is None:
             nodes = shared_nodes(space.system)
+            if space.allow.local is None:
+                nodes._expect_forward_events()
             self._nodes = None if isinstance(nodes, SteppedNodes) else nodes
         given = self.config.properties.checked
         twin = self.guide.fast_twin(given) if space.start is None or self.is_live else None  # it must see every step

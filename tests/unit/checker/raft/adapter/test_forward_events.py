@@ -2,12 +2,14 @@
 
 import runpy
 from contextlib import closing
+from itertools import product
 
 import pytest
 
 from benchmarks.corpus.catalog import PROGRAMS
 from checker import ObjectSystem, RaftAdapter, Unbounded, check
 from checker.model.preemption import PREEMPTION, holds_thread
+from checker.model.state_space import EventFilter
 from checker.model.system import EVENT_IGNORED, Local, as_steps
 from checker.objects.runtimes.programs.running import RunningProgram
 from checker.objects.steps.driver import NodeDriver
@@ -193,3 +195,16 @@ def test_a_repeated_preemptible_event_does_not_replay_each_of_its_timers(polling
         polling.step("s3", polling.initial("s3"), Local("preemptible timeout"))
 
     assert 2 * len(starts) < polling.stepper.timers_to_campaign
+
+
+@pytest.mark.parametrize("is_restricted", [False, True])
+def test_runs_that_may_take_only_whole_events_still_preempt_timers(is_restricted, monkeypatch):
+    raft = runpy.run_path(f"{PROGRAMS}/raft_apply_loop/glue.py")["raft"].with_fixed_size()
+    local = frozenset(product(["timeout", "heartbeat", "loop_turn"], raft.actors)) if is_restricted else None
+    draws, wants_hold = [], _MomentSystem.wants_hold
+    monkeypatch.setattr(_MomentSystem, "wants_hold", lambda *given: draws.append(wants_hold(*given)) or draws[-1])
+
+    check(raft, allow=EventFilter(local=local), strategy=Unbounded(runs=15, workers=1, recovery=False))
+
+    assert draws
+    assert any(draws) == is_restricted
