@@ -40,13 +40,13 @@ class Copier(Generic[T]):
     def __init__(self, thing: T) -> None:
         self._thing = thing
         self._is_fixed = False
-        self._packed = b""
         if hasattr(type(thing), "__deepcopy__"):
+            self._packed = b""
             return
-        try:  # noqa: SIM105  # each step comes here, and `suppress` is slower
-            self._packed = pickle.dumps(thing, pickle.HIGHEST_PROTOCOL)
+        try:
+            self._packed = pickle.dumps(thing, protocol=pickle.HIGHEST_PROTOCOL)
         except (Exception, SystemExit):
-            pass
+            self._packed = b""
         if isinstance(thing, Deliver) and getattr(type(thing.message), "IS_IMMUTABLE", False):
             self._is_fixed = not self.has_sets
 
@@ -64,10 +64,7 @@ class Copier(Generic[T]):
                 return copied
             except (Exception, SystemExit):
                 pass
-        try:
-            return copy.deepcopy(self._thing)
-        except (Exception, SystemExit):
-            return self._thing
+        return _deep_copy(self._thing)
 
     def reversed(self) -> T:
         """Return a copy in which every frozen set iterates in the opposite order, if it can be pickled."""
@@ -75,6 +72,13 @@ class Copier(Generic[T]):
             with suppress(Exception, SystemExit):
                 return reverse_sets(self._thing)
         return self()
+
+
+def _deep_copy(thing: T) -> T:
+    try:
+        return copy.deepcopy(thing)
+    except (Exception, SystemExit):
+        return thing
 
 
 class Copies:
