@@ -25,8 +25,8 @@ from checker.raft.view import LEADER, OTHER, ServerView
 
 HOLDING_GAP: Final = untried(
     "no thread of a server was preempted while it started and connected, or while it changed the fields that the "
-    "adapter reads, and few timers were, apart from campaigns and heartbeats: a search of the ObjectSystem itself "
-    "tries that",
+    "adapter reads, and timers other than campaigns and heartbeats were seldom preempted: a search of the "
+    "ObjectSystem itself tries that",
     Remedy.NONE,
 )
 _FIELDS: Final = ("role", "term", "vote", "commit", "applied", "log", "snapshot", "members", "data")
