@@ -380,7 +380,7 @@ class Sampler:
     def _follow(self, blank: PendingFailure, strategy: RandomStrategy) -> None:
         """Let *strategy* choose the moves of its run, with recovery checks. *blank* is the template of its suspects."""
         fault_phases, strategy.run.replace_kind = strategy.sample_fault_phases(), strategy.guide.forward_kind
-        if self.guide.begins_with_short_runs:
+        if self.guide.begins_with_short_runs and not strategy.is_brief:  # a scenario tests its point in its last steps
             fault_phases = [min(phases, FIRST_PHASES + self._begun // 2) for phases in fault_phases]
         if not self._tests_recovery:
             strategy.take_phases(sum(fault_phases))

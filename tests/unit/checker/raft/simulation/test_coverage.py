@@ -8,6 +8,7 @@ import pytest
 from checker import Bounds, RaftAdapter, Unbounded, check
 from checker.raft.simulation.adapted import AdapterGuide
 from checker.raft.simulation.hints import CRASHES, LATER_COMMITS, LEADER_CHANGES
+from checker.raft.simulation.plans.runner import PlanRunner
 from checker.search.facts import Shortfall
 from checker.simulation.rounds import Rounds
 from checker.simulation.sampler import FIRST_TIMED_RUN, TIMED_CHECKS, Sampler
@@ -109,3 +110,18 @@ def test_a_pass_names_the_timed_experiments_that_have_not_run():
 
     assert report.sampling.coverage[TIMED_CHECKS] == 2
     assert report.sampling.unchecked["some times"] == "long absence, lasting faults; search longer"
+
+
+def test_the_first_runs_follow_their_scenarios_to_the_end(monkeypatch):
+    take_phases, lengths = PlanRunner.take_phases, []
+
+    def record(runner, count):
+        lengths.append((count, *runner.sample_fault_phases()))
+        take_phases(runner, count)
+
+    monkeypatch.setattr(PlanRunner, "take_phases", record)
+
+    check(adapted(), strategy=Unbounded(runs=8, workers=1))
+
+    taken, planned = zip(*lengths, strict=True)
+    assert taken == planned
