@@ -46,13 +46,15 @@ class Recipe(NamedTuple):
     strategy: its name in reports.
     make_strategy: takes the guide of the variant and the run, which has begun. It returns the chooser of the moves.
     subject: the scenario that the run follows, or the broken rule that it pursues.
-    is_pursuit: it repeats a run that has broken a rule, so its own broken rules are no news.
+    has_prefix: it begins with the moves of another run.
+    is_pursuit: that run has broken a rule, so this one's broken rules are no news.
     """
 
     strategy: str
     variation: Variation
     make_strategy: Callable[[Any, Run], RandomStrategy] = _own_strategy
     subject: str = ""
+    has_prefix: bool = False
     is_pursuit: bool = False
 
     @property
@@ -62,7 +64,7 @@ class Recipe(NamedTuple):
 
     def begin(self, guide: Guide, run: Run) -> RandomStrategy:
         """Draw the disk faults of *run*, unless it repeats those of another run. Return its strategy."""
-        if not self.is_pursuit:
+        if not self.has_prefix:
             WriteFaults(guide, run).begin_run()
         return self.make_strategy(guide, run)
 

@@ -79,7 +79,7 @@ class RaftPortfolio(RunPortfolio):
             self._spent[name] = max(self._spent[name], self._spent[strategy])
         recipe = Recipe(TERMS, Variation()) if is_audited else self.recipe(strategy, Random(f"{self.seed} {number}"))
         self._charge(recipe, USUAL_EVENTS[recipe.strategy])
-        if recipe.strategy in (PURSUIT, AIMED):
+        if recipe.has_prefix:
             return recipe
         may_read = recipe.strategy != SCENARIOS or self._plans_begun > len(self.plans)
 
@@ -118,7 +118,7 @@ class RaftPortfolio(RunPortfolio):
             return self._next_scenario(random)
         if strategy == PURSUIT:
             rule, prefix = self._pursuits.next()
-            return Recipe(PURSUIT, prefix.variation, prefix.pursue, rule, is_pursuit=True)
+            return Recipe(PURSUIT, prefix.variation, prefix.pursue, rule, has_prefix=True, is_pursuit=True)
         if strategy == AIMED:
             return self._situations.next()
         if strategy == FAILOVERS:  # a low limit would refuse a burst, which aims at those that no setting lowers

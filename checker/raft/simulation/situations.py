@@ -70,7 +70,7 @@ class Situations:
         self._aimed[situation] += 1
         self._costs[situation] = self._costs[situation][0], math.inf  # the next equal one replaces it, for variety
         (variation, moves), fault = self._prefixes[situation], self._faults[position]
-        return Recipe(AIMED, variation, partial(self._aim, variation, moves, fault), fault)
+        return Recipe(AIMED, variation, partial(self._aim, variation, moves, fault), fault, has_prefix=True)
 
     def _aim(self, variation: Variation, moves: Sequence[Move], fault: str, guide: RaftHints, run: Run) -> PlanRunner:
         """Repeat *moves*, and return the strategy that injects *fault* at the server of the last one.

@@ -1,9 +1,11 @@
 """Faults and reads are aimed at the situations that servers have seldom been in."""
 
+import runpy
 from contextlib import closing
 
 import pytest
 
+from benchmarks.corpus.catalog import PROGRAMS
 from checker.raft.adapter import builtin
 from checker.raft.simulation.cluster import open_cluster
 from checker.raft.simulation.situations import FAULTS, MOST_READS, Situations, SituationWatch
@@ -128,3 +130,17 @@ def test_a_follower_that_has_only_a_part_of_a_snapshot_is_in_a_situation_of_its_
 
         assert view_of(run.states[2]).commit == 0
     assert [work[-1] for _, work, _ in known.visits - before] == ["InstallSnapshot"]
+
+
+def test_an_aimed_run_has_only_the_disk_faults_of_its_prefix():
+    raft = runpy.run_path(f"{PROGRAMS}/raft_apply_loop/glue.py")["raft"]
+    with closing(open_variant(raft)) as variant:
+        known, first = Situations(variant.guide), new_run(variant, 0)
+        first.fire(0, "timeout")
+        known.add("campaigning", Variation(), first.moves, flaws=0)
+        for seed in range(5):
+            run = new_run(variant, seed)
+
+            known.next().begin(variant.guide, run)
+
+            assert [move.kind for move in run.moves if move.is_step] == ["timeout"]
