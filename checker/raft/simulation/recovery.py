@@ -133,8 +133,12 @@ class RaftRecoveryCheck(Recovery):
         """Return how the cluster is stuck, or None if it recovers. Raise Inconclusive if it never comes to rest."""
         run = self._run
         was_patient, run.checks.is_patient = run.checks.is_patient, True
-        with run.observed_by(self._loops.record):
-            stuck = super().problem()
+        self._choose_events(0)
+        try:
+            with run.observed_by(self._loops.record):
+                stuck = super().problem()
+        finally:
+            run.replace_kind = None
         run.checks.is_patient = was_patient
         if self._keeps_faults and not self._is_still_majority(stuck):
             raise Inconclusive
@@ -199,7 +203,7 @@ class RaftRecoveryCheck(Recovery):
         try:
             self._take_rounds(lacking)
         finally:
-            self._run.replace_kind = None
+            self._choose_events(0)
 
     def _take_rounds(self, lacking: Callable[[int], UnmetCondition | None]) -> None:
         run, count = self._run, len(self._servers)
@@ -240,13 +244,13 @@ class RaftRecoveryCheck(Recovery):
     def _choose_events(self, idle_turns: int) -> None:
         """Avoid the events that look ahead. Their replacements rest on a probe, so a stalled cluster gets exact ones.
 
-        An idle poll lets time pass at one server alone, which a timed check would hold against the Raft.
+        An idle poll lets time pass at one server alone. No time is measured meanwhile: `RaftTicks` takes no polls.
         """
         guide = self._guide
         if not guide.has_brief_timers or idle_turns // len(self._servers) in EXACT_TURNS:
             self._run.replace_kind = None
         else:
-            self._run.replace_kind = guide.cautious_kind if idle_turns or self._timing else guide.forward_kind
+            self._run.replace_kind = guide.cautious_kind if idle_turns else guide.forward_kind
 
     def _wakes_up(self, lacking: Callable[[int], UnmetCondition | None]) -> bool:
         """Check whether the cluster makes progress when all its timers fire. A hasty check does not try that.
@@ -505,6 +509,7 @@ class RaftRecoveryCheck(Recovery):
                 self._fair.beat()
 
     def _hands_over(self, leader: int, target: int) -> bool:
+        self._choose_events(idle_turns=1)  # an idle poll could fire an election timer
         self._run.fire(leader, self._guide.kinds_of("transfer", target)[0])
         self._fair.settle()
         for _ in range(TRANSFER_ROUNDS):

@@ -20,6 +20,7 @@ from checker.raft.features import PARTIAL_TIMER, PREEMPTIBLE_EVENTS
 from checker.raft.simulation.adapted import AdapterGuide
 from checker.runs.replaying import repeat_move
 from checker.runs.run import Run
+from checker.simulation.recovery import FaultEnding
 from examples import small_raft
 from tests.unit.checker.raft.adapter import polling_raft
 from tests.unit.checker.raft.adapter.forward_walks import walk
@@ -208,3 +209,21 @@ def test_runs_that_may_take_only_whole_events_still_preempt_timers(is_restricted
 
     assert draws
     assert any(draws) == is_restricted
+
+
+@pytest.mark.parametrize("seed", range(4))  # without clocks, and with each timed experiment
+def test_a_cluster_that_recovers_takes_no_replay(seed, monkeypatch):
+    raft = ticking(opt_out=["split_votes"])
+
+    def problem():
+        run = Run.of(raft)
+        run.fire(0, "timeout")
+        run.settle(100)
+        run.fire(0, "command")
+        return AdapterGuide(raft).recovery_problem(run, FaultEnding(loses_messages=False, gone=None, seed=seed))
+
+    problem()  # its probes may look ahead
+    replays = spy(monkeypatch, _MomentSystem, "return_to")
+
+    assert problem() is None
+    assert not replays
