@@ -57,6 +57,26 @@ func TestCopiesOfOldMessagesConfirmANewRead(t *testing.T) {
 	}
 }
 
+// Before its restart, this server of a cluster of one has applied index 2, but has not stored that commit index.
+func TestARestartedSingleVoterReadsAtAnOldIndex(t *testing.T) {
+	store := raft.NewMemoryStorage()
+	start := raftpb.SnapshotMetadata{Index: 1, Term: 1, ConfState: raftpb.ConfState{Voters: []uint64{1}}}
+	must(store.ApplySnapshot(raftpb.Snapshot{Metadata: start}))
+	must(store.Append([]raftpb.Entry{{Term: 1, Index: 2}}))
+	must(store.SetHardState(raftpb.HardState{Term: 1, Commit: 1}))
+	config := raft.Config{ID: 1, Storage: store, ElectionTick: 10, HeartbeatTick: 1, MaxSizePerMsg: 4096, MaxInflightMsgs: 8}
+	node, err := raft.NewRawNode(&config)
+	must(err)
+	must(node.Campaign())
+	node.Advance(node.Ready())
+
+	node.ReadIndex([]byte("read"))
+
+	if reads := node.Ready().ReadStates; len(reads) != 1 || reads[0].Index != 1 {
+		t.Errorf("the leader has confirmed %v", reads)
+	}
+}
+
 // Server 2 is told to stand at once, and voters heed no lease for it. So it may lead, and commit, before the read.
 func TestALeaseOutlastsATransfer(t *testing.T) {
 	node, store := newNode(raft.Config{CheckQuorum: true, ReadOnlyOption: raft.ReadOnlyLeaseBased})
