@@ -509,7 +509,7 @@ class RaftRecoveryCheck(Recovery):
                 self._fair.beat()
 
     def _hands_over(self, leader: int, target: int) -> bool:
-        self._choose_events(idle_turns=1)  # an idle poll could fire an election timer
+        self._run.replace_kind = None  # an idle poll could fire an election timer
         self._run.fire(leader, self._guide.kinds_of("transfer", target)[0])
         self._fair.settle()
         for _ in range(TRANSFER_ROUNDS):

@@ -211,9 +211,15 @@ def test_runs_that_may_take_only_whole_events_still_preempt_timers(is_restricted
     assert any(draws) == is_restricted
 
 
+@pytest.fixture(scope="module")
+def with_apply_task():
+    return runpy.run_path(f"{PROGRAMS}/raft_apply_task/adapter.py")["raft"]
+
+
 @pytest.mark.parametrize("seed", range(4))  # without clocks, and with each timed experiment
-def test_a_cluster_that_recovers_takes_no_replay(seed, monkeypatch):
-    raft = ticking(opt_out=["split_votes"])
+@pytest.mark.parametrize("applies_rarely", [False, True])
+def test_a_cluster_that_recovers_takes_no_replay(seed, applies_rarely, with_apply_task, monkeypatch):
+    raft = with_apply_task if applies_rarely else ticking(opt_out=["split_votes"])
 
     def problem():
         run = Run.of(raft)
@@ -227,3 +233,14 @@ def test_a_cluster_that_recovers_takes_no_replay(seed, monkeypatch):
 
     assert problem() is None
     assert not replays
+
+
+def test_a_follower_applies_entries_although_the_inference_has_not_seen_that(with_apply_task):
+    run = Run.of(with_apply_task)
+    for kind in "timeout", "heartbeat":
+        run.fire(0, kind)
+        run.settle(100)
+
+    run.fire(1, "timer")
+
+    assert run.states[1].applied == 1
