@@ -96,8 +96,7 @@ def write_fails(kind: str, path: str, fault: str = FAIL) -> bool:
         return False
     node.mark(FaultMark.at(WRITE_FAILED, _name_of(kind, path)))
     node.memory.has_failed_write = True
-    for file in filter(None, disk.names().values()):  # only a run without this fault shows a missing sync of a folder
-        disk.set_or_forget(file, "has_only_own_sync", False)
+    disk.excuse_unsynced_folders()
     return True
 
 

@@ -7,6 +7,7 @@ import mmap
 import os
 import sqlite3
 import struct
+import threading
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -307,5 +308,18 @@ def test_a_fault_before_the_sync_of_the_folder_causes_no_warning(budget, syncs_f
     system = ObjectSystem(["a"], lambda _name, _node: [], events=events, disk_faults=True)
 
     report = check(system, bounds=Bounds({"save": 1, "power_failures": 1, budget: 1}))
+
+    assert ("but not its folder" in report.not_explored) != syncs_folder
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("syncs_folder", [False, True])
+def test_a_thread_that_is_held_before_the_sync_of_the_folder_causes_no_warning(syncs_folder):
+    def save(_thing):
+        threading.Thread(target=replace, kwargs={"sync_file": True, "sync_folder": syncs_folder}).start()
+
+    system = ObjectSystem(["a"], lambda _name, _node: [], events={"save": save}, edition="0.8")
+
+    report = check(system, bounds=Bounds({"save": 1, "power_failures": 1}))
 
     assert ("but not its folder" in report.not_explored) != syncs_folder
