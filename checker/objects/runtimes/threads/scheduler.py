@@ -373,7 +373,7 @@ class Scheduler:
             thread = self.threads.pop()
             if thread.stack and thread.real_thread == real_thread():
                 with GUARD.unwinding(), suppress(BaseException):
-                    self._enter(thread, thread.stack.throw)
+                    self._enter(thread, partial(_unwind, thread))
                 is_interrupted |= isinstance(thread.error, KeyboardInterrupt)
         while self.loops:
             self.loops.pop().close_tasks()
@@ -656,6 +656,13 @@ def count_queued_items(_object: object) -> int:
     sleepers = [thread for thread in scheduler.timers() if thread.is_ready is never] if scheduler else []
     polled = {identity(one): one() for thread in sleepers for one in thread.polled.values()}
     return sum(len(getattr(items, "queue", ())) for items in polled.values())
+
+
+def _unwind(thread: NodeThread) -> None:
+    try:
+        thread.stack.throw()
+    finally:
+        GUARD.interruption = None  # at once, or a signal handler, such as a profiler's, would raise it in our code
 
 
 def _deadline_of(thread: NodeThread) -> float:

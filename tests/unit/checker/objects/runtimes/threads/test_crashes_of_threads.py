@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import os
+import signal
 import threading
+import time
 from pathlib import Path
 
 import pytest
 
 from checker import Bounds, Full, Local, ObjectSystem, check
 from checker.model.system import as_steps
+from checker.runs.run import Run
 
 pytestmark = pytest.mark.extended
 
@@ -92,3 +95,28 @@ def test_a_search_finds_the_half_transfer_and_names_the_line():
 
     held, crash = report.violations[0].trace.schedule
     assert "Ledger.book is held before I/O at test_crashes_of_threads.py:" in held and crash == "restart it"
+
+
+def test_a_signal_handler_that_runs_while_a_thread_is_unwound_ends_no_step():
+    def sleep_on():
+        try:
+            time.sleep(1)
+        finally:
+            time.sleep(1)
+
+    def make(_name, _node):
+        threading.Thread(target=sleep_on).start()
+        return []
+
+    run, samples = Run.of(ObjectSystem(["a"], make, interleave="locks")), []
+    handler = signal.signal(signal.SIGALRM, lambda *_: samples.append(None))
+    timer = signal.setitimer(signal.ITIMER_REAL, 0.0005, 0.0005)  # as a sampling profiler does
+    try:
+        restarts = [run.fire(0, "restart") for _ in range(1000)]
+    finally:
+        signal.setitimer(signal.ITIMER_REAL, *timer)
+        signal.signal(signal.SIGALRM, handler)
+        run.nodes.close()
+
+    assert all(restarts)
+    assert samples
