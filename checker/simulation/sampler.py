@@ -479,7 +479,8 @@ class Sampler:
         checks, allowed = self._timed_checks, TIMED_SHARE * self._counts.moves
         # The next check must fit into the share too, since one can exceed it by far.
         is_due = checks < self._free_timed_checks or self._timed_moves * (1 + 1 / checks) <= allowed
-        is_early = guide.begins_with_short_runs and self._begun < FIRST_TIMED_RUN
+        # A deadline that is never measured rules out a pass, even in a search of a few runs.
+        is_early = guide.begins_with_short_runs and self._begun < FIRST_TIMED_RUN and not guide.deadlines()
         timed = guide.timed(ending, self._timed_checks) if is_last and is_due and not is_early else None
         if timed is None:
             yield None
