@@ -64,7 +64,7 @@ test-bounds: $(INSTALLED) ## the kernels' differential tests, compiled with boun
 test-slow: $(WITH_RAY) ## the tests that take longer, and all examples of random tests
 	ALL_EXAMPLES=1 $(PYTEST) -m "slow or hypothesis" $(TESTS)
 
-# The crates share one folder, so that each of their dependencies is compiled once.
+# The linters and tests of all crates share their compiled dependencies.
 CARGO_TARGET_DIR ?= $(CURDIR)/build/cargo
 TEST_RAFTS := RAFTS="$(RAFTS)" CARGO_TARGET_DIR="$(CARGO_TARGET_DIR)" $(BIN)/pytest -n $(if $(RAFTS),0,2) --dist worksteal
 

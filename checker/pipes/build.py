@@ -16,6 +16,7 @@ import shutil
 import subprocess
 import time
 import zipfile
+from argparse import SUPPRESS, ArgumentParser
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from functools import cache
@@ -200,10 +201,28 @@ def _go(folder: Path, work: Path, flags: tuple[str, ...]) -> Path:
     return program
 
 
+def _cargo_variables(folder: Path, given: dict[str, str]) -> dict[str, str]:
+    """Return the variables that give the workspace a subfolder of its own, if it may share Cargo's output folders.
+
+    Cargo knows a source by its relative path and its time, so it would take another checkout's binary as up to date.
+    """
+    metadata = json.loads(run_tool(folder, "cargo", "metadata", "--no-deps", "--format-version=1", variables=given))
+    root = metadata["workspace_root"]
+    return given | {
+        name: f"{metadata[key]}/raftframe/{_digest(os.fsencode(root))}"
+        for name, key in (("CARGO_TARGET_DIR", "target_directory"), ("CARGO_BUILD_BUILD_DIR", "build_directory"))
+        if not Path(metadata.get(key, root)).resolve().is_relative_to(root)
+    }
+
+
 def _rust(folder: Path, work: Path, flags: tuple[str, ...]) -> Path:
-    """Return a copy of the binary. In a shared target folder, the next build may replace it by one of the same name."""
-    with work_folder("cargo", os.environ.get("CARGO_TARGET_DIR") or folder):
-        printed = run_tool(folder, "cargo", "build", "--quiet", "--message-format=json-render-diagnostics", *flags)
+    """Return a copy of the binary, since a build with other flags may replace it."""
+    parser = ArgumentParser(allow_abbrev=False, argument_default=SUPPRESS)
+    parser.add_argument("--target-dir", dest="CARGO_TARGET_DIR")  # the flag would outrank the variable
+    given, others = parser.parse_known_args(flags)
+    with work_folder("cargo", folder):
+        command = "cargo", "build", "--quiet", "--message-format=json-render-diagnostics"
+        printed = run_tool(folder, *command, *others, variables=_cargo_variables(folder, vars(given)))
         messages = [json.loads(line) for line in printed.splitlines() if line.startswith("{")]
         programs = [message["executable"] for message in messages if message.get("executable")]
         if len(programs) != 1:

@@ -8,6 +8,7 @@ from checker import Bounds, PipeSystem, Unbounded, build_program, check
 from checker.traces.hangs import waiting_lines
 from checker.workloads import Service
 from tests.contract.pipes import TRANSCRIPTS, first_difference
+from tests.rafts.tools import run
 from tests.tidy.repository import ROOT
 
 
@@ -15,6 +16,33 @@ def test_the_transcripts_pass():
     tally = build_program(ROOT / "sdk" / "rust", "--example=tally", "--all-features")
 
     assert [first_difference([str(tally)], file) for file in TRANSCRIPTS] == [None] * len(TRANSCRIPTS)
+
+
+@pytest.mark.parametrize("sharing", ["CARGO_TARGET_DIR", "target-dir", "build-dir", "link", "flag"])
+def test_checkouts_that_share_a_target_folder_get_their_own_programs(sharing, tmp_path, monkeypatch):
+    shared, package = tmp_path / "shared", '[package]\nversion = "0.1.0"\nedition = "2021"\n'
+    shared.mkdir()
+    monkeypatch.delenv("CARGO_TARGET_DIR", raising=False)
+    if sharing == "CARGO_TARGET_DIR":
+        monkeypatch.setenv(sharing, str(shared))
+    for checkout in "ab":
+        files = {
+            "Cargo.toml": f'{package}name = "server"\n[dependencies]\nstore = {{ path = "store" }}\n',
+            "src/main.rs": f'fn main() {{ print!("{checkout}{{}}", store::NAME); }}',
+            "store/Cargo.toml": f'{package}name = "store"\n',
+            "store/src/lib.rs": f'pub const NAME: &str = "{checkout}";',
+            ".cargo/config.toml": f'[build]\n{sharing} = "{shared}"\n' if sharing.endswith("-dir") else "",
+        }
+        for name, text in files.items():
+            (tmp_path / checkout / name).parent.mkdir(parents=True, exist_ok=True)
+            (tmp_path / checkout / name).write_text(text)
+        if sharing == "link":
+            (tmp_path / checkout / "target").symlink_to(shared)
+    flags = ["--target-dir", str(shared)] if sharing == "flag" else []
+
+    printed = [run(tmp_path, build_program(tmp_path / checkout, *flags)) for checkout in "ab"]
+
+    assert printed == ["aa", "bb"]
 
 
 CALL = 'let ticket = self.host.call("office", "sell", 0).await;'
