@@ -52,6 +52,11 @@ def folders_of(scenario: str | Path) -> Folders:
     return (beside, here) if beside != here and _modules_in(beside) else (here,)
 
 
+def common_modules(folders: Folders) -> set[str]:
+    """Return the names of the modules that the first and the last of *folders* both have."""
+    return _modules_in(folders[0]).keys() & _modules_in(folders[-1])
+
+
 @contextmanager
 def importing_from(folders: Folders) -> Iterator[None]:
     """Search *folders* first for modules. Modules that were imported from them before are available again."""

@@ -38,9 +38,9 @@ from scenarios.language.tree import Sweep, walk_all
 from scenarios.language.vocabulary import Vocabulary
 from scenarios.runner.dialect import Dialect, Overrides
 from scenarios.runner.errors import SetupError
-from scenarios.runner.importing import Folders, folders_of, importing_from
+from scenarios.runner.importing import Folders, common_modules, folders_of, importing_from
 from scenarios.runner.own_code import check_reference, folder_above
-from scenarios.runner.user_code import folders_of_files, load_name, load_system, located, reported_name
+from scenarios.runner.user_code import folders_of_files, load_name, load_system, located, module_of, reported_name
 
 NO_OVERRIDES: Final = Overrides()
 
@@ -75,8 +75,13 @@ def code_folders(instance: Instance, state_map: str | None = None) -> Folders:
 
 def _folders(header: Header, path: str, state_map: str | None = None) -> Folders:
     if header.system is not None:
-        files = folders_of_files(reference for _key, reference in _references(header, path))
-        beside = files[:-1] if files[-1] == Path.cwd() else files  # the scenario's folder comes before the current one
+        references = [reference for _key, reference in _references(header, path)]
+        files, system = folders_of_files(references), Path(references[0].rpartition(":")[0])
+        # A system's file must import the modules beside it, and not those of another checkout beside the scenario.
+        is_here = system.suffix == ".py" and module_of(system.resolve())[1] == Path.cwd()
+        modules = (re.split("[.:]", name)[0] for name in (*references, header.app or "") if ".py:" not in name)
+        keeps_place = is_here and common_modules(folders_of(path)).isdisjoint(modules)
+        beside = files if keeps_place or files[-1] != Path.cwd() else files[:-1]
         of_app = _folders(Header(app=header.app), path)
         return tuple(dict.fromkeys((*beside, *of_app, *folders_of(path))))
     named = [name for name in (header.app, state_map or header.state_map, *header.invariants) if name and ":" in name]

@@ -35,3 +35,47 @@ def test_a_system_is_found_if_the_current_folder_is_a_package(tmp_path, monkeypa
     result = run_file("a.scenario")
 
     assert (result.errors, result.ok) == ((), True)
+
+
+COUNTER = """
+import limits
+from checker import ObjectSystem
+
+class Counter:
+    def __init__(self, name, node):
+        self.limit = limits.LIMIT
+
+system = ObjectSystem(["n"], Counter)
+"""
+
+
+@pytest.fixture
+def checkouts(tmp_path):
+    for name, limit in ("fixed", 1), ("buggy", 2):
+        (tmp_path / name).mkdir()
+        (tmp_path / name / "limits.py").write_text(f"LIMIT = {limit}\n")
+        (tmp_path / name / "rules.py").write_text(f"def holds(nodes):\n    return {name == 'fixed'}\n")
+    (tmp_path / "buggy" / "counter.py").write_text(COUNTER)
+    return tmp_path
+
+
+@pytest.mark.parametrize("by_flag", [False, True])
+@pytest.mark.parametrize("current", [".", "buggy", "fixed"])
+def test_a_system_imports_the_modules_beside_its_own_file(current, by_flag, checkouts, monkeypatch):
+    scenario = checkouts / "fixed" / "a.scenario"
+    scenario.write_text("scenario: a\nsystem: ../buggy/counter.py:system\nexpect n.limit == 2\n")
+    monkeypatch.chdir(checkouts / current)
+
+    result = run_file(scenario, system=f"{checkouts}/buggy/counter.py:system" if by_flag else None)
+
+    assert (result.errors, result.ok) == ((), True)
+
+
+def test_a_module_that_a_header_names_is_searched_beside_the_scenario_first(checkouts, monkeypatch):
+    scenario = checkouts / "fixed" / "a.scenario"
+    scenario.write_text("scenario: a\nsystem: ../buggy/counter.py:system\ninvariant: rules:holds\nexpect n.limit > 0\n")
+    monkeypatch.chdir(checkouts / "buggy")
+
+    result = run_file(scenario)
+
+    assert (result.errors, result.ok) == ((), True)
