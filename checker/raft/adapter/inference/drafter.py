@@ -51,7 +51,7 @@ from checker.raft.adapter.inference.guesses import (
 from checker.raft.adapter.inference.messages import sample_of
 from checker.raft.adapter.inference.source import NO_COMMAND, AdapterSource
 from checker.raft.adapter.inference.values import Values, hinted_path, literal, values_of
-from checker.raft.adapter.inference.watching import UnknownServers
+from checker.raft.adapter.inference.watching import MOST_TICKS, UnknownServers
 from checker.raft.adapter.ordinary import is_refusal, refusal_wrappers
 from checker.raft.adapter.programs import LEAST_SERVERS, RaftProgram
 from checker.raft.adapter.spellings import plain_name
@@ -76,7 +76,10 @@ _METHODS: Final = {
     "heartbeat": r"(on|handle|send|broadcast)?(heartbeats?(timeout|timer)?)|broadcastappendentries",
 }
 _CONFIGURATION: Final = re.compile(r"conf|setting|cluster|peers|nodes|servers|hosts|\.(ini|cfg|toml|ya?ml|env)$")
-_SILENT: Final = "it sent nothing. Check the addresses of its peers. If it has no timer of its own, write tick(s)"
+_SILENT: Final = (
+    f"it sent nothing. If it polls more than {MOST_TICKS:,} times before its election, let it poll less often. "
+    "Otherwise check the addresses of its peers. If it has no timer of its own, write tick(s)"
+)
 _SLOW_START: Final = "the servers start slowly, and have shown no role and no term; the hint server(s) lifts this limit"
 _TIMERS: Final = ("tick", "timeout", "heartbeat")
 
@@ -318,12 +321,12 @@ class Drafter:
 
     # --- watching -----------------------------------------------------------------------------------------------------
 
-    def _elect(self, system: ObjectSystem) -> tuple[UnknownServers, list[Values]]:
+    def _elect(self, system: ObjectSystem, *, is_retry: bool = False) -> tuple[UnknownServers, list[Values]]:
         """Return a cluster whose first server leads, and the values at its start."""
         source = self.source
         self._find_timers(system)
         read = partial(values_of, hint=source.hint("server"))
-        self._live = system.live() if self.infers else None
+        self._live = self._live if is_retry else system.live() if self.infers else None
         cluster = UnknownServers(system, partial(read, walks=not self.infers), self._live)
         start = [cluster.read(place, read) for place in range(len(system.actors))]  # with the names of the servers
         if self.infers:
@@ -338,9 +341,15 @@ class Drafter:
             return any(plain_name(role) == "leader" for (role,) in roles_in([new]).values())
 
         try:
-            if self._run_until(cluster, self.timeout, leads, _MOST_ROUNDS):
+            if is_retry:
+                cluster.time_out_voters(self.timeout)
+            self._run_until(cluster, self.timeout, lambda: leads() or not cluster.is_quiet, _MOST_ROUNDS)
+            if leads():
                 self._run_until(cluster, self.heartbeat, bool, max(_FEW_ROUNDS, source.size))
-            elif not (cluster.contents and self._is_blind(cluster)):  # otherwise the draft asks for hints
+                return cluster, start
+            if cluster.contents and self._is_blind(cluster):  # the draft asks for hints
+                return cluster, start
+            if is_retry or not cluster.contents:
                 sent = f"the last message was {sample_of(cluster.contents[-1])}" if cluster.contents else _SILENT
                 is_certain = not cluster.contents or roles_in(cluster.history[-1:])
                 result = "was not elected by" if is_certain else "showed no known role and no AppendEntries after"
@@ -353,7 +362,7 @@ class Drafter:
             for path, roles in [*roles_in(cluster.history).items()][:1]:
                 source.fields["role"] = Guess(f"{path}, which was {', '.join(roles)}", "by its values")
             raise
-        return cluster, start
+        return self._elect(system, is_retry=True)
 
     def _is_blind(self, cluster: UnknownServers) -> bool:
         """Check whether no role and no message has been recognised."""

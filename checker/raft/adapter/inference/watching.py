@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from copy import copy
+from functools import partial
 from typing import Any, Final, cast
 
 from checker.errors import CannotCheckError, CheckerError, UsageError
@@ -75,6 +76,7 @@ class UnknownServers:
         self.by_timer: list[bool] = [False]  # for each item of `history`, whether a timer has led to it
         self.late_answers = 0  # messages that a server has left to its next timer
         self._connects_later = False  # the first server began its election before the step of its first `connect`
+        self.is_quiet = self._may_poll = True
         self.gives_up: Callable[[], bool] = bool
         self._owing: set[ActorId] = set()  # these have sent nothing since they got a message with content
         kinds = [kind.name for kind in system.local_kinds if kind.budget is None]
@@ -138,7 +140,8 @@ class UnknownServers:
 
     def settle(self, poll: str | None) -> None:
         """Deliver all messages. A server may handle them only in its event *poll*, which then happens a few times."""
-        self._run.settle(_MOST_MESSAGES, deliver=lambda: self._deliver_next(poll), until=self.gives_up)
+        deliver = partial(self._deliver_next, poll if self._may_poll else None)
+        self.is_quiet = self._run.settle(_MOST_MESSAGES, deliver=deliver, until=self.gives_up)
 
     def _deliver_next(self, poll: str | None) -> bool:
         for actor in self.system.actors:
@@ -165,6 +168,14 @@ class UnknownServers:
     @property
     def _has_clock(self) -> bool:
         return self.system.runner.driver.has_read_clock
+
+    def time_out_voters(self, kind: str) -> None:
+        """Let the others campaign unheard. Until then, a new server may ignore candidates (dissertation §4.2.3)."""
+        self.settle(None)
+        self._may_poll = False  # an ignored request looks like a queued one, and a poll would start another election
+        for actor in self.system.actors[1:]:
+            any(self.take(actor, Local(kind)) or self.gives_up() for _ in range(MOST_TICKS))
+        self._run.take_sent()
 
     def run_until(self, kind: str, holds: Callable[[], bool], rounds: int, *, polls: bool) -> bool:
         """Repeat the timer event *kind* at the first server until *holds*, or until it has sent in *rounds* of them.

@@ -74,6 +74,16 @@ def test_conventions_are_inferred(run, changes):
 
 
 @pytest.mark.extended
+@pytest.mark.parametrize("ticks", [2, 3])  # with 3, a server ignores candidates until it campaigns
+def test_voters_may_ignore_candidates_after_their_start(run, ticks):
+    guard = f'if kind == "request_vote" and self.role == "follower" and self.ticks < {ticks}: return'
+
+    code, text = run(edits=[("if term > self.term:", f"{guard}\n        if term > self.term:")])
+
+    assert code == 0 and "1 passed" in text, text
+
+
+@pytest.mark.extended
 def test_a_bug_of_the_program_is_found(run):
     careless = "return (log_term, index) >= (self.term_at(len(self.log)), len(self.log))", "return True"
 
@@ -98,6 +108,7 @@ def test_a_bug_of_the_program_is_found(run):
         ({"system": repr(LINE.replace("node", "absent"))}, "absent.py"),
         ({"decode": "lambda data: {}"}, "message_aliases"),
         ({"edits": [("if self.file.exists()", "if False")]}, 'events={"restart": None}'),
+        ({"edits": [("_TICKS = 3, 1", "_TICKS = 3000, 1")]}, "poll less often"),
     ],
 )
 def test_a_mistake_is_named_with_its_way_out(run, changes, words):
