@@ -107,7 +107,8 @@ class FairScheduler(RunScheduler):
 
     def try_work(self, server: int, kind: str) -> bool:
         """Try the background event *kind* if it is likely to have work."""
-        is_due = self.is_idle or self.hints.is_worth_trying(kind, self.run.states[server], self.run.random)
+        tries_all = self.is_idle and self.run.replace_kind != self.hints.forward_kind  # an idle poll would pass time
+        is_due = tries_all or self.hints.is_worth_trying(kind, self.run.states[server], self.run.random)
         return is_due and self.run.fire(server, kind)
 
     def beat(self) -> bool:

@@ -246,11 +246,13 @@ class RaftRecoveryCheck(Recovery):
 
         An idle poll lets time pass at one server alone. No time is measured meanwhile: `RaftTicks` takes no polls.
         """
-        guide = self._guide
-        if not guide.has_brief_timers or idle_turns // len(self._servers) in EXACT_TURNS:
+        guide, turns = self._guide, idle_turns // len(self._servers)
+        if not guide.has_brief_timers or turns in EXACT_TURNS:
             self._run.replace_kind = None
+        elif turns or (idle_turns and self._fair.busy_moves):  # a leader's polls may be what keeps the cluster busy
+            self._run.replace_kind = guide.cautious_kind
         else:
-            self._run.replace_kind = guide.cautious_kind if idle_turns else guide.forward_kind
+            self._run.replace_kind = guide.forward_kind
 
     def _wakes_up(self, lacking: Callable[[int], UnmetCondition | None]) -> bool:
         """Check whether the cluster makes progress when all its timers fire. A hasty check does not try that.

@@ -43,6 +43,16 @@ class AppliesUncommitted(AppliesInTicks):
             self.applied = len(self.log)
 
 
+class CommitsRarely(AppliesInTicks):
+    """Followers learn of a commit only with each third AppendEntries, so some rounds make no progress."""
+
+    appends = 0
+
+    def on_append(self, sender, commit, **fields):
+        self.appends = (self.appends + 1) % 3
+        super().on_append(sender, commit=self.commit if self.appends else commit, **fields)
+
+
 def ticking(kind=AppliesInTicks, **options):
     def cluster(names):
         events = {"tick": kind.tick, "command": kind.propose}
@@ -217,9 +227,9 @@ def with_apply_task():
 
 
 @pytest.mark.parametrize("seed", range(4))  # without clocks, and with each timed experiment
-@pytest.mark.parametrize("applies_rarely", [False, True])
-def test_a_cluster_that_recovers_takes_no_replay(seed, applies_rarely, with_apply_task, monkeypatch):
-    raft = with_apply_task if applies_rarely else ticking(opt_out=["split_votes"])
+@pytest.mark.parametrize("kind", [AppliesInTicks, CommitsRarely, None])
+def test_a_cluster_that_recovers_takes_no_replay(seed, kind, with_apply_task, monkeypatch):
+    raft = ticking(kind, opt_out=["split_votes"]) if kind else with_apply_task
 
     def problem():
         run = Run.of(raft)
