@@ -262,10 +262,10 @@ class Sampler:
             self._lanes.close()  # unfinished runs hand over the violations that they have gone past
         self._lanes = None
 
-    def audit_once(self) -> None:
-        """Take the first audit if it is still waiting, even after the time limit. Only audits record steps."""
+    def audit_once(self, end_s: float) -> None:
+        """Take the first audit if it is still waiting, since only audits record steps. Raise TimeIsUp at *end_s*."""
         if self._audits and not self._audited_moves:
-            self._counts.end_s = math.inf
+            self._counts.end_s = end_s
             self._audit(self._audits.pop(0))
 
     def sort_failures(self) -> None:

@@ -48,7 +48,7 @@ from checker.simulation.report import SampledReport, Sampling
 from checker.simulation.rounds import Explore, Rounds
 from checker.simulation.sampler import Sampler, Tally, Task
 from checker.simulation.shrink import Finding
-from checker.simulation.triage import OVERTIME_SHARE
+from checker.simulation.triage import OVERHEAD_SHARE, OVERTIME_SHARE
 from checker.simulation.variants import SimulationConfig
 from checker.simulation.workers import SamplerPool
 
@@ -155,6 +155,7 @@ class _UnboundedSearch:
         self._confirmed_so_far: tuple[Counterexample, ...] = ()
         self._writing_s = 0.0  # of the time limit, left to the caller
         self._is_forced = False  # to stop, so no run can be replayed
+        self._is_audit_cut = False  # another process would be as slow to repeat its steps
         self._collected = 0  # findings
         self._announced: set[str] = set()
         self._guide = self._sampler.guide
@@ -197,7 +198,8 @@ class _UnboundedSearch:
                 raise
         self._finish()
         self._workers.raise_failure()
-        if not (self._is_decided() or self._is_interrupted() or (self._comparison and self._limit_hit())):
+        is_late = (self._comparison and self._limit_hit()) or (self._is_audit_cut and self._shortfall(self._tally()))
+        if not (self._is_decided() or self._is_interrupted() or is_late):
             self._compare()
         return self._report(self._tally(asks_system=True))
 
@@ -205,7 +207,13 @@ class _UnboundedSearch:
         """Collect the failures that still wait to be shrunk, here and in the workers."""
         self._sampler.end()
         if os.environ.get(SWITCH) != "off" and not (self._is_decided() or self._is_interrupted()):
-            self._sampler.audit_once()
+            # An audit of threads that poll can take minutes, which only a pass is worth.
+            left_s = OVERHEAD_SHARE * max(self._time_s, DEFAULT_TIME_S) if self._shortfall(self._tally()) else math.inf
+            try:
+                with Alarm(self._clock, self._clock.wall() + left_s) as alarm:
+                    self._sampler.audit_once(alarm.end_s)
+            except TimeIsUp:
+                self._is_audit_cut = True
         self._sampler.sort_failures()
         while self._sampler.should_shrink and self._wants_more():
             self._announce(self._tally())

@@ -280,9 +280,12 @@ class Shrinker:
         """Check whether the run fails again."""
         return self._attempt(self._best).fails
 
-    def finding(self) -> Finding:
-        """Return the smallest run that is found. If `System.step` does not repeat it, return the run as it was."""
-        pending = self.pending
+    def finding(self, limit_s: float = math.inf) -> Finding:
+        """Return the smallest run that is found. If `System.step` does not repeat it, return the run as it was.
+
+        Raise TimeIsUp if that takes longer than *limit_s*.
+        """
+        pending, self._counts.end_s = self.pending, self._counts.wall() + limit_s
         for is_hasty in (True, False) if pending.stuck else (False,):
             self._is_hasty = is_hasty
             with suppress(TimeIsUp):

@@ -6,12 +6,16 @@ from types import SimpleNamespace
 import pytest
 
 from checker import Bounds, RaftAdapter, Unbounded, check
+from checker.model.determinism.second_process import SWITCH
 from checker.raft.simulation.adapted import AdapterGuide
 from checker.raft.simulation.hints import CRASHES, LATER_COMMITS, LEADER_CHANGES
 from checker.raft.simulation.plans.runner import PlanRunner
 from checker.search.facts import Shortfall
+from checker.search.wording import main_warnings, warnings
+from checker.simulation import sampler
 from checker.simulation.rounds import Rounds
 from checker.simulation.sampler import FIRST_TIMED_RUN, TIMED_CHECKS, Sampler
+from checker.simulation.search import _UnboundedSearch
 from checker.simulation.triage import TimeBudget
 from examples import small_raft
 from tests.clocks import ticking_clock
@@ -102,6 +106,40 @@ def test_an_exhaustive_search_happens_once_although_other_overhead_has_used_up_t
     check(Ledger(), strategy=Unbounded(workers=1), clock=ticking_clock(0.002))
 
     assert len(taken) == 1
+
+
+@pytest.mark.parametrize("verdict", ["pass", "unknown"])
+def test_only_a_pass_waits_for_a_slow_audit_after_the_time_limit(verdict, monkeypatch):
+    take_run, repeat_move, runs, repeated, compared = Sampler._take_run, sampler.repeat_move, [], [], []
+    monkeypatch.delenv(SWITCH)
+    monkeypatch.setattr(_UnboundedSearch, "_compare", lambda _: compared.append(len(repeated)))
+    monkeypatch.setattr(sampler, "FIRST_AUDIT_AFTER_MOVES", math.inf)
+    monkeypatch.setattr(sampler, "repeat_move", lambda *given: repeated.append(repeat_move(*given)))
+    monkeypatch.setattr(Sampler, "_take_run", lambda *given: runs.append(take_run(*given)))
+    monkeypatch.setattr(Sampler, "least_coverage", {CRASHES: 0 if verdict == "pass" else 1_000})
+
+    report = check(adapted(), strategy=Unbounded(workers=1), clock=lambda: 99.0 * (len(runs) > 9) + len(repeated))
+
+    assert report.verdict == verdict
+    assert (len(repeated) > 20) == any(compared) == (verdict == "pass")
+    assert repeated
+
+
+class ForgetsItsVote(small_raft.Server):
+    def on_append(self, *given, **named):
+        self.vote = None
+        super().on_append(*given, **named)
+
+
+@pytest.mark.parametrize("is_slow", [False, True])
+def test_a_warning_that_is_too_slow_to_replay_is_reported_without_a_trace(is_slow, monkeypatch):
+    raft = RaftAdapter(lambda names: small_raft.cluster(names, ForgetsItsVote), server=small_raft.server, servers=3)
+    monkeypatch.setattr(TimeBudget, "warning_s", -1 if is_slow else math.inf)
+
+    report = search_until(2, raft, monkeypatch)
+
+    assert [run.property for run in report.departures] == ["one_vote"] * (not is_slow)
+    assert any("one_vote" in text and "cleared its vote" in text for text in main_warnings(warnings(report)))
 
 
 @pytest.mark.extended
