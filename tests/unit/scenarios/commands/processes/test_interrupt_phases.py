@@ -115,7 +115,7 @@ CASES = [
     case("run: two workers", POINT, 1, "hangs", "run . --workers 2", 130, " unknown"),
     case("run: stubborn workers", POINT, 1, "swallows", "run . --workers 2", 130, "did not stop in time"),
     case("run: summary", "scenarios.commands.run:_print_summary", 1, "goes", "run .", 0, "3 passed", is_slow=False),
-    case("run: end of step", END_OF_STEP, 300, "goes", f"{SUITE} --workers 1", 130, "1 unknown", is_slow=False),
+    case("run: end of step", END_OF_STEP, 500, "goes", f"{SUITE} --workers 1", 130, "1 unknown", is_slow=False),
     case("replay", POINT, 2, "hangs", "replay a.scenario", 130, "unknown: a.scenario (interrupted in line 5)"),
     case("draft", STEP, 5, "hangs", "draft raft.py:cluster", 130, "interrupted"),
     case("linearize", POINT, 1, "hangs", "linearize calls.edn --model own.py:Model", 130, "unknown: interrupted"),
