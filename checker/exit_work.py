@@ -22,7 +22,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from checker.model.determinism.reachable_code import origin_of
-from checker.own_code import top_level
+from checker.own_code import file_of_module, top_level
 
 _ONLY_CLEAN_UP: Final = frozenset(
     {"logging", "weakref", "multiprocessing", "concurrent", "tempfile", "site", "rlcompleter", "readline"}
@@ -94,7 +94,7 @@ def _unfinished_objects() -> Iterator[str]:
 
 def _is_in_project(module: str) -> bool:
     """Check whether *module* is neither raftframe's nor an installed library's. Many of those have finalizers."""
-    file = getattr(sys.modules.get(module), "__file__", None)
+    file = file_of_module(module)
     if origin_of(module) != "foreign":
         return False
     is_installed = isinstance(file, str) and Path(file).is_relative_to(sysconfig.get_path("purelib"))

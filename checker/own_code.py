@@ -25,10 +25,15 @@ def top_level(module: object) -> str:
     return str(module).partition(".")[0]
 
 
+def file_of_module(name: str) -> str | None:
+    """Return the file of the module *name*, or None if it is not imported or has no file."""
+    return getattr(sys.modules.get(name), "__file__", None)
+
+
 def package_of(module: object) -> str:
     """Return the top-level package of the named *module*, or an empty text if it only has the name of one of ours."""
     package = str(module).partition(".")[0]
     if package not in _FOLDERS:
         return package
-    file = getattr(sys.modules.get(str(module)), "__file__", None)
+    file = file_of_module(str(module))
     return package if not isinstance(file, str) or file.startswith(_FOLDERS[package]) else ""

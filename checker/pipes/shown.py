@@ -13,7 +13,7 @@ from contextlib import suppress
 from typing import Final
 
 from checker.errors import NondeterminismError
-from checker.model.describing.debugging import DEBUGGING, MOST_LINES
+from checker.model.describing.debugging import DEBUGGING, first_lines
 from checker.model.describing.source_lines import PythonLine
 from checker.model.system import ActorId
 from checker.pipes.connection import PipeConnection
@@ -53,8 +53,7 @@ class ShownProgram:
             _wait_for_debugger(actor, program.pid)
         with suppress(ProgramError), program.capturing() as printed:  # the trace has the failure already
             self._connection.answer(actor, state, history, event)
-        lines = printed[len(earlier) :]
-        return lines if len(lines) <= MOST_LINES else [*lines[:MOST_LINES], f"and {len(lines) - MOST_LINES} more lines"]
+        return first_lines(printed[len(earlier) :])
 
     def waits_after(self, events: Sequence[str]) -> tuple[PythonLine, ...]:
         """Return the user's lines at which the tasks of a new node wait after *events*."""

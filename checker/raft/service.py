@@ -200,5 +200,5 @@ class RaftServiceStrategy(ServiceStrategy):
     def _call_at(self, server: int) -> None:
         target, events = self._service.servers[server], self._service.client_events
         kind: EventKind = self.random.choice([one for one in self.budgets[CALLS] if events[one.name][1] == target])
-        if any(self.begin_at(client, kind) for client in self.places_for(kind)):
+        if self._begin_anywhere(kind):
             self.spread()

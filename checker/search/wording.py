@@ -12,6 +12,7 @@ from typing import Final
 
 from checker.advice import phrase
 from checker.model.caveats import Caveat, CaveatKind, Remedy, split_caveats
+from checker.model.describing.description import assignments
 from checker.model.determinism.second_process import SWITCHED_OFF
 from checker.model.write_faults import MEDIA_BUDGETS, REPEAT_START, armed_by
 from checker.runs import RECOVERS
@@ -393,7 +394,7 @@ def coverage(report: ReportFacts) -> dict[str, list[str]]:
 
 
 def _exhaustive_part(sampling: Sampling) -> str:
-    within = " ".join(f"{name}={count}" for name, count in (sampling.complete_within or {}).items())
+    within = assignments((sampling.complete_within or {}).items())
     return "nothing" if sampling.complete_within is None else f"every run within {within or 'bounds of 0'}"
 
 

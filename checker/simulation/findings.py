@@ -9,6 +9,7 @@ from typing import Final
 from attrs import evolve
 
 from checker.engine.discoveries import Discovery
+from checker.model.describing.description import assignments
 from checker.model.scripted_events import replayable_kinds
 from checker.model.state_space import (
     DISCONNECTS,
@@ -85,7 +86,7 @@ def counterexample_of(config: SimulationConfig, finding: Finding) -> Counterexam
         discovery = Discovery(finding.name, 0, None, finding.reason, depth=1)
         with confirming(finding.name):
             found = CounterexampleReplay(space, properties).failure(discovery, finding.actions)
-    settings = " ".join(f"{name}={value}" for name, value in finding.variation.settings)
+    settings = assignments(finding.variation.settings)
     return evolve(
         _with_labels(found, {SCRIPT: "; ".join(finding.script), "settings": settings}),
         sampled_size=finding.variation.servers,

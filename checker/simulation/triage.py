@@ -212,11 +212,11 @@ class Triage:
         """Return a warning for each violation that has no finding."""
         shown = {finding.name for finding in self.findings()}
         hidden = {symptom.name for symptom, bucket in self._buckets.items() if bucket.findings} - shown
-        texts = [*self._untraced.values()] + [
+        texts = [
             f"{name} was violated in a random run too, but its replay meets an exception first: fix that one"
             for name in sorted(hidden)
         ]
-        return texts + [
+        return [*self._untraced.values(), *texts] + [
             f"{name} was violated in a random run, but no replay confirmed it: either the nodes share state, as in a "
             "library's global variable, or the property keeps a part of a node that changes later"
             for name in sorted(self._dropped - {symptom.name for symptom in self._buckets})

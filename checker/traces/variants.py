@@ -10,6 +10,7 @@ from attrs import frozen
 
 from checker.errors import UsageError
 from checker.model.abilities import abilities_of
+from checker.model.describing.description import assignments
 from checker.model.system import System
 from checker.traces.trace import Trace
 
@@ -35,7 +36,7 @@ class TraceVariant:
             for value in ([one for one in numbers if one in values] if isinstance(values, range) else values)
         )
         settings = {name: value for name, value in pairs if f" {name}={value} " in f" {text} "}
-        if len(" ".join(f"{name}={value}" for name, value in settings.items())) != len(text):
+        if len(assignments(settings.items())) != len(text):
             raise UsageError(f"the run has the settings {text}, which the system no longer offers")
         is_resized = len(trace.actors) != len(system.actors) and abilities_of(system).with_servers is not None
         spares = len(system.actors) - sizes[0] if (sizes := abilities_of(system).sizes) else 0

@@ -217,7 +217,7 @@ class ServiceStrategy(RandomStrategy):
         kinds = self.shuffled(kind for kind in self.guide.budgets[CALLS] if events[kind.name][0] == template)
         for kind in sorted(kinds, key=lambda kind: run.rules.indexes[events[kind.name][1]] != first_node):
             count = len(run.sent)
-            if not any(self.begin_at(client, kind) for client in self.places_for(kind)):
+            if not self._begin_anywhere(kind):
                 return False
             reply = run.sent[-1].message if len(run.sent) > count else None
             if type(reply) is not ClientReply or reply.outcome != FAILED:

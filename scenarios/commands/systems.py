@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import sys
 from collections.abc import Callable, Hashable
 from pathlib import Path
 from typing import TypeVar
@@ -12,6 +11,7 @@ import attrs
 
 from checker.errors import CheckerError, UsageError, did_you_mean
 from checker.model.step_runner import describe_error
+from checker.own_code import file_of_module
 from checker.raft.system import RaftSystem
 from raftframe import Options
 from scenarios.language.terms import Span
@@ -25,7 +25,7 @@ T = TypeVar("T")
 def definition_of(reference: str) -> Span | None:
     """Return the place where the object that *reference* names is defined, or None if it is not found."""
     place, _, name = reference.rpartition(":")
-    file = place if place.endswith(".py") else getattr(sys.modules.get(place), "__file__", None)
+    file = place if place.endswith(".py") else file_of_module(place)
     if file is None:
         return None
     definition = re.compile(rf"(?:(?:async )?def |class )?{re.escape(name)}\s*[=:(]")

@@ -38,7 +38,7 @@ class EditorProblem:
 def problem_in(path: str, diagnostic: Diagnostic, *, is_error: bool) -> EditorProblem:
     """Return *diagnostic* for the file at *path*. One of another file stands at the line that leads there."""
     span = diagnostic.mark or diagnostic.span
-    values = ", ".join(f"{name}={value}" for name, value in diagnostic.binding)
+    values = ", ".join(map("=".join, diagnostic.binding))
     lines = [diagnostic.message, diagnostic.label, *diagnostic.notes, values and f"with {values}"]
     text = "\n".join(filter(None, lines))
     if span.path == path:

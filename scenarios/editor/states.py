@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final, NamedTuple
 
+from checker.model.describing.description import assignments
 from checker.raft.system import RaftServer
 from scenarios.editor.state_fields import fields_of_state
 from scenarios.language.tree import Statement
@@ -75,7 +76,7 @@ def _summary(fields: Mapping[str, str], first: Mapping[str, str]) -> str:
     """Return the fields that differ from the *first* ones. Raft's servers have only their main ones."""
     changed = {key: _shortened(value, LONGEST_FIELD) for key, value in fields.items() if value != first.get(key)}
     if "role" not in fields or "term" not in fields:
-        return " ".join(f"{key}={value}" for key, value in changed.items())
+        return assignments(changed.items())
     further = (f"{key}={changed[key]}" for key in ("log", "commit", "app") if key in changed)
     return " ".join((fields["role"], f"t{fields['term']}", *further))
 

@@ -127,5 +127,5 @@ def _notes(diagnostic: Diagnostic) -> list[str]:
     notes = list(diagnostic.notes)
     notes += [f"from {via.span}: {via.text}" for via in diagnostic.chain]
     if diagnostic.binding:
-        notes.append("with " + ", ".join(f"{name}={value}" for name, value in diagnostic.binding))
+        notes.append("with " + ", ".join(map("=".join, diagnostic.binding)))
     return notes

@@ -15,6 +15,7 @@ from typing import Any, ClassVar, TypeAlias
 from attrs import evolve, frozen
 
 from checker.model.abilities import abilities_of
+from checker.model.describing.description import assignments
 from checker.model.properties import Property, as_property
 from checker.model.system import System
 from checker.model.system_info import SystemInfo, describe_fault_model, system_name
@@ -177,7 +178,7 @@ class Dialect(Setup):
         if facet == "state":
             fields = describe_state(self.system, self.actors[name], cluster.servers[name])
             paused = " paused" if name in cluster.pauses.paused else ""
-            yield f"{name}{paused} " + " ".join(f"{field}={value}" for field, value in fields.items())
+            yield f"{name}{paused} " + assignments(fields.items())
         for envelope in cluster.messages.live if facet == "messages" else ():
             if name in (envelope.source, envelope.target):
                 holds = cluster.messages.holds_on(envelope)

@@ -252,7 +252,7 @@ def own_dialect(
     dialect.references = _references(header, path)
     lines = {"servers": header.server_count, "network": header.network, "seed": header.seed}
     dialect.headers |= {"settings": settings_text(dialect.header.settings)} if dialect.header.settings else {}
-    lines_of_search = {"fairness": ", ".join(f"{event}={strength}" for event, strength in header.fairness) or None}
+    lines_of_search = {"fairness": ", ".join(map("=".join, header.fairness)) or None}
     dialect.headers |= {key: str(value) for key, value in (lines | lines_of_search).items() if value is not None}
     return dialect
 

@@ -160,3 +160,8 @@ def _has_effect(call: HandlerCall, step: Step) -> bool:
 
 
 DEBUGGING: Final = Debugging()
+
+
+def first_lines(lines: list[str]) -> list[str]:
+    """Return the part of a step's output that is shown."""
+    return lines if len(lines) <= MOST_LINES else [*lines[:MOST_LINES], f"and {len(lines) - MOST_LINES} more lines"]

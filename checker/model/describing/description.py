@@ -106,6 +106,11 @@ def describe(thing: Any, *, opened: bool = False, ignore: Collection[str] = ()) 
     return _Describer(ignore).describe(thing, (), opened)
 
 
+def assignments(pairs: Iterable[tuple[str, object]]) -> str:
+    """Return text such as `timeouts=2 crashes=1`."""
+    return " ".join(f"{name}={value}" for name, value in pairs)
+
+
 def strings_in(root: object, *, opens_objects: bool = True) -> Iterator[str]:
     """Yield the strings and the names of enumerations in *root*, the outermost first, within `describe`'s limits."""
     found, seen = [(root, 0)], {id(root)}

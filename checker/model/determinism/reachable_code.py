@@ -38,7 +38,7 @@ from typing import Any, Final, Literal, TypeAlias
 import attrs
 
 from checker.model.introspection import codes_in, read_cell
-from checker.own_code import PACKAGES, package_of, top_level
+from checker.own_code import PACKAGES, file_of_module, package_of, top_level
 
 Origin: TypeAlias = Literal["standard", "shipped", "foreign"]
 
@@ -274,7 +274,7 @@ class ReachableCode:
 def origin_of(module: object) -> Origin:
     """Return whose code the module with this name is. A module of the user may have the name of one of ours."""
     name = str(module)
-    package, file = top_level(name), getattr(sys.modules.get(name), "__file__", None)
+    package, file = top_level(name), file_of_module(name)
     if package in PACKAGES and isinstance(file, str):
         return "shipped" if package_of(name) else "foreign"
     if package in ("attr", "attrs") or name.startswith("namedtuple_"):
@@ -299,7 +299,7 @@ def _readers() -> dict[int, object]:
 
 def _machine_code_of(module: str) -> str | None:
     """Return a hash of the file of a foreign extension module, or None for any other module."""
-    file = getattr(sys.modules.get(module), "__file__", None)
+    file = file_of_module(module)
     if not isinstance(file, str) or not file.endswith((".so", ".pyd")) or origin_of(module) != "foreign":
         return None
     return _hash_of_extension(file)

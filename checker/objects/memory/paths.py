@@ -263,7 +263,7 @@ def frozen_fields(kind: Any) -> tuple[str, ...] | None:
     if "__dataclass_params__" in vars(kind) and kind.__dataclass_params__.frozen:
         return tuple(field.name for field in dataclasses.fields(kind))
     if attrs.has(kind) and kind.__setattr__.__name__ == "_frozen_setattrs":
-        return tuple(field.name for field in attrs.fields(kind))
+        return tuple(attrs.fields_dict(kind))
     return None
 
 

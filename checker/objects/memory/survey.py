@@ -16,7 +16,7 @@ from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.memory.holders import BASIC, holder_of
 from checker.objects.memory.paths import contents, has_dict
-from checker.own_code import package_of, top_level
+from checker.own_code import file_of_module, package_of, top_level
 
 MAX_OBJECTS: Final = 200  # behind one variable
 MAX_MODULES: Final = 60  # of one package
@@ -43,7 +43,7 @@ class Survey:
     def add(self, packages: Iterable[str]) -> None:
         """Look at those of *packages* that are libraries, and new."""
         for package in set(packages) - self._first.keys() - HARMLESS_PACKAGES:
-            file = getattr(sys.modules.get(package), "__file__", None)
+            file = file_of_module(package)
             if package and is_service_module(package) and not is_user_file(file):
                 self._first[package] = {
                     name: (_plain(value), text) for name, _, value in _variables_of(package) if (text := _text(value))

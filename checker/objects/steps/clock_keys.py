@@ -13,7 +13,6 @@ A search does not count other sleeps, because a periodic timer would make new st
 from __future__ import annotations
 
 import dis
-import sys
 import time
 from collections.abc import Iterable
 from itertools import chain
@@ -26,6 +25,7 @@ from checker.objects.ground.libraries import is_service_module
 from checker.objects.memory.survey import HARMLESS_PACKAGES
 from checker.objects.steps.control import Control
 from checker.objects.world.time_jumps import CLOCK_NAMES
+from checker.own_code import file_of_module
 
 MERGED_TIMES_GAP: Final = untried(
     "states that differ only in the current time counted as one, so code that depends on the time of day may be "
@@ -62,7 +62,7 @@ def may_read_clock(control: Control) -> bool:
     if any(finder.has_met(getattr(time, name)) for name in (*_READERS, "time") if hasattr(time, name)):
         return True
     for package in control.packages - HARMLESS_PACKAGES:
-        file = getattr(sys.modules.get(package), "__file__", None)
+        file = file_of_module(package)
         if file and is_service_module(package) and not finder.is_tracked(package, file):
             return True
     return _gets_time([*finder.code._codes, *(source.code for source in sources)])

@@ -44,7 +44,7 @@ from checker.objects.world.process import NodeProcess
 from checker.objects.world.randomness import unique_bytes
 from checker.objects.world.refusals import REPLACE, refusal
 from checker.objects.world.time_jumps import CLOCK_NAMES
-from checker.own_code import top_level
+from checker.own_code import file_of_module, top_level
 
 _ASYNCHRONOUS: Final = LIBRARIES | {"asyncio", "_asyncio"}
 _FILE_METHODS: Final = ("read", "readinto", "readline", "readlines", "seek", "truncate", "write", "writelines", "close")
@@ -271,7 +271,7 @@ class Control:
         if source not in self.sources:
             self.sources.add(source)
             with outside():
-                self._survey(name for name in source.packages if getattr(sys.modules.get(name), "__file__", None))
+                self._survey(name for name in source.packages if file_of_module(name))
             for code in codes_in(source.code):
                 self.finder.code.add(code, set(code.co_names))
         self._seed_numpy(source.packages, source.names)

@@ -12,7 +12,7 @@ import sys
 from types import FrameType, TracebackType
 from typing import Any, Final
 
-from checker.model.describing.debugging import DEBUGGING, MOST_LINES
+from checker.model.describing.debugging import DEBUGGING, first_lines
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.redirects import RUNNING, outside, redirect
 from checker.objects.world.output import OUTPUT
@@ -38,8 +38,7 @@ class ShownStep:
     @property
     def lines(self) -> list[str]:
         """Return what the node has printed and logged."""
-        lines = self._text.getvalue().splitlines()
-        return lines if len(lines) <= MOST_LINES else [*lines[:MOST_LINES], f"and {len(lines) - MOST_LINES} more lines"]
+        return first_lines(self._text.getvalue().splitlines())
 
     def __enter__(self) -> None:
         logger: Any = logging.Logger

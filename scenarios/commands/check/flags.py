@@ -325,7 +325,7 @@ class CheckOptions:
         if settings is None or not settings.is_about(given, here) or (settings.system and wants_ours):
             return self
         header = with_settings(given, here / "check")
-        options = tuple(f"{name}={value}" for name, value in header.options)
+        options = tuple(map("=".join, header.options))
         operations = self.operations or settings.commands
         own = pairs(self.deadlines, "--deadline", "election=5")
         shared = (text for text in settings.deadlines if text.partition("=")[0] not in own)

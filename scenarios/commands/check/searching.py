@@ -22,6 +22,7 @@ from checker.explore import (
     check_deepening,
     conclusive_round,
 )
+from checker.model.describing.description import assignments
 from checker.model.editions import FAULTS_WITHOUT_BUDGET, Edition, edition_of
 from checker.model.late_threads import request_if_named
 from checker.model.properties import ExactProperties, Predicate, as_predicate
@@ -264,7 +265,7 @@ def _deepen(options: CheckOptions, arguments: dict[str, Any], known: Collection[
     rounds = []
     for round_ in check_deepening(**arguments, known=known):
         rounds.append(round_)
-        within = " ".join(f"{name}={n}" for name, n in round_.bounds.budgets.items())
+        within = assignments(round_.bounds.budgets.items())
         click.echo(f"{round_.report.verdict} within {within}: {round_.report.states:,} states", err=True)
     result = conclusive_round(rounds, known)
     budgets = result.bounds.budgets

@@ -223,7 +223,7 @@ def _built_in(options: CheckOptions) -> Subject:
         history = [linearizable(system)] if may_differ else []
         kept = _without_ignored(options, [*RAFT_PROPERTIES, *history])
         properties = [*_stepwise(kept), *own.values(), *(one for one in history if one in kept)]
-    headers = {"app": app, "options": ", ".join(f"{name}={value}" for name, value in chosen.items())}
+    headers = {"app": app, "options": ", ".join(map("=".join, chosen.items()))}
     write = partial(_write_built_in, evolve(options, invariants=tuple(own)), plain, headers, properties)
     references = {one.name: reference for reference, one in own.items()}
     network = options.network or "unordered"

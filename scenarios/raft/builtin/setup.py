@@ -231,7 +231,7 @@ def _joining(header: Header, statements: tuple[Statement, ...]) -> tuple[str, ..
 def _headers(header: Header, state_map: str | None, seed: int | None) -> dict[str, str]:
     lines = {
         "app": header.app,
-        "options": ", ".join(f"{name}={value}" for name, value in header.options),
+        "options": ", ".join(map("=".join, header.options)),
         "requires": ", ".join(header.requires),
         "state_map": state_map or header.state_map,
         "invariant": ", ".join(header.invariants),

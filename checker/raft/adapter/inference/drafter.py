@@ -326,7 +326,7 @@ class Drafter:
         source = self.source
         self._find_timers(system)
         read = partial(values_of, hint=source.hint("server"))
-        self._live = self._live if is_retry else system.live() if self.infers else None
+        self._live = self._live if is_retry or not self.infers else system.live()
         cluster = UnknownServers(system, partial(read, walks=not self.infers), self._live)
         start = [cluster.read(place, read) for place in range(len(system.actors))]  # with the names of the servers
         if self.infers:
