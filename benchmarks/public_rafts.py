@@ -85,13 +85,13 @@ def time_to_a_bug(reference: str, method: str, seed: int, seconds: float, *, shr
         clock, found_s = ProcessorClock(), math.inf
         minimise = Shrinker.finding
 
-        def timed_finding(shrinker: Shrinker) -> Finding:
+        def timed_finding(shrinker: Shrinker, *limit_s: float) -> Finding:
             nonlocal found_s
             if not shrinker.pending.is_warning:
                 found_s = min(found_s, clock())
                 if not shrinks:
                     raise _FirstViolation(f"{shrinker.pending.name}: {shrinker.pending.reason.splitlines()[0]}")
-            return minimise(shrinker)
+            return minimise(shrinker, *limit_s)
 
         def stop() -> bool:
             return clock() > seconds and found_s == math.inf

@@ -105,7 +105,7 @@ def test_the_counts_of_workers_add_up(ray, monkeypatch):
 @pytest.mark.parametrize("stop_at_first", [True, False])
 def test_a_finding_is_announced_before_it_is_shrunk(monkeypatch, stop_at_first):
     events, shrink = [], Shrinker.finding
-    monkeypatch.setattr(Shrinker, "finding", lambda self: events.append("shrunk") or shrink(self))
+    monkeypatch.setattr(Shrinker, "finding", lambda *given: events.append("shrunk") or shrink(*given))
 
     check(plain, strategy=Unbounded(runs=20, on_finding=lambda *_: events.append("found")), stop_at_first=stop_at_first)
 
