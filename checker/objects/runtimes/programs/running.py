@@ -226,9 +226,9 @@ class RunningProgram(NodeProcess):
         del main.awaits_handler
 
     def interrupt(self) -> None:
-        """Deliver SIGTERM."""
+        """Deliver SIGTERM. A real handler runs on the main thread, so it sees the event loop of that thread."""
         self.main_thread.awaits_handler = True
-        self._scheduler.add(self._handle_sigterm)
+        self._scheduler.add(self._handle_sigterm).running_loop = self.main_thread.running_loop
 
     def _keep_last_locals(self, cause: SystemExit | None) -> None:
         frames = _left_by(cause)[:_MAIN_FUNCTIONS]

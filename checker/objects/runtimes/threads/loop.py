@@ -155,11 +155,11 @@ class ThreadLoop(VirtualLoop):
     connect_write_pipe = partialmethod(_connect_pipe, "_UnixWritePipeTransport")
 
     def _note_caller(self) -> None:
-        """Wake the loop for the network and for events, but not for an unsafe call of another thread."""
+        """Wake the loop for the network and for events, but not for an unsafe call of a thread or a signal handler."""
         thread = self._scheduler.current
         if thread is None:
             self._is_unaware = False
-        elif asyncio._get_running_loop() is not self and not self.has_work():
+        elif (asyncio._get_running_loop() is not self or self.node.memory.is_stopping) and not self.has_work():
             is_asleep = any(other.is_ready == self.has_work for other in self._scheduler.threads)
             if is_asleep and package_of(_calling_module()) != "checker":
                 self._is_unaware, frames = True, thread.own_frames(sys._getframe())

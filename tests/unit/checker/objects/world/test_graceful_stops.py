@@ -32,6 +32,10 @@ LOOP = """async def main():
  try: await stop.wait()
  finally: await asyncio.sleep(0.01); note('drained')
 asyncio.run(main())"""
+TASK = """async def main():
+ stop = asyncio.Queue(); on(lambda: asyncio.create_task(stop.put(0))); {}
+ await stop.get(); note('drained')
+asyncio.run(main())"""
 PROGRAMS = {
     "exit code": "on(lambda: sys.exit(143))" + WAIT,
     "main stands still": "on(lambda: (done.set(), time.sleep(0.01), note('late')))" + WAIT,
@@ -43,6 +47,8 @@ PROGRAMS = {
     "main has ended": "on(done.set); threading.Thread(target=lambda: (done.wait(), note('thread'))).start()",
     "loop": LOOP.format("stop.set"),
     "cancelled main": LOOP.format("asyncio.current_task().cancel"),
+    "task": TASK.format("asyncio.get_running_loop().call_later(1, bool)"),
+    "task that never wakes the loop": TASK.format(""),
 }
 SERVERS = {
     "pause": "on(bool); signal.pause(); note('cleanup')",
@@ -87,6 +93,8 @@ def simulated_log(text):
         ("main has ended", "handler thread atexit"),
         ("loop", "drained atexit"),
         ("cancelled main", "drained atexit"),
+        ("task", "handler drained atexit"),
+        ("task that never wakes the loop", ""),
     ],
 )
 def test_a_program_stops_as_cpython_does_on_linux(name, real_log):
