@@ -60,8 +60,7 @@ def _measure_of(kind: type) -> _Measure:
     """Return what measures values of *kind*. Classes are looked into once."""
     measure: _Measure = _of_unknown
     if attrs.has(kind):
-        names = tuple(attribute.name for attribute in attrs.fields(kind))
-        measure = partial(_of_fields, names)
+        measure = partial(_of_fields, tuple(attrs.fields_dict(kind)))
     _MEASURES[kind] = measure
     return measure
 
