@@ -1,7 +1,9 @@
 """Imports the user's modules, separately for each folder of scenarios.
 
-Modules are searched beside the scenario file, then in the current folder, then on Python's own path. Python keeps only
-one module of each name. If two folders both have a `rules.py`, the scenarios of the second would get that of the first.
+Modules are searched beside the system's file, then beside the scenario file, then in the current folder, then on
+Python's own path. Python keeps only one module of each name. If two folders both have a `rules.py`, the scenarios of
+the second would get that of the first.
+
 Therefore `sys.modules` contains the modules of a folder only while a scenario of this folder is set up or run. For the
 same reason a process never runs scenarios on several threads.
 

@@ -79,6 +79,7 @@ def _folders(header: Header, path: str, state_map: str | None = None) -> Folders
         files, system = folders_of_files(references), Path(references[0].rpartition(":")[0])
         # A system's file must import the modules beside it, and not those of another checkout beside the scenario.
         is_here = system.suffix == ".py" and module_of(system.resolve())[1] == Path.cwd()
+        # Releases take a module that a header names from beside the scenario, so such a file keeps that order.
         modules = (re.split("[.:]", name)[0] for name in (*references, header.app or "") if ".py:" not in name)
         keeps_place = is_here and common_modules(folders_of(path)).isdisjoint(modules)
         beside = files if keeps_place or files[-1] != Path.cwd() else files[:-1]

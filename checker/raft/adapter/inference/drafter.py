@@ -322,7 +322,10 @@ class Drafter:
     # --- watching -----------------------------------------------------------------------------------------------------
 
     def _elect(self, system: ObjectSystem, *, is_retry: bool = False) -> tuple[UnknownServers, list[Values]]:
-        """Return a cluster whose first server leads, and the values at its start."""
+        """Return a cluster whose first server leads, and the values at its start.
+
+        If the election fails, it is tried once more on a new cluster, whose voters time out first.
+        """
         source = self.source
         self._find_timers(system)
         read = partial(values_of, hint=source.hint("server"))
