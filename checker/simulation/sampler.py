@@ -266,7 +266,7 @@ class Sampler:
         """Take the first audit if it is still waiting, since only audits record steps. Raise TimeIsUp at *end_s*."""
         if self._audits and not self._audited_moves:
             self._counts.end_s = end_s
-            self._audit(self._audits.pop(0))
+            self._audit(self._audits[0])
 
     def sort_failures(self) -> None:
         """Count the runs that have failed since the last call."""
@@ -304,7 +304,7 @@ class Sampler:
             self._lanes = self._lanes or Lanes(self._take_run, self._variants.given.width)
             self._lanes.advance()
         while self._audits and self._can_afford(self._audits[0]):
-            self._audit(self._audits.pop(0))
+            self._audit(self._audits[0])
 
     def _can_afford(self, audit: PendingFailure) -> bool:
         cost = (self._audited_moves + len(audit.moves)) * self._audit_factor
@@ -501,7 +501,7 @@ class Sampler:
             self.budget.overhead_s += self.budget.elapsed_s * moves / max(1, self._counts.moves)
 
     def _audit(self, audited: PendingFailure) -> None:
-        self._audited_moves += len(audited.moves)
+        """Repeat the first waiting run on saved states. If the time limit cuts that short, the run keeps waiting."""
         counts = MoveCounts(self._counts.wall, self._counts.end_s)
         run = audited.variant.new_run(Mode.STEPPED, SLOT, Random(0), (), counts, self._coverage)
         run.checks.tolerated = self._tolerated
@@ -514,6 +514,7 @@ class Sampler:
         except Found as found:
             self._pending.append(audited.with_violation(found))
         self._note_tolerated(audited, run)
+        self._audited_moves += len(self._audits.pop(0).moves)
 
 
 def _is_audited(number: int) -> bool:

@@ -155,7 +155,6 @@ class _UnboundedSearch:
         self._confirmed_so_far: tuple[Counterexample, ...] = ()
         self._writing_s = 0.0  # of the time limit, left to the caller
         self._is_forced = False  # to stop, so no run can be replayed
-        self._is_audit_cut = False  # another process would be as slow to repeat its steps
         self._collected = 0  # findings
         self._announced: set[str] = set()
         self._guide = self._sampler.guide
@@ -196,15 +195,17 @@ class _UnboundedSearch:
         except ProgramInterrupt:  # the failures that are waiting can still be replayed
             if not self._is_interrupted():
                 raise
-        self._finish()
-        self._workers.raise_failure()
-        is_late = (self._comparison and self._limit_hit()) or (self._is_audit_cut and self._shortfall(self._tally()))
+        while not self._finish():  # a worker's last runs may have made it a pass, which needs the whole audit
+            if self._shortfall(tally := self._tally(asks_system=True)):
+                return self._report(tally)  # another process would be as slow to repeat the audit's steps
+        is_late = self._comparison and self._limit_hit()
         if not (self._is_decided() or self._is_interrupted() or is_late):
             self._compare()
         return self._report(self._tally(asks_system=True))
 
-    def _finish(self) -> None:
-        """Collect the failures that still wait to be shrunk, here and in the workers."""
+    def _finish(self) -> bool:
+        """Collect the failures that wait to be shrunk, here and in the workers. Return False if the audit was cut."""
+        is_audited = True
         self._sampler.end()
         if os.environ.get(SWITCH) != "off" and not (self._is_decided() or self._is_interrupted()):
             # An audit of threads that poll can take minutes, which only a pass is worth.
@@ -213,7 +214,7 @@ class _UnboundedSearch:
                 with Alarm(self._clock, self._clock.wall() + left_s) as alarm:
                     self._sampler.audit_once(alarm.end_s)
             except TimeIsUp:
-                self._is_audit_cut = True
+                is_audited = False
         self._sampler.sort_failures()
         while self._sampler.should_shrink and self._wants_more():
             self._announce(self._tally())
@@ -221,6 +222,8 @@ class _UnboundedSearch:
         if self._wants_more():
             self._workers.finish(0.0 if self._is_interrupted() else min(1.0, OVERTIME_SHARE * self._time_s))
         self._announce(self._tally())
+        self._workers.raise_failure()
+        return is_audited
 
     def _wants_more(self) -> bool:
         return not (self._problem.stop_at_first and self._is_decided())

@@ -7,6 +7,7 @@ import pytest
 
 from checker import Bounds, RaftAdapter, Unbounded, check
 from checker.model.determinism.second_process import SWITCH
+from checker.model.live import TimeIsUp
 from checker.raft.simulation.adapted import AdapterGuide
 from checker.raft.simulation.hints import CRASHES, LATER_COMMITS, LEADER_CHANGES
 from checker.raft.simulation.plans.runner import PlanRunner
@@ -17,6 +18,7 @@ from checker.simulation.rounds import Rounds
 from checker.simulation.sampler import FIRST_TIMED_RUN, TIMED_CHECKS, Sampler
 from checker.simulation.search import _UnboundedSearch
 from checker.simulation.triage import TimeBudget
+from checker.simulation.workers import SamplerPool
 from examples import small_raft
 from tests.clocks import ticking_clock
 from tests.unit.checker.ledgers import Ledger
@@ -123,6 +125,32 @@ def test_only_a_pass_waits_for_a_slow_audit_after_the_time_limit(verdict, monkey
     assert report.verdict == verdict
     assert (len(repeated) > 20) == any(compared) == (verdict == "pass")
     assert repeated
+
+
+@pytest.mark.parametrize("is_last", [False, True], ids=["between runs", "before a worker completes the coverage"])
+def test_a_pass_repeats_an_audit_that_the_time_limit_has_cut(is_last, monkeypatch):
+    audit, repeat_move, lengths, repeated = Sampler._audit, sampler.repeat_move, [], []
+    least = {CRASHES: 1_000 * is_last}
+
+    def repeat_in_time(*given):
+        if len(lengths) == 1:
+            raise TimeIsUp
+        repeated.append(repeat_move(*given))
+
+    monkeypatch.delenv(SWITCH)
+    monkeypatch.setattr(_UnboundedSearch, "_compare", lambda _: None)
+    monkeypatch.setattr(Sampler, "_can_afford", lambda *_: not is_last)
+    monkeypatch.setattr(Sampler, "_audit", lambda own, run: lengths.append(len(run.moves)) or audit(own, run))
+    monkeypatch.setattr(sampler, "repeat_move", repeat_in_time)
+    monkeypatch.setattr(Sampler, "least_coverage", least)
+    monkeypatch.setattr(SamplerPool, "finish", lambda *_: least.update({CRASHES: 0}))
+    take_run, runs = Sampler._take_run, []
+    monkeypatch.setattr(Sampler, "_take_run", lambda *given: runs.append(take_run(*given)))
+
+    report = check(adapted(), strategy=Unbounded(workers=1), clock=lambda: 99.0 * bool(lengths or len(runs) > 9))
+
+    assert report.verdict == "pass"
+    assert len(repeated) == lengths[0]
 
 
 class ForgetsItsVote(small_raft.Server):
