@@ -53,6 +53,12 @@ class CommitsRarely(AppliesInTicks):
         super().on_append(sender, commit=self.commit if self.appends else commit, **fields)
 
 
+class StopsApplying(AppliesInTicks):
+    def tick(self):
+        super().tick()
+        self.applied = min(self.applied, 3)
+
+
 def ticking(kind=AppliesInTicks, **options):
     def cluster(names):
         events = {"tick": kind.tick, "command": kind.propose}
@@ -99,6 +105,12 @@ def test_random_runs_try_background_timers_without_a_replay(opt_out, monkeypatch
 @pytest.mark.parametrize(("kind", "verdict"), [(AppliesInTicks, "pass"), (AppliesUncommitted, "fail")])
 def test_polls_leave_the_verdict_as_it_is(kind, verdict):
     assert check(ticking(kind, opt_out=["split_votes"]), strategy=Unbounded(runs=40, workers=1)).verdict == verdict
+
+
+def test_idle_polls_do_not_hide_a_stuck_cluster():
+    report = check(ticking(StopsApplying, opt_out=["split_votes"]), strategy=Unbounded(runs=40, workers=1))
+
+    assert [found.property for found in report.violations] == ["recovers"]
 
 
 def test_an_idle_poll_keeps_its_time_and_is_not_repeated():
