@@ -313,6 +313,13 @@ def test_a_scenario_goes_on_after_its_known_failure(code, lines, known, bug, new
     assert f"not in known.json: {new}" in broken.output
 
 
+def test_an_exception_in_a_restart_is_not_blamed_on_the_interrupted_event():
+    write(SAVING, "in place")
+    scenario("sweep crash a\n  save a\nrestart a")
+
+    assert ") when it restarted after the " in " ".join(run().output.split())
+
+
 def test_pytest_shows_the_crash_point_with_the_new_failure():
     write(SAVING)
     scenario(SWEEP)
