@@ -11,6 +11,7 @@ from collections.abc import Callable
 from functools import lru_cache, partial
 from typing import Any, Final
 
+from checker.errors import CannotCheckError
 from checker.objects.ground.redirects import (
     Function,
     note_run_gap,
@@ -26,6 +27,7 @@ _NETWORK: Final = (
     "uses {}, which is not modelled: during the test, let it send through node.send(target, message), or through "
     "plain sockets"
 )
+_NO_PROCESS: Final = "the code uses psutil.Process, but a node has no real process: replace it during the test"
 _REAL_CLOCK: Final = (
     "pydantic compares its Past and Future types with the real clock, which is decades ahead of a node's: let a "
     "validator compare with datetime.now()"
@@ -42,6 +44,17 @@ def _refuse_methods(package: str, module: Any, **methods: str) -> None:
     for kind, names in methods.items():
         for name in {*names.split()} & {*dir(getattr(module, kind, None))}:
             redirect_method(getattr(module, kind), name, refusal(_NETWORK.format(package)))
+
+
+def _refuse_process(module: Any) -> None:
+    """Raise an error that the code may catch to do without its metrics. If it does not, that is no bug of its own."""
+    error = type("NoSuchProcess", (module.NoSuchProcess, CannotCheckError), {})
+
+    def fail(_process: object, pid: int | None = None) -> None:
+        note_run_gap(_NO_PROCESS)
+        raise error(pid, msg=_NO_PROCESS)
+
+    redirect_method(module.Process, "__init__", fail)
 
 
 def _replace_uvloop(module: Any) -> None:
@@ -78,6 +91,7 @@ def _reads_clock(validator: Any) -> bool:
 HOOKS: Final[dict[str, Callable[[Any], object]]] = {  # by module; each is called once that is imported
     "duckdb": _refuse_connect,
     "lmdb": lambda module: redirect_constructor(module.Environment, refusal(_NATIVE.format("lmdb"))),
+    "psutil": _refuse_process,
     "psycopg2": _refuse_connect,
     "pydantic_core": _watch_pydantic,
     "twisted.internet.posixbase": partial(

@@ -2,7 +2,10 @@
 
 import asyncio
 import datetime
+import os
 import types
+from contextlib import suppress
+from pathlib import Path
 
 import pydantic
 import pytest
@@ -41,6 +44,39 @@ def test_pydantic_is_refused_where_the_real_clock_rejects_a_time():
 def test_pydantic_warns_only_of_models_that_read_the_real_clock():
     assert "pydantic compares" in report_of(lambda: Lease(since=in_a_minute()))
     assert "pydantic compares" not in report_of(lambda: Plain(until=in_a_minute()))
+
+
+@pytest.fixture
+def psutil():
+    class NoSuchProcess(Exception):
+        def __init__(self, pid, name=None, msg=None):
+            Exception.__init__(self)
+            self.pid, self.msg = pid, msg
+
+        def __str__(self):
+            return f"{self.msg} (pid={self.pid})"
+
+    class Process:
+        def __init__(self, pid=None):
+            if not Path(f"/proc/{pid or os.getpid()}/stat").exists():
+                raise NoSuchProcess(pid)
+
+    module = types.SimpleNamespace(Process=Process, NoSuchProcess=NoSuchProcess)
+    packages.HOOKS.get("psutil", id)(module)
+    return module
+
+
+def test_a_process_of_psutil_is_refused_and_not_reported_as_a_bug(psutil):
+    with pytest.raises(UsageError, match=r"uses psutil\.Process"):
+        report_of(lambda: psutil.Process(os.getpid()))
+
+
+def test_code_that_does_without_its_process_gets_a_warning(psutil):
+    def monitor():
+        with suppress(psutil.NoSuchProcess):
+            psutil.Process()
+
+    assert "uses psutil.Process" in report_of(monitor)
 
 
 def test_lmdb_is_refused_before_its_constructor_runs():
