@@ -59,6 +59,11 @@ def common_modules(folders: Folders) -> set[str]:
     return _modules_in(folders[0]).keys() & _modules_in(folders[-1])
 
 
+def imported_from(folder: Path) -> set[str]:
+    """Return the names of the modules in *folder* that are loaded from there."""
+    return {name for name in _modules_in(folder).keys() & sys.modules if _homes(sys.modules[name]) == {folder}}
+
+
 @contextmanager
 def importing_from(folders: Folders) -> Iterator[None]:
     """Search *folders* first for modules. Modules that were imported from them before are available again."""

@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import inspect
 import re
+import sys
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 from typing import Any, Final, cast
 
@@ -38,7 +39,7 @@ from scenarios.language.tree import Sweep, walk_all
 from scenarios.language.vocabulary import Vocabulary
 from scenarios.runner.dialect import Dialect, Overrides
 from scenarios.runner.errors import SetupError
-from scenarios.runner.importing import Folders, common_modules, folders_of, importing_from
+from scenarios.runner.importing import Folders, common_modules, folders_of, imported_from, importing_from
 from scenarios.runner.own_code import check_reference, folder_above
 from scenarios.runner.user_code import folders_of_files, load_name, load_system, located, module_of, reported_name
 
@@ -76,18 +77,23 @@ def code_folders(instance: Instance, state_map: str | None = None) -> Folders:
 def _folders(header: Header, path: str, state_map: str | None = None) -> Folders:
     if header.system is not None:
         references = [reference for _key, reference in _references(header, path)]
-        files, system = folders_of_files(references), Path(references[0].rpartition(":")[0])
+        files = folders_of_files(references)
         # A system's file must import the modules beside it, and not those of another checkout beside the scenario.
-        is_here = system.suffix == ".py" and module_of(system.resolve())[1] == Path.cwd()
         # Releases take a module that a header names from beside the scenario, so such a file keeps that order.
         modules = (re.split("[.:]", name)[0] for name in (*references, header.app or "") if ".py:" not in name)
-        keeps_place = is_here and common_modules(folders_of(path)).isdisjoint(modules)
+        keeps_place = _is_here(references[0]) and common_modules(folders_of(path)).isdisjoint(modules)
         beside = files if keeps_place or files[-1] != Path.cwd() else files[:-1]
         of_app = _folders(Header(app=header.app), path)
         return tuple(dict.fromkeys((*beside, *of_app, *folders_of(path))))
     named = [name for name in (header.app, state_map or header.state_map, *header.invariants) if name and ":" in name]
     above = [(Path(path).resolve().parent / up).resolve() for up in map(folder_above, named) if up]
     return tuple(dict.fromkeys((*above, *folders_of(path)))) if named else ()
+
+
+def _is_here(reference: str) -> bool:
+    """Check whether *reference* names a file whose modules are in the current folder."""
+    file = Path(reference.rpartition(":")[0])
+    return file.suffix == ".py" and module_of(file.resolve())[1] == Path.cwd()
 
 
 def errors_in_header(instance: Instance, *, state_map: str | None = None) -> Iterator[SetupError]:
@@ -140,6 +146,11 @@ def _load_system(header: Header, path: str) -> System:
     reference = _system_of(header, path)
     if not header.is_system_replaced:
         _check_named("system", reference, header, path)
+    for name in _shadowed_imports(reference, folders_of(path), _folders(header, path)):
+        raise UsageError(
+            f"{header.system} would get the module `{name}` from beside the scenario, and not its own: rename one of "
+            "the two, or move the scenario to the system"
+        )
     named = load_name(reference, "a system")
     is_maker = callable(named) and not all(hasattr(named, member) for member in ("initial", "step"))
     file = str(getattr(inspect.getmodule(named), "__file__", "<"))
@@ -158,6 +169,16 @@ def _load_system(header: Header, path: str) -> System:
     if header.server_count not in (None, len(system.actors)) and not takes_servers and not header.is_system_replaced:
         raise UsageError(f"{header.system} takes no `servers`, and has {len(system.actors)} actors: remove `servers:`")
     return with_recovery(system, header, path)
+
+
+@cache  # only the first import with the *searched* folders shows them
+def _shadowed_imports(reference: str, folders: Folders, _searched: Folders) -> list[str]:
+    """Import a system. Return its modules in the current folder that a scenario with *folders* has replaced."""
+    if not _is_here(reference) or folders[0] in folders_of_files([reference]):
+        return []
+    unloaded = common_modules(folders) - sys.modules.keys()
+    load_name(reference, "a system")
+    return sorted(unloaded & imported_from(folders[0]))
 
 
 def with_recovery(system: System, header: Header, path: str) -> System:

@@ -73,9 +73,25 @@ def test_a_system_imports_the_modules_beside_its_own_file(current, by_flag, chec
 
 def test_a_module_that_a_header_names_is_searched_beside_the_scenario_first(checkouts, monkeypatch):
     scenario = checkouts / "fixed" / "a.scenario"
-    scenario.write_text("scenario: a\nsystem: ../buggy/counter.py:system\ninvariant: rules:holds\nexpect n.limit > 0\n")
+    scenario.write_text(
+        "scenario: a\nsystem: ../buggy/counter.py:system\ninvariant: rules:holds\nexpect n.limit == 2\n"
+    )
+    (checkouts / "fixed" / "limits.py").unlink()
     monkeypatch.chdir(checkouts / "buggy")
 
     result = run_file(scenario)
 
     assert (result.errors, result.ok) == ((), True)
+
+
+@pytest.mark.parametrize("module", ["rules", "limits"])
+def test_a_system_that_gets_a_module_of_another_checkout_is_refused_each_time(module, checkouts, monkeypatch):
+    scenario = checkouts / "fixed" / "a.scenario"
+    header = f"scenario: a\nsystem: ../buggy/counter.py:system\ninvariant: {module}:holds\n"
+    scenario.write_text(f"{header}expect n.limit == 1\n")
+    (checkouts / "fixed" / "limits.py").write_text("LIMIT = 1\ndef holds(nodes):\n    return True\n")
+    monkeypatch.chdir(checkouts / "buggy")
+
+    results = run_file(scenario), run_file(scenario)
+
+    assert all("the module `limits`" in str(result) and not result.ok for result in results)
