@@ -59,7 +59,7 @@ def _names_in(kind: type) -> tuple[str, ...] | None:
     if kind.__hash__ is None or kind.__hash__ is object.__hash__ or kind.__eq__ is object.__eq__:
         return None
     if attrs.has(kind):
-        return tuple(field.name for field in attrs.fields(kind))
+        return tuple(attrs.fields_dict(kind))
     return tuple(field.name for field in fields(kind)) if is_dataclass(kind) else ()
 
 

@@ -16,6 +16,7 @@ from traceback import walk_stack
 from types import FrameType
 from typing import Final, NamedTuple
 
+from checker.model.introspection import module_of_frame
 from checker.own_code import package_of
 
 CALL_S: Final = 60.0
@@ -62,7 +63,7 @@ def _wait_of(thread: int) -> _Wait | None:
     frames: list[FrameType] = []  # of the user, innermost first
     is_loading = False
     for frame, _ in walk_stack(sys._current_frames().get(thread)):
-        module, code = str(frame.f_globals.get("__name__")), frame.f_code
+        module, code = module_of_frame(frame), frame.f_code
         package, is_loading = package_of(module), is_loading or module.startswith(_LOADERS)
         if (module, code.co_name) == ("checker.input_files", "_await_input"):
             return _Wait(frame, SILENCE_S, "no input has arrived", "close the pipe, or name a file")

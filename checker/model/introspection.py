@@ -1,7 +1,8 @@
-"""Reads code objects, frames and the cells of closures."""
+"""Reads code objects, frames, threads and the cells of closures."""
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Iterator
 from types import CellType, CodeType, FrameType
 from typing import Any
@@ -30,6 +31,11 @@ def frames_from(frame: FrameType | None) -> Iterator[FrameType]:
 def module_of_frame(frame: FrameType) -> str:
     """Return the name of the module that *frame* runs, or "None" if its globals have no name."""
     return str(frame.f_globals.get("__name__"))
+
+
+def is_main_thread() -> bool:
+    """Check whether the caller runs on the main thread, the only one that can handle signals."""
+    return threading.current_thread() is threading.main_thread()
 
 
 def read_cell(cell: CellType) -> tuple[Any, ...]:

@@ -5,10 +5,11 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
+from checker.own_code import ROOT
+
 INSTALLED_SDK: Final = "raftframe_sdk"
 
 
 def sdk_folder() -> Path:
     """Return the folder with a library for each language."""
-    home = Path(__file__).resolve().parents[2]
-    return home / ("sdk" if (home / "pyproject.toml").exists() else INSTALLED_SDK)
+    return ROOT / ("sdk" if (ROOT / "pyproject.toml").exists() else INSTALLED_SDK)

@@ -14,6 +14,7 @@ from attrs import evolve
 from checker.errors import EmptyPassWarning
 from checker.model.abilities import abilities_of
 from checker.model.determinism.reachable_code import origin_of
+from checker.model.introspection import module_of_frame
 from checker.model.network import FAULT_EVENTS
 from checker.model.state_space import DROPS, DUPLICATES, FAULTS, StateSpace
 from checker.model.system import EventKind, Feature
@@ -162,7 +163,7 @@ def warn_in_tests(report: Report) -> None:
     """
     if "PYTEST_CURRENT_TEST" not in os.environ or "pytest" not in sys.modules:
         return
-    modules = [str(frame.f_globals.get("__name__")) for frame, _line in traceback.walk_stack(sys._getframe())]
+    modules = [module_of_frame(frame) for frame, _line in traceback.walk_stack(sys._getframe())]
     level, caller = next(pair for pair in enumerate(modules, 1) if package_of(pair[1]) not in ("checker", "raftframe"))
     # A scenario shows the warnings of its searches itself, and nobody has chosen the bounds of a regression test.
     if origin_of(caller) != "shipped" and "checker.regression" not in modules:

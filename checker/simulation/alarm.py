@@ -12,16 +12,18 @@ from types import FrameType, TracebackType
 from typing import Any, Final
 
 from checker.engine.search_clock import SearchClock
+from checker.model.introspection import is_main_thread
 from checker.model.live import TimeIsUp
 from checker.model.step_runner import NOT_USER_CODE
 from checker.objects.ground.loans import C_METHODS
 from checker.objects.ground.raw_memory import raise_in_thread
 from checker.objects.world.guard import GUARD
+from checker.own_code import ROOT
 
 LOOK_EVERY_S: Final = 0.02
 MOST_LOOKS: Final = 3_000  # each takes the interpreter's lock, and a minute of them tells enough
 _SIGNAL: Final[int | None] = getattr(signal, "SIGURG", None)  # few programs use it; Windows has none
-_PIPES, _OBJECTS = (str(Path(__file__).resolve().parents[1] / name) for name in ("pipes", "objects"))
+_PIPES, _OBJECTS = (str(ROOT / "checker" / name) for name in ("pipes", "objects"))
 PROGRAM, OBJECTS, OURS = "the program behind the pipe", "running and saving the objects", "the search itself"
 _acquire, _release = C_METHODS[_thread.LockType]["acquire"], C_METHODS[_thread.LockType]["release"]
 
@@ -45,7 +47,7 @@ class Alarm:
 
     def __enter__(self) -> Alarm:
         self._caller = sys._getframe(1)
-        if _SIGNAL is not None and threading.current_thread() is threading.main_thread():
+        if _SIGNAL is not None and is_main_thread():
             self._handler = signal.signal(_SIGNAL, self._ring) or signal.SIG_DFL
         self._watcher.start()
         return self

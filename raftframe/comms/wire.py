@@ -85,7 +85,7 @@ MESSAGE_TAGS: Final[Mapping[int, type[Message]]] = {
 """A tag must never be reused, not even after its message type has been removed."""
 
 _TAGS: Final = {kind: tag for tag, kind in MESSAGE_TAGS.items()}
-_ATTRIBUTES: Final = {kind: tuple(a.name for a in attrs.fields(kind)) for kind in MESSAGE_TAGS.values()}
+_ATTRIBUTES: Final = {kind: tuple(attrs.fields_dict(kind)) for kind in MESSAGE_TAGS.values()}
 _DEFAULTS: Final = {
     kind: tuple(a.default for a in attrs.fields(kind) if a.default is not attrs.NOTHING)
     for kind in MESSAGE_TAGS.values()
@@ -117,9 +117,7 @@ class Codec:
     def __init__(self, classes: Iterable[type] | Mapping[str, type] = ()) -> None:
         self._classes = _by_name(classes)
         self._names = {kind: name for name, kind in self._classes.items()}
-        self._attributes = {
-            kind: tuple(a.name for a in attrs.fields(kind)) if attrs.has(kind) else None for kind in self._names
-        }
+        self._attributes = {kind: tuple(attrs.fields_dict(kind)) if attrs.has(kind) else None for kind in self._names}
         # The key is the id, because hashing a command would cost more than encoding it. The cache keeps the command
         # itself too: while it is there, no other object can get the same id.
         self._commands: dict[int, tuple[Command, bytes]] = {}

@@ -17,7 +17,7 @@ from raftframe import Options
 from scenarios.language.terms import Span
 from scenarios.raft.builtin.setup import find_application, find_states, parse_options, rules_option
 from scenarios.runner.importing import folders_of
-from scenarios.runner.user_code import module_of
+from scenarios.runner.user_code import file_and_name, module_of
 
 T = TypeVar("T")
 
@@ -35,10 +35,10 @@ def definition_of(reference: str) -> Span | None:
 
 def reference_in(scenario: Path, reference: str) -> str:
     """Return *reference* for the header of the file *scenario*. `FILE.py:NAME` becomes `package.module:NAME`."""
-    place, _, name = reference.rpartition(":")
-    if not place.endswith(".py"):
+    file, name = file_and_name(reference)
+    if not file:
         return reference
-    module, folder = module_of(Path(place).resolve())
+    module, folder = module_of(file)
     here = Path.cwd()
     if folder not in folders_of(scenario) and here in folder.parents:
         module = ".".join((*folder.relative_to(here).parts, module))

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import traceback
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 from checker.errors import CheckerError, UsageError
@@ -70,3 +72,12 @@ def explanation_of(error: BaseException) -> str:
     frames = traceback.extract_tb(error.__traceback__)
     place = f" ({Path(frames[-1].filename).name}:{frames[-1].lineno})" if frames else ""
     return f"raftframe raised {describe_error(error)}{place}: this is not your mistake, please report it"
+
+
+@contextmanager
+def as_action_error() -> Iterator[None]:
+    """Report a UsageError of the checker as an error of the current statement."""
+    try:
+        yield
+    except UsageError as error:
+        raise ActionError(str(error)) from error

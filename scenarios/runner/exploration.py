@@ -51,7 +51,7 @@ from scenarios.runner.counterexamples.counterexample import (
 from scenarios.runner.counterexamples.endless_file import endless_counterexample
 from scenarios.runner.counterexamples.replay import Replayer
 from scenarios.runner.crashed import Down, WithCrashed, seeing_through, unwrapped
-from scenarios.runner.errors import ActionError, NeedsRun, NotReached, Unresolved
+from scenarios.runner.errors import ActionError, NeedsRun, NotReached, Unresolved, as_action_error
 from scenarios.runner.resolving import Variables
 from scenarios.runner.results import Exploration, ExploredRun, report_name
 from scenarios.runner.run import AnyRun, StopRun, Watcher
@@ -236,12 +236,10 @@ class Plan:
         if not arguments["initial"].channels and not self.local and "disconnect" not in self.kinds:
             example = name_in_line(next(iter(self.run.instance.vocabulary.budgets)))
             raise ActionError(f"nothing may happen: no message is in flight; allow something, as in `vary {example}`")
-        try:
+        with as_action_error():
             if not arguments["initial"].channels:
                 expect_events(arguments["system"], arguments["bounds"], lambda budget: f"`limit {budget} 1`")
             return check(**arguments, goal=goal, limits=self.cuts(), progress=progress, stop=stop)
-        except UsageError as error:
-            raise ActionError(str(error)) from error
 
     def predicate(self, condition: terms.Condition, name: str) -> Predicate:
         """Return *condition* as a predicate on the states of the search."""

@@ -59,9 +59,9 @@ def common_modules(folders: Folders) -> set[str]:
     return _modules_in(folders[0]).keys() & _modules_in(folders[-1])
 
 
-def imported_from(folder: Path) -> set[str]:
-    """Return the names of the modules in *folder* that are loaded from there."""
-    return {name for name in _modules_in(folder).keys() & sys.modules if _homes(sys.modules[name]) == {folder}}
+def imported_from(folder: Path, names: set[str]) -> list[str]:
+    """Return those *names* of modules that are loaded from *folder*."""
+    return sorted(name for name in names if _homes(sys.modules.get(name)) == {folder})
 
 
 @contextmanager
@@ -147,7 +147,7 @@ def _is_other(name: str, names_in: Mapping[Path, Mapping[str, bool]]) -> bool:
     return folder is not None and folder not in _homes(sys.modules[name])
 
 
-def _homes(module: ModuleType) -> set[Path]:
+def _homes(module: ModuleType | None) -> set[Path]:
     """Return the folders in which Python found the top-level *module*. A package without __init__.py can have several.
 
     The module itself may be a link to another folder.

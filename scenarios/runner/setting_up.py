@@ -41,7 +41,15 @@ from scenarios.runner.dialect import Dialect, Overrides
 from scenarios.runner.errors import SetupError
 from scenarios.runner.importing import Folders, common_modules, folders_of, imported_from, importing_from
 from scenarios.runner.own_code import check_reference, folder_above
-from scenarios.runner.user_code import folders_of_files, load_name, load_system, located, module_of, reported_name
+from scenarios.runner.user_code import (
+    file_and_name,
+    folders_of_files,
+    load_name,
+    load_system,
+    located,
+    module_of,
+    reported_name,
+)
 
 NO_OVERRIDES: Final = Overrides()
 
@@ -92,8 +100,8 @@ def _folders(header: Header, path: str, state_map: str | None = None) -> Folders
 
 def _is_here(reference: str) -> bool:
     """Check whether *reference* names a file whose modules are in the current folder."""
-    file = Path(reference.rpartition(":")[0])
-    return file.suffix == ".py" and module_of(file.resolve())[1] == Path.cwd()
+    file, _ = file_and_name(reference)
+    return file is not None and module_of(file)[1] == Path.cwd()
 
 
 def errors_in_header(instance: Instance, *, state_map: str | None = None) -> Iterator[SetupError]:
@@ -178,7 +186,7 @@ def _shadowed_imports(reference: str, folders: Folders, _searched: Folders) -> l
         return []
     unloaded = common_modules(folders) - sys.modules.keys()
     load_name(reference, "a system")
-    return sorted(unloaded & imported_from(folders[0]))
+    return imported_from(folders[0], unloaded)
 
 
 def with_recovery(system: System, header: Header, path: str) -> System:

@@ -7,7 +7,6 @@ from typing import Any, Final
 
 from attrs import evolve
 
-from checker.errors import UsageError
 from checker.explore import Counterexample, Unbounded, check
 from checker.model.scripted_events import replayable_kinds
 from checker.model.state_space import FAULTS, Disconnect, Drop, Duplication, EventFilter, LocalEvent
@@ -21,7 +20,7 @@ from scenarios.language.text import name_in_line
 from scenarios.language.vocabulary import SEARCH_LIMITS
 from scenarios.runner import exploration
 from scenarios.runner.crashed import CRASH
-from scenarios.runner.errors import ActionError
+from scenarios.runner.errors import ActionError, as_action_error
 from scenarios.runner.run import AnyRun
 
 _FAULTS: Final[Mapping[type, str]] = {Drop: "drops", Duplication: "duplicates", Disconnect: "disconnects"}
@@ -83,10 +82,8 @@ def explore(run: AnyRun, statement: tree.Explore) -> None:
     strategy = Unbounded(seed=run.setup.header.seed or 0, runs=plan.runs(), writes_files=writes_files)
     if RECOVERS in run.instance.ignored:
         strategy = evolve(strategy, recovery=False)
-    try:
+    with as_action_error():
         report = check(**open_arguments(plan), limits=limits, strategy=strategy)
-    except UsageError as error:
-        raise ActionError(str(error)) from error
     assert isinstance(report, SampledReport), "its strategy decides the kind of a report"
     plan.notes += [f"seed {report.sampling.seed}"] if report.violations else report.coverage_lines()
     exploration.note_search(run, statement, statement.name or "explore", plan, report, complete=report.complete)

@@ -44,8 +44,8 @@ def load_name(reference: str, expected: str) -> Any:  # a user's object of any k
     if not colon or not module_path or not name:
         raise UsageError(f"{reference!r} does not name {expected}: write FILE.py:NAME or package.module:NAME")
     with _keeping_signal_handlers(), ACTIVITY.task("importing your module"):
-        is_file = module_path.endswith(".py")
-        module = _load_file(Path(module_path).resolve()) if is_file else _load_module(module_path, expected)
+        file, _ = file_and_name(reference)
+        module = _load_file(file) if file else _load_module(module_path, expected)
     if not hasattr(module, name):
         names = [key for key in vars(module) if not key.startswith("_")]
         raise UsageError(f"{module_path} has no {name!r}; {did_you_mean(name, names)}")
@@ -64,12 +64,17 @@ def _keeping_signal_handlers() -> Iterator[None]:
                 signal.signal(number, handler)
 
 
+def file_and_name(reference: str) -> tuple[Path | None, str]:
+    """Return the whole path of the file in *reference*, or None if it names a module, and the name of its object."""
+    place, _, name = reference.rpartition(":")
+    return Path(place).resolve() if place.endswith(".py") else None, name
+
+
 def folders_of_files(references: Iterable[str]) -> Folders:
     """Return the folders with the modules of the files in *references*, and with the modules that these import."""
-    files = [
-        Path(place).resolve() for place in (each.rpartition(":")[0] for each in references) if place.endswith(".py")
+    beside = [
+        folder for file, _ in map(file_and_name, references) if file for folder in (file.parent, module_of(file)[1])
     ]
-    beside = [folder for file in files for folder in (file.parent, module_of(file)[1])]
     return tuple(dict.fromkeys((*beside, Path.cwd())))
 
 
@@ -176,8 +181,8 @@ def located(reference: str, scenario: str | Path) -> str:
 
 def reported_name(reference: str, settings: Iterable[tuple[str, str]] = ()) -> str:
     """Return *reference* as a verdict shows it: a file below the current folder is relative to that folder."""
-    place, _, name = reference.rpartition(":")
-    if place.endswith(".py") and (file := Path(place).resolve()).is_relative_to(Path.cwd()):
+    file, name = file_and_name(reference)
+    if file and file.is_relative_to(Path.cwd()):
         reference = f"{file.relative_to(Path.cwd()).as_posix()}:{name}"
     chosen = ", ".join(map("=".join, settings))
     return f"{reference} ({chosen})" if chosen else reference
@@ -185,10 +190,8 @@ def reported_name(reference: str, settings: Iterable[tuple[str, str]] = ()) -> s
 
 def reference_for(scenario: Path, reference: str) -> str:
     """Return the *reference* of a command line for the header of the file *scenario*: its path is relative to that."""
-    place, _, name = reference.rpartition(":")
-    if not place.endswith(".py"):
-        return reference
-    return f"{Path(os.path.relpath(Path(place).resolve(), scenario.resolve().parent)).as_posix()}:{name}"
+    file, name = file_and_name(reference)
+    return f"{Path(os.path.relpath(file, scenario.resolve().parent)).as_posix()}:{name}" if file else reference
 
 
 def importable_name(reference: str, arguments: str | None = None) -> ImportableName:

@@ -8,7 +8,6 @@ from typing import Any
 from attrs import evolve
 
 from checker.advice import phrase
-from checker.errors import UsageError
 from checker.model.properties import Property
 from checker.model.system import Message, System
 from checker.workloads.clients import UNKNOWN, WAITING, ClientReply, ClientState, OperationRequest, is_outsider
@@ -18,7 +17,7 @@ from scenarios.language import terms, tree
 from scenarios.language.vocabulary import Vocabulary
 from scenarios.runner.cluster.controlled import Cluster
 from scenarios.runner.dialect import Dialect
-from scenarios.runner.errors import ActionError
+from scenarios.runner.errors import ActionError, as_action_error
 from scenarios.runner.resolving import Resolver
 from scenarios.runner.run import ScenarioRun
 from scenarios.runner.verbs import faults
@@ -44,11 +43,9 @@ def call(run: ServiceRun, statement: ServiceCall) -> None:
             "this service does not promise to apply a request once; write "
             + phrase("retries", "Service(..., retries=True)")
         )
-    try:
+    with as_action_error():
         if operation != RETRY:
             service.clients[client].workload.check_operation(operation)
-    except UsageError as error:
-        raise ActionError(str(error)) from error
     run.cluster.call(client, text, node, via=statement.via, choice=statement.choice)
     if statement.expected is not None:
         await_call(run, statement)

@@ -25,13 +25,11 @@ from checker.model.describing.statements import (
     words_at,
 )
 from checker.model.describing.unreadable import message_of, read_in_time
-from checker.model.introspection import frames_from
+from checker.model.introspection import frames_from, module_of_frame
 from checker.model.sentences import condition_for
-from checker.own_code import package_of, top_level
+from checker.own_code import ROOT, package_of, top_level
 
-OUR_FOLDERS: Final = tuple(
-    f"{Path(__file__).resolve().parents[3] / name}/" for name in ("checker", "raftframe", "scenarios")
-)
+OUR_FOLDERS: Final = tuple(f"{ROOT / name}/" for name in ("checker", "raftframe", "scenarios"))
 MOST_FRAMES: Final = 30  # a recursion has a thousand
 MOST_CAUSES: Final = 3
 MOST_VALUES: Final = 8
@@ -258,7 +256,7 @@ def is_users(frame: FrameType) -> bool:
     """Check whether *frame* runs code of neither raftframe nor Python."""
     return (
         not frame.f_code.co_filename.startswith((*OUR_FOLDERS, "<"))
-        and top_level(frame.f_globals.get("__name__")) not in sys.stdlib_module_names
+        and top_level(module_of_frame(frame)) not in sys.stdlib_module_names
     )
 
 

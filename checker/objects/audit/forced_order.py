@@ -16,6 +16,7 @@ from pathlib import PurePath
 from types import CodeType, FrameType
 from typing import Any, Final
 
+from checker.model.introspection import module_of_frame
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.raw_memory import MISMATCH, disable_vectorcall
 from checker.objects.ground.redirects import Function, change_of
@@ -129,7 +130,7 @@ def _with_order(method: Function) -> Function:
 
 
 def _package(frame: FrameType) -> str:
-    return package_of(frame.f_globals.get("__name__"))
+    return package_of(module_of_frame(frame))
 
 
 @cache

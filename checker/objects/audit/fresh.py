@@ -17,7 +17,6 @@ import select
 import signal
 import socket
 import sys
-import threading
 import warnings
 import weakref
 from collections.abc import Callable, Hashable
@@ -25,6 +24,7 @@ from contextlib import suppress
 from typing import Any, BinaryIO, Final, NoReturn
 
 from checker.model.determinism.second_process import SWITCH
+from checker.model.introspection import is_main_thread
 from checker.objects.ground.redirects import outside
 from checker.objects.world.guard import GUARD, BlockingCallError
 
@@ -186,7 +186,7 @@ def _serve(
         gc.disable()
         gc.freeze()
         for number in signal.valid_signals():
-            if callable(signal.getsignal(number)) and threading.current_thread() is threading.main_thread():
+            if callable(signal.getsignal(number)) and is_main_thread():
                 signal.signal(number, signal.SIG_IGN if number == signal.SIGINT else signal.SIG_DFL)
         nothing = os.open(os.devnull, os.O_RDWR)
         for name in os.listdir("/dev/fd"):  # noqa: PTH208  # the names are numbers

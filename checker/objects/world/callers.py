@@ -6,6 +6,7 @@ import sys
 import types
 from typing import Final
 
+from checker.model.introspection import module_of_frame
 from checker.objects.ground.libraries import is_service_module
 
 # These only pass on what the clock says, so their caller counts.
@@ -17,7 +18,7 @@ def calling_module() -> str:
     frame: types.FrameType | None = sys._getframe(1)
     while frame is not None and f"{frame.f_globals.get('__name__')}.".startswith(_GO_BETWEENS):
         frame = frame.f_back
-    return "builtins" if frame is None else str(frame.f_globals.get("__name__"))
+    return "builtins" if frame is None else module_of_frame(frame)
 
 
 def is_called_by_service() -> bool:

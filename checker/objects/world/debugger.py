@@ -10,6 +10,7 @@ from contextlib import contextmanager, nullcontext
 from types import FrameType, TracebackType
 from typing import Any
 
+from checker.model.introspection import module_of_frame
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.ground.redirects import RUNNING, outside, real_thread
@@ -19,7 +20,7 @@ from checker.own_code import package_of
 
 def _is_shown(frame: FrameType) -> bool:
     """Check whether *frame* runs the service. A generated method has no source, and a hook of imports is foreign."""
-    name, code = str(frame.f_globals.get("__name__")), frame.f_code
+    name, code = module_of_frame(frame), frame.f_code
     if not is_service_module(name) or package_of(name) in ("raftframe", "scenarios", "raftframe_entry"):
         return False
     if code.co_filename.startswith("<") and code.co_name.startswith("__"):

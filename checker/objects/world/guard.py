@@ -27,6 +27,7 @@ from typing import Any, Final, NoReturn
 from checker.errors import CannotCheckError, CheckerError
 from checker.model.describing.unreadable import Interruption, TimeLimit
 from checker.model.exclusive import owns_process
+from checker.model.introspection import is_main_thread
 from checker.model.step_runner import NOT_USER_CODE
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.raw_memory import raise_in_thread, set_handled_exception
@@ -234,7 +235,7 @@ class StepGuard:
 
     def _start(self) -> None:
         with outside():
-            if _SIGNAL is not None and threading.current_thread() is threading.main_thread():
+            if _SIGNAL is not None and is_main_thread():
                 if not self._has_handler:
                     atexit.register(self.stop_timer)  # while Python ends, the signal would kill the process
                     self._has_handler = True

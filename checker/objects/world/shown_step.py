@@ -13,6 +13,7 @@ from types import FrameType, TracebackType
 from typing import Any, Final
 
 from checker.model.describing.debugging import DEBUGGING, first_lines
+from checker.model.introspection import module_of_frame
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.redirects import RUNNING, outside, redirect
 from checker.objects.world.output import OUTPUT
@@ -113,7 +114,7 @@ def _stop(*_given: Any, **_named: Any) -> None:
     """Take the place of `breakpoint` and `pdb.set_trace`."""
     if _SHOWN:
         frame = sys._getframe(1)
-        while frame.f_back is not None and package_of(frame.f_globals.get("__name__")) in ("checker", "pdb"):
+        while frame.f_back is not None and package_of(module_of_frame(frame)) in ("checker", "pdb"):
             frame = frame.f_back
         _SHOWN[-1].stop_in(frame)
     elif not DEBUGGING.is_on:

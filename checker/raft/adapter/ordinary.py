@@ -18,6 +18,7 @@ from attrs import frozen
 
 from checker.errors import CheckerError
 from checker.model.forward import FORWARD
+from checker.model.introspection import module_of_frame
 from checker.model.preemption import PREEMPTION
 from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, Event, Local, State, Step, Steps
@@ -101,7 +102,7 @@ def _blame_adapter(node: Node, error: Exception) -> None:
     """
     if node.memory.process is None or isinstance(error, AssertionError | CheckerError):
         return
-    if not any(source_named(frame.f_globals.get("__name__")) for frame, _ in traceback.walk_tb(error.__traceback__)):
+    if not any(source_named(module_of_frame(frame)) for frame, _ in traceback.walk_tb(error.__traceback__)):
         raise AdapterError(
             f"the adapter's client call raised {describe_error(error)} at {node.name}, outside the program's code; "
             "correct the call, or catch the error if it is a refusal"

@@ -25,6 +25,7 @@ from types import FrameType
 from typing import Any, Final, NoReturn
 
 from checker.errors import ForcedStop, ProgramInterrupt
+from checker.model.introspection import frames_from, is_main_thread, module_of_frame
 from checker.own_code import package_of
 from checker.programs import Stopping
 
@@ -222,7 +223,7 @@ def interrupted_at(*shares: float, last_words: Callable[[], int] | None = None) 
 def ended_by_ctrl_c(*shares: float) -> Iterator[Callable[[], bool]]:
     """Like `interrupted_at`, for a block that stops by itself. Yield a function that says when to do so."""
     countdown = _Current.countdown
-    if threading.current_thread() is not threading.main_thread():  # Python handles signals only there
+    if not is_main_thread():  # Python handles signals only there
         yield lambda: False
         return
     before = signal.signal(signal.SIGINT, countdown.on_signal)
@@ -247,7 +248,7 @@ def sigterm_as_ctrl_c(*, owns_process: bool = False) -> Iterator[None]:
     If the block exits as interrupted by SIGTERM, the process still ends by that signal, since its parent expects that.
     If the command *owns_process*, Python's exit has limits too.
     """
-    if threading.current_thread() is not threading.main_thread():
+    if not is_main_thread():
         yield
         return
     countdown = _Current.countdown = _Countdown()
@@ -288,10 +289,9 @@ def sigterm_as_ctrl_c(*, owns_process: bool = False) -> Iterator[None]:
 
 def _frames_from(frame: FrameType | None) -> Iterator[tuple[str, str]]:
     """Yield the module and the file of *frame* and of its callers. A redirected call counts as part of its caller."""
-    while frame is not None:
-        if (name := str(frame.f_globals.get("__name__"))) != _REDIRECTS:
-            yield name, frame.f_code.co_filename
-        frame = frame.f_back
+    for caller in frames_from(frame):
+        if (name := module_of_frame(caller)) != _REDIRECTS:
+            yield name, caller.f_code.co_filename
 
 
 def _module_of(frame: FrameType | None) -> str:

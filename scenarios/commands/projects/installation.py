@@ -14,10 +14,10 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from checker.own_code import PACKAGES
+from checker.own_code import PACKAGES, ROOT
 from checker.pipes.libraries import INSTALLED_SDK, sdk_folder
 
-HOME: Final = Path(__file__).resolve().parents[3]
+HOME: Final = ROOT
 _MANUAL: Final = "raftframe_manual"
 _BUILT: Final = ("__pycache__", "target", "Cargo.lock")
 _PUBLIC_URL: Final = re.compile(r"https://[\w./~%+-]+")  # without a user, a port or a query, which may hold a secret

@@ -10,10 +10,11 @@ from pathlib import Path
 from typing import Final
 
 from checker.errors import UsageError
+from checker.own_code import ROOT
 from checker.pipes.libraries import sdk_folder
 from scenarios.commands.projects.installation import source_files
 
-TEMPLATES: Final = Path(__file__).resolve().parents[2] / "templates"
+TEMPLATES: Final = ROOT / "scenarios/templates"
 SUFFIX: Final = ".template"  # so that no tool takes a template for code or for a scenario
 COPIES: Final = ".github/raftframe"  # of the wheel; the usual .gitignore of Python would hide a folder `wheels`
 LIBRARY: Final = "raftframe_sdk"

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from checker.errors import UsageError
+from checker.own_code import ROOT
 from checker.raft.habits import HABITS
 from scenarios.language.loaded import UnmetRequirement
 from scenarios.language.project import relative_if_inside, split_instance_id
@@ -18,7 +19,7 @@ if TYPE_CHECKING:
     from scenarios.runner.results import InstanceResult
 
 NAME: Final = "portable"
-FOLDER: Final = Path(__file__).resolve().parents[2] / "library" / NAME
+FOLDER: Final = ROOT / "scenarios/library" / NAME
 TOPICS: Final = (
     *("elections", "replication", "commit", "persistence", "partitions", "messages", "clients", "timing"),
     *("prevote", "snapshots", "reads", "transfer", "membership", "learners", "joint", "joining", "sessions", "calls"),

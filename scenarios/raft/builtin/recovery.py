@@ -12,7 +12,6 @@ from typing import Final
 from attrs import evolve
 
 from checker.engine.watchdog import Limits
-from checker.errors import UsageError
 from checker.model.properties import Predicate
 from checker.model.state_space import Channel, GlobalState
 from checker.model.temporal import Eventually, EventuallyAlways, LeadsTo
@@ -24,7 +23,7 @@ from checker.search.facts import GapKind
 from checker.search.report import Report
 from scenarios.language import terms
 from scenarios.raft.words import BUDGETS
-from scenarios.runner.errors import ActionError
+from scenarios.runner.errors import ActionError, as_action_error
 
 ScenarioProperty = Eventually | EventuallyAlways | LeadsTo
 
@@ -83,11 +82,9 @@ def search_recovery(
         raise ActionError("messages are in flight, and timers wait for them: write `settle` or `drop any` before")
     longest = max(server.durable.log.last_index for server in state.states if isinstance(server, RaftServer))
     links = frozenset((str(source), str(target)) for source, target in cut)
-    try:
+    with as_action_error():
         most = longest + MOST_ENTRIES if log is None else log
         space = CalmRaft(system, start=state, cut=links, servers=servers, log=most)
-    except UsageError as error:
-        raise ActionError(str(error)) from error
     checked = tuple(_of_clusters(one, space.names) for one in properties)
     report = check_recovery(space, checked, limits=limits, stop_at_first=False, stop=stop)
     if log is None and report.verdict == "pass" and report.not_covered:

@@ -17,6 +17,7 @@ from functools import partial
 from typing import Any, Final, NoReturn
 
 from checker.errors import CheckerError
+from checker.model.introspection import module_of_frame
 from checker.objects.ground.raw_memory import mark_finalized
 from checker.objects.ground.redirects import RUNNING, note_run_gap, referrers
 from checker.objects.ground.sources import is_copy, source_named
@@ -107,7 +108,7 @@ def _finalizer_of(thing: Any) -> Callable[[], object] | None:
     if gc.is_finalized(thing) and kind.__weakrefoffset__:  # `Finalizers.keep` has only disarmed the others
         return None
     if kind is types.GeneratorType:
-        return thing.close if thing.gi_suspended and source_named(thing.gi_frame.f_globals.get("__name__")) else None
+        return thing.close if thing.gi_suspended and source_named(module_of_frame(thing.gi_frame)) else None
     file = thing.buffer if kind is io.TextIOWrapper else thing
     if has_finalizer(kind) or (type(file).__module__ in _COMPRESSORS and hasattr(kind, "__del__")):
         return partial(kind.__del__, thing)

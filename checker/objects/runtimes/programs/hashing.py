@@ -17,7 +17,7 @@ from pathlib import PurePath, PureWindowsPath
 from typing import Any, Final
 
 from checker.model.caveats import Remedy, untried
-from checker.model.introspection import frames_from
+from checker.model.introspection import frames_from, module_of_frame
 from checker.objects.ground.redirects import RUNNING, note_run_gap
 from checker.objects.ground.sources import source_named
 from checker.objects.memory.namespaces import locals_of
@@ -127,7 +127,7 @@ def _hash_code_of_self(frame: types.FrameType) -> types.CodeType | None:
 def _is_hash_method(frame: types.FrameType) -> bool:
     """Check whether *frame* runs a `__hash__`, which may be a lambda or an alias of another method."""
     code = frame.f_code
-    may_be_alias = code.co_argcount == 1 and source_named(frame.f_globals.get("__name__")) is not None
+    may_be_alias = code.co_argcount == 1 and source_named(module_of_frame(frame)) is not None
     return code.co_name == "__hash__" or (may_be_alias and _hash_code_of_self(frame) is code)
 
 

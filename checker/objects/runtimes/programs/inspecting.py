@@ -5,12 +5,11 @@ from __future__ import annotations
 import sys
 import types
 from collections.abc import Iterator, Mapping
-from contextlib import suppress
 from typing import Any, Self, cast
 
 from checker.errors import UsageError
 from checker.model.forward import LAZY_LOOKUPS
-from checker.model.introspection import frames_from
+from checker.model.introspection import frames_from, read_cell
 from checker.objects.ground.sources import is_copy
 from checker.objects.memory.awaitables import frames_of_task
 from checker.objects.memory.namespaces import Namespace, locals_of, parts_of_namespace, source_of
@@ -92,8 +91,7 @@ def _bound_to(callback: Any) -> Iterator[Any]:
     """Yield *callback*, and the values of its closure."""
     yield callback
     for cell in getattr(callback, "__closure__", None) or ():
-        with suppress(ValueError):  # the variable has no value yet
-            yield cell.cell_contents
+        yield from read_cell(cell)
 
 
 def definitions_in(program: Namespace) -> dict[str, Any]:

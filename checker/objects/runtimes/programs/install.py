@@ -14,12 +14,12 @@ import platform
 import signal
 import socket
 import sys
-import threading
 import uuid
 import zlib
 from functools import cache, partial, partialmethod
 from typing import Any, Final
 
+from checker.model.introspection import is_main_thread
 from checker.objects.ground.redirects import (
     RUNNING,
     Function,
@@ -154,7 +154,7 @@ def _pause(_program: RunningProgram) -> None:
 
 def _set_signal_handler(_program: RunningProgram, number: int, handler: object) -> object:
     """Also raise what `signal.signal` raises."""
-    if threading.current_thread() is not threading.main_thread():
+    if not is_main_thread():
         raise ValueError("signal only works in main thread of the main interpreter")
     if not 0 < number < signal.NSIG:
         raise ValueError("signal number out of range")
@@ -251,7 +251,7 @@ def _validate_signal_handler(loop: ThreadLoop, sig: int, callback: Function) -> 
     loop._expect_open()
     if inspect.iscoroutine(callback) or inspect.iscoroutinefunction(callback):
         raise TypeError("coroutines cannot be used with add_signal_handler()")
-    if threading.current_thread() is not threading.main_thread():
+    if not is_main_thread():
         raise RuntimeError("set_wakeup_fd only works in main thread of the main interpreter")
     try:
         signal.signal(sig, signal.SIG_DFL)

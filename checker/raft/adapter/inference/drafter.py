@@ -6,7 +6,6 @@ import inspect
 import os
 import re
 import signal
-import threading
 import time
 from bisect import bisect_left
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -24,6 +23,7 @@ from checker.model.describing.description import shorten, show
 from checker.model.describing.tracebacks import explanation_of
 from checker.model.determinism.second_process import SWITCH
 from checker.model.forward import FORWARD
+from checker.model.introspection import is_main_thread
 from checker.model.live import LiveNodes
 from checker.model.preemption import MERGING, PREEMPTION
 from checker.model.step_runner import describe_error
@@ -87,7 +87,7 @@ _TIMERS: Final = ("tick", "timeout", "heartbeat")
 @contextmanager
 def _after_cpu_time(limit_s: float, act: Callable[[], None]) -> Iterator[None]:
     """Call *act* repeatedly when the code within this context has used *limit_s*, unless that is 0."""
-    if not limit_s or not hasattr(signal, "setitimer") or threading.current_thread() is not threading.main_thread():
+    if not limit_s or not hasattr(signal, "setitimer") or not is_main_thread():
         yield
         return
     before = signal.signal(signal.SIGPROF, lambda *_: act())
