@@ -228,6 +228,10 @@ class LeaderTermStrategy(RaftStrategy):
             if not self.view(server).is_up:
                 self.run.fire(server, "restart")
 
+    def _restart(self, server: int) -> None:
+        if self.run.fire(server, "crash"):
+            self.run.fire(server, "restart")
+
     def _depose(self, server: int) -> None:
         """End the leader term of *server*, if it has one: by a message of a later term, or else by a restart.
 
@@ -239,8 +243,8 @@ class LeaderTermStrategy(RaftStrategy):
         if self.leads(server) and later and self.chance(STEP_DOWN_RATE):
             run.deliver(later[0])
             self.work(server)
-        if self.leads(server) and run.fire(server, "crash"):
-            run.fire(server, "restart")
+        if self.leads(server):
+            self._restart(server)
 
     def _contest(self, candidate: int, others: Sequence[int]) -> None:
         """Let one of *others* stand in the term of *candidate*. Its requests stay in flight."""

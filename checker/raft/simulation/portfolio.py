@@ -118,7 +118,9 @@ class RaftPortfolio(RunPortfolio):
             return self._next_scenario(random)
         if strategy == PURSUIT:
             rule, prefix = self._pursuits.next()
-            return Recipe(PURSUIT, prefix.variation, prefix.pursue, rule, has_prefix=True, is_pursuit=True)
+            return Recipe(
+                PURSUIT, prefix.variation, partial(prefix.pursue, rule), rule, has_prefix=True, is_pursuit=True
+            )
         if strategy == AIMED:
             return self._situations.next()
         if strategy == FAILOVERS:  # a low limit would refuse a burst, which aims at those that no setting lowers

@@ -47,16 +47,17 @@ class BrokenPrefix:
     moves: tuple[Move, ...]
     priority: int
 
-    def pursue(self, guide: RaftHints, run: Run) -> LeaderTermStrategy:
-        """Apply the moves to *run*, and return the strategy that continues it."""
+    def pursue(self, rule: str, guide: RaftHints, run: Run) -> LeaderTermStrategy:
+        """Apply the moves that break *rule* to *run*, and return the strategy that continues it."""
         replay(run, self.moves)
-        return _Pursuit(guide, run, offender=self.moves[-1].actor)
+        return _Pursuit(guide, run, offender=self.moves[-1].actor, needs_restart=rule in guide.looking_ahead)
 
 
 class _Pursuit(LeaderTermStrategy):
-    def __init__(self, guide: RaftHints, run: Run, *, offender: int) -> None:
+    def __init__(self, guide: RaftHints, run: Run, *, offender: int, needs_restart: bool) -> None:
         super().__init__(guide, run)
         self._offender = offender
+        self._needs_restart = needs_restart  # a vote or an entry that is not stored does no harm without one
         self.lengths, self.blind_rate = TERM_LENGTHS, BLIND_RATE
 
     def sample_fault_phases(self) -> Sequence[int]:
@@ -65,9 +66,13 @@ class _Pursuit(LeaderTermStrategy):
     def take_phases(self, count: int) -> None:
         if self.chance(SPREAD_RATE):
             self.flow((), len(self.run.sent), is_sure=True)
-        if self.chance(RESTART_RATE) and self.run.fire(self._offender, "crash"):
-            self.run.fire(self._offender, "restart")
-        if self.chance(OLDEST_LOG_RATE):
+        if self._needs_restart:
+            self.run.take_sent()  # the next message could make the server store what it is to lose
+            self._restart(self._offender)
+            self.drain()  # until a peer learns that its connection is reset, its RequestVote would be lost
+        elif self.chance(RESTART_RATE):
+            self._restart(self._offender)
+        if self._needs_restart or self.chance(OLDEST_LOG_RATE):
             self._elect_oldest_log()
         super().take_phases(count)
 
@@ -75,7 +80,9 @@ class _Pursuit(LeaderTermStrategy):
         """Let the servers campaign in the order of their logs, until one wins. It lacks what any leader can lack."""
         self.run.take_sent()
         self._start(self.actors)
-        order = sorted(self.shuffled(self.actors), key=lambda server: freshness(self.view(server)))
+        order = self.shuffled(self.actors)
+        # Only a server of an earlier term can ask for a forgotten vote.
+        order.sort(key=lambda server: (freshness(self.view(server)), self._needs_restart and self.view(server).term))
         for candidate in order:
             self._depose(candidate)
             newest_term = max(self.view(voter).term for voter in order)

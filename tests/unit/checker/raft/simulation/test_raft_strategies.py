@@ -1,11 +1,13 @@
 """Random simulation on a Raft is a portfolio of strategies."""
 
+import runpy
 from collections import Counter
 from functools import partial
 from random import Random
 
 import pytest
 
+from benchmarks.corpus.catalog import PROGRAMS, CorpusProgram
 from benchmarks.planted_bugs import open_arguments
 from checker import Bounds, RaftAdapter, Unbounded, check, find_mutant
 from checker.raft.adapter import builtin
@@ -183,6 +185,23 @@ def test_a_broken_rule_is_pursued_until_a_property_fails(monkeypatch):
 
     assert report.violations[0].property == "leader_completeness"
     assert "found by: pursuit (leader_commit)" in report.notes()
+
+
+def test_each_pursuit_of_an_unsaved_vote_shows_a_second_vote(tmp_path):
+    folder = CorpusProgram.read(PROGRAMS / "raft_peer_tasks").copy_to(tmp_path / "twin", "vote_saved_too_early")
+    raft = runpy.run_path(f"{folder}/adapter.py")["raft"]
+    variant = open_variant(raft, raft.properties, "tcp")
+    chooser = portfolio_of(variant.config, variant.guide, 0)
+    voting = new_run(variant, 0)
+    voting.fire(0, "timeout")
+    for target in 1, 0, 1:  # the handshake, and then RequestVote
+        voting.deliver(next(packet for packet in voting.flight if packet.target == target))
+    assert voting.states[1].view.vote == "s1"
+    chooser.on_broken_rule("persistence", Variation(), voting, is_alone=True)
+
+    for seed in range(8):
+        with pytest.raises(Found):
+            chooser.recipe(PURSUIT, Random(seed)).begin(variant.guide, new_run(variant, seed)).take_phases(0)
 
 
 def test_a_pursuit_without_success_gets_ever_fewer_runs():
