@@ -57,6 +57,13 @@ def _refuse_process(module: Any) -> None:
     redirect_method(module.Process, "__init__", fail)
 
 
+def _replace_resolver(module: Any) -> None:
+    """Let aiohttp ask the simulated loop for addresses. If aiodns is installed, it would ask a real DNS server."""
+    redirect_method(
+        module.AsyncResolver, "resolve", lambda _, *given, **named: module.ThreadedResolver().resolve(*given, **named)
+    )
+
+
 def _replace_uvloop(module: Any) -> None:
     """Give a node the simulated loop, which has the same interface."""
     redirect_method(module.Loop, "__new__", lambda _kind: asyncio.new_event_loop())
@@ -89,6 +96,10 @@ def _reads_clock(validator: Any) -> bool:
 
 
 HOOKS: Final[dict[str, Callable[[Any], object]]] = {  # by module; each is called once that is imported
+    "aiodns": partial(
+        _refuse_methods, "aiodns", DNSResolver="query query_dns getaddrinfo getnameinfo gethostbyname gethostbyaddr"
+    ),
+    "aiohttp.resolver": _replace_resolver,
     "duckdb": _refuse_connect,
     "lmdb": lambda module: redirect_constructor(module.Environment, refusal(_NATIVE.format("lmdb"))),
     "psutil": _refuse_process,

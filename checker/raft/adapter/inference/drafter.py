@@ -77,8 +77,9 @@ _METHODS: Final = {
 }
 _CONFIGURATION: Final = re.compile(r"conf|setting|cluster|peers|nodes|servers|hosts|\.(ini|cfg|toml|ya?ml|env)$")
 _SILENT: Final = (
-    f"it sent nothing. If it polls more than {MOST_TICKS:,} times before its election, let it poll less often. "
-    "Otherwise check the addresses of its peers. If it has no timer of its own, write tick(s)"
+    "it sent nothing. Check the addresses of its peers: each host must be 127.0.0.1 or a server's name, such as s2. "
+    f"If it polls more than {MOST_TICKS:,} times before its election, let it poll less often. "
+    "If it has no timer of its own, write tick(s)"
 )
 _SLOW_START: Final = "the servers start slowly, and have shown no role and no term; the hint server(s) lifts this limit"
 _TIMERS: Final = ("tick", "timeout", "heartbeat")

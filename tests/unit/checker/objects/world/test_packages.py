@@ -62,7 +62,7 @@ def psutil():
                 raise NoSuchProcess(pid)
 
     module = types.SimpleNamespace(Process=Process, NoSuchProcess=NoSuchProcess)
-    packages.HOOKS.get("psutil", id)(module)
+    packages.HOOKS["psutil"](module)
     return module
 
 
@@ -77,6 +77,22 @@ def test_code_that_does_without_its_process_gets_a_warning(psutil):
             psutil.Process()
 
     assert "uses psutil.Process" in report_of(monitor)
+
+
+def test_aiodns_is_refused_before_it_asks_a_real_server():
+    resolver = type("DNSResolver", (), {"getaddrinfo": lambda _self, host: host})
+    packages.HOOKS["aiodns"](types.SimpleNamespace(DNSResolver=resolver))
+
+    with pytest.raises(UsageError, match="uses aiodns"):
+        report_of(lambda: resolver().getaddrinfo("it"))
+
+
+def test_aiohttp_resolves_a_name_without_aiodns():
+    native = type("AsyncResolver", (), {"resolve": lambda _self, host, family: 1 / 0})
+    plain = type("ThreadedResolver", (), {"resolve": lambda _self, host, family: host})
+    packages.HOOKS["aiohttp.resolver"](types.SimpleNamespace(AsyncResolver=native, ThreadedResolver=plain))
+
+    assert report_of(lambda: native().resolve("it", family=0)).startswith("pass")
 
 
 def test_lmdb_is_refused_before_its_constructor_runs():
