@@ -9,9 +9,11 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+from checker.own_code import ROOT
+
 SUFFIX = ".scenario"
 MARKERS = ("pyproject.toml", ".git")
-LIBRARY = Path(__file__).resolve().parents[1] / "library"
+LIBRARY = ROOT / "scenarios/library"
 _MOST_HEADER_BYTES = 1 << 20
 _OWN_HEADER = re.compile(r"^\ufeff?[ \t\xa0]*(scenario|servers)[ \t\xa0]*:", re.MULTILINE)
 

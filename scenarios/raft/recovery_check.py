@@ -6,7 +6,6 @@ from typing import cast
 
 from attrs import evolve
 
-from checker.errors import UsageError
 from checker.raft.simulation.recheck import Recheck, RecoveryCheck, recovery_config
 from checker.search.report import Counterexample
 from checker.simulation.guide import Inconclusive
@@ -14,7 +13,7 @@ from checker.simulation.variants import SimulationConfig
 from scenarios.raft import tree as raft
 from scenarios.raft.plan import RaftPlan
 from scenarios.runner.counterexamples.saved_steps import is_about_recovery
-from scenarios.runner.errors import ActionError
+from scenarios.runner.errors import as_action_error
 from scenarios.runner.exploration import Plan, fail_with, plan_of
 from scenarios.runner.run import AnyRun
 from scenarios.runner.unbounded import open_arguments
@@ -44,10 +43,9 @@ def check_recovery(run: AnyRun, statement: raft.Recovers) -> None:
 
 def _failure_of(run: AnyRun, statement: raft.Recovers, plan: Plan, check: RecoveryCheck) -> Counterexample | None:
     try:
-        recheck = Recheck(check, _config(plan))
-        found = recheck.counterexample()
-    except UsageError as error:
-        raise ActionError(str(error)) from error
+        with as_action_error():
+            recheck = Recheck(check, _config(plan))
+            found = recheck.counterexample()
     except Inconclusive:
         cause = "a membership change may need a faulty server, or " if check.keeps_faults else ""
         run.undecided = (

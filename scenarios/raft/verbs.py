@@ -369,7 +369,7 @@ def restart(run: RaftRun, statement: tree.Restart) -> None:
     """Start servers that are down. One that is running crashes first."""
     if "restart" not in run.setup.kinds:
         raise ActionError("this Raft keeps nothing on disk; write `requires: persistence`")
-    for name in run.resolver(statement).servers(statement.servers):
+    for name in run.servers_of(statement):
         if run.cluster.is_up(name):
             run.cluster.crash(name)
         run.cluster.start(name, empty=statement.empty, choice=statement.choice)

@@ -23,6 +23,8 @@ from typing import Final
 
 from attrs import define, field
 
+from checker.own_code import top_level
+
 Folders = tuple[Path, ...]
 
 OURS: Final = frozenset({"raftframe", "checker", "scenarios", "bank_app", "raftframe_entry"})
@@ -96,9 +98,9 @@ def _enter(folders: Folders, surroundings: _Surroundings) -> None:
     sys.path[:] = [*first, *(path for path in sys.path if path not in first)]
     taken = (top_names & sys.modules.keys()) - NEVER_REPLACED
     others = {name for name in taken if _is_other(name, names_in)}
-    hidden_tops = (others | {_top(name) for name in surroundings.modules}) - NEVER_REPLACED
+    hidden_tops = (others | {top_level(name) for name in surroundings.modules}) - NEVER_REPLACED
     loaded = sys.modules.items() if hidden_tops & sys.modules.keys() else ()
-    surroundings.hidden = {name: module for name, module in loaded if _top(name) in hidden_tops}
+    surroundings.hidden = {name: module for name, module in loaded if top_level(name) in hidden_tops}
     for name in surroundings.hidden:
         del sys.modules[name]
     surroundings.names_before = frozenset(sys.modules)
@@ -108,8 +110,8 @@ def _enter(folders: Folders, surroundings: _Surroundings) -> None:
 def _leave(folders: Folders, surroundings: _Surroundings) -> None:
     new = sys.modules.keys() - surroundings.names_before
     tops = new - NEVER_REPLACED
-    imported_here = {top for top in tops if top == _top(top) and _homes(sys.modules[top]).intersection(folders)}
-    surroundings.modules = {name: sys.modules[name] for name in new if _top(name) in imported_here}
+    imported_here = {top for top in tops if top == top_level(top) and _homes(sys.modules[top]).intersection(folders)}
+    surroundings.modules = {name: sys.modules[name] for name in new if top_level(name) in imported_here}
     for name in surroundings.modules:
         del sys.modules[name]
     sys.modules.update(surroundings.hidden)
@@ -117,10 +119,6 @@ def _leave(folders: Folders, surroundings: _Surroundings) -> None:
         path for path in sys.path if path not in surroundings.path_before and Path(path) not in folders
     ]
     sys.path[:] = surroundings.path_before
-
-
-def _top(name: str) -> str:
-    return name.partition(".")[0]
 
 
 def _modules_in(folder: Path) -> dict[str, bool]:

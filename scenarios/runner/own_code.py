@@ -20,6 +20,7 @@ from typing import Final, TypeAlias, cast
 from attrs import frozen
 
 from checker.errors import did_you_mean
+from checker.own_code import top_level
 from scenarios.language.project import relative_if_inside
 from scenarios.runner.errors import SetupError
 
@@ -210,7 +211,7 @@ def _bindings(node: ast.AST) -> Iterator[tuple[str, ast.AST | None]]:
                     (each, None) for part in ast.walk(child) if isinstance(part, ast.Global) for each in part.names
                 )
             case ast.Import(names=names) | ast.ImportFrom(names=names):
-                yield from ((alias.asname or alias.name.partition(".")[0], None) for alias in names)
+                yield from ((alias.asname or top_level(alias.name), None) for alias in names)
             case ast.Name(id=name, ctx=ast.Store()):
                 yield name, None
             case ast.Lambda():

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
-from typing import Generic, TypeAlias, TypeVar
+from typing import Any, Generic, TypeAlias, TypeVar
 
 from attrs import define, evolve, field, frozen
 
@@ -229,6 +229,10 @@ class ScenarioRun(Generic[ClusterT]):
             return plain
         named = frozenset(plain.servers(each for each in selectors if each.name != "others"))
         return evolve(plain, named=named)
+
+    def servers_of(self, statement: Any) -> tuple[str, ...]:  # a statement of any dialect that has that field
+        """Return the servers that the field `servers` of *statement* names."""
+        return self.resolver(statement).servers(statement.servers)
 
     def servers_or_all(self, selectors: Sequence[Selector], statement: tree.Statement | None = None) -> tuple[str, ...]:
         """Return the servers that *selectors* name, or all if there is no selector."""

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 
-from checker.errors import UsageError
 from checker.runs.clock import PERIOD_MS, Condition
 from checker.runs.run import Packet
 from checker.simulation.guide import Inconclusive
@@ -15,7 +14,7 @@ from checker.workloads.maelstrom.system import MaelstromTest
 from checker.workloads.operations import operation_text, parse_operation
 from scenarios.language import tree
 from scenarios.runner.cluster.node_timers import ClusterTimers
-from scenarios.runner.errors import ActionError
+from scenarios.runner.errors import ActionError, as_action_error
 from scenarios.runner.run import ScenarioRun
 from scenarios.services.cluster import ServiceCluster
 from scenarios.services.dialect import ServiceDialect, ServiceRun, recovers
@@ -36,15 +35,13 @@ class MaelstromCluster(ServiceCluster):
     def playing(self) -> Iterator[ScriptPlayer]:
         """Yield the player, and turn its errors into those of a line. The first use initialises the nodes."""
         try:
-            with suppress(_ViolationSeen):
+            with as_action_error(), suppress(_ViolationSeen):
                 if self.player is None:
                     self.player = _ClusterPlayer(self)
                     self.player.begin()
             assert self.player is not None
-            with suppress(_ViolationSeen):
+            with as_action_error(), suppress(_ViolationSeen):
                 yield self.player
-        except UsageError as error:
-            raise ActionError(str(error)) from error
         except Inconclusive:
             raise ActionError("the nodes take too many steps; let less time elapse") from None
 

@@ -46,6 +46,7 @@ _MACHINERY: Final = ("selectors", "concurrent.futures.thread")  # the traces of 
 _SIMULATOR: Final = tuple(
     f"checker.objects.{name}" for name in ("runtimes.", "world.sqlite.", "world.pipes", "world.network.buffers")
 )
+_COLLECTIONS: Final = (tuple, list, set, frozenset, deque)
 # Packages that implement HTTP and WebSocket. Their global variables are caches, and traces omit their insides.
 LIBRARIES: Final = frozenset(
     {
@@ -140,7 +141,7 @@ def _parts_of(thing: Any, opens_objects: bool) -> Iterable[object]:
         return thing.name, thing.value
     if isinstance(thing, Mapping):
         return chain.from_iterable(thing.items())
-    if isinstance(thing, tuple | list | set | frozenset | deque):
+    if isinstance(thing, _COLLECTIONS):
         return thing
     package = top_level(thing.__class__.__module__)
     if not opens_objects or package in CARRIERS or (package in sys.stdlib_module_names and package != "types"):
@@ -337,7 +338,7 @@ class _Describer:
             if hasattr(type(thing), "IS_NAMESPACE"):
                 return _composed(f"{thing!r}(", labelled, ")", dict(_opened(parts)))
             return _composed(f"{type(thing).__name__}(", labelled, ")", parts)
-        if isinstance(thing, tuple | list | set | frozenset | deque):
+        if isinstance(thing, _COLLECTIONS):
             return self._collection(thing, [self.describe(one, inner, False) for one in read_value(_items_of, thing)])
         if (wait_s := _wait_of(thing)) is not None:
             words = f"{abs(wait_s):g} s {'from now' if wait_s > 0 else 'ago'}" if wait_s else ""

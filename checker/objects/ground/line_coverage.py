@@ -17,7 +17,7 @@ from typing import Any, Final
 
 from attrs import frozen
 
-from checker.model.introspection import codes_in
+from checker.model.introspection import codes_in, module_of_frame
 from checker.objects.ground import raw_memory
 from checker.objects.ground.inline_caches import possible_lines
 from checker.objects.ground.installation import is_user_file
@@ -90,7 +90,7 @@ class LineRecorder:
         """Watch the code that is about to run, or to become a function. The audit hook calls this, also in steps."""
         if event in _TRACER_EVENTS:
             caller = sys._getframe(1).f_back
-            if caller is None or package_of(caller.f_globals.get("__name__")) != "checker":
+            if caller is None or package_of(module_of_frame(caller)) != "checker":
                 self._obstacle = _OTHER_TRACER
         elif type(code := arguments[-1]) is CodeType and code.co_filename.endswith(".py"):
             self._watch(code)

@@ -16,7 +16,7 @@ _GO_BETWEENS: Final = ("checker.objects.", "_pydatetime", "email.utils", "http.c
 def calling_module() -> str:
     """Return the name of the innermost module on the stack that is neither the checker's nor a go-between."""
     frame: types.FrameType | None = sys._getframe(1)
-    while frame is not None and f"{frame.f_globals.get('__name__')}.".startswith(_GO_BETWEENS):
+    while frame is not None and f"{module_of_frame(frame)}.".startswith(_GO_BETWEENS):
         frame = frame.f_back
     return "builtins" if frame is None else module_of_frame(frame)
 

@@ -26,7 +26,7 @@ from typing import Any, Final, NoReturn
 
 from checker.errors import ForcedStop, ProgramInterrupt
 from checker.model.introspection import frames_from, is_main_thread, module_of_frame
-from checker.own_code import package_of
+from checker.own_code import package_of, top_level
 from checker.programs import Stopping
 
 CTRL_C_S: Final = 2.0
@@ -297,7 +297,7 @@ def _frames_from(frame: FrameType | None) -> Iterator[tuple[str, str]]:
 def _module_of(frame: FrameType | None) -> str:
     """Return the innermost module on the stack that is not part of Python, or an empty text."""
     names = (name for name, file in _frames_from(frame) if "generated" not in file)
-    return next((name for name in names if name.partition(".")[0] not in sys.stdlib_module_names), "")
+    return next((name for name in names if top_level(name) not in sys.stdlib_module_names), "")
 
 
 def _runs_checked_code(frame: FrameType | None) -> bool:

@@ -53,7 +53,7 @@ def snapshot(run: AdaptedRun, statement: raft.Snapshot) -> None:
 
 def event(run: AdaptedRun, statement: tree.Event) -> None:
     """Let an event happen, unless it is a `compact` whose work a `snapshot` has just done."""
-    cluster, names = run.cluster, run.resolver(statement).servers(statement.servers)
+    cluster, names = run.cluster, run.servers_of(statement)
     if statement.kind != "compact" or any(cluster.snapshots.pop(name, None) != cluster.view(name) for name in names):
         COMMON_HANDLERS[tree.Event](run, statement)
 
@@ -67,7 +67,7 @@ def disk(run: AdaptedRun, statement: raft.Disk) -> None:
     if statement.kind is not None:
         _hold_state_machine(run, statement)
         return
-    names, control = set(run.resolver(statement).servers(statement.servers)), run.cluster.control
+    names, control = set(run.servers_of(statement)), run.cluster.control
     if statement.count is not None:
         for name in sorted(names) * run.resolver(statement).number(statement.count):
             for kind in control.disk_work():

@@ -55,7 +55,7 @@ def cut(run: AnyRun, statement: tree.Cut | tree.Partition) -> None:
 
 def isolate(run: AnyRun, statement: tree.Isolate) -> None:
     """Cut all links of a server."""
-    names = run.resolver(statement).servers(statement.servers)
+    names = run.servers_of(statement)
     others = [*run.cluster.names, *run.cluster.outsiders]
     _cut(run, statement, _between(names, others) | _between(others, names))
 
@@ -102,7 +102,7 @@ def _across(groups: list[tuple[str, ...]], one_way: bool) -> set[Link]:
 def _text(run: AnyRun, statement: tree.Partition | tree.Cut | tree.Heal | tree.Isolate) -> str:
     """Return the line with its selectors resolved, such as `partition s1 s2 | s3`, for pictures."""
     if isinstance(statement, tree.Isolate):
-        return f"isolate {' '.join(run.resolver(statement).servers(statement.servers))}"
+        return f"isolate {' '.join(run.servers_of(statement))}"
     sides = (" -> " if statement.one_way else " | ").join(map(" ".join, _groups(run, statement)))
     return f"{type(statement).__name__.lower()} {sides}".strip()
 

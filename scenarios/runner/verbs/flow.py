@@ -133,7 +133,7 @@ def pause(run: AnyRun, statement: tree.Pause) -> None:
         for name in acting(run, statement, statement.servers or _ALL):
             run.cluster.pause(name)
         return
-    for name in run.resolver(statement).servers(statement.servers):
+    for name in run.servers_of(statement):
         run.cluster.pauses.points.append(_point(run, statement, name))
 
 

@@ -37,6 +37,7 @@ from checker.objects.world import disk
 from checker.objects.world.lifecycle import ProgramExitError, stop
 from checker.objects.world.node import ProgramLaunch
 from checker.objects.world.process import HIDDEN, NodeProcess
+from checker.own_code import top_level
 
 _MAIN_FUNCTIONS: Final = 3  # the locals of so many outermost functions are variables of the program
 _QUOTED_LINES: Final = 5
@@ -68,7 +69,7 @@ class RunningProgram(NodeProcess):
         self.make_private(
             vars(tempfile), "tempdir", None if env.keys() & {"TMPDIR", "TEMP", "TMP"} else tempfile.tempdir
         )
-        package = command.target.partition(".")[0] if command.is_module else ""
+        package = top_level(command.target) if command.is_module else ""
         self._importer = Importer(self, files, package, scheduler.step, copies_libraries=launch.copies_libraries)
         self._main = self.modules["__main__"] = types.ModuleType("__main__")
         self._main.__file__ = command.target

@@ -25,7 +25,7 @@ def disk(run: ScenarioRun[BuiltInCluster], statement: raft.Disk) -> None:
     if statement.kind is not None and (statement.action != "fail" or statement.kind not in FAULTS):
         kinds = ", ".join(FAULTS)
         raise ActionError(f"`disk ... {statement.action} {statement.kind}`: only `fail` takes a kind, of {kinds}")
-    for name in run.resolver(statement).servers(statement.servers):
+    for name in run.servers_of(statement):
         if run.cluster.setup.is_portable and (statement.action, statement.kind) == ("fail", None):
             _fail_pending_write(run.cluster, name)
             continue
