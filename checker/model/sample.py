@@ -28,13 +28,13 @@ class Sample:
         self._last: dict[Hashable, int] = {}  # that was chosen
         self.has_all = True  # so far
 
-    def has_next(self, kind: Hashable, *, cost: int = 1, first: int = FIRST) -> bool:
+    def has_next(self, kind: Hashable, *, cost: int = 1, first: int | None = None) -> bool:
         """Count a step of *kind*, and check whether it is in the sample. Its test takes *cost* runs of the code."""
         met = self._met[kind] = self._met.get(kind, 0) + 1
         gap = met - self._last.get(kind, 0)
         if self._least:
             self._least -= 1
-        elif (gap < cost * EVERY or gap < cost * (met // SPARSER)) and met > first and not self.every:
+        elif (gap < cost * EVERY or gap < cost * (met // SPARSER)) and met > (first or FIRST) and not self.every:
             self.has_all = False
             return False
         self._last[kind] = met

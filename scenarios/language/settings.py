@@ -12,6 +12,7 @@ from attrs import evolve, frozen
 
 from checker.errors import UsageError, did_you_mean
 from checker.model.editions import LATEST, edition_in, project_edition
+from checker.own_code import ROOT
 from checker.project import project_tables
 from checker.traces.system_names import is_same_place, place_of
 from scenarios.dialects import CHOOSING_A_SYSTEM, NAMED_SYSTEMS, STANDARD_NAME, STANDARD_SYSTEM
@@ -35,7 +36,7 @@ KEYS: Final[Mapping[str, tuple[type, str]]] = {
 """The type of each key, and an example. Lists contain text."""
 
 _FORMS: Final = {"invariants": r".+:\w+", "system": r".+:\w+", "options": r"\w+=.+", "deadlines": r"\w+=.+"}
-_PACKAGE: Final = Path(__file__).resolve().parents[1]
+_PACKAGE: Final = ROOT / "scenarios"
 
 
 @frozen
