@@ -434,7 +434,8 @@ def test_a_size_that_cannot_start_fails_only_its_own_scenario(tmp_path, monkeypa
 
     done = command("raftframe", "run", *files, "--system", "own.py:raft", cwd=tmp_path)
 
-    assert (done.returncode, done.stderr) == (1, "")
+    assert done.returncode == 1
+    assert [line.partition(":")[0] for line in done.stderr.splitlines()] == [f"found in {files[0]}"]
     assert done.stdout.startswith("setup: ") and "portable/elections/single_server" in done.stdout
     assert "fail: 1 passed, 1 failed" in done.stdout
 
