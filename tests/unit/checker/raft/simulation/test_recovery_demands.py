@@ -13,7 +13,6 @@ from checker.raft.adapter.tick_lengths import election_ticks, why_untimed
 from checker.raft.simulation.adapted import AdapterGuide
 from checker.runs.run import Run
 from checker.simulation.recovery import FaultEnding
-from checker.simulation.sampler import FIRST_TIMED_RUN
 from examples import small_raft, threaded_raft
 from scenarios.cli import raftframe
 from scenarios.runner import run_file
@@ -208,8 +207,6 @@ def test_a_misplaced_time_is_an_error(tmp_path, line, error):
     ],
 )
 def test_the_project_and_the_flag_set_a_deadline(tmp_path, monkeypatch, command, table, flags, code, text):
-    if not table and "--runs" in command:  # without a deadline, the first runs are short and measure no time
-        flags = ["--runs", str(FIRST_TIMED_RUN + 8)]
     write_scenario(tmp_path, "measure step_down until s1 is follower")
     (tmp_path / "pyproject.toml").write_text(f'[tool.raftframe]\nsystem = "{SLOW}"\n{table}\n')
     monkeypatch.chdir(tmp_path)
