@@ -180,10 +180,8 @@ class Sampler:
     @cached_property
     def least_coverage(self) -> Mapping[str, int]:
         """The `Guide.least_coverage`, with the first timed recovery checks if there is a clock."""
-        guide = self.guide
-        least = guide.least_coverage(self._task.config.space)
-        is_timed = least and self._tests_recovery and guide.timed(guide.draw_ending(Random(0), is_last=True), 0)
-        return {**least, TIMED_CHECKS: self._free_timed_checks} if is_timed else least
+        least = self.guide.least_coverage(self._task.config.space)
+        return {**least, TIMED_CHECKS: self._free_timed_checks} if least and self._free_timed_checks else least
 
     @cached_property
     def user_invariants(self) -> list[str]:
@@ -193,9 +191,17 @@ class Sampler:
             one.name for one in config.properties.invariants if not one.monitor and config.is_user_property(one.name)
         ]
 
-    @property
+    @cached_property
     def _free_timed_checks(self) -> int:
-        return FIRST_TIMED + bool(self.guide.deadlines()) if self.guide.measures_times else 1
+        guide = self.guide
+        if not (self._tests_recovery and guide.timed(guide.draw_ending(Random(0), is_last=True), 0)):
+            return 0
+        return FIRST_TIMED + bool(guide.deadlines()) if guide.measures_times else 1
+
+    @property
+    def _owes_timed_check(self) -> bool:
+        """True if the runs that have yet to begin are too few for the timed checks that a pass needs."""
+        return self._free_timed_checks - self._timed_checks > (self._task.runs or math.inf) - self._begun
 
     @property
     def has_more_to_see(self) -> bool:
@@ -389,8 +395,9 @@ class Sampler:
         for number, phases in enumerate(fault_phases, 1):
             strategy.take_phases(phases)
             if strategy.is_brief:
-                self._test_recovery(blank, strategy, is_last=strategy.chance(FULL_RECOVERY_RATE))
-            elif self._can_afford_recovery():
+                is_whole = strategy.chance(FULL_RECOVERY_RATE) or self._owes_timed_check
+                self._test_recovery(blank, strategy, is_last=is_whole)
+            elif self._can_afford_recovery() or self._owes_timed_check:
                 before = strategy.run.total_steps
                 try:
                     self._test_recovery(blank, strategy, is_last=number == len(fault_phases))
@@ -478,10 +485,10 @@ class Sampler:
         """Yield *ending* with a measurement if their share allows one, and else None."""
         checks, allowed = self._timed_checks, TIMED_SHARE * self._counts.moves
         # The next check must fit into the share too, since one can exceed it by far.
-        is_due = checks < self._free_timed_checks or self._timed_moves * (1 + 1 / checks) <= allowed
+        is_due = checks < self._free_timed_checks or self._timed_moves * (checks + 1) <= allowed * checks
         # A deadline that is never measured rules out a pass, even in a search of a few runs.
         is_early = guide.begins_with_short_runs and self._begun < FIRST_TIMED_RUN and not guide.deadlines()
-        timed = guide.timed(ending, self._timed_checks) if is_last and is_due and not is_early else None
+        timed = guide.timed(ending, checks) if is_last and is_due and (self._owes_timed_check or not is_early) else None
         if timed is None:
             yield None
             return

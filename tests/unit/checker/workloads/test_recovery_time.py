@@ -236,6 +236,13 @@ def test_a_search_grants_the_stated_time_only_once(delay_s, reasons):
     assert [violation.reason for violation in report.violations] == reasons
 
 
+@pytest.mark.parametrize("kind", [CountedLease, FlapsByTicks])
+def test_a_search_of_a_few_runs_has_a_whole_recovery_check(kind):
+    report = check(service_of(kind, False, edition="0.7"), strategy=Unbounded(runs=3, workers=1))
+
+    assert [violation.property for violation in report.violations] == ["recovers"]
+
+
 def test_a_stated_time_needs_the_period_of_ticks():
     with pytest.raises(UsageError, match="tick counts as one: add tick_period_s"):
         check(service_of(Flickers, recovery_time_s=5))

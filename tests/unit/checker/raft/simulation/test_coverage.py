@@ -90,6 +90,15 @@ def test_a_raft_with_a_clock_needs_a_timed_recovery_check(monkeypatch):
     assert (report.verdict, report.sampling.coverage[TIMED_CHECKS]) == ("unknown", 0)
 
 
+@pytest.mark.parametrize("runs", [1, 2, FIRST_TIMED_RUN - 1, FIRST_TIMED_RUN + 1])
+def test_a_search_of_a_few_runs_has_its_timed_recovery_checks(monkeypatch, runs):
+    monkeypatch.setattr(AdapterGuide, "timed", lambda _guide, ending, _number: ending)
+
+    report = check(adapted(), strategy=Unbounded(runs=runs, workers=1))
+
+    assert (report.verdict, report.sampling.coverage[TIMED_CHECKS]) == ("pass", min(runs, 2))
+
+
 def test_overhead_may_take_a_quarter_of_the_time():
     times = iter([0, 0, 3, 20])
     budget = TimeBudget(lambda: next(times), float, math.inf, total_s=30, end_s=30)
