@@ -63,6 +63,7 @@ class Guide(Hints):
     shrinker: names a subclass of `Shrinker` in the same way, if single moves must not be left out.
     has_exhaustive_part: every order of events is legal, so exhaustive searches take turns with the runs.
     begins_with_short_runs: the first runs have few phases, and no slow recovery check.
+    polling_factor: how many times the idle timers of threads raise the cost of an audit, which replays them.
     moot_gaps: those warnings of the nodes that do not apply to these runs.
     least_runs: the runs that a pass needs, unless there is a `least_coverage`.
     least_availability: the fraction of `call_outcomes` that must be successes for a pass.
@@ -75,6 +76,7 @@ class Guide(Hints):
     looking_ahead: Collection[str] = ()
     portfolio = shrinker = ""
     has_exhaustive_part = begins_with_short_runs = True
+    polling_factor: float = 1
     moot_gaps: tuple[str, ...] = ()
     least_runs = LEAST_RUNS
     least_availability: float = 0

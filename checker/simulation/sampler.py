@@ -313,7 +313,7 @@ class Sampler:
             self._audit(self._audits[0])
 
     def _can_afford(self, audit: PendingFailure) -> bool:
-        cost = (self._audited_moves + len(audit.moves)) * self._audit_factor
+        cost = (self._audited_moves + len(audit.moves)) * self._audit_factor * self.guide.polling_factor
         if not self._audited_moves:
             return self.is_spent or self._counts.moves >= max(FIRST_AUDIT_AFTER_MOVES, cost / OVERHEAD_SHARE)
         return cost <= FREE_AUDIT_MOVES * self.is_spent + AUDIT_SHARE * self._counts.moves

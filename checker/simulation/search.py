@@ -207,7 +207,7 @@ class _UnboundedSearch:
         """Collect the failures that wait to be shrunk, here and in the workers. Return False if the audit was cut."""
         is_audited = True
         self._sampler.end()
-        if os.environ.get(SWITCH) != "off" and not (self._is_decided() or self._is_interrupted()):
+        if not (self._is_decided() or self._is_interrupted()):
             # An audit of threads that poll can take minutes, which only a pass is worth.
             left_s = OVERHEAD_SHARE * max(self._time_s, DEFAULT_TIME_S) if self._shortfall(self._tally()) else math.inf
             try:

@@ -75,9 +75,10 @@ class AdapterGuide(RaftGuide):
         stepper = raft.stepper
         has_partial_expire = stepper.is_forward_only and stepper.make_live and stepper.timer and not self._has_expire
         self._replaced = ("expire", PASS_TIME) if has_partial_expire and not stepper.countdown else ()
-        # An exhaustive search takes a snapshot after each poll, and cannot stop within a timeout to keep to its share.
         with suppress(Exception):  # a run will show it
-            self.has_exhaustive_part = not raft.has_threads or stepper.timers_to_campaign <= LEAST_TICKS
+            self.polling_factor = max(1, stepper.timers_to_campaign / LEAST_TICKS) if raft.has_threads else 1
+        # An exhaustive search takes a snapshot after each poll, and cannot stop within a timeout to keep to its share.
+        self.has_exhaustive_part = self.polling_factor == 1
         self.view, self.has_strict_recovery = _view_of, "strict_recovery" in self._features
         self.has_lasting_faults = "lasting_faults" in edition_of(raft).opt_ins
         self.has_brief_timers = "brief_timers" in edition_of(raft).opt_ins

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from checker import ObjectSystem, RaftAdapter, running_objects
+from checker import ObjectSystem, RaftAdapter, Unbounded, check, running_objects
 from checker.model.forward import LAZY_LOOKUPS
 from checker.model.preemption import PREEMPTION
 from checker.objects.runtimes.programs import inspecting
@@ -18,6 +18,7 @@ from checker.raft.operations.scheduler import RunScheduler
 from checker.raft.simulation.adapted import AdapterGuide
 from checker.runs.replaying import repeat_move
 from checker.runs.run import Run
+from checker.simulation import sampler
 from tests.unit.checker.raft.adapter.forward_walks import walk
 
 pytestmark = pytest.mark.extended
@@ -136,6 +137,20 @@ def test_a_raft_with_many_polls_gets_no_exhaustive_search_beside_its_runs(monkey
     monkeypatch.setattr("checker.raft.simulation.adapted.LEAST_TICKS", polls - 1)
 
     assert not AdapterGuide(adapt("connections")).has_exhaustive_part
+
+
+@pytest.mark.parametrize(("least_ticks", "runs_before"), [(10**6, 3), (1e-6, 4)], ids=["few polls", "many polls"])
+def test_many_polls_postpone_the_first_audit(least_ticks, runs_before, monkeypatch):
+    audits = []
+    monkeypatch.setattr("checker.raft.simulation.adapted.LEAST_TICKS", least_ticks)
+    monkeypatch.setattr(sampler, "FIRST_AUDIT_AFTER_MOVES", 0)
+    monkeypatch.setattr(sampler, "audit_factor", lambda _: 0.1)
+    monkeypatch.setattr(sampler.Sampler, "_follow", lambda _sampler, _blank, strategy: strategy.run.fire(0, "timeout"))
+    monkeypatch.setattr(sampler.Sampler, "_audit", lambda own, _: audits.append(own._begun) or own._audits.pop())
+
+    check(adapt("connections"), strategy=Unbounded(runs=4, workers=1))
+
+    assert audits == [runs_before]
 
 
 def test_a_lazy_search_for_a_running_object_stops_early_and_has_the_same_result(run, monkeypatch):

@@ -136,6 +136,18 @@ def test_only_a_pass_waits_for_a_slow_audit_after_the_time_limit(verdict, monkey
     assert repeated
 
 
+def test_a_pass_without_a_second_process_has_an_audit_too(monkeypatch):
+    audits = []
+    monkeypatch.setenv(SWITCH, "off")
+    monkeypatch.setattr(Sampler, "_can_afford", lambda *_: False)
+    monkeypatch.setattr(Sampler, "_audit", lambda *given: audits.append(given))
+    monkeypatch.setattr(Sampler, "least_coverage", {CRASHES: 0})
+
+    report = search_until(5, adapted(), monkeypatch)
+
+    assert (report.verdict, len(audits)) == ("pass", 1)
+
+
 @pytest.mark.parametrize("is_last", [False, True], ids=["between runs", "before a worker completes the coverage"])
 def test_a_pass_repeats_an_audit_that_the_time_limit_has_cut(is_last, monkeypatch):
     audit, repeat_move, lengths, repeated = Sampler._audit, sampler.repeat_move, [], []
