@@ -134,6 +134,7 @@ class Sampler:
 
     def __init__(self, task: Task, seed: int, clock: SearchClock = REAL_CLOCK) -> None:
         self._task, self._seed = task, seed
+        self._most_runs = math.inf if task.runs is None else task.runs
         self._variants = Variants(task.config, may_be_live=not task.is_stepped)
         self._tests_recovery = task.checks_recovery and self.guide.can_recover_in(task.config.space)
         self._portfolio = portfolio_of(task.config, self.guide, seed)
@@ -144,13 +145,13 @@ class Sampler:
         self._tolerated = set() if task.stop_at_first else self._harmless_properties()
         self._pending: list[PendingFailure] = []
         self._audits: list[PendingFailure] = []
-        self._audit_factor, self._audited_moves = audit_factor(task.config.space.system), 0
+        self._audit_factor = audit_factor(task.config.space.system) * self.guide.polling_factor
         self._conditions: set[str] = set()  # of the failures that have ended a recovery check
         self._may_freeze = FREEZER.is_available()  # too slow to ask in each turn
         self._lanes: Lanes | None = None
         self._begun = self._kept_moves = self._recovery_moves = self._brief_moves = 0
         self._has_ended = False
-        self._timed_checks = self._timed_moves = 0
+        self._timed_checks = self._timed_moves = self._audited_moves = 0
         self.why_not_live: str | None = None
         if not self._variants.given.is_live and abilities_of(task.config.space.system).live:
             self.why_not_live = task.config.why_not_live() or "this system runs only from saved states"
@@ -175,7 +176,7 @@ class Sampler:
     @property
     def is_spent(self) -> bool:
         """True if this worker has taken all its runs."""
-        return self._has_ended or (self._task.runs is not None and self._own.runs >= self._task.runs)
+        return self._has_ended or self._own.runs >= self._most_runs
 
     @cached_property
     def least_coverage(self) -> Mapping[str, int]:
@@ -201,7 +202,7 @@ class Sampler:
     @property
     def _owes_timed_check(self) -> bool:
         """True if the runs that have yet to begin are too few for the timed checks that a pass needs."""
-        return self._free_timed_checks - self._timed_checks > (self._task.runs or math.inf) - self._begun
+        return self._free_timed_checks - self._timed_checks > self._most_runs - self._begun
 
     @property
     def has_more_to_see(self) -> bool:
@@ -313,7 +314,7 @@ class Sampler:
             self._audit(self._audits[0])
 
     def _can_afford(self, audit: PendingFailure) -> bool:
-        cost = (self._audited_moves + len(audit.moves)) * self._audit_factor * self.guide.polling_factor
+        cost = (self._audited_moves + len(audit.moves)) * self._audit_factor
         if not self._audited_moves:
             return self.is_spent or self._counts.moves >= max(FIRST_AUDIT_AFTER_MOVES, cost / OVERHEAD_SHARE)
         return cost <= FREE_AUDIT_MOVES * self.is_spent + AUDIT_SHARE * self._counts.moves
@@ -322,7 +323,7 @@ class Sampler:
 
     def _take_run(self, slot: int) -> bool:
         """Take the next run. Return False if all have begun."""
-        if self._task.runs is not None and self._begun >= self._task.runs:
+        if self._begun >= self._most_runs:
             return False
         number, own = self._begun, self._own
         self._begun += 1

@@ -198,8 +198,7 @@ class _UnboundedSearch:
         while not self._finish():  # a worker's last runs may have made it a pass, which needs the whole audit
             if self._shortfall(tally := self._tally(asks_system=True)):
                 return self._report(tally)  # another process would be as slow to repeat the audit's steps
-        is_late = self._comparison and self._limit_hit()
-        if not (self._is_decided() or self._is_interrupted() or is_late):
+        if not (self._is_decided() or self._is_interrupted() or (self._comparison and self._limit_hit())):
             self._compare()
         return self._report(self._tally(asks_system=True))
 

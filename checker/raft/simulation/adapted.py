@@ -61,18 +61,16 @@ class AdapterGuide(RaftGuide):
 
     def __init__(self, raft: RaftAdapter) -> None:
         super().__init__(raft)
-        self._raft, self._features = raft, raft.features
+        self._raft, self._features, stepper = raft, raft.features, raft.stepper
         self.background, self.warnings, self.looking_ahead = raft.background_kinds, raft.rules, raft.rules_about_crashes
-        self._forgetting, self._giving_up = raft.stepper.expiry(EXPIRE_LEADER), raft.stepper.expiry(EXPIRE_TRANSFER)
-        self._has_expire = self._forgetting in raft.stepper.events
+        self._forgetting, self._giving_up = stepper.expiry(EXPIRE_LEADER), stepper.expiry(EXPIRE_TRANSFER)
+        self._has_expire = self._forgetting in stepper.events
         # Without the event, forgetting a leader means looking ahead, which is slow. Only these features need it.
         self._sticks = not self._features.isdisjoint({"prevote", "check_quorum"})
-        self.costly = {"timer", *(() if "expire" in raft.stepper.events or self._sticks else ["expire"])} - {
-            *self.background
-        }
+        self.costly = {"timer"} if "expire" in stepper.events or self._sticks else {"timer", "expire"}
+        self.costly -= {*self.background}
         if self._features >= {"forward_only", "clock"}:  # `elapse` fires the same timers
-            self.redundant = self.costly - ({"expire"} if raft.stepper.countdown else set())
-        stepper = raft.stepper
+            self.redundant = self.costly - ({"expire"} if stepper.countdown else set())
         has_partial_expire = stepper.is_forward_only and stepper.make_live and stepper.timer and not self._has_expire
         self._replaced = ("expire", PASS_TIME) if has_partial_expire and not stepper.countdown else ()
         with suppress(Exception):  # a run will show it
@@ -82,9 +80,9 @@ class AdapterGuide(RaftGuide):
         self.view, self.has_strict_recovery = _view_of, "strict_recovery" in self._features
         self.has_lasting_faults = "lasting_faults" in edition_of(raft).opt_ins
         self.has_brief_timers = "brief_timers" in edition_of(raft).opt_ins
-        self.write_kinds = () if counts_writes(raft.system, raft.stepper.events) else write_kinds(self.background)
+        self.write_kinds = () if counts_writes(raft.system, stepper.events) else write_kinds(self.background)
         # Only a timer can have further timers for other followers, and only a write can delay a campaign.
-        is_joined = {"command": True, "heartbeat": raft.stepper.timer, "timeout": not raft.stepper.campaigns_at_once}
+        is_joined = {"command": True, "heartbeat": stepper.timer, "timeout": not stepper.campaigns_at_once}
         self.partial_kinds = {
             whole: kind for kind in raft.scripted_kinds if is_joined.get(whole := kind.name.removeprefix("partial "))
         }

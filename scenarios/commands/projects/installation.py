@@ -17,7 +17,6 @@ from typing import Final
 from checker.own_code import PACKAGES, ROOT
 from checker.pipes.libraries import INSTALLED_SDK, sdk_folder
 
-HOME: Final = ROOT
 _MANUAL: Final = "raftframe_manual"
 _BUILT: Final = ("__pycache__", "target", "Cargo.lock")
 _PUBLIC_URL: Final = re.compile(r"https://[\w./~%+-]+")  # without a user, a port or a query, which may hold a secret
@@ -25,7 +24,7 @@ _PUBLIC_URL: Final = re.compile(r"https://[\w./~%+-]+")  # without a user, a por
 
 def manual_folder() -> Path:
     """Return the folder of the manual: that of a clone, or else the one that the wheel has installed."""
-    return HOME / ("docs" if (HOME / "pyproject.toml").exists() else _MANUAL)
+    return ROOT / ("docs" if (ROOT / "pyproject.toml").exists() else _MANUAL)
 
 
 def source_files(folder: Path) -> Iterator[tuple[str, Path]]:
@@ -76,8 +75,8 @@ def wheel() -> bytes:
 
 
 def _installed_files() -> Iterator[tuple[str, Path]]:
-    yield "raftframe_entry.py", HOME / "raftframe_entry.py"
-    folders = {package: HOME / package for package in PACKAGES} | {
+    yield "raftframe_entry.py", ROOT / "raftframe_entry.py"
+    folders = {package: ROOT / package for package in PACKAGES} | {
         _MANUAL: manual_folder(),
         INSTALLED_SDK: sdk_folder(),
     }
