@@ -122,6 +122,14 @@ def test_an_idle_poll_keeps_its_time_and_is_not_repeated():
     assert raft.step("s1", step.state, Local(PARTIAL_TIMER)) is None
 
 
+def test_an_idle_poll_of_a_thread_is_no_work(polling):
+    run = Run.of(polling)
+    with closing(run.nodes):
+        assert [run.fire(0, PARTIAL_TIMER), run.fire(0, PARTIAL_TIMER)] == [False, False]
+
+    assert run.marks == [EVENT_IGNORED]
+
+
 @pytest.mark.parametrize("budget", ["timeouts", "heartbeats"])
 def test_no_poll_gets_around_a_bound(budget):
     run, guide = Run.of(ticking(), live=False), AdapterGuide(ticking())
