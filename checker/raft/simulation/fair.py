@@ -33,6 +33,7 @@ class FairScheduler(RunScheduler):
     """Also fires the timers of *run*, in rounds: `beat`, `give_up_calls`, `fire_timers`.
 
     is_idle: the last round has made no progress, so even unlikely background work is tried. The caller sets it.
+    candidates: the servers that a timeout of this scheduler has left as candidates.
     """
 
     def __init__(self, hints: RaftHints, run: Run, gone: Collection[int] = ()) -> None:
@@ -40,6 +41,7 @@ class FairScheduler(RunScheduler):
         self.hints, self.is_idle = hints, False
         self._heard: set[int] = set()  # these servers have heard their leader in this round
         self._turn = 0
+        self.candidates: set[int] = set()
 
     def view(self, server: int) -> ServerView:
         """Return the fields of *server*."""
@@ -165,6 +167,8 @@ class FairScheduler(RunScheduler):
     def _campaign(self, servers: Iterable[int]) -> int | None:
         """Run an election of the first of *servers* that can time out, and return it."""
         candidate = next((server for server in servers if self.run.fire(server, "timeout")), None)
+        if candidate is not None and self.view(candidate).role == CANDIDATE:
+            self.candidates.add(candidate)
         is_quiet = self.settle()
         if candidate is not None:
             for _ in self.run.states:

@@ -525,7 +525,10 @@ class RaftRecoveryCheck(Recovery):
         if not self._guide.has_strict_recovery:
             return
         untried = self._servers
-        for _ in range(ATTEMPTS):
+        self._settled_leader()
+        self._fair.candidates.clear()  # a voter may also campaign in the rounds between two attempts
+        # The thread with the election timer may still retry an RPC to a server that is gone. Each attempt fails one.
+        for _ in range(ATTEMPTS * self._guide.turns if self._gone else ATTEMPTS):
             leader = self._settled_leader()
             untried = [server for server in untried if server in self._voters(leader) and not self._campaigns(server)]
             if not untried:
@@ -538,7 +541,7 @@ class RaftRecoveryCheck(Recovery):
 
     def _campaigns(self, server: int) -> bool:
         run, known = self._run, len(self._run.sent)
-        if self._view(server).role == LEADER:
+        if self._view(server).role == LEADER or server in self._fair.candidates:
             return True
         if run.fire(server, "timeout"):
             connects = any(segment_kind(packet.message) == "connect" for packet in run.sent[known:])

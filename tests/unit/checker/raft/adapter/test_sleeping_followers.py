@@ -7,6 +7,7 @@ import pytest
 
 from checker import ObjectSystem, RaftAdapter
 from checker.raft.simulation.adapted import AdapterGuide
+from checker.raft.simulation.fair import FairScheduler
 from checker.raft.simulation.plans.control import StepAbandoned
 from checker.raft.simulation.timing import TimeCheck
 from checker.runs.run import Run
@@ -80,3 +81,51 @@ def test_a_check_has_no_result_if_no_time_can_pass_while_a_follower_sleeps(monke
 
     with pytest.raises(Inconclusive):
         problem_after((10,))
+
+
+class RetriesAnOldCall(small_raft.Server):
+    """Its election timer waits while it repeats an RPC to s1, as that of a deposed leader may."""
+
+    retries = 0
+
+    def tick(self):
+        if not self.retries:
+            super().tick()
+
+    def fail_call(self):
+        if not self.retries:
+            return False
+        self.retries -= 1
+        return self.tell("s1", "vote_reply", grant=False)
+
+
+def unmet_demand(retries):
+    def cluster(names, kind=RetriesAnOldCall):
+        events = {"tick": kind.tick, "command": kind.propose, "fail_call": kind.fail_call}
+        events["call"] = lambda server: setattr(server, "retries", retries)
+        events["give_up"] = lambda server: setattr(server, "retries", 0)
+        return ObjectSystem(names, lambda name, node: kind(name, names, node.send), kind.receive, events=events)
+
+    raft = RaftAdapter(cluster, server=small_raft.server, edition="0.7")
+    run = Run.of(raft)
+    with closing(run.nodes):
+        assert run.fire(1, "timeout") and run.settle(100) and run.fire(2, "call")
+        stuck = AdapterGuide(raft).recovery_problem(run, FaultEnding(True, 0, 0))
+    return stuck and stuck.demand
+
+
+@pytest.mark.parametrize(("retries", "demand"), [(20, None), (10**6, "campaign")])
+def test_a_voter_may_finish_its_retries_before_it_campaigns(retries, demand):
+    assert unmet_demand(retries) == demand
+
+
+def test_a_campaign_between_two_attempts_counts(monkeypatch):
+    def campaign_and_retry_again(fair):
+        fair.run.fire(2, "give_up")
+        for server in 2, 1:
+            fair._campaign([server])
+        return fair.run.fire(2, "call")
+
+    monkeypatch.setattr(FairScheduler, "give_up_calls", campaign_and_retry_again)
+
+    assert unmet_demand(10**6) is None
