@@ -98,12 +98,12 @@ def first_leader(
 
 @contextmanager
 def live_leader(
-    stepper: Any, events: Sequence[str] = _ELECTION, background: Sequence[str] = ()
+    stepper: Any, events: Sequence[str] = _ELECTION, background: Sequence[str] = (), *, may_be_live: bool = True
 ) -> Iterator[tuple[FaultFreeRun, Any]]:
     """Yield the cluster of `first_leader`, and a stepper for its states.
 
     Python nodes run live, because a saved state would cost a snapshot for each of their polls.
     """
-    live = stepper.make_live and stepper.make_live(stepper)
+    live = stepper.make_live(stepper) if may_be_live and stepper.make_live else None
     with FORWARD, PREEMPTION.only_if(False), closing(live) if live else nullcontext():
         yield first_leader(stepper, events, background, live=live), live.stepper if live else stepper

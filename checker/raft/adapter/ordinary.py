@@ -30,7 +30,7 @@ from checker.objects.system import ObjectSystem
 from checker.objects.world.node import Node
 from checker.objects.world.output import OUTPUT
 from checker.raft.adapter.errors import AdapterError
-from checker.raft.adapter.fault_free import MOST_MESSAGES, FaultFreeRun
+from checker.raft.adapter.fault_free import MOST_MESSAGES, FaultFreeRun, live_leader
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.timers import MOST_TICKS, Test, sequences
 from checker.raft.view import FOLLOWER, LEADER, VOTE_TYPES
@@ -39,6 +39,7 @@ from checker.runs.rules import RunRules
 from checker.runs.run import Run
 
 Wrapper = Callable[[Node, Callable[[], Any]], Any]
+StepperTest = Callable[[Stepper, State, Step], bool]
 
 TICK_LENGTHS_S: Final = (0.001, 0.01, 0.1, 1.0, 10.0)
 _MOST_TICKS_UNTIL: Final = {"timeout": 50, "heartbeat": 4}  # a tick is the shortest time for which so many suffice
@@ -180,31 +181,50 @@ def _tick(length_s: float, node: Node, act: Callable[[], Any]) -> Any:
     return None if result is False else result  # nothing was due, but the time has passed
 
 
-def begin_after_greetings(stepper: Stepper) -> frozenset[str]:
-    """Let runs begin after the greetings that timers send, if no server campaigns before them. Return their types."""
+def begin_after_greetings(stepper: Stepper, probed: Callable[[str, Callable[[], int]], int]) -> frozenset[str]:
+    """Let runs begin after the greetings that timers send, if no server campaigns before them. Return their types.
+
+    *probed* is `RaftAdapter.probed`.
+    """
     system = stepper.system
     if not isinstance(system, ObjectSystem) or stepper.events["timeout"] != stepper.timer or system.opening:
         return frozenset()
     with suppress(Exception), OUTPUT.discarded(), FORWARD, PREEMPTION.only_if(False):  # validation will show it
-        if not stepper.timers_to_campaign and not _campaigns(_started(stepper), stepper):
-            system.opening, types = _greetings(stepper)
+        if not stepper.timers_to_campaign and not _campaigns_after_start(stepper):
+            system.opening, types = _greetings(stepper, probed)
             return types
     return frozenset()
 
 
-def _greetings(stepper: Stepper) -> tuple[dict[ActorId, list[Event]], frozenset[str]]:
+def _campaigns_after_start(stepper: Stepper) -> bool:
+    with live_leader(stepper, (), stepper.untimed_kinds, may_be_live=stepper.counts_timers_live) as (cluster, live):
+        cluster.settle()
+        return _campaigns(cluster, live)
+
+
+def _greetings(
+    stepper: Stepper, probed: Callable[[str, Callable[[], int]], int]
+) -> tuple[dict[ActorId, list[Event]], frozenset[str]]:
     """Return the events of each server until it can campaign, and the types of their messages."""
     system, timer = stepper.system, stepper.events["timeout"]
     run = Run.on(UncheckedNodes(system), RunRules(system))
 
-    def ticks_until(server: int, happens: Callable[[Any, Step], bool]) -> int:
-        found = sequences(system, system.actors[server], run.states[server], timer, happens, MOST_TICKS)
-        return next((count for count, _, _ in found), 0)
+    def count_ticks(server: int, history: list[Event], happens: StepperTest) -> int:
+        with live_leader(stepper, (), may_be_live=stepper.counts_timers_live) as (cluster, live):
+            actor, state = system.actors[server], cluster.server(stepper.names[server]).state
+            for event in history:
+                state = cast(Step, UncheckedNodes(live.system).step(0, actor, state, event, "")).state
+            found = sequences(live.system, actor, state, timer, partial(happens, live), MOST_TICKS)
+            return next((count for count, _, _ in found), 0)
+
+    def ticks_until(server: int, happens: StepperTest) -> int:
+        history = events_by_actor(run)[system.actors[server]]
+        return probed(f"{happens.__name__} {server} {len(history)}", partial(count_ticks, server, history, happens))
 
     for server in [*range(len(system.actors))] * _MOST_GREETING_ROUNDS:
-        if not ticks_until(server, stepper.campaigns):
-            for _ in range(ticks_until(server, lambda _, step: bool(step.sends))):
+        if not ticks_until(server, Stepper.campaigns):
+            for _ in range(ticks_until(server, lambda _live, _, step: bool(step.sends))):
                 run.fire_event(server, Local(timer))
             run.settle(MOST_MESSAGES)
     types = frozenset(stepper.reader.message(packet.message).type for packet in (*run.arrived, *run.flight))
-    return (events_by_actor(run), types) if ticks_until(0, stepper.campaigns) else ({}, frozenset())
+    return (events_by_actor(run), types) if ticks_until(0, Stepper.campaigns) else ({}, frozenset())

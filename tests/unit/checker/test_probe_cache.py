@@ -2,14 +2,16 @@
 
 import json
 import math
+import runpy
 from pathlib import Path
 
 import pytest
 
 from checker import probe_cache
-from checker.raft.adapter import system
+from checker.raft.adapter import ordinary, system
 from checker.raft.adapter.inference.drafter import Drafter
-from tests.unit.checker.raft.drafting.raft_program import NODE
+from checker.raft.adapter.steps import Stepper
+from tests.unit.checker.raft.drafting.raft_program import GREETING_NODE, NODE
 
 FORM = """\
 from pathlib import Path
@@ -96,3 +98,31 @@ def test_a_failure_from_a_stale_probe_is_not_reported(call, probes):
 
     assert code == 2 and "so run this one again" in " ".join(stale.split()), stale
     assert "so run this one again" not in " ".join(fresh.split()) and probes.count("watch") == 3
+
+
+@pytest.mark.extended
+def test_the_probes_before_the_greetings_are_cached_and_confirmed(call, probes, monkeypatch):
+    Path("node.py").write_text(GREETING_NODE)
+    assert run(call)[0] == 0
+    sequences, counts = ordinary.sequences, []
+    monkeypatch.setattr(ordinary, "sequences", lambda *given: counts.append(None) or sequences(*given))
+    code, before = run(call)[0], len(counts)
+
+    probe_cache.confirm_probes()
+
+    assert (code, before) == (0, 0) and counts
+
+
+@pytest.mark.extended
+def test_live_servers_find_the_same_greetings_as_saved_states(probes, monkeypatch):
+    Path("node.py").write_text(GREETING_NODE)
+    monkeypatch.setenv("RAFTFRAME_PROBE_CACHE", "off")
+    make, sequences, systems = runpy.run_path("form.py")["raft"], ordinary.sequences, set()
+    monkeypatch.setattr(ordinary, "sequences", lambda *given: systems.add(given[0]) or sequences(*given))
+    live = make().stepper
+    monkeypatch.setattr(Stepper, "counts_timers_live", False)
+
+    saved = make().stepper
+
+    assert [stepper.system in systems for stepper in (live, saved)] == [False, True]
+    assert live.system.opening == saved.system.opening != {}

@@ -3,6 +3,7 @@
 import inspect
 
 from examples.small_raft import Server
+from tests.unit.checker.raft.adapter.ordinary_rafts import GreetsUntilAnswered
 
 NODE = f"""from __future__ import annotations
 import json, socket, sys
@@ -23,3 +24,6 @@ def main(port, *ports):
             server.tick()
 main(*sys.argv[1:])
 """
+GREETING_NODE = NODE.replace("def main", f"{inspect.getsource(GreetsUntilAnswered)}def main").replace(
+    "server = Server(", "server = GreetsUntilAnswered("
+)
