@@ -4,6 +4,10 @@ from __future__ import annotations
 
 import difflib
 from collections.abc import Iterable
+from typing import Final
+
+USER_ERRORS: Final = (Exception, SystemExit)
+"""The exceptions to catch around a user's code. Its `sys.exit` must not end raftframe, while Ctrl-C must."""
 
 
 class CheckerError(Exception):

@@ -28,7 +28,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, Protocol, TypeAlias
 
 from attrs import evolve, field, frozen
 
-from checker.errors import CheckerError, UsageError, did_you_mean
+from checker.errors import USER_ERRORS, CheckerError, UsageError, did_you_mean
 from checker.model.describing.debugging import DEBUGGING
 from checker.model.describing.description import show
 from checker.model.properties import Monitor, MonitorMove
@@ -414,7 +414,7 @@ class HistoryMonitor:
             state, result = self.specification.apply(order.state, call.operation)
         except CheckerError:
             raise
-        except (Exception, SystemExit) as error:
+        except USER_ERRORS as error:
             return describe_error(error)
         return PossibleOrder(state, order.results | {Return(call.client, result, call.number)})
 

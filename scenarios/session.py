@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Final
 
 from attrs import evolve, frozen
 
-from checker.errors import UsageError
+from checker.errors import USER_ERRORS, UsageError
 from checker.model.late_threads import grants, restarts_for_threads
 from checker.model.state_space import FAULTS
 from checker.traces.trace import Trace
@@ -330,7 +330,7 @@ class ScenarioSession:
                     raise LineError(f"the search was cut by {run.explorations[-1].cut_by}; raise the limit") from None
                 last = run.failures[-1].diagnostic
                 raise LineError(last.label or last.message, last) from None
-            except (Exception, SystemExit) as error:  # the application may raise wherever its data is used
+            except USER_ERRORS as error:  # the application may raise wherever its data is used
                 raise LineError(explanation_of(error)) from error
 
     # Searching

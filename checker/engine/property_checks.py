@@ -22,7 +22,7 @@ from checker.engine.rounds import mark_new_views
 from checker.engine.store.visited import Fingerprints
 from checker.engine.tables.tables import Tables, ViewRaised
 from checker.engine.workers import ONE_WORKER, Workers
-from checker.errors import StaleCheckpointError, UsageError
+from checker.errors import USER_ERRORS, StaleCheckpointError, UsageError
 from checker.model.preemption import HiddenView
 from checker.model.properties import Invariant, Monitor, Predicate, PropertyMistake, as_reason, failed_assertion
 from checker.model.step_runner import describe_error
@@ -263,7 +263,7 @@ def _holds(predicate: Predicate, views: Mapping[ActorId, Any], history: object) 
     if trouble is None:
         try:
             return HiddenView not in map(type, views.values()) and bool(predicate.holds(views, history))
-        except (Exception, SystemExit) as error:
+        except USER_ERRORS as error:
             raise UsageError(f"the predicate {predicate.name!r} raised {describe_error(error)}") from error
     raise UsageError(f"the view of the predicate {predicate.name!r} raised {trouble}")
 
@@ -277,6 +277,6 @@ def violation_reason(invariant: Invariant, views: Mapping[ActorId, Any], history
         return PropertyMistake(f"the property raised {raised}")
     try:
         reason = None if HiddenView in map(type, views.values()) else invariant.check(views, history)
-    except (Exception, SystemExit) as error:
+    except USER_ERRORS as error:
         return failed_assertion(error) or PropertyMistake(f"the property raised {describe_error(error)}")
     return None if reason is None else as_reason(reason, invariant.check, views, history)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Hashable, Sequence
 from typing import Any, Final
 
-from checker.errors import CheckerError
+from checker.errors import USER_ERRORS, CheckerError
 from checker.linearizability.calls import ClientCall
 from checker.linearizability.models import SequentialModel, as_tuple
 from checker.linearizability.search import FoundOrder, OrderSearch, SearchLimits, StepTable
@@ -51,6 +51,6 @@ def _gives_answers(order: Sequence[ClientCall], model: SequentialModel) -> bool:
             states[call.object] = state
     except CheckerError:
         raise
-    except (Exception, SystemExit):
+    except USER_ERRORS:
         return False
     return True

@@ -18,7 +18,7 @@ from typing import Any, Final, TypeAlias
 
 from attrs import evolve, frozen
 
-from checker.errors import CheckerError, UsageError, did_you_mean
+from checker.errors import USER_ERRORS, CheckerError, UsageError, did_you_mean
 from checker.history import as_specification
 from checker.linearizability.calls import ClientCall
 from checker.linearizability.edn import EdnValue
@@ -464,7 +464,7 @@ def model_of_class(named: Any) -> ClassModel:
         initial = specification.initial_state()
     except CheckerError:
         raise
-    except (Exception, SystemExit) as error:
+    except USER_ERRORS as error:
         raise UsageError(f"{_class_name(named)} cannot be called without arguments: {describe_error(error)}") from error
     return ClassModel(named, SequentialModel(initial, apply, may_have_keys=True))
 
@@ -480,7 +480,7 @@ def _compare_without_others(calls: Iterable[ClientCall], model: SequentialModel)
             after_alone, alone = model.apply(parts.get(key, model.initial), call.operation)
         except CheckerError:
             raise
-        except (Exception, SystemExit):
+        except USER_ERRORS:
             continue
         if key_of(answer) != key_of(alone):
             raise UsageError(

@@ -13,7 +13,7 @@ from attrs import frozen
 
 from checker.engine.layout import Int64s
 from checker.engine.native.compiled import call as prepare
-from checker.errors import CheckerError
+from checker.errors import USER_ERRORS, CheckerError
 from checker.linearizability import kernel
 from checker.linearizability.calls import ClientCall
 from checker.linearizability.models import SequentialModel
@@ -110,7 +110,7 @@ class StepTable:
             after, answer = self.model.apply(self._states[state], self._operations[operation])
         except CheckerError:
             raise
-        except (Exception, SystemExit) as error:  # the operation cannot take effect in this state
+        except USER_ERRORS as error:  # the operation cannot take effect in this state
             self._errors[operation] = error
             return state, kernel.IMPOSSIBLE
         return self._state_number(after), self._answer_number(answer)

@@ -14,7 +14,7 @@ from bisect import bisect_right
 from collections.abc import Hashable, Sequence
 from typing import Any, Final, TypeAlias
 
-from checker.errors import CheckerError
+from checker.errors import USER_ERRORS, CheckerError
 from checker.linearizability.calls import ClientCall
 from checker.linearizability.models import SequentialModel
 from raftframe.values import is_value
@@ -43,7 +43,7 @@ def last_return_reached(calls: Sequence[ClientCall], model: SequentialModel) -> 
         return _ShortSearch(calls, model).run() if is_comparable else None
     except CheckerError:
         raise
-    except (Exception, SystemExit):  # of a user's class; the compiled search remembers it
+    except USER_ERRORS:  # of a user's class; the compiled search remembers it
         return None
 
 

@@ -22,6 +22,7 @@ from typing import Final, TypeAlias
 from attrs import evolve
 
 from checker.engine.discoveries import Discovery
+from checker.errors import USER_ERRORS
 from checker.model.determinism.reachable_code import origin_of
 from checker.model.properties import Invariant, as_given
 from checker.model.real_types import without_real_types
@@ -162,7 +163,7 @@ class _CommandSearch:
         operations = {text: self.operations[kind] for text, kind in self._kinds.items()}
         try:
             return find(ContractCheck(self._app, operations, takes_snapshots=takes_snapshots))
-        except (Exception, SystemExit):  # the other searches find an exception, with a run that a scenario repeats
+        except USER_ERRORS:  # the other searches find an exception, with a run that a scenario repeats
             return None
 
     def _report(self, breach: ContractBreach | None) -> None:
@@ -213,7 +214,7 @@ class _CommandSearch:
         self._applied += 1
         try:
             return (self._app.apply(state, self.operations[kind]).state,)
-        except (Exception, SystemExit):
+        except USER_ERRORS:
             return None
 
     def _violated(self, state: object) -> list[str]:

@@ -10,6 +10,7 @@ import sys
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 
+from checker.errors import USER_ERRORS
 from checker.model.describing.debugging import DEBUGGING, silenced
 from checker.model.describing.description import describe, differences
 from checker.traces.trace import AppliedCommand, FieldChange
@@ -41,7 +42,7 @@ def commands_between(states: StandardStateMap, was: ServerState, now: ServerStat
         try:
             with silenced():
                 applied, outcome = states.rules(was).apply_command(applied, command, index, [])
-        except (Exception, SystemExit) as error:
+        except USER_ERRORS as error:
             failed = AppliedCommand(index, command.client, operation, f"raises {type(error).__name__}")
             return [*found, failed] if now is None else []
         answer = text_of(outcome.answer) if isinstance(outcome, Done) else type(outcome).__name__

@@ -8,7 +8,7 @@ from contextlib import AbstractContextManager, nullcontext
 from random import Random
 from typing import Final
 
-from checker.errors import CannotCheckError, NondeterminismError, UsageError
+from checker.errors import USER_ERRORS, CannotCheckError, NondeterminismError, UsageError
 from checker.model.channels import ExactMessage
 from checker.model.determinism.second_process import RecordedStep
 from checker.model.forward import EXACT_TIMES, FORWARD
@@ -115,7 +115,7 @@ class CheckedNodes(LiveNodes):
                     step = self._system.step(name, state, event)
                     if step is None or (type(step) is Step and all(one.target in self._known for one in step.sends)):
                         return step
-                except (Exception, SystemExit):
+                except USER_ERRORS:
                     pass  # the runner takes the step again, and explains the failure
             outcomes = StepRunner(self._system, self._observers).run_in_place(name, (state, event))
         return _choose(outcomes, chooser)

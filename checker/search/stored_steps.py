@@ -26,6 +26,7 @@ from checker.engine.garbage import relaxed_gc
 
 # The rules for the folder are those of machine code. They stay there, because a change there compiles all kernels anew.
 from checker.engine.tables.tables import Tables
+from checker.errors import USER_ERRORS
 from checker.model.determinism.source_digest import digest_of_question
 from checker.model.identity import MUTABLE, Interner, is_same
 from checker.model.step_runner import Outcomes, StepObservers, observe_steps, run_step
@@ -69,7 +70,7 @@ class SystemCache:
         """Pickle *content* into the file *name*. Do nothing if it cannot be pickled, or is too large."""
         try:
             packed = pickle.dumps(content, pickle.HIGHEST_PROTOCOL)
-        except (Exception, SystemExit):
+        except USER_ERRORS:
             return
         if len(packed) <= MOST_BYTES and (folder := write_cached(cache_folders(), self._file(name), packed)):
             delete_oldest(folder, PREFIX, MOST_BYTES)
@@ -126,7 +127,7 @@ class StoredSteps:
             number = self.interner.number
             self._steps = {(one.actor, number(one.state), number(one.event)): one.steps for one in self._kept}
             return self._cache.is_current(self._kept)
-        except (Exception, SystemExit):
+        except USER_ERRORS:
             return False
 
     def find(self, tables: Tables, state: int, column: int) -> Outcomes | None:

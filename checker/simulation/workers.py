@@ -19,7 +19,7 @@ from typing import Any, Final, Protocol
 from checker.child_process import ChildProcess, parent_pipes
 from checker.engine.garbage import relaxed_gc
 from checker.engine.search_clock import REAL_CLOCK
-from checker.errors import CheckerError, UsageError
+from checker.errors import USER_ERRORS, CheckerError, UsageError
 from checker.exit_work import find_exit_work
 from checker.model.late_threads import GRANTS_VARIABLE, REQUESTS, grants
 from checker.model.step_runner import describe_error
@@ -57,7 +57,7 @@ class RemoteSampler:
             with relaxed_gc():
                 tally = self._work(self._sampler)
             tally.lines = LINES.result()
-        except (Exception, SystemExit) as error:
+        except USER_ERRORS as error:
             return REQUESTS or f"it raised {describe_error(error)}"
         return tally, bool(tally.pending_failures) or not (self._sampler.is_done or self._sampler.is_spent), _machine()
 

@@ -9,6 +9,7 @@ from typing import Final
 
 from attrs import evolve
 
+from checker.errors import USER_ERRORS
 from checker.model.abilities import abilities_of
 from checker.model.describing.description import Description, differences
 from checker.model.describing.step_differences import describe_fields
@@ -43,7 +44,7 @@ def _logs(system: System, states: Iterable[tuple[ActorId, State]]) -> dict[str, 
         return {}
     try:
         logs = {str(actor): log_of(actor, state) for actor, state in states}
-    except (Exception, SystemExit):
+    except USER_ERRORS:
         return {}
     return {actor: log for actor, log in logs.items() if log is not None}
 
@@ -70,7 +71,7 @@ def _description(system: System, actor: ActorId, state: State) -> Description:
     try:
         fields = system.describe_state(actor, state)
         return Description("", {f".{name}": Description(str(text)) for name, text in fields.items()})
-    except (Exception, SystemExit) as error:
+    except USER_ERRORS as error:
         return Description(f"describe_state raised {describe_error(error)}")
 
 

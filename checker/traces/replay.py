@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 
 from attrs import evolve, frozen
 
-from checker.errors import CheckerError
+from checker.errors import USER_ERRORS, CheckerError
 from checker.model.describing.tracebacks import condition_of, failure_kind, with_condition
 from checker.model.forward import FORWARD
 from checker.model.late_threads import restarts_for_threads
@@ -282,7 +282,7 @@ def _reason(space: StateSpace, finding: StepViolation, transitions: Iterable[Tra
             seen = [transition.observations[number] for transition in transitions if transition.observations]
             try:
                 history = f":\n{monitor.describe([one for one in seen if one is not None])}"
-            except (Exception, SystemExit) as error:  # the texts of the user's values
+            except USER_ERRORS as error:  # the texts of the user's values
                 history = f"; describing the history raised {describe_error(error)}"
             return with_condition(finding.reason + history, condition_of(finding.reason))
     return finding.reason

@@ -14,6 +14,7 @@ from typing import Any, Final
 
 from attrs import evolve, field, frozen
 
+from checker.errors import USER_ERRORS
 from checker.model.describing.debugging import HandlerCall
 from checker.model.describing.description import Description
 from checker.model.describing.source_lines import LazySource
@@ -51,7 +52,7 @@ class OwnFields:
         if self._description is None:
             try:
                 self._description = self._read()
-            except (Exception, SystemExit) as error:
+            except USER_ERRORS as error:
                 self._description = Description(f"reading the fields raised {type(error).__name__}")
         return self._description
 

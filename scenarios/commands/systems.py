@@ -9,7 +9,7 @@ from typing import TypeVar
 
 import attrs
 
-from checker.errors import CheckerError, UsageError, did_you_mean
+from checker.errors import USER_ERRORS, CheckerError, UsageError, did_you_mean
 from checker.model.step_runner import describe_error
 from checker.own_code import file_of_module
 from checker.raft.system import RaftSystem
@@ -74,14 +74,14 @@ def _create(flag: str, make: Callable[[], T]) -> T:
         return make()
     except CheckerError:
         raise
-    except (Exception, SystemExit) as error:
+    except USER_ERRORS as error:
         raise UsageError(f"{flag}: creating it raised {describe_error(error)}") from error
 
 
 def _parsed(parse: Callable[[str], Hashable], text: str, is_given: bool) -> Hashable:
     try:
         return parse(text)
-    except (Exception, SystemExit) as error:
+    except USER_ERRORS as error:
         reason = str(error) if isinstance(error, ValueError) else f"reading {text!r} raised {describe_error(error)}"
         if is_given:
             raise UsageError(f"--command: {reason}") from error

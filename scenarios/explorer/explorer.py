@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from attrs import asdict, define, field
 
-from checker.errors import UsageError
+from checker.errors import USER_ERRORS, UsageError
 from scenarios.explorer.position import ActorView, Json, SavedFile, SearchRequest, SearchSummary
 from scenarios.explorer.scenario_position import ScenarioPosition
 from scenarios.explorer.tree import RunLine, RunTree
@@ -39,7 +39,7 @@ class RunningSearch:
         """Search, and keep the result."""
         try:
             self.found = self.start.search(self.request, self._report, lambda: self.is_stopped)
-        except (Exception, SystemExit) as error:  # of the user's code too: the page must hear of it
+        except USER_ERRORS as error:  # of the user's code too: the page must hear of it
             self.problem = str(error) or type(error).__name__
 
     def _report(self, progress: SearchProgress) -> None:

@@ -12,6 +12,7 @@ from itertools import count
 
 from attrs import define, evolve, field, frozen
 
+from checker.errors import USER_ERRORS
 from checker.history import Call, HistoryEvent, PossibleOrders, Return
 from checker.linearizability.calls import ClientCall
 from checker.linearizability.plain import problem_with
@@ -300,7 +301,7 @@ def problem_in(history: Sequence[ClientCall], app: AppAPI) -> str | None:
                 applied = app.apply(copy_of(state), operation)
         except ApplicationError:
             raise
-        except (Exception, SystemExit):  # a server would have crashed: in this order, no client got an answer
+        except USER_ERRORS:  # a server would have crashed: in this order, no client got an answer
             return state, _NoAnswer
         return applied.state, applied.answer
 

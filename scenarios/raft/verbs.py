@@ -7,6 +7,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Final, TypeAlias
 
+from checker.errors import USER_ERRORS
 from checker.model.describing.debugging import DEBUGGING
 from checker.model.step_runner import describe_error
 from checker.model.system import State
@@ -259,7 +260,7 @@ def parse(run: RaftRun, text: str) -> Hashable:
         return run.cluster.setup.parse(text)
     except ValueError as error:
         raise ActionError(f"the application does not understand `{text}`: {error}") from error
-    except (Exception, SystemExit) as error:
+    except USER_ERRORS as error:
         raise ActionError(f"the application raised {describe_error(error)} when it was given `{text}`") from error
 
 

@@ -16,7 +16,7 @@ from typing import Final
 from attrs import evolve
 
 from checker.engine.garbage import relaxed_gc
-from checker.errors import is_refusal
+from checker.errors import USER_ERRORS, is_refusal
 from checker.model.abilities import abilities_of, inner_system
 from checker.model.exclusive import exclusive
 from checker.model.step_runner import NO_HANDLER_ERROR
@@ -205,7 +205,7 @@ def _execute(
         run.sweep_points, run.skips_cycles = points, True
         expects_violation = instance.header.known_bug is not None or bool(saved_lines(instance))
         run.ends_early = overrides.ends_early and to_line is None and not expects_violation
-    except (Exception, SystemExit) as error:  # the application may raise while it makes its initial state
+    except USER_ERRORS as error:  # the application may raise while it makes its initial state
         key = "app" if instance.header.app else "system" if instance.header.system else ""
         setup_error = error if isinstance(error, SetupError) else SetupError.about(key, explanation_of(error))
         diagnostic = diagnostic_of(setup_error, instance, Severity.FAILED)

@@ -13,7 +13,7 @@ from typing import Any, Generic, TypeAlias, TypeVar
 
 from attrs import define, evolve, field, frozen
 
-from checker.errors import is_refusal
+from checker.errors import USER_ERRORS, is_refusal
 from checker.model.describing.tracebacks import details_of
 from checker.model.properties import PropertyMistake
 from checker.model.step_runner import NO_HANDLER_ERROR, describe_error
@@ -147,7 +147,7 @@ class ScenarioRun(Generic[ClusterT]):
             work()
         except StopRun:
             self.has_stopped = True
-        except (Exception, SystemExit) as error:  # the application may raise wherever its data is used
+        except USER_ERRORS as error:  # the application may raise wherever its data is used
             if self.current is None:
                 raise
             self.has_stopped = True

@@ -23,7 +23,7 @@ from pathlib import Path
 from typing import Any
 
 from checker.activity import ACTIVITY
-from checker.errors import UsageError, did_you_mean
+from checker.errors import USER_ERRORS, UsageError, did_you_mean
 from checker.model.abilities import abilities_of
 from checker.model.describing.description import show
 from checker.model.factories import record_factory
@@ -93,7 +93,7 @@ def _load_file(path: Path) -> Any:  # a module
     name, _ = module_of(path)
     try:
         module = importlib.import_module(name)
-    except (Exception, SystemExit) as error:
+    except USER_ERRORS as error:
         raise UsageError(f"{path} cannot be loaded: {describe_error(error)}{_name_clash(error)}") from error
     loaded_from = getattr(module, "__file__", None)
     if loaded_from is None or Path(loaded_from).resolve() != path:
@@ -107,7 +107,7 @@ def _load_module(name: str, expected: str) -> Any:  # a module
         return importlib.import_module(name)
     except ImportError as error:
         raise UsageError(f"{name} does not lead to {expected}: {error}{_name_clash(error)}") from error
-    except (Exception, SystemExit) as error:  # the module's own code
+    except USER_ERRORS as error:  # the module's own code
         raise UsageError(f"{name} cannot be loaded: {describe_error(error)}{_name_clash(error)}") from error
 
 
@@ -127,7 +127,7 @@ def load_system(reference: str, servers: int | None) -> System:
         return fix_size() if servers is not None and (fix_size := abilities_of(system).with_fixed_size) else system
     except UsageError:
         raise
-    except (Exception, SystemExit) as error:
+    except USER_ERRORS as error:
         raise UsageError(f"{reference} makes no system: it raised {describe_error(error)}") from error
 
 
@@ -165,7 +165,7 @@ def _check_initial_state(reference: str, system: System, actor: ActorId) -> None
     state, again = initial_state(system, actor), initial_state(system, actor)
     try:
         bool(state == again)
-    except (Exception, SystemExit) as error:
+    except USER_ERRORS as error:
         reason = f"the initial state of {actor} cannot be compared: it raised {describe_error(error)}"
         raise UsageError(f"{reference}: {reason}") from error
 

@@ -8,7 +8,7 @@ from checker.engine.graph import Graph
 from checker.engine.layout import Int64s
 from checker.engine.liveness.fair_graph import Mask
 from checker.engine.tables.tables import Tables
-from checker.errors import UsageError
+from checker.errors import USER_ERRORS, UsageError
 from checker.model.properties import Predicate
 from checker.model.step_runner import describe_error
 
@@ -37,7 +37,7 @@ def states_where(graph: Graph, condition: Predicate) -> Mask:
         past = None if history is None else tables.monitor_states[history.item(state)][1]
         try:
             holds[key] = bool(condition.holds(seen, past))
-        except (Exception, SystemExit) as error:
+        except USER_ERRORS as error:
             raise UsageError(f"the condition {condition.name!r} raised {describe_error(error)}") from error
     mask: Mask = holds[keys]
     return mask
@@ -52,7 +52,7 @@ def _views(tables: Tables, condition: Predicate) -> tuple[list[object], Int64s]:
         try:
             view = condition.view(tables.actors[actor], state)
             place = places.setdefault(tables.interner.number(view), len(views))
-        except (Exception, SystemExit) as error:
+        except USER_ERRORS as error:
             raise UsageError(f"the view of the condition {condition.name!r} raised {describe_error(error)}") from error
         if place == len(views):
             views.append(view)

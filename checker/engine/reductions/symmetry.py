@@ -27,7 +27,7 @@ from checker.engine.layout import BROKEN, UNKNOWN, Int32s
 from checker.engine.reductions.layout import DERIVED, LocalStep
 from checker.engine.tables.arrays import Grid
 from checker.engine.tables.tables import Tables
-from checker.errors import CheckerError
+from checker.errors import USER_ERRORS, CheckerError
 from checker.model.abilities import abilities_of
 from checker.model.determinism.reachable_code import ReachableCode
 from checker.model.renaming import Renaming
@@ -321,7 +321,7 @@ class Symmetry:
             self.tables.interner.number(renamed_value)  # it may be no value that a state can be
             is_tested = self.tables.sample.has_next(("renamed", type(value)))
             same = not is_tested or rename(renamed_value, renaming.back) == value
-        except (Exception, SystemExit) as error:
+        except USER_ERRORS as error:
             raise NotSymmetric(f"rename raised {describe_error(error)}") from error
         if not same:
             raise NotSymmetric(f"{value!r} changes when it is renamed and renamed back")
@@ -387,7 +387,7 @@ class Symmetry:
             return kind
         try:
             return self._rename_kind(kind, renaming.names)
-        except (Exception, SystemExit) as error:
+        except USER_ERRORS as error:
             raise NotSymmetric(f"rename_kind raised {describe_error(error)}") from error
 
     def _keeps_kinds(self, renaming: Permutation) -> bool:

@@ -18,7 +18,7 @@ from checker.engine.layout import CODE_MASK, IMPOSSIBLE, UNKNOWN, Cells, Int32s,
 from checker.engine.tables.arrays import Column
 from checker.engine.tables.sparse import Sparse
 from checker.engine.tables.zobrist import WORD, zobrist_key
-from checker.errors import LimitError, StaleCheckpointError, UsageError
+from checker.errors import USER_ERRORS, LimitError, StaleCheckpointError, UsageError
 from checker.model.determinism.copies import copy_of
 from checker.model.identity import MUTABLE, Interner
 from checker.model.network import is_acceptance, kept_in_crash
@@ -152,7 +152,7 @@ class ChannelTables:
         """Return the number of *message* on the channel between two actors. *copied* is as in `state_id`."""
         try:
             key = source, target, self.interner.number(message)
-        except (Exception, SystemExit) as error:  # the user's __hash__ or __eq__
+        except USER_ERRORS as error:  # the user's __hash__ or __eq__
             where = f"{self.actors[source]} to {self.actors[target]}"
             raise UsageError(f"hashing or comparing a message from {where} raised {describe_error(error)}") from error
         known = self.message_ids.get(key)

@@ -59,7 +59,7 @@ from checker.engine.tables.channels import ChannelTables
 from checker.engine.tables.sparse import Sparse
 from checker.engine.tables.transitions import InternedStep, Sent, TransitionArrays
 from checker.engine.tables.zobrist import WORD, zobrist_key
-from checker.errors import ProgramInterrupt, StaleCheckpointError, UsageError
+from checker.errors import USER_ERRORS, ProgramInterrupt, StaleCheckpointError, UsageError
 from checker.model.abilities import abilities_of
 from checker.model.determinism.copies import copy_of
 from checker.model.identity import MUTABLE, Interner, is_same
@@ -167,7 +167,7 @@ class Tables(ChannelTables):
         """Return the number of *state* of the actor with index *actor*. A new one is kept, as a copy if *copied*."""
         try:
             key = actor, self.interner.number(state)
-        except (Exception, SystemExit) as error:  # the user's __hash__ or __eq__
+        except USER_ERRORS as error:  # the user's __hash__ or __eq__
             name = self.actors[actor]
             raise UsageError(f"hashing or comparing a state of {name} raised {describe_error(error)}") from error
         known = self.state_ids.get(key)
@@ -190,7 +190,7 @@ class Tables(ChannelTables):
         try:
             value = HiddenView.INTERRUPTED if is_interrupted(state) else view(actor, state)
             known = self._view_ids[group].setdefault(self.interner.number(value), new)
-        except (Exception, SystemExit) as error:
+        except USER_ERRORS as error:
             value = ViewRaised(describe_error(error))
             known = self._view_ids[group].setdefault(value.text, new)
         if known == len(self.view_values[group]):

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from typing import Any, Final, NamedTuple
 
-from checker.errors import CheckerError
+from checker.errors import USER_ERRORS, CheckerError
 from checker.model.describing.source_lines import LineTracer
 from checker.model.exclusive import MutedStream, without_logs
 from checker.model.forward import EXACT_TIMES, FORWARD
@@ -93,7 +93,7 @@ class Debugging:
             # Each hold is a replay, and so is each test of a known step's determinism.
             with PREEMPTION.only_if(isinstance(result, str) or holds_thread(result.choice)), FORWARD:
                 system.step(actor, before, event)
-        except (Exception, SystemExit):  # the last call has it
+        except USER_ERRORS:  # the last call has it
             calls = calls if isinstance(result, str) else []
         finally:
             self.calls = None

@@ -20,6 +20,7 @@ from typing import Any, Final
 
 from attrs import define, field, frozen
 
+from checker.errors import USER_ERRORS
 from checker.model.describing.unreadable import UnreadableError, read_value
 from checker.model.live import StaleState
 from checker.own_code import package_of, top_level
@@ -65,7 +66,7 @@ def show(thing: object) -> str:
         return read_value(repr, thing)
     except UnreadableError:
         return f"<{type(thing).__name__}, which cannot be shown>"
-    except (Exception, SystemExit) as error:
+    except USER_ERRORS as error:
         return f"<{type(thing).__name__}, whose repr raises {type(error).__name__}>"
 
 
@@ -312,7 +313,7 @@ class _Describer:
     def describe(self, thing: Any, around: tuple[object, ...], opened: bool) -> Description:
         try:
             return read_value(self._describe, thing, around, opened)
-        except (Exception, SystemExit):  # The caller would blame the property or the step that it reports.
+        except USER_ERRORS:  # The caller would blame the property or the step that it reports.
             return Description(_ADDRESS.sub("", show(thing)))
 
     def _describe(self, thing: Any, around: tuple[object, ...], opened: bool) -> Description:
@@ -402,7 +403,7 @@ def _fields_of(thing: Any, *, opened: bool, ignore: Collection[str] = ()) -> dic
         return None
     try:
         data = {name: value for name, value in read_value(fields_shown, thing) if not is_surrounding(value)}
-    except (Exception, SystemExit):  # the class has a `__getstate__`, or its objects lack a field
+    except USER_ERRORS:  # the class has a `__getstate__`, or its objects lack a field
         return None
     classes = {base.__name__ for base in kind.__mro__}
     ignored = {name.rpartition(".")[2] for name in ignore if "." not in name or top_level(name) in classes}

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from typing import Final
 
+from checker.errors import USER_ERRORS
 from checker.model.describing.description import describe_as_message
 from checker.model.step_runner import describe_error
 from checker.model.system import Disconnected, Message, System
@@ -26,5 +27,5 @@ def describe_message(system: System, message: Message) -> str:
         return describe_as_message(message)
     try:
         return str(system.describe_message(message))
-    except (Exception, SystemExit) as error:
+    except USER_ERRORS as error:
         return f"{type(message).__name__}: describe_message raised {describe_error(error)}"

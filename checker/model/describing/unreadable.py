@@ -6,6 +6,8 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 from typing import Any, Final, TypeVar
 
+from checker.errors import USER_ERRORS
+
 T = TypeVar("T")
 
 _HANGING: Final = set[tuple[object, type]]()  # A trace reads a value in each step, and one wait is enough.
@@ -64,5 +66,5 @@ def text_of_error(error: BaseException) -> str:
     is_plain = type(error).__str__ is BaseException.__str__ and all(isinstance(one, str) for one in error.args)
     try:
         return str(error) if is_plain else read_in_time(str, error)
-    except (Exception, SystemExit):
+    except USER_ERRORS:
         return ""

@@ -13,6 +13,7 @@ from typing import Any, Final, Generic, TypeAlias, TypeVar
 
 import attrs
 
+from checker.errors import USER_ERRORS
 from checker.model.determinism.set_order import HAS_SETS, reverse_sets
 from checker.model.system import Deliver, Event, State
 
@@ -45,7 +46,7 @@ class Copier(Generic[T]):
             return
         try:
             self._packed = pickle.dumps(thing, protocol=pickle.HIGHEST_PROTOCOL)
-        except (Exception, SystemExit):
+        except USER_ERRORS:
             self._packed = b""
         if isinstance(thing, Deliver) and getattr(type(thing.message), "IS_IMMUTABLE", False):
             self._is_fixed = not self.has_sets
@@ -62,7 +63,7 @@ class Copier(Generic[T]):
             try:
                 copied: T = pickle.loads(self._packed)
                 return copied
-            except (Exception, SystemExit):
+            except USER_ERRORS:
                 pass
         return _deep_copy(self._thing)
 
@@ -77,7 +78,7 @@ class Copier(Generic[T]):
 def _deep_copy(thing: T) -> T:
     try:
         return copy.deepcopy(thing)
-    except (Exception, SystemExit):
+    except USER_ERRORS:
         return thing
 
 

@@ -37,6 +37,7 @@ from typing import Any, Final, Literal, TypeAlias
 
 import attrs
 
+from checker.errors import USER_ERRORS
 from checker.model.introspection import codes_in, read_cell
 from checker.own_code import PACKAGES, file_of_module, package_of, top_level
 
@@ -86,7 +87,7 @@ class ReachableCode:
         try:
             self._write(self._token(roots))
             self._describe_all()
-        except (Exception, SystemExit) as error:  # the objects' own methods, or a nesting that is too deep
+        except USER_ERRORS as error:  # the objects' own methods, or a nesting that is too deep
             self._give_up(f"looking at its code raised {type(error).__name__}")
 
     @property

@@ -23,6 +23,7 @@ from typing import Any, Final
 from attrs import frozen
 
 from checker.child_process import ChildProcess, parent_pipes
+from checker.errors import USER_ERRORS
 from checker.model.describing.description import Description
 from checker.model.describing.step_differences import describe_result
 from checker.model.exclusive import are_logs_muted, without_logs
@@ -112,7 +113,7 @@ def pack(system: System, steps: Sequence[RecordedStep]) -> bytes:
     """Return *steps* in the form that `compare` takes. Raise CannotCompare if another process could not load them."""
     try:
         packed = pickle.dumps([(system, step) for step in steps], pickle.HIGHEST_PROTOCOL)
-    except (Exception, SystemExit) as error:
+    except USER_ERRORS as error:
         raise CannotCompare(f"the system or its states cannot be pickled: {describe_error(error)}") from error
     if b"__main__" in packed and _main_module() is None:
         raise CannotCompare("it is defined in a script that cannot be imported: put it into a module")
@@ -182,7 +183,7 @@ def _answer(packs: Sequence[bytes], main: dict[str, str] | None) -> list[Differe
         if any(b"_main__" in packed for packed in packs):  # Here its module is `__mp_main__`.
             _import_main(main)
         steps = [step for packed in packs for step in pickle.loads(packed)]
-    except (Exception, SystemExit) as error:
+    except USER_ERRORS as error:
         return f"its code cannot be imported in another process: {describe_error(error)}"
     return repeat_steps(steps, pickle.dumps)
 
@@ -215,12 +216,12 @@ def _run_step(system: System, actor: ActorId, state: State, event: Event) -> Any
         if result is None and isinstance(event, Disconnected):
             return Step(state)  # as in the search: an actor cannot refuse the notice, only ignore it
         return as_result(as_steps(result))
-    except (Exception, SystemExit) as error:
+    except USER_ERRORS as error:
         return f"it raises {describe_error(error)}"
 
 
 def _is_same(one: object, other: object) -> bool:
     try:
         return is_same(one, other, across_processes=True)
-    except (Exception, SystemExit):
+    except USER_ERRORS:
         return False

@@ -8,7 +8,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
-from checker.errors import UsageError
+from checker.errors import USER_ERRORS, UsageError
 from checker.model.environment import is_environment
 from checker.model.forward import FORWARD
 from checker.model.late_threads import REQUESTS
@@ -138,5 +138,5 @@ def _answer(runner: ObjectRunner, request: Any) -> Any:
     except BlockingCallError as error:
         # The search must take the step itself, because a request for threads ends with this process.
         return _observe_failure(error) if runner.driver.program.key in REQUESTS else error
-    except (Exception, SystemExit) as error:
+    except USER_ERRORS as error:
         return _observe_failure(error)

@@ -21,6 +21,7 @@ from contextlib import suppress
 from functools import cache, partial
 from typing import Any, Final
 
+from checker.errors import USER_ERRORS
 from checker.model.describing.debugging import DEBUGGING
 from checker.objects.ground.raw_memory import require_known_layout
 from checker.objects.ground.redirects import (
@@ -134,7 +135,7 @@ def _submit(pool: ThreadPoolExecutor, function: Function, /, *given: Any, **name
     try:
         with RUNNING.node.in_thread():
             result = function(*given, **named)
-    except (Exception, SystemExit) as error:
+    except USER_ERRORS as error:
         future.set_exception(error)
     else:
         future.set_result(result)

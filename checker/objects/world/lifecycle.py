@@ -24,7 +24,7 @@ from typing import Any, Final, NoReturn, cast
 
 from attrs import evolve
 
-from checker.errors import CheckerError
+from checker.errors import USER_ERRORS, CheckerError
 from checker.model.network import PEERS_HEAR_NOTHING, SIGTERM, STREAMS_END, is_acceptance, segment_kind
 from checker.model.system import FinalSend, Send
 from checker.model.write_faults import MESSAGES_ARRIVE, faulty_write
@@ -98,7 +98,7 @@ def run_main(node: Node, act: Callable[[], bool | None]) -> bool | None:
     """
     try:
         return act()
-    except (Exception, SystemExit) as error:
+    except USER_ERRORS as error:
         is_exit = isinstance(error, SystemExit | ProgramExitError) and node.memory.has_failed_write
         if isinstance(error, CheckerError) or not (node.crash_image or is_exit or is_injected(node, error)):
             raise

@@ -44,7 +44,7 @@ def running_threads() -> NodeThreads | None:
     return scheduler if scheduler is not None and scheduler.is_threaded and scheduler.current is not None else None
 
 
-def io_point(words: str, *, is_direct: bool = False) -> None:
+def io_point(words: str, *, is_direct: bool = True) -> None:
     """Let the running thread be held, if its node has threads."""
     if (threads := running_threads()) is not None:
         threads.io_point(words, is_direct=is_direct)

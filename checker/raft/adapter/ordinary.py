@@ -127,13 +127,6 @@ def tick_wrappers(stepper: Stepper) -> dict[str, Wrapper]:
     return {}
 
 
-def _started(stepper: Stepper) -> FaultFreeRun:
-    """Return a new cluster that has exchanged all messages that need no timer."""
-    cluster = FaultFreeRun(stepper, stepper.untimed_kinds)
-    cluster.settle()
-    return cluster
-
-
 def _campaigns(cluster: FaultFreeRun, stepper: Stepper) -> bool:
     """Let the first server time out, and check whether that has done more than to send greetings."""
     cluster.take(stepper.names[0], "timeout")
@@ -143,7 +136,9 @@ def _campaigns(cluster: FaultFreeRun, stepper: Stepper) -> bool:
 
 def _test_of_ticks(stepper: Stepper) -> Callable[[float], bool] | None:
     """Return a test for the length of a tick, if a server reads its clock, and never campaigns or sends a heartbeat."""
-    cluster, name, system = _started(stepper), stepper.names[0], cast(ObjectSystem, stepper.system)
+    cluster = FaultFreeRun(stepper, stepper.untimed_kinds)
+    cluster.settle()
+    name, system = stepper.names[0], cast(ObjectSystem, stepper.system)
     first = cluster.server(name).state
     campaigns = _campaigns(cluster, stepper)
     cluster.settle()
@@ -187,7 +182,7 @@ def begin_after_greetings(stepper: Stepper, probed: Callable[[str, Callable[[], 
     *probed* is `RaftAdapter.probed`.
     """
     system = stepper.system
-    if not isinstance(system, ObjectSystem) or stepper.events["timeout"] != stepper.timer or system.opening:
+    if not isinstance(system, ObjectSystem) or not stepper.times_out_by_timer or system.opening:
         return frozenset()
     with suppress(Exception), OUTPUT.discarded(), FORWARD, PREEMPTION.only_if(False):  # validation will show it
         if not stepper.timers_to_campaign and not _campaigns_after_start(stepper):

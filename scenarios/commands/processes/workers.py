@@ -27,7 +27,7 @@ from typing import Any, Final, Generic, NoReturn, TypeVar
 import click
 from attrs import Factory, define
 
-from checker.errors import CheckerError, UsageError
+from checker.errors import USER_ERRORS, CheckerError, UsageError
 from checker.exit_work import find_exit_work
 from checker.machine import end_with_parent, require_unix, usable_cores
 from checker.own_code import package_of
@@ -294,7 +294,7 @@ def _run_job(run: Callable[[int], Iterable[Result]], job: int) -> _JobOutcome[Re
         outcome.error = click.ClickException(error.format_message())
     except CheckerError as error:
         outcome.error = CheckerError(str(error))
-    except (Exception, SystemExit):
+    except USER_ERRORS:
         outcome.error = RuntimeError(f"a worker raised an exception:\n{traceback.format_exc()}")
     return outcome
 

@@ -13,6 +13,7 @@ from typing import Any, Literal, TypeAlias, cast
 
 from attrs import evolve
 
+from checker.errors import USER_ERRORS
 from checker.model.describing.tracebacks import exception_of, raising_place, with_exception
 from checker.model.properties import Property
 from checker.model.step_runner import NO_HANDLER_ERROR, Outcomes, StepViolation
@@ -83,7 +84,7 @@ class _Recorder(TraceRecorder):
         standard, server = cast(RaftSystem, reference.system), cast(RaftServer, before)
         try:
             there = standard.step(name, server, event) if isinstance(event, Event) else standard.handle(server, event)
-        except (Exception, SystemExit):
+        except USER_ERRORS:
             return None  # its rules do not know what others have made of the server
         if there is None:
             return None

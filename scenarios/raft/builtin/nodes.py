@@ -6,6 +6,7 @@ from typing import cast
 
 from attrs import field, frozen
 
+from checker.errors import USER_ERRORS
 from checker.model.step_runner import NO_HANDLER_ERROR, Outcomes, StepOutcome, StepViolation, describe_raised
 from checker.model.system import ActorId, Event, Local, State, Step
 from checker.raft.system import APPLY, RECEIPT, STORE, RaftServer, RaftSystem
@@ -37,7 +38,7 @@ class ProtocolNodes(SavedNodes):
             return super().outcomes(actor, state, event, may_hold=may_hold)
         try:
             result = self._take(cast(RaftServer, state), event)
-        except (Exception, SystemExit) as error:  # an exception of the rules or the application is a violation
+        except USER_ERRORS as error:  # an exception of the rules or the application is a violation
             return (StepOutcome(Step(state), (StepViolation(NO_HANDLER_ERROR, describe_raised(error)),)),)
         return () if result is None else (StepOutcome(Step(result[0], outputs=(result[1],))),)
 

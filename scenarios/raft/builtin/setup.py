@@ -16,7 +16,7 @@ from typing import Any, TypeAlias
 
 from attrs import evolve, field, fields, frozen
 
-from checker.errors import UsageError
+from checker.errors import USER_ERRORS, UsageError
 from checker.model.describing.description import show
 from checker.model.properties import Invariant, Monitor, Property, StepRule
 from checker.model.step_runner import describe_error
@@ -285,7 +285,7 @@ def find_application(name: str | None) -> Application:
     try:
         app = checked(named() if isinstance(named, type) else named)
         app.initial_state()
-    except (Exception, SystemExit) as error:
+    except USER_ERRORS as error:
         raise SetupError.about("app", f"{path} cannot be made: it raised {describe_error(error)}") from error
     module = importlib.import_module(split_reference("app", path)[0])
     return app, getattr(module, "parse_operation", str)
@@ -353,7 +353,7 @@ def find_states(name: str | None, app: AppAPI, options: Options) -> StandardStat
         raise SetupError.about("state_map", f"{name} is {show(named):.100}; name a class derived from StandardStateMap")
     try:
         return named(app, options)
-    except (Exception, SystemExit) as error:
+    except USER_ERRORS as error:
         raise SetupError.about("state_map", f"{name} cannot be made: it raised {describe_error(error)}") from error
 
 

@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any, Final
 
+from checker.errors import USER_ERRORS
 from checker.model.caveats import untried
 from checker.objects.ground.choices import Unfinished
 from checker.objects.ground.redirects import RUNNING
@@ -101,7 +102,7 @@ def _run(call: ThreadCall) -> None:
             call.outcome = contextvars.Context().run(call.function), None
     except StopIteration as error:  # a future cannot carry it
         call.outcome = None, RuntimeError(f"{call!r} raised {error!r}")
-    except (Exception, SystemExit) as error:
+    except USER_ERRORS as error:
         call.outcome = None, error
 
 

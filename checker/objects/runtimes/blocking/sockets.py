@@ -211,7 +211,7 @@ class BlockingSocket(StandIn, VirtualSocket):
 
     def bind(self, address: Any) -> None:
         """Take a port. Raise OSError if it is in use."""
-        io_point(BEFORE_IO, is_direct=True)
+        io_point(BEFORE_IO)
         (host, port), buffer = _checked_address(address), self._buffer
         if self.local is not None:
             raise os_error(errno.EINVAL)
@@ -225,7 +225,7 @@ class BlockingSocket(StandIn, VirtualSocket):
 
     def listen(self, _backlog: int = 0) -> None:
         """Accept connections from now on, however many."""
-        io_point(BEFORE_IO, is_direct=True)
+        io_point(BEFORE_IO)
         if type(self._buffer) is Buffer:
             self.bind(("", 0))
         port = self._buffer
@@ -242,12 +242,12 @@ class BlockingSocket(StandIn, VirtualSocket):
             raise os_error(errno.EOPNOTSUPP if isinstance(port, Mailbox) else errno.EINVAL)
         connection = port.accepted.pop(0)
         number = OpenSocket(connection, self.family).add_to(self._sockets)
-        io_point(AFTER_IO, is_direct=True)
+        io_point(AFTER_IO)
         return BlockingSocket(self._sockets, self.family, self.type, self.proto, number), connection.remote
 
     def connect(self, address: Any) -> None:
         """Connect to a node. No answer can come while `make` runs, so there a refusal shows at the next call."""
-        io_point(BEFORE_IO, is_direct=True)
+        io_point(BEFORE_IO)
         address, buffer = _checked_address(address), self._buffer
         if isinstance(buffer, Mailbox):
             self.remote = buffer.remote = address
@@ -320,7 +320,7 @@ class BlockingSocket(StandIn, VirtualSocket):
         if isinstance(buffer, Mailbox):
             self._wait(buffer.can_receive, "recv", flags)
             datagram = buffer.datagrams[0] if peeks else buffer.datagrams.pop(0)
-            io_point(AFTER_IO, is_direct=True)
+            io_point(AFTER_IO)
             return datagram.data[:size], datagram.source
         if not isinstance(buffer, StreamBuffer):
             raise os_error(errno.ENOTCONN)
@@ -331,7 +331,7 @@ class BlockingSocket(StandIn, VirtualSocket):
             return self._receive_all(size, flags), None
         self._wait(partial(_has_bytes, buffer, size if waits_for_all else min(size, 1)), "recv", flags)
         data = buffer.take(size, peeks=peeks)
-        io_point(AFTER_IO, is_direct=True)
+        io_point(AFTER_IO)
         return data, None
 
     def _receive_all(self, size: int, flags: int) -> bytes:
@@ -398,7 +398,7 @@ class BlockingSocket(StandIn, VirtualSocket):
         return len(data)
 
     def _send(self, data: bytes, flags: int, target: Any) -> int:
-        io_point(BEFORE_IO, is_direct=True)
+        io_point(BEFORE_IO)
         buffer = self._buffer
         if flags & ~_FLAGS or (isinstance(buffer, TcpConnection) and buffer.is_pending):
             self._wait(getattr(buffer, "has_answer", always), "connect", flags)
@@ -494,7 +494,7 @@ class BlockingSocket(StandIn, VirtualSocket):
 
     def shutdown(self, how: int) -> None:
         """End the data from the peer, that to the peer, or both. A thread that waits for data gets none."""
-        io_point(BEFORE_IO, is_direct=True)
+        io_point(BEFORE_IO)
         if self.connection is not None:
             super().shutdown(how)
             return
@@ -512,7 +512,7 @@ class BlockingSocket(StandIn, VirtualSocket):
     def close(self) -> None:
         """Close the socket, once the files of `makefile` are closed too."""
         if self._file is not None:
-            io_point(BEFORE_IO, is_direct=True)
+            io_point(BEFORE_IO)
         super().close()
         if not self._io_refs:
             self._release()

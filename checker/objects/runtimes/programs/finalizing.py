@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any, Final, NoReturn
 
-from checker.errors import CheckerError
+from checker.errors import USER_ERRORS, CheckerError
 from checker.model.introspection import module_of_frame
 from checker.objects.ground.raw_memory import mark_finalized
 from checker.objects.ground.redirects import RUNNING, note_run_gap, referrers
@@ -126,7 +126,7 @@ def _call(finalizer: Callable[[], object]) -> None:
         finalizer()
     except CheckerError:
         raise
-    except (Exception, SystemExit) as error:
+    except USER_ERRORS as error:
         note_run_gap(f"a finalizer raised {type(error).__name__} at exit, which Python only prints")
         sys.stderr.write(f"Exception ignored in a finalizer: {error!r}\n")
 

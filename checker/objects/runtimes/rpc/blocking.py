@@ -154,7 +154,7 @@ class BlockingCall(_Rendezvous):  # type: ignore[misc]  # grpc has no types
 
     def cancel(self) -> bool:
         """Cancel the call. Return False if it was over."""
-        io_point(BEFORE_IO, is_direct=True)
+        io_point(BEFORE_IO)
         return self._end.cancel()
 
     def cancelled(self) -> bool:
@@ -225,7 +225,7 @@ class BlockingCallable:
     def future(self, *given: Any, **named: Any) -> BlockingCall:
         """Start a call. It can end before the caller's next line."""
         call = self._start(*given, **named)
-        io_point(AFTER_IO, is_direct=True)
+        io_point(AFTER_IO)
         return call
 
     def _start(
@@ -239,7 +239,7 @@ class BlockingCallable:
         request_iterator: Any = None,
     ) -> BlockingCall:
         """Start a call. A thread takes the requests from an iterator, as in gRPC."""
-        io_point(BEFORE_IO, is_direct=True)
+        io_point(BEFORE_IO)
         channel, method = self._channel, self._method
         if channel.is_closed:
             raise ValueError("Cannot invoke RPC on closed channel!")
@@ -299,7 +299,7 @@ class BlockingChannel(ChannelBase, grpc.Channel):  # type: ignore[misc]  # grpc 
 
     def close(self) -> None:
         """Cancel the open calls."""
-        io_point(BEFORE_IO, is_direct=True)
+        io_point(BEFORE_IO)
         self.close_calls()
 
     def __enter__(self) -> BlockingChannel:

@@ -258,7 +258,7 @@ class DatabaseConnection(sqlite3.Connection):
     def close(self) -> None:
         """Close the connection. An open transaction is lost."""
         self._settings.check_thread()
-        io_point(BEFORE_IO)
+        io_point(BEFORE_IO, is_direct=False)
         self._close_anywhere()
 
     def _close_anywhere(self) -> None:
@@ -328,7 +328,7 @@ def connect(database: Any, *given: Any, **named: Any) -> DatabaseConnection:
     """Do what `sqlite3.connect` does."""
     order = ("timeout", "detect_types", "isolation_level", "check_same_thread", "factory", "cached_statements", "uri")
     named |= dict(zip(order, given, strict=False))
-    io_point(BEFORE_IO)
+    io_point(BEFORE_IO, is_direct=False)
     vfs.register()
     name, options = _name_and_options(os.fsdecode(database), named.get("uri", False))
     handle = None
