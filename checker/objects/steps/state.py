@@ -57,7 +57,6 @@ class Record:
         "key",
         "kind",
         "latest",
-        "number",
         "options",
         "outcomes",
         "repeated",
@@ -66,10 +65,10 @@ class Record:
         "viewer",
     )
 
-    def __init__(self, system: StateReader, number: int, history: History, key: Hashable) -> None:
+    def __init__(self, system: StateReader, history: History, key: Hashable) -> None:
         self.key = key  # without the `ClockKey`
         self.took_exact_times: dict[NodeEvent, bool] = {}  # for each outcome that depends on `EXACT_TIMES`
-        self.system, self.actor, self.number = system, history.actor, number
+        self.system, self.actor = system, history.actor
         self.histories = [history]
         self.latest = history  # by which a scenario has come here; its node may still be alive
         self.outcomes: dict[NodeEvent, Outcome] = {}
