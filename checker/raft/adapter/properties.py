@@ -66,8 +66,12 @@ def last_kept_candidacy(reader: Reader, before: AdaptedServer, after: AdaptedSer
 
 
 def votes_for_itself(name: ActorId, view: ServerView) -> bool:
-    """Check whether asking for votes implies the server's own. One that is no voter may ask (dissertation §4.2.2)."""
-    return view.vote == name or not view.members or name in (*view.members, *view.outgoing)
+    """Check whether asking for votes implies the server's own.
+
+    One that is no voter may ask (dissertation §4.2.2). So may a late thread of a follower, which counts no votes.
+    """
+    is_voter = not view.members or name in (*view.members, *view.outgoing)
+    return view.vote == name or (is_voter and view.role != FOLLOWER)
 
 
 def follows_winner(reader: Reader, before: ServerView, event: Event, after: ServerView) -> bool:
