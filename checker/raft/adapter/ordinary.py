@@ -129,9 +129,9 @@ def tick_wrappers(stepper: Stepper) -> dict[str, Wrapper]:
 
 def _campaigns(cluster: FaultFreeRun, stepper: Stepper) -> bool:
     """Let the first server time out, and check whether that has done more than to send greetings."""
-    cluster.take(stepper.names[0], "timeout")
+    cluster.take(name := stepper.names[0], "timeout")
     asks = any(stepper.reader.message(packet.message).type in VOTE_TYPES for packet in cluster.run.sent)
-    return asks or cluster.view(stepper.names[0]).role != FOLLOWER
+    return asks or cluster.view(name).role != FOLLOWER
 
 
 def _test_of_ticks(stepper: Stepper) -> Callable[[float], bool] | None:
