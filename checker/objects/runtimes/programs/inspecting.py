@@ -70,14 +70,9 @@ def _held_by(scheduler: Scheduler) -> Iterator[Any]:
     for server in getattr(calls, "servers", {}).values():
         for handlers in (server._registered, *(getattr(each, "_method_handlers", {}) for each in server._generic)):
             yield from (handler.unary_unary for handler in handlers.values())
-    frames: list[types.FrameType] = []
     for thread in scheduler.threads:
         yield from (thread.thread, *(getattr(thread.thread, name, None) for name in ("_target", "function")))
-        innermost = sys._getframe() if thread is scheduler.current else getattr(thread.stack, "gr_frame", None)
-        frames += reversed([*frames_from(innermost)])
-    for loop in scheduler.loops:
-        frames += (frame for task in sorted(loop.tasks, key=hash) for _, frame, _ in frames_of_task(task))
-    for frame in filter(_is_own_function, frames):
+    for frame in _own_functions(scheduler):
         yield from locals_of(frame).values()
     yield from (getattr(endpoint, "protocol", None) for endpoint in scheduler.sockets.endpoints.values())
     for listener in scheduler.sockets.servers.values():
@@ -85,6 +80,22 @@ def _held_by(scheduler: Scheduler) -> Iterator[Any]:
     for loop in scheduler.loops:
         for timer in loop.timers:
             yield from _bound_to(getattr(timer, "_callback", None))
+
+
+def _own_functions(scheduler: Scheduler) -> Iterator[types.FrameType]:
+    """Yield the frames of the program's functions. Those of a waiting thread are remembered until it runs again.
+
+    Their variables are not, since another thread can assign one through `nonlocal`.
+    """
+    for thread in scheduler.threads:
+        if (frames := thread.own_functions) is None:
+            innermost = sys._getframe() if thread is scheduler.current else getattr(thread.stack, "gr_frame", None)
+            frames = [*filter(_is_own_function, frames_from(innermost))]
+            thread.own_functions = None if thread.is_entered else frames
+        yield from reversed(frames)
+    for loop in scheduler.loops:
+        tasks = sorted(loop.tasks, key=hash)
+        yield from (frame for task in tasks for _, frame, _ in frames_of_task(task) if _is_own_function(frame))
 
 
 def _bound_to(callback: Any) -> Iterator[Any]:

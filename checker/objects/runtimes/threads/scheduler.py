@@ -319,6 +319,7 @@ class Scheduler:
     def _enter(self, thread: NodeThread, switch: Callable[[], Any]) -> None:
         node, outer, thread.stack_contents = self.node, asyncio._get_running_loop(), None
         thread.stack.parent, self.current, node.is_in_thread = getcurrent(), thread, thread.number
+        thread.own_functions, thread.is_entered = None, True
         if outer is not thread.running_loop:
             asyncio._set_running_loop(thread.running_loop)
         try:
@@ -329,6 +330,7 @@ class Scheduler:
         finally:
             thread.running_loop, self.current, node.is_in_thread = asyncio._get_running_loop(), None, 0
             thread.stack_contents = None  # a thread that polls takes snapshots while it runs
+            thread.is_entered = False
             if outer is not thread.running_loop:
                 asyncio._set_running_loop(outer)
 

@@ -69,6 +69,8 @@ class NodeThread:
         # The rest decides nothing after the step.
         self.before_end: Callable[[], None] | None = None
         self.stack_contents: tuple[list[Any], bool] | None = None  # valid until the thread runs again
+        self.own_functions: list[types.FrameType] | None = None  # the same; see `running_objects`
+        self.is_entered = False  # it runs, or has switched to a thread that does
         self.polls = 0
         self.is_marked = True  # it could be held at `mark` or at its start, and has met no point since
         self.mark: tuple[types.FrameType, int] | None = None

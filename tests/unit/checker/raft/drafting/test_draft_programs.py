@@ -13,6 +13,7 @@ from checker import ObjectSystem, message_fields, running_objects
 from checker.errors import UsageError
 from checker.model.preemption import LATER_CALLS
 from checker.model.system import Local, as_steps
+from checker.objects.runtimes.programs import inspecting
 from checker.raft.adapter.inference import drafter
 from checker.raft.adapter.inference.commands import command_calls
 from checker.raft.adapter.inference.guesses import ServerGuess
@@ -459,3 +460,47 @@ def test_a_live_read_sees_a_reassigned_local_as_a_saved_state_does(tmp_path, mon
     nodes.close()
 
     assert seen == [{1}, {1}, {2}, {2}]
+
+
+HANDOVER = """\
+import threading, time
+class Role:
+    def __init__(self, term):
+        self.term = term
+def first():
+    role = Role(1)
+    def promote():
+        nonlocal role
+        time.sleep(1)
+        role = Role(2)
+    threading.Thread(target=promote).start()
+    time.sleep(2)
+def second():
+    role = Role(3)
+    time.sleep(9)
+def serve():
+    first()
+    second()
+threading.Thread(target=serve).start()"""
+
+
+@pytest.mark.extended
+def test_running_objects_remembers_the_frames_of_a_thread_until_it_runs_again(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("handover.py").write_text(HANDOVER)
+    system = ObjectSystem(["a"], lambda _, node: node.run_program("handover.py"), interleave="none")
+    nodes, terms = system.live(), []
+    state = nodes.begin(0)["a"]
+
+    def read_term():
+        return system.read(state, lambda s: running_objects(s)["Role"].term)
+
+    for _ in range(2):
+        terms.append(read_term())
+        state = nodes.step(0, "a", state, Local("timer"), "").state
+    terms.append(read_term())
+    monkeypatch.delattr(inspecting, "frames_from")  # so that another walk through a stack raises
+    terms.append(read_term())
+    nodes.close()
+
+    assert terms == [1, 2, 3, 3]
