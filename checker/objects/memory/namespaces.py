@@ -99,8 +99,9 @@ class Namespace:
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_Namespace__") or (name[:2] == "__" == name[-2:]):
             raise AttributeError(name)
-        value = getattr(self.__owner, name, _ABSENT)
-        program = getattr(self.__further_names, "__self__", None)
+        owner, program = self.__owner, getattr(self.__further_names, "__self__", None)
+        # A module is slow to word the error for a missing name, and an adapter reads the locals of `main` in each step.
+        value = getattr(owner, name, _ABSENT) if program is None else vars(owner).get(name, _ABSENT)
         if value is _ABSENT and program is not None:
             value = program.known_locals().get(name, _ABSENT)
         if value is _ABSENT:

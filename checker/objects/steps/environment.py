@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import math
 from collections.abc import Collection
+from functools import lru_cache
 
 from checker.model.environment import EXACT_CLOCK, SEED_PREFIX, Timeout, elapsed_ms
-from checker.objects.ground.choices import option_texts
+from checker.objects.ground.choices import Unfinished, option_texts
 from checker.objects.ground.clock import START
 from checker.objects.runtimes.base import TIMER
 from checker.objects.world.network.calls import DEADLINE
@@ -23,9 +24,14 @@ def timeouts_of(node: Node, own_events: Collection[str], *, in_order: bool) -> t
         found += [Timeout(_whole_ms(float(deadline) - now), TIMER, choice) for deadline in deadlines]
     if DEADLINE not in own_events and sockets is not None and "calls" in vars(sockets):
         calls = sockets.calls.with_deadline()
-        texts = option_texts([option for option, _ in calls])
+        texts = _choices_of(*(name for name, _ in calls))
         found += [Timeout(_whole_ms(left_s), DEADLINE, text) for (_, left_s), text in zip(calls, texts, strict=True)]
     return tuple(sorted(found, key=lambda timeout: timeout.left_ms))
+
+
+@lru_cache(maxsize=256)  # A heartbeat asks for the timers after each poll.
+def _choices_of(*calls: str) -> list[str]:
+    return option_texts(Unfinished(name, print) for name in calls)
 
 
 def _whole_ms(seconds: float) -> int:

@@ -13,6 +13,7 @@ from enum import Enum
 from functools import lru_cache
 from typing import Any, Final
 
+from checker.objects.ground.values import ATOMS
 from checker.objects.world.network.fields import Fields, fields_of, is_protobuf
 from checker.objects.world.network.packets import RpcMessage
 from checker.raft.adapter.wire import frames, values_in
@@ -173,15 +174,15 @@ def _flattened(message: Any, depth: int = 0) -> tuple[list[str], dict[str, Any]]
         names = [word_of(part) for part in message if isinstance(part, str | Enum)]
         return (names + parts[0][0], parts[0][1]) if parts else (names[:1], {})
     values = _plain_members(message)
-    names = [word_of(values[key]) for key in _TYPES.split() if isinstance(values.get(key), str | Enum)]
+    names = [word_of(values[key]) for key in _TYPES.split() if key in values and isinstance(values[key], str | Enum)]
     if isinstance(message, RpcMessage):
         names.insert(0, message.rpc_frame.type)
     elif values and not isinstance(message, Mapping | Fields):
         own = getattr(type(message), "type", None)  # a constant of the class
         names += [word_of(own)] * isinstance(own, str | Enum) + [type(message).__name__]
-    for key, value in [*values.items()] if depth < 2 else ():
+    for key, value in [item for item in values.items() if type(item[1]) not in ATOMS] if depth < 2 else ():
         is_typed = any(topic in key for topic in _TOPICS)  # as in a `oneof`
-        if (is_typed or key in _ENVELOPES.split()) and value is not None and members_of(value):
+        if (is_typed or key in _ENVELOPES.split()) and members_of(value):
             inner_names, inner = _flattened(value, depth + 1)
             if _first(values, _TERMS, int) is None or not _first(inner, "command index", object):  # else an entry
                 names, values = [*names, *inner_names, *[key] * is_typed], values | inner

@@ -14,6 +14,7 @@ import contextvars
 import dis
 import functools
 import inspect
+import sys
 import types
 from collections.abc import Callable
 from typing import Any, Final, NamedTuple, TypeVar
@@ -53,6 +54,9 @@ _PASSING_ON: Final[set[int]] = set()  # the addresses of code
 # The keys are addresses too, because Python computes the hash of code each time, with that of all code within it.
 _LAYOUTS: Final[dict[int, tuple[types.CodeType, tuple[int, dict[int, StackPosition]]]]] = {}
 _MOST_LAYOUTS: Final = 4096
+# A frame that is nobody's argument has so many references: its own, a variable, and that of `getrefcount`, which is
+# borrowed from Python 3.14 on. Counting them is much faster than reading the arguments.
+_UNPASSED: Final = 3 if sys.version_info < (3, 14) else 2
 
 AnyFunction = TypeVar("AnyFunction", bound=Callable[..., Any])
 
@@ -130,9 +134,10 @@ def runs_for_signal(frame: types.FrameType | None) -> bool:
     A signal comes at any time, so it must not decide where a thread dozes or is preempted.
     """
     while frame is not None and frame.f_trace is None:
-        if frame.f_back and any(one is frame.f_back for one in arguments_of(frame)):
+        caller = frame.f_back
+        if caller and sys.getrefcount(caller) > _UNPASSED and any(one is caller for one in arguments_of(frame)):
             return True
-        frame = frame.f_back
+        frame = caller
     return False
 
 

@@ -59,8 +59,10 @@ class Follower:
 
     def _on_call(self, frame: types.FrameType, event: str, argument: Any) -> Any:
         module = str(frame.f_globals.get("__name__"))
-        if module.startswith("namedtuple_") or not self._is_own(module, frame.f_code.co_filename):
-            return None  # the generated code of a named tuple has no file, and the scheduler's own ones run it too
+        # The generated code of a named tuple has no file, and the scheduler's own ones run it too.
+        # Most calls are those of the simulator, and each read of `f_code` calls the audit hook.
+        if module.startswith(("checker.objects.", "namedtuple_")) or not self._is_own(module, frame.f_code.co_filename):
+            return None
         if runs_for_signal(frame):
             return None
         if self._coverage is not None:

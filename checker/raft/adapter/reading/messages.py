@@ -44,6 +44,7 @@ class MessageReader:
         self._messages: dict[Message, MessageView] = {}
         self._recent: dict[int, tuple[object, MessageView]] = {}  # each message is kept, so that its id stays its own
         self._message_views: ByContent[MessageView] = ByContent()
+        self._by_content: ByContent[MessageView] = ByContent()  # Heartbeats and their responses repeat.
 
     def message(self, message: Message) -> MessageView:
         """Return the view of *message*."""
@@ -94,9 +95,9 @@ class MessageReader:
         if is_packet and content is None:
             return MessageView(OTHER)
         if self._has_spellings is None:
-            return self._view_of(content, self._message)
+            return self._by_content.result(content, self._view_of, content, self._message)
         if self._is_spelled:
-            return self._spelled_view(content)
+            return self._by_content.result(content, self._spelled_view, content)
         try:
             view = self._view_of(content, None)
         except AdapterError:
