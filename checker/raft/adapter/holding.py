@@ -15,13 +15,11 @@ from checker.model.caveats import Remedy, untried
 from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.system import Event, Local, State, Step, Steps
 from checker.objects.runtimes.base import LOOP_TURN
-from checker.objects.system import ObjectSystem
-from checker.raft.adapter.reading.reader import Reader
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.timers import joined
 from checker.raft.adapter.views import AdaptedServer
 from checker.raft.features import PARTIAL_EXPIRE
-from checker.raft.view import LEADER, OTHER, ServerView
+from checker.raft.view import LEADER, ServerView
 
 HOLDING_GAP: Final = untried(
     "no thread of a server was preempted while it started and connected, or while it changed the fields that the "
@@ -44,10 +42,6 @@ def _text_of(server: Callable[[Any], Any] | None, thing: Any) -> str:
 
 class HoldingStepper(Stepper):
     """Adds the outcomes in which a thread is held to the steps that are made of several."""
-
-    def __init__(self, system: ObjectSystem, reader: Reader, *given: Any, **named: Any) -> None:
-        super().__init__(system, reader, *given, **named)
-        system.begin_connected(lambda message: reader.message(message).type == OTHER)
 
     def _recovered(self, name: str, server: AdaptedServer, *, stays_down: bool = True) -> Steps:
         with PREEMPTION.only_if(False):

@@ -75,8 +75,9 @@ class AdapterGuide(RaftGuide):
         self._replaced = ("expire", PASS_TIME) if has_partial_expire and not stepper.countdown else ()
         with suppress(Exception):  # a run will show it
             self.polling_factor = max(1, stepper.timers_to_campaign / LEAST_TICKS) if raft.has_threads else 1
-        # An exhaustive search takes a snapshot after each poll, and cannot stop within a timeout to keep to its share.
-        self.has_exhaustive_part = self.polling_factor == 1
+        # An exhaustive search takes a snapshot after each poll, and starts a program again for each step. It cannot
+        # stop within a timeout or a normal form, so it would exceed its share before it had covered any bound.
+        self.has_exhaustive_part = self.polling_factor == 1 and not raft._is_program
         self.view, self.has_strict_recovery = _view_of, "strict_recovery" in self._features
         self.has_lasting_faults = "lasting_faults" in edition_of(raft).opt_ins
         self.has_brief_timers = "brief_timers" in edition_of(raft).opt_ins

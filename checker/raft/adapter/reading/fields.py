@@ -11,6 +11,7 @@ from checker.model.abilities import state_reader
 from checker.model.describing.description import show
 from checker.model.step_runner import describe_error
 from checker.model.system import System
+from checker.objects.ground.redirects import RUNNING
 from checker.raft.adapter.errors import AdapterError, ImpossibleValueError, impossible_value
 from checker.raft.adapter.views import VIEW_FIELDS
 
@@ -40,6 +41,9 @@ class ReturnedFields:
         except Exception as error:
             way_out = _UNREAD_MESSAGE if argument == "message" else "let it handle that case too"
             fact = f"the adapter's {argument}= raised {describe_error(error)} on {_named(thing)}"
+            if RUNNING.is_here and RUNNING.node.memory.has_failed_write:
+                fact += ", which has gone on after a simulated write failed"
+                way_out += ', or write opt_out=["disk_faults"] to test without such failures'
             raise AdapterError(f"{fact}; {way_out}") from error
         given = self.given
         is_mapping = isinstance(given, (dict, Mapping))  # the test for a dict is much faster

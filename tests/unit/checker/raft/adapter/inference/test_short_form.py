@@ -8,8 +8,11 @@ from types import ModuleType
 import pytest
 
 from checker import AdapterError, RaftAdapter
+from checker.objects import system as objects
 from checker.objects.steps.runner import ObjectRunner
 from checker.raft.adapter.trial import votes_at_once
+from checker.raft.simulation.adapted import AdapterGuide
+from checker.runs.run import Run
 from examples.small_raft import cluster, server
 from tests.unit.checker.raft.drafting.raft_program import NODE
 
@@ -235,3 +238,30 @@ def test_a_skip_says_why_an_adapter_lacks_a_feature_that_nobody_declares(run):
     _, text = run(*scenarios, network='"fifo"', events='{"restart": None}', opt_out=None)
 
     assert '`reordering` of network="unordered"' in text and "`persistence` of servers that restart" in text, text
+
+
+@pytest.mark.extended
+def test_a_program_gets_no_exhaustive_search_beside_its_runs(run):
+    run()
+    guide = AdapterGuide(runpy.run_path("form.py")["raft"])
+
+    assert (guide.polling_factor, guide.has_exhaustive_part) == (1, False)
+
+
+@pytest.mark.extended
+def test_five_servers_are_not_probed_for_connections_that_three_do_not_open(run, monkeypatch):
+    run()
+    raft, sizes, find = runpy.run_path("form.py")["raft"], set(), objects.find_opening
+    monkeypatch.setattr(objects, "find_opening", lambda *given: sizes.add(len(given[0].actors)) or find(*given))
+
+    assert (len(raft.with_servers(5).actors), sizes) == (5, {3})
+
+
+@pytest.mark.extended
+def test_an_error_of_the_adapter_names_the_failed_write_before_it(run):
+    run(edits=[("server.tick()\n", "try: server.tick()\n            except OSError: del server.term\n")])
+    cluster = Run.of(runpy.run_path("form.py")["raft"], live=True)
+    cluster.fire(0, "fail write")
+
+    with pytest.raises(AdapterError, match=r"after a simulated write failed; .*opt_out=\[.disk_faults.\]"):
+        cluster.fire(0, "timeout")
