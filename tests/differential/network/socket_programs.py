@@ -211,6 +211,31 @@ def send_datagrams(address):
         return [*seen, outcome(one.recv, 1)]
 
 
+def send_datagrams_beside_a_loop(address):
+    class Receiver(asyncio.DatagramProtocol):
+        def datagram_received(self, data, _sender):
+            answers.put_nowait(data)
+
+    async def ask(sock, *target):
+        loop = asyncio.get_running_loop()
+        if not target:
+            await loop.sock_connect(sock, address)
+        transport, _ = await loop.create_datagram_endpoint(Receiver, sock=sock)
+        send = sock.sendto if target else sock.send
+        seen = [send(b"abc", *target), await answers.get(), outcome(send, bytes(70_000), *target)]
+        transport.close()
+        await asyncio.sleep(0)
+        return [*seen, outcome(send, b"abc", *target)]
+
+    async def ask_twice():
+        kind = socket.SOCK_DGRAM | socket.SOCK_NONBLOCK
+        with socket.socket(type=kind) as one, socket.socket(type=kind) as two:
+            return [await ask(one, address), await ask(two)]
+
+    answers = asyncio.Queue()
+    return asyncio.run(ask_twice())
+
+
 # --- HTTP -------------------------------------------------------------------------------------------------------------
 
 
@@ -303,6 +328,7 @@ PAIRS = [
     (keep_closed, knock),
     (collect, forget_to_close),
     (reverse, send_datagrams),
+    (reverse, send_datagrams_beside_a_loop),
     *(
         (server, client)
         for server in (double_with_http_server, double_with_flask)

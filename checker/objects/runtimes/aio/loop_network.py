@@ -29,6 +29,8 @@ class LoopNetwork:
         if sock is not None:
             local_addr, remote_addr = _virtual(sock).local, sock.remote
         endpoint = Endpoint(self.sockets, protocol_factory(), local_addr, remote_addr)
+        if sock is not None:
+            sock.endpoint = endpoint
         opened = endpoint, endpoint.protocol
         endpoint.protocol.connection_made(endpoint)
         await pause()
@@ -88,7 +90,7 @@ class LoopNetwork:
     async def sock_connect(self, sock: Any, address: Any) -> None:
         """Connect *sock* to a node. Raise ConnectionRefusedError if it does not listen there."""
         if _virtual(sock).type == socket.SOCK_DGRAM:
-            sock.connect(address)
+            sock.remote = address
             return
         sock.connection = await self._connect(address[0], address[1], sock.chosen_port)
         sock.at(sock.connection.socket.local, sock.connection.socket.remote)

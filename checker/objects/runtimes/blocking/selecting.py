@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any, Final
 
 from checker.objects.ground.redirects import RUNNING
-from checker.objects.runtimes.blocking.waiting import wait
+from checker.objects.runtimes.blocking.waiting import bad_descriptor, need_scheduler, wait
 from checker.objects.world.guard import refuse
 from checker.objects.world.network.buffers import FAILED, HUNG_UP, READABLE, WRITABLE, is_socket_number, os_error
 from checker.objects.world.network.raw_sockets import FILE_NUMBER
@@ -63,13 +63,11 @@ def select(read: Any, write: Any, error: Any, timeout: float | None = None) -> t
     """Do what `select.select` does."""
     if timeout is not None and timeout < 0:
         raise ValueError("timeout must be non-negative")
-    sockets, lists = (
-        RUNNING.node.memory.sockets,
-        [[(one, _number_of(one)) for one in files] for files in (read, write, error)],
-    )
+    sockets = need_scheduler().sockets  # The node has dropped them when a crash unwinds its threads.
+    lists = [[(one, _number_of(one)) for one in files] for files in (read, write, error)]
     wanted = [(number, mask) for files, mask in zip(lists, _OF_SELECT, strict=True) for _, number in files]
     if any(_file(sockets, number) is None for number, _ in wanted):
-        raise os_error(errno.EBADF)
+        raise bad_descriptor()
     wait(partial(_has_events, sockets, wanted), _with_pause(sockets, dict(wanted), timeout))
     return tuple(
         [one for one, number in files if _events(sockets, number) & mask]
@@ -148,7 +146,7 @@ class Epoll(Poll):
         if eventmask & _EDGES:
             refuse("uses EPOLLET or EPOLLONESHOT, which are not modelled: leave them out during the test")
         if _file(self._sockets, number) is None:
-            raise os_error(errno.EBADF)
+            raise bad_descriptor()
         if (number in self._watched()) != is_watched:
             raise os_error(errno.ENOENT if is_watched else errno.EEXIST)
         return number

@@ -19,7 +19,7 @@ from typing import Any, Final, NoReturn
 
 from checker.objects.ground.redirects import StandIn
 from checker.objects.memory.awaitables import read_only_attributes
-from checker.objects.runtimes.blocking.waiting import is_in_own_step, need_scheduler, wait
+from checker.objects.runtimes.blocking.waiting import bad_descriptor, is_in_own_step, need_scheduler, wait
 from checker.objects.runtimes.threads.thread import always
 from checker.objects.world import file_calls
 from checker.objects.world.callers import is_called_by_service
@@ -146,15 +146,15 @@ class BlockingSocket(StandIn, VirtualSocket):
     @property
     def _buffer(self) -> Buffer:
         """Return the kernel's side. Raise OSError if the socket is closed."""
-        if self.connection is not None or self.server is not None:
+        if self._file is None and not (self.is_closed or (self.endpoint and self.endpoint.is_closing())):
             refuse("makes a blocking call on a socket of an event loop: await the loop's sock_recv or sock_sendall")
         if self._file is None or not self._is_current():
-            raise os_error(errno.EBADF)
+            raise bad_descriptor()
         return self._file.buffer
 
     def _expect_open(self) -> None:
         if self._file is None and self.is_closed:
-            raise os_error(errno.EBADF)
+            raise bad_descriptor()
 
     def _is_current(self) -> bool:
         return is_in_own_step(self._sockets) and self._sockets.files.get(self._number) is self._file
@@ -186,7 +186,7 @@ class BlockingSocket(StandIn, VirtualSocket):
             raise TimeoutError("timed out") if timeout else os_error(errno.EAGAIN)
         if self._file is None:  # another thread has closed it
             self._sockets.node._note_run_gap(_CLOSE_GAP)
-            raise os_error(errno.EBADF)
+            raise bad_descriptor()
 
     def is_readable(self) -> bool:
         """Check whether `recv` or `accept` would return at once."""
@@ -399,7 +399,12 @@ class BlockingSocket(StandIn, VirtualSocket):
 
     def _send(self, data: bytes, flags: int, target: Any) -> int:
         io_point(BEFORE_IO)
-        buffer = self._buffer
+        buffer: Buffer
+        if self.endpoint and not (self.is_closed or self.endpoint.is_closing()):
+            buffer = Mailbox(self._sockets)  # The event loop receives, and the program may send beside it.
+            buffer.address = self.endpoint.address
+        else:
+            buffer = self._buffer
         if flags & ~_FLAGS or (isinstance(buffer, TcpConnection) and buffer.is_pending):
             self._wait(getattr(buffer, "has_answer", always), "connect", flags)
         if isinstance(buffer, Mailbox):
@@ -482,7 +487,7 @@ class BlockingSocket(StandIn, VirtualSocket):
         """Return another socket for the same connection."""
         file = self._file
         if file is None:
-            raise os_error(errno.EBADF)
+            raise bad_descriptor()
         twin = BlockingSocket(self._sockets, self.family, self.type, self.proto, file.add_to(self._sockets))
         twin.timeout, twin.local = self.timeout, self.local
         return twin

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import errno
 from collections.abc import Callable
 from typing import Any
 
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.runtimes.threads.scheduler import Scheduler, running_scheduler
 from checker.objects.world.guard import refuse
+from checker.objects.world.network.buffers import os_error
 from checker.objects.world.network.sockets import Sockets
 
 
@@ -24,6 +26,17 @@ def wait(is_ready: Callable[[], Any], timeout_s: float | None = None) -> bool:
     """Wait until is_ready(). Return False if a timer has ended the wait after *timeout_s* seconds."""
     scheduler = need_scheduler()
     return scheduler.wait(is_ready, scheduler.deadline_in(timeout_s))
+
+
+def bad_descriptor() -> OSError:
+    """Return the error for a socket that is gone. End the running thread instead, if its process has crashed.
+
+    A retry loop with a bare `except` would catch the error, and never wait again.
+    """
+    scheduler = RUNNING.is_here and running_scheduler()
+    if scheduler and scheduler.step.is_over and scheduler.current:
+        scheduler.suspend()
+    return os_error(errno.EBADF)
 
 
 def is_in_own_step(sockets: Sockets) -> bool:

@@ -23,6 +23,7 @@ class VirtualSocket:
 
     connection: Any = None
     server: Any = None
+    endpoint: Any = None  # the transport of its datagrams
     reader: Any = None  # for `sock_recv`
     queued: Any = ()  # the connections that had arrived when an event loop got this socket
     timeout: float | None = None

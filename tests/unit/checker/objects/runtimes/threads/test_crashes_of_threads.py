@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 import os
+import select
 import signal
+import socket
 import threading
 import time
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
 
 from checker import Bounds, Full, Local, ObjectSystem, check
 from checker.model.system import as_steps
+from checker.objects.ground.redirects import original
 from checker.runs.run import Run
 
 pytestmark = pytest.mark.extended
@@ -120,3 +124,38 @@ def test_a_signal_handler_that_runs_while_a_thread_is_unwound_ends_no_step():
 
     assert all(restarts)
     assert samples
+
+
+BLOCKING_CALLS = {
+    "recv": lambda udp, _listener: udp.recvfrom(9),
+    "accept": lambda _udp, listener: listener.accept(),
+    "select": lambda _udp, listener: select.select([listener], [], []),
+    "connect": lambda _udp, _listener: socket.create_connection(("b", 7001)),
+}
+
+
+@pytest.mark.parametrize("call", BLOCKING_CALLS.values(), ids=BLOCKING_CALLS)
+def test_a_crash_ends_a_retry_loop_that_catches_every_exception(call, tmp_path):
+    log = os.open(tmp_path / "tries", os.O_CREAT | os.O_WRONLY)
+
+    def retry(*sockets):
+        for _ in range(100):
+            original(os.write)(log, b".")  # the dead process leaves nothing in its own memory or files
+            with suppress(BaseException):
+                call(*sockets)
+
+    def make(name, _node):
+        sockets = socket.socket(type=socket.SOCK_DGRAM), socket.create_server(("", 7001))
+        sockets[0].bind(("", 7000))
+        if name == "a":
+            threading.Thread(target=retry, args=sockets).start()
+        return [*sockets]
+
+    run = Run.of(ObjectSystem(["a", "b"], make, interleave="locks"), network="tcp")
+    before = os.fstat(log).st_size
+    run.fire(0, "restart")
+    tries = os.fstat(log).st_size - before
+    run.nodes.close()
+    os.close(log)
+
+    assert tries == 2  # one of the dead process, and the first of the new one
