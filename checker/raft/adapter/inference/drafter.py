@@ -81,6 +81,7 @@ _SILENT: Final = (
     f"If it polls more than {MOST_TICKS:,} times before its election, let it poll less often. "
     "If it has no timer of its own, write tick(s)"
 )
+_LEADS_AT_START: Final = "it leads from its start. If that is intended, give the adapter trial=False"
 _SLOW_START: Final = "the servers start slowly, and have shown no role and no term; the hint server(s) lifts this limit"
 _TIMERS: Final = ("tick", "timeout", "heartbeat")
 
@@ -341,8 +342,7 @@ class Drafter:
         def leads() -> bool:
             if APPEND in source.messages.known(cluster.contents) or guess_role(cluster.history).code:
                 return True
-            new = {path: value for path, value in cluster.history[-1].items() if path not in start[0]}
-            return any(plain_name(role) == "leader" for (role,) in roles_in([new]).values())
+            return _shows_leader({path: value for path, value in cluster.history[-1].items() if path not in start[0]})
 
         try:
             if is_retry:
@@ -355,6 +355,7 @@ class Drafter:
                 return cluster, start
             if is_retry or not cluster.contents:
                 sent = f"the last message was {sample_of(cluster.contents[-1])}" if cluster.contents else _SILENT
+                sent = _LEADS_AT_START if _shows_leader(start[0]) else sent
                 is_certain = not cluster.contents or roles_in(cluster.history[-1:])
                 result = "was not elected by" if is_certain else "showed no known role and no AppendEntries after"
                 raise UsageError(f"s1 {result} the event {self.timeout!r}; {sent}")
@@ -537,6 +538,10 @@ def _missing_guard(cluster: UnknownServers, kind: str, log: str) -> str:
 
 def _synced_data(_server: Any) -> set[bytes]:
     return {file.synced for file in RUNNING.node.memory.files.values() if file is not None and file.synced}
+
+
+def _shows_leader(values: Values) -> bool:
+    return any(plain_name(role) == "leader" for (role,) in roles_in([values]).values())
 
 
 def _has_role_or_term(server: Any) -> bool:

@@ -215,7 +215,7 @@ class MessageDraft:
         ends = [end for end in map(self.last_index, contents) if end is not None]
         is_request = f'f and f["type"] in ("{REQUEST_VOTE}", "{PRE_VOTE}")'
         if (later_request() or {}).get("index") == max(ends, default=server.last_index) + shift:
-            reason = "a candidate sends the length of its log" if shift == 1 else "a candidate counts differently"
+            reason = "a candidate sends the length of its log" if shift == 1 else "a candidate's last index is shifted"
             self._correct(is_request, reason, f'f["index"] -= {shift}')
         else:
             reason = f"an empty log has the last index {index}"

@@ -112,6 +112,10 @@ def test_a_bug_of_the_program_is_found(run):
         ({"decode": "lambda data: {}"}, "message_aliases"),
         ({"edits": [("if self.file.exists()", "if False")]}, 'events={"restart": None}'),
         ({"edits": [("_TICKS = 3, 1", "_TICKS = 3000, 1")]}, "poll less often"),
+        (
+            {"server": FORM["server"].replace("s.server.role", '"leader"'), "decode": "lambda _: {}"},
+            "leads from its start",
+        ),
     ],
 )
 def test_a_mistake_is_named_with_its_way_out(run, changes, words):
