@@ -119,7 +119,7 @@ class StepGuard:
         self._overdue_step = -1
         self._processor_ticks = _Ticks()
         self._watchdog: object = None  # the token of the thread that is on duty
-        self._has_timer = self._has_handler = False
+        self._has_timer = self._has_handler = self._is_dead = False
         self._tracer: Any = None  # of a debugger or of coverage, while the guard traces
 
     def begin(self) -> None:
@@ -174,14 +174,19 @@ class StepGuard:
                 self.on_pause(was_paused)
 
     @contextmanager
-    def unwinding(self) -> Iterator[None]:
-        """Let an interruption end the code within this context, and not the whole step."""
-        outer, outer_tracer, place, tracer = self.interruption, self._tracer, self._place, sys.gettrace()
-        self.interruption = None
+    def unwinding(self, *, is_dead: bool = True) -> Iterator[None]:
+        """Let an interruption end the code within this context, and not the whole step. Its time counts apart.
+
+        Code whose process *is_dead* gets only one tick. A retry loop with a bare `except` would never end.
+        """
+        outer = self.interruption, self._tracer, self._place, self._is_dead
+        self.interruption, self._is_dead, tracer = None, is_dead, sys.gettrace()
+        self.renew_limit()
         try:
             yield
         finally:
-            self.interruption, self._tracer, self._place = outer, outer_tracer, place
+            self.renew_limit()
+            self.interruption, self._tracer, self._place, self._is_dead = outer
             if sys.gettrace() is not tracer:
                 sys.settrace(tracer)
 
@@ -276,11 +281,12 @@ class StepGuard:
     def _on_signal(self, _number: int, frame: types.FrameType | None) -> None:
         """Interrupt a step that is overdue. Stop the timer if there are no more steps."""
         count = self._processor_ticks.count(-1 if self.is_paused else self._steps)
+        limit_s = self._tick_s if self._is_dead else self.limit_s
         if self._thread != real_thread():
             if count and self._has_timer:
                 self._has_timer = False
                 original(signal.setitimer)(signal.ITIMER_VIRTUAL, 0)  # the world of a node outlasts its watch
-        elif not self.is_paused and (self._overdue_step == self._steps or count * self._tick_s >= self.limit_s):
+        elif not self.is_paused and (self._overdue_step == self._steps or count * self._tick_s >= limit_s):
             if self.interruption is not None and _is_in_guard(frame):
                 return  # an exception would leave the tripwires unset, and the next tick comes soon
             if _place_of(frame) or self.interruption is not None:

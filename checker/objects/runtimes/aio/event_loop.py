@@ -39,7 +39,7 @@ from checker.objects.runtimes.aio.turns import (
     surely_runs_service,
     task_of,
 )
-from checker.objects.world.guard import StepInterrupted
+from checker.objects.world.guard import GUARD, StepInterrupted
 from checker.objects.world.lifecycle import is_clean_exit, is_injected, survives
 from checker.objects.world.network.sockets import SPLIT_GAP, Sockets
 from checker.objects.world.node import Node
@@ -351,7 +351,8 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
                 for task in tasks:
                     asyncio.tasks._unregister_task(task)
                     task._log_destroy_pending = False
-                    _close(task.get_coro())
+                    with GUARD.unwinding():
+                        _close(task.get_coro())
 
     @contextmanager
     def _running(self) -> Iterator[None]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import select
 import signal
@@ -16,6 +17,7 @@ import pytest
 from checker import Bounds, Full, Local, ObjectSystem, check
 from checker.model.system import as_steps
 from checker.objects.ground.redirects import original
+from checker.objects.world.guard import GUARD
 from checker.runs.run import Run
 
 pytestmark = pytest.mark.extended
@@ -159,3 +161,39 @@ def test_a_crash_ends_a_retry_loop_that_catches_every_exception(call, tmp_path):
     os.close(log)
 
     assert tries == 2  # one of the dead process, and the first of the new one
+
+
+def spin_after_the_crash():
+    with suppress(BaseException):
+        time.sleep(1)
+    while True:
+        pass
+
+
+async def spin_after_the_crash_in_a_task():
+    with suppress(BaseException):
+        await asyncio.sleep(1)
+    while True:
+        pass
+
+
+@pytest.mark.parametrize(
+    "start",
+    [
+        lambda: threading.Thread(target=spin_after_the_crash).start(),
+        lambda: asyncio.get_running_loop().create_task(spin_after_the_crash_in_a_task()),
+    ],
+    ids=["thread", "task"],
+)
+def test_code_that_spins_after_its_crash_is_no_hang_of_the_new_process(start, monkeypatch):
+    def make(_name, _node):
+        end_s = original(time.process_time)() + 0.3  # The guard looks at the step meanwhile.
+        while original(time.process_time)() < end_s:
+            pass
+        return [start()]
+
+    monkeypatch.setattr(GUARD, "limit_s", 2)
+    run = Run.of(ObjectSystem(["a"], make))
+
+    assert run.fire(0, "restart")
+    run.nodes.close()
