@@ -89,8 +89,10 @@ class LineRecorder:
     def on_audit_event(self, event: str, arguments: tuple[Any, ...]) -> None:
         """Watch the code that is about to run, or to become a function. The audit hook calls this, also in steps."""
         if event in _TRACER_EVENTS:
-            caller = sys._getframe(1).f_back
-            if caller is None or package_of(module_of_frame(caller)) != "checker":
+            # If one of our trace functions raises, Python removes it, and the user's frame seems to be the caller.
+            caller, tracer = sys._getframe(1).f_back, sys.gettrace()
+            modules = caller and module_of_frame(caller), getattr(tracer, "__module__", None)
+            if "checker" not in map(package_of, modules):
                 self._obstacle = _OTHER_TRACER
         elif type(code := arguments[-1]) is CodeType and code.co_filename.endswith(".py"):
             self._watch(code)
