@@ -7,6 +7,7 @@ needs more ticks, and one more retry needs another round of a timer and a lost m
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Hashable, Iterator, Sequence
+from itertools import chain
 from typing import Final, NamedTuple
 
 from attrs import evolve
@@ -16,8 +17,8 @@ from checker.model.write_faults import armed_by
 from checker.traces.matching import DELIVER, DUPLICATE, EVENT, SavedStep
 
 LONGEST_LOOP: Final = 8  # steps
-_SMALL_CHANGES: Final[Sequence[Callable[[int], int]]] = (lambda count: count + 1,)
-_LARGE_CHANGES: Final[Sequence[Callable[[int], int]]] = (
+_CHANGES: Final[Sequence[Callable[[int], int]]] = (
+    lambda count: count + 1,
     lambda count: count + 2,
     lambda count: count * 2,
     lambda count: max(1, count - 1),
@@ -45,15 +46,12 @@ class CountVariants:
 
     def likely(self) -> Iterator[list[SavedStep]]:
         """Yield the steps with a fault at another write, and with another count of what they repeat already."""
-        yield from self._new(self._with_other_writes())
-        yield from self._new(self._with_longer_waits())
         repeated = [group for group in self._groups if max(loop.rounds for loop in group) > 1]
-        yield from self._new(self._with_other_rounds(repeated, (*_SMALL_CHANGES, *_LARGE_CHANGES)))
+        return self._new(chain(self._with_other_writes(), self._with_longer_waits(), self._with_other_rounds(repeated)))
 
     def others(self) -> Iterator[list[SavedStep]]:
         """Yield the steps with a repetition of what they do only once."""
-        for changes in (_SMALL_CHANGES, _LARGE_CHANGES):
-            yield from self._new(self._with_other_rounds(self._groups, changes))
+        return self._new(self._with_other_rounds(self._groups))
 
     def _new(self, variants: Iterator[list[SavedStep]]) -> Iterator[list[SavedStep]]:
         for variant in variants:
@@ -81,10 +79,8 @@ class CountVariants:
                 kinds = {at: kind for at in places if (kind := moved[at])}
                 yield [evolve(step, kind=kinds.get(at, step.kind)) for at, step in enumerate(self._steps)]
 
-    def _with_other_rounds(
-        self, groups: Sequence[Sequence[_RepeatedBlock]], changes: Sequence[Callable[[int], int]]
-    ) -> Iterator[list[SavedStep]]:
-        for change in changes:
+    def _with_other_rounds(self, groups: Sequence[Sequence[_RepeatedBlock]]) -> Iterator[list[SavedStep]]:
+        for change in _CHANGES:
             for group in groups:
                 steps = list(self._steps)
                 for start, length, rounds in reversed(group):

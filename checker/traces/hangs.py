@@ -44,9 +44,9 @@ def looping_steps(trace: Trace) -> range:
     end = len(trace.steps) + 1
     if trace.loop is not None:
         return range(trace.loop + 1, end)
-    if SCRIPT in trace.about:  # it ends with the final reads, or is cut short
-        return range(end, end)
-    if trace.logs or trace.faults_end is None or trace.violation is None or not is_hang(trace, trace.violation):
+    is_stuck = trace.violation is not None and is_hang(trace, trace.violation)
+    # The run of a script ends with the final reads, or is cut short.
+    if SCRIPT in trace.about or trace.logs or trace.faults_end is None or not is_stuck:
         return range(end, end)
     texts = {sent.number: (sent.source, sent.text) for step in trace.steps for sent in step.sent}
     start = max([trace.faults_end, *(number for number, step in enumerate(trace.steps, 1) if step.changes)])

@@ -99,10 +99,10 @@ def to_json(trace: Trace) -> str:
         "format": FORMAT,
         "version": PLAIN_VERSION if is_plain else VERSION,
         "title": trace.title,
-        "about": dict(trace.about),
+        "about": trace.about,
         "described": trace.described,
         "actors": trace.actors,
-        "before": {actor: dict(fields) for actor, fields in trace.before.items()},
+        "before": trace.before,
         "logs": _logs_out(trace.logs, logs),
         "in_flight": [_message_json(message) for message in trace.in_flight],
         "steps": [_step_out(step, logs) for step in trace.steps],
@@ -111,7 +111,7 @@ def to_json(trace: Trace) -> str:
         "violations": [_violation_out(violation) for violation in trace.violations],
         **({} if trace.loop is None else {"loop": trace.loop}),
     }
-    return json.dumps(document, indent=1, ensure_ascii=False) + "\n"
+    return json.dumps(document, indent=1, ensure_ascii=False, default=dict) + "\n"  # A mapping need not be a dict.
 
 
 def read_trace(path: Path) -> Trace:
@@ -170,7 +170,7 @@ def _step_out(step: TraceStep, logs: dict[str, ActorLog]) -> dict[str, object]:
         "marks": step.marks,
         "outputs": step.outputs,
         "printed": step.printed,
-        "after": {actor: dict(fields) for actor, fields in step.after.items()},
+        "after": step.after,
         "changes": [asdict(change) for change in step.changes],
         "applied": [asdict(command) for command in step.applied],
         "logs": _logs_out(step.logs, logs),

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from typing import Final
 
 from checker.model.describing.description import shorten
@@ -60,8 +60,9 @@ def first_departure(trace: Trace, *, quotes_rule: bool = False, names_rule: bool
     start, name = f"In step {number},", departure.reference
     if name.lower() == "figure 2" and departure.differences:  # its differences are sentences about rules
         rule = departure.differences[0]
-        is_stated = any(violation.property == rule.name for violation in trace.violations_at(number))
-        if quotes_rule and not is_stated:
+        if any(violation.property == rule.name for violation in trace.violations_at(number)):
+            return ()  # the violation states the rule already
+        if quotes_rule:
             texts = (
                 f"{start} a rule of Raft is broken",
                 f"  here: {rule.name}: {rule.here}",
@@ -69,7 +70,7 @@ def first_departure(trace: Trace, *, quotes_rule: bool = False, names_rule: bool
             )
             return tuple(map(one_line, texts))
         text = rule.here.replace("(§", "(Raft §") + (f" [broken rule: {rule.name}]" if names_rule else "")
-        return () if is_stated else (one_line(f"{start} {text}"),)
+        return (one_line(f"{start} {text}"),)
     (here, there), actor = contrast(departure), trace.steps[number - 1].actor
     lines = f"{start} {actor} differs from {name}", f"  {'here:':{len(name) + 1}} {here}", f"  {name}: {there}"
     return tuple(map(one_line, lines))
@@ -113,12 +114,11 @@ def fold_text(trace: Trace, steps: range, title: str = "recovery phase") -> str:
 
 def contrast(departure: Departure) -> tuple[str, str]:
     """Return the most important difference and the marks: here, and by the reference. `commit 2 (committed)`."""
-    here = _most_important([(one.name, one.here) for one in departure.differences])
-    return here, _most_important([(one.name, one.reference) for one in departure.differences])
+    here = _most_important({one.name: one.here for one in departure.differences})
+    return here, _most_important({one.name: one.reference for one in departure.differences})
 
 
-def _most_important(side: Iterable[tuple[str, str]]) -> str:
-    texts = dict(side)
+def _most_important(texts: dict[str, str]) -> str:
     marks = texts.pop(MARKS, NOTHING)
     first = " ".join(next(iter(texts.items()), ()))
     first = _VALUE.sub(lambda value: shorten(value[0], _LONGEST_VALUE), first)

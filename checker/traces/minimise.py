@@ -36,12 +36,11 @@ class Minimised(Generic[E]):
 
 @mutable
 class _Search(Generic[E]):
-    """The state of one search. Every candidate goes through `consider`, which caches, counts, and keeps the best."""
+    """The state of one search. Every candidate goes through `consider`, which remembers it and keeps the best."""
 
     attempt: Attempt[E]
     best: tuple[E, ...]
     stop: Callable[[], bool]
-    replays: int = 0
     seen: set[tuple[E, ...]] = field(factory=set)
 
     def consider(self, candidate: tuple[E, ...]) -> bool:
@@ -49,10 +48,9 @@ class _Search(Generic[E]):
 
         If it fails and is shorter than the best, keep the events that took effect, and return True.
         """
-        if candidate in self.seen or len(candidate) >= len(self.best):
+        if candidate in self.seen:
             return False
         self.seen.add(candidate)
-        self.replays += 1
         failing = self.attempt(candidate)
         if failing is None or len(failing) >= len(self.best):
             return False
@@ -64,10 +62,8 @@ class _Search(Generic[E]):
         shorter, end = False, len(self.best)
         while end > 0 and not self.stop():
             start = max(0, end - size)
-            if self.consider(self.best[:start] + self.best[end:]):
-                shorter, end = True, min(start, len(self.best))
-            else:
-                end = start
+            shorter |= self.consider(self.best[:start] + self.best[end:])
+            end = min(start, len(self.best))
         return shorter
 
 
@@ -90,5 +86,5 @@ def minimise(events: Sequence[E], attempt: Attempt[E], stop: Callable[[], bool] 
     while True:
         shorter = search.without_chunks_of(size)
         if size == 1 and not shorter:
-            return Minimised(search.best, len(events), search.replays, not stop())
+            return Minimised(search.best, len(events), len(search.seen), not stop())
         size = max(1, size // 2)

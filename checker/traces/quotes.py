@@ -41,13 +41,13 @@ class SourceQuote(NamedTuple):
     lines: Sequence[PythonLine]
 
 
-def blamed_step(trace: Trace, violation: Violation | None = None) -> int:
+def blamed_step(trace: Trace) -> int:
     """Return the number of the step to look at first, or 0 if there is none.
 
     That is the first step that breaks a rule, or else the one that violates the property. If a client has only received
     a wrong result there, it is the step that sent the result. In a hang, no step violates the property.
     """
-    violation = violation or trace.violation
+    violation = trace.violation
     last = len(trace.steps) if violation is None else violation.step
     if first := next((number for number in trace.departures if number <= last), 0):
         return first

@@ -129,18 +129,16 @@ class Recorder:
     ) -> None:
         """Record a step. *change* has the actor's states before and after it, *lost* the messages that it lost."""
         number = message.number if message is not None else None
-        messages, lost_numbers = (
-            tuple(sent_message(one, self.system) for one in sent),
-            tuple(one.number for one in lost),
-        )
+        messages = tuple(sent_message(one, self.system) for one in sent)
+        lost_numbers = tuple(one.number for one in lost)
         if name == FAIL_WRITE and not abilities_of(innermost_system(self.system)).counts_writes:
             marks = WRITE_FAILED, *marks  # In a system that counts its writes, this event only arms a later failure.
         own = None
         if self._describe_own is not None and change is not None:
             own = OwnFields(partial(self._describe_own, change[0])), OwnFields(partial(self._describe_own, change[1]))
-        reaction, self._next_reaction, source = self._next_reaction, None, _NO_SOURCE
-        if reaction is not None and actor in self._actors:
-            source = self._lazy_source(partial(_source_of, self.system, self._actors[str(actor)], *reaction))
+        reaction, self._next_reaction = self._next_reaction, None
+        handled = (self._actors[str(actor)], *reaction) if reaction and actor in self._actors else None
+        source = self._lazy_source(partial(_source_of, self.system, *handled)) if handled else _NO_SOURCE
         step = TraceStep(
             kind, name, actor, number, messages, marks, outputs, {}, self.line, lost_numbers, own=own, source=source
         )
@@ -150,8 +148,8 @@ class Recorder:
         if self._commands_between is not None and change is not None:
             self._changes.setdefault(len(self.steps) - 1, change)
         is_shown = DEBUGGING.is_on and (self._show_step is not None or hasattr(self.system, "states_per_step"))
-        if is_shown and reaction is not None and actor in self._actors:
-            calls = self._calls(self._actors[str(actor)], *reaction)
+        if is_shown and handled:
+            calls = self._calls(*handled)
             printed = tuple(line for call in calls for line in call.repeat(False))
             self.steps[-1] = evolve(self.steps[-1], printed=printed, calls=tuple(calls))
 

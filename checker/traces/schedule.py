@@ -16,7 +16,7 @@ from __future__ import annotations
 import json
 import re
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from itertools import combinations, product
 from typing import Final
@@ -71,8 +71,7 @@ _QUOTED: Final = re.compile(rf"((?:event|disconnect) {_STRING} {_STRING}|{_ENDS}
 def schedule_of(system: System, states: Sequence[GlobalState], transitions: Iterable[Transition]) -> tuple[str, ...]:
     """Return the schedule of an execution. Each of *transitions* starts in the state at the same place in *states*."""
     actions = [transition.action for transition in transitions]
-    kinds = replayable_kinds(system, (action.kind for action in actions if isinstance(action, LocalEvent)))
-    events = (_local_line(kind.name, actor) for kind in kinds for actor in system.actors)
+    events = _local_lines(system, (action.kind for action in actions if isinstance(action, LocalEvent)))
     others = Counter([*events, *(disconnect_text(*pair) for pair in combinations(system.actors, 2))])
     return tuple(_line(system, state, action, others) for state, action in zip(states, actions, strict=False))
 
@@ -142,6 +141,11 @@ def _local_line(kind: str, actor: ActorId) -> str:
     return one_line(event_line(TraceStep(StepKind.LOCAL, kind, str(actor)), {}))
 
 
+def _local_lines(system: System, named: Iterable[str] = ()) -> list[str]:
+    """Return the line of each local event at each actor. `replayable_kinds` gets *named*."""
+    return [_local_line(kind.name, actor) for kind in replayable_kinds(system, named) for actor in system.actors]
+
+
 def _message_line(action: _MessageAction, text: str) -> str:
     sent = SentMessage(1, str(action.source), str(action.target), text)
     return one_line(f"{_VERBS[type(action)]} {message_line(sent)}").strip()
@@ -181,14 +185,21 @@ def similar_transition(space: StateSpace, state: GlobalState, line: str) -> Tran
     step = saved_step(space.system, line)
     if step is None:
         return None
+    actions = space.replayable_actions(state, line)
     candidates: Sequence[Action]
     if step.verb == EVENT:
-        events = (action for action in space.replayable_actions(state, line) if isinstance(action, LocalEvent))
-        candidates = [event for event in events if (event.kind, str(event.actor)) == (step.kind, step.target)]
+        candidates = [
+            one
+            for one in actions
+            if isinstance(one, LocalEvent) and (one.kind, str(one.actor)) == (step.kind, step.target)
+        ]
     else:
-        moves = (action for action in space.replayable_actions(state, line) if isinstance(action, _MessageAction))
         wanted = step.verb, step.source, step.target
-        channel = [move for move in moves if (_VERBS[type(move)], str(move.source), str(move.target)) == wanted]
+        channel = [
+            move
+            for move in actions
+            if isinstance(move, _MessageAction) and (_VERBS[type(move)], str(move.source), str(move.target)) == wanted
+        ]
         candidates = StepMatcher(space.system).rank(step, channel)
     for action in candidates:
         outcomes = {getattr(outcome.action, "choice", ""): outcome for outcome in space.perform(state, action)}
@@ -257,10 +268,9 @@ class Schedule:
         for number, line in enumerate(schedule.lines, start=1):
             if schedule._budget(line) is None and not line.startswith("deliver "):
                 request_if_named(system, re.findall(r"\w+", line)[:2])
-                events = list(schedule._events())
                 raise UsageError(
                     f"the schedule no longer fits the code: step {number} is {line!r}, and the system has no such "
-                    f"event; {did_you_mean(line, events)}"
+                    f"event; {did_you_mean(line, _local_lines(system))}"
                 )
         return schedule
 
@@ -271,9 +281,6 @@ class Schedule:
     def saved_steps(self) -> list[SavedStep]:
         """Return the steps of the lines that name the system's actors and events."""
         return [step for line in self.lines if (step := saved_step(self.system, line))]
-
-    def _events(self) -> Iterator[str]:
-        return (_local_line(kind.name, actor) for kind in replayable_kinds(self.system) for actor in self.system.actors)
 
     def _budget(self, line: str) -> str | None:
         """Return the budget that *line* spends, "" if its event has none, and None if there is no such event."""

@@ -103,6 +103,11 @@ def build_diagram(trace: Trace) -> Diagram:
     )
 
 
+def opening_step(trace: Trace) -> int:
+    """Return the step that a view shows first: the violation, or the end."""
+    return len(trace.steps) if trace.violation is None else trace.violation.step
+
+
 def _flights(trace: Trace) -> dict[int, Flight]:
     endings: dict[int | None, tuple[int, ...]] = defaultdict(tuple)
     for number, step in enumerate(trace.steps, 1):
@@ -120,13 +125,13 @@ def _moments(trace: Trace) -> Iterator[DrawnStep]:
     messages = messages_of(trace)
     states: dict[str, Fields] = {actor: plain_fields(trace.before.get(actor, {})) for actor in trace.actors}
     conditions: dict[str, Condition] = {}
-    yield DrawnStep(0, None, "initial state", dict(states), dict(conditions), {})
+    yield DrawnStep(0, None, "initial state", states, conditions, {})
     for number, step in enumerate(trace.steps, 1):
-        before, after = dict(states), {actor: plain_fields(fields) for actor, fields in step.after.items()}
+        before, after = states, {actor: plain_fields(fields) for actor, fields in step.after.items()}
         changed = {actor: changed_fields(fields, before.get(actor, {})) for actor, fields in after.items()}
-        states.update(after)
+        states = states | after
         if step.actor is not None and step.kind in _CONDITION_AFTER:
-            conditions[step.actor] = _CONDITION_AFTER[step.kind]
+            conditions = conditions | {step.actor: _CONDITION_AFTER[step.kind]}
         text = one_line(event_line(step, messages))
         if not trace.described:  # texts alone do not tell: long ones are shortened, and times go by
             changed = dict.fromkeys(step.after, ())
@@ -138,7 +143,7 @@ def _moments(trace: Trace) -> Iterator[DrawnStep]:
                 changed[change.actor] = tuple(dict.fromkeys((*changed[change.actor], name)))
         really = {actor: names for actor, names in changed.items() if names}
         changes = tuple(map(plain_change, step.changes)) or tuple(_changes(before, after, really))
-        yield DrawnStep(number, step, text, dict(states), dict(conditions), really, changes)
+        yield DrawnStep(number, step, text, states, conditions, really, changes)
 
 
 _CONDITION_AFTER = {

@@ -105,7 +105,7 @@ class Timeline:
         gaps: dict[float, float] = {fault.time: FAULT_GAP for fault in faults}
         for call in chosen:
             if call.returned is not None and (end is None or call.returned <= end):
-                gaps[call.returned] = max(GAP, gaps.get(call.returned, 0))
+                gaps.setdefault(call.returned, GAP)
             has_text = len(chosen) <= MOST_LABELLED_CALLS or (call.client, call.called) in marked
             gap = min(LETTER * len(describe_call(call)) + 16, WIDEST) if has_text else GAP
             gaps[call.called] = max(gap, gaps.get(call.called, 0))
@@ -132,16 +132,15 @@ class Timeline:
             yield f'<line class="lane" x2="100%" y1="{TOP + LANE * number}" y2="{TOP + LANE * number}"/>'
         yield from self._draw_faults(height)
         for call in self.calls:
-            yield from self._draw_call(call, TOP + LANE * lanes[call.client])
+            yield from self._draw_call(call, TOP + LANE * lanes.index(call.client))
         if self.end is not None:
             yield f'<path class="end" d="M{self.places[self.end]:.0f} {TOP - 6}V{height}"/>'
         yield "</svg></div></div>"
 
-    def _lanes(self) -> dict[str, int]:
-        """Return the line of each client. Those with marked calls come first."""
+    def _lanes(self) -> list[str]:
+        """Return the clients in the order of their lines. Those with marked calls come first."""
         marked = [call.client for call in self.calls if (call.client, call.called) in self.marked]
-        names = dict.fromkeys([*marked, *(call.client for call in self.calls)])
-        return {name: number for number, name in enumerate(names)}
+        return list(dict.fromkeys([*marked, *(call.client for call in self.calls)]))
 
     def _draw_faults(self, height: int) -> Iterator[str]:
         places = [*(self.places[fault.time] for fault in self.faults), self.width]

@@ -24,7 +24,7 @@ from checker.traces.lines import contrast, loop_text, one_line
 from checker.traces.quotes import is_hang, source_quotes
 from checker.traces.signature import FIGURE_2
 from checker.traces.trace import Departure, Trace, Violation
-from checker.views.diagram import Diagram, build_diagram
+from checker.views.diagram import Diagram, build_diagram, opening_step
 from checker.views.embedding import escaped, hash_for_policy, read_asset
 from checker.views.listings import sourced_steps
 from checker.views.own_fields import with_own_fields
@@ -77,16 +77,11 @@ def render_html(trace: Trace) -> str:
         "style_hash": hash_for_policy(style),
         "header": "\n".join(_header(trace, diagram, title)),
         "text": "\n".join(_lines(diagram)),
-        "data": _embedded(page_data(diagram, opening_step(trace), title, listed)),
+        "data": _embedded(page_data(diagram, title, listed)),
         "script": script,
         "script_hash": hash_for_policy(script),
     }
     return _SLOT.sub(lambda match: slots[match[1]], read_asset("page.html"))  # one pass: what a slot holds is no slot
-
-
-def opening_step(trace: Trace) -> int:
-    """Return the step that a page shows first: the violation, or the end."""
-    return len(trace.steps) if trace.violation is None else trace.violation.step
 
 
 def landmarks(trace: Trace) -> tuple[Landmark, ...]:

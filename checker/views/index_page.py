@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
@@ -33,12 +34,12 @@ def file_names(signatures: Sequence[Signature]) -> list[str]:
 
 def render_index(entries: Sequence[IndexEntry], about: Mapping[str, str]) -> str:
     """Return the page of *entries*. *about* says what was searched."""
-    statuses = [entry.status for entry in entries]
-    nouns = {"new": "new finding" if "known" in statuses else "finding", "known": "known finding", "warning": "warning"}
-    counts = ((statuses.count(status), noun) for status, noun in nouns.items())
-    title = ", ".join(f"{count} {noun}{'s' * (count != 1)}" for count, noun in counts if count) or "no findings"
+    counts = Counter(entry.status for entry in entries)
+    nouns = {"new": "new finding" if "known" in counts else "finding", "known": "known finding", "warning": "warning"}
+    parts = (f"{count} {noun}{'s' * (count != 1)}" for status, noun in nouns.items() if (count := counts[status]))
+    title = ", ".join(parts) or "no findings"
     body = [
-        f'<header><h1 class="broken">✗ {title}</h1>' if "new" in statuses else f"<header><h1>{title}</h1>",
+        f'<header><h1 class="broken">✗ {title}</h1>' if "new" in counts else f"<header><h1>{title}</h1>",
         *(f"<p><b>{escaped(name)}</b> {escaped(text)}</p>" for name, text in about.items()),
         "</header><main><table><thead><tr>",
         *(f"<th>{column}</th>" if column else "<td></td>" for column in _COLUMNS),

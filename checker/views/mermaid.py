@@ -8,12 +8,12 @@ dropped, or lost in a crash, ends in a cross. Messages that never arrived are om
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import chain
+from itertools import accumulate, chain, pairwise
 
 from checker.traces.fitting import cut_line
 from checker.traces.lines import contrast, one_line
 from checker.traces.trace import StepKind, Trace
-from checker.views.diagram import Diagram, DrawnStep, build_diagram
+from checker.views.diagram import Diagram, DrawnStep, build_diagram, opening_step
 
 _LONGEST_TEXT = 120
 
@@ -27,18 +27,16 @@ def render_mermaid(trace: Trace, *, most_characters: int | None = None) -> str:
     alias = {lane: f"p{number}" for number, lane in enumerate(diagram.lanes)}
     head = "sequenceDiagram\n" + _indented(f"participant {alias[lane]} as {_safe(lane)}" for lane in diagram.lanes)
     steps: list[str] = []
-    previous = diagram.steps[0]
-    for moment in diagram.steps:
+    for previous, moment in pairwise((diagram.steps[0], *diagram.steps)):
         lines = (_step_lines(diagram, moment, alias), _state_notes(diagram, previous, moment, alias))
         steps.append(_indented(chain(*lines, _departure_note(moment, alias), _violation_note(diagram, moment, alias))))
-        previous = moment
+
     text = head + "".join(_with_loop(steps, trace.loop))
     if most_characters is None or len(text) <= most_characters:
         return text
-    end = len(trace.steps) if trace.violation is None else trace.violation.step
     note = f"Note over {_everyone(alias)}: the steps before are left out"
     head += _indented([note])
-    return head + "".join(_last_that_fit(steps[: end + 1], most_characters - len(head)))
+    return head + "".join(_last_that_fit(steps[: opening_step(trace) + 1], most_characters - len(head)))
 
 
 def _with_loop(steps: Sequence[str], loop: int | None) -> Sequence[str]:
@@ -54,11 +52,8 @@ def _indented(lines: Iterable[str]) -> str:
 
 def _last_that_fit(parts: Sequence[str], most_characters: int) -> Sequence[str]:
     """Return as many of the last *parts* as have no more than *most_characters* together."""
-    first = len(parts)
-    while first and len(parts[first - 1]) <= most_characters:
-        first -= 1
-        most_characters -= len(parts[first])
-    return parts[first:]
+    count = sum(length <= most_characters for length in accumulate(map(len, reversed(parts))))
+    return parts[len(parts) - count :]
 
 
 def _step_lines(diagram: Diagram, moment: DrawnStep, alias: dict[str, str]) -> Iterator[str]:

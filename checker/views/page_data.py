@@ -55,7 +55,7 @@ from checker.traces.recording import changed_fields
 from checker.traces.trace import ActorLog, AppliedCommand, Departure, LogEntry, StepKind, TraceStep
 from checker.views.calls import CallBar, call_bars
 from checker.views.columns import Fields
-from checker.views.diagram import Diagram, DrawnStep
+from checker.views.diagram import Diagram, DrawnStep, opening_step
 from checker.views.listings import Listing, listings_of
 from checker.views.plain_words import plain_change, plain_event, plain_fields
 
@@ -63,9 +63,9 @@ _BYTES: Final = re.compile(r"\bb'(?:\\.|[^'\\])*'")
 _NOTHING: Final = ActorLog()
 
 
-def page_data(diagram: Diagram, opens: int, headline: str, listed: Collection[int]) -> dict[str, object]:
-    """Return the data of a page that opens at step *opens*, under *headline*. The *listed* steps have their source."""
-    return _Writer(diagram, dict(listings_of(diagram.trace, listed))).write(opens, headline)
+def page_data(diagram: Diagram, headline: str, listed: Collection[int]) -> dict[str, object]:
+    """Return the data of a page under *headline*. The *listed* steps have their source."""
+    return _Writer(diagram, dict(listings_of(diagram.trace, listed))).write(headline)
 
 
 def _decoded(literal: re.Match[str]) -> str:
@@ -88,12 +88,12 @@ class _Writer:
         self.messages = {number: place for place, number in enumerate(diagram.flights)}
         self.sent = messages_of(diagram.trace)
 
-    def write(self, opens: int, headline: str) -> dict[str, object]:
+    def write(self, headline: str) -> dict[str, object]:
         trace = self.diagram.trace
         return {
             "actors": list(map(one_line, trace.actors)),
             "described": trace.described,
-            "opens": opens,
+            "opens": opening_step(trace),
             "headline": headline,
             "loop": [loop[0], loop[-1]] if (loop := looping_steps(trace.blamed or trace)) else None,
             "recovery": [[steps[0], steps[-1]] for steps in idle_ranges(trace)] or None,
@@ -180,7 +180,7 @@ class _Writer:
             "logs": self._logs(step.logs),
             "changed": self._changed(after),
             "parts": self._parts(after),
-            "changes": [] if self.diagram.roles and self.diagram.trace.described else self._changes(after),
+            "changes": [] if self.diagram.roles and self.diagram.trace.described else self._changes(after, step.actor),
             "departure": None if step.departure is None else self._departure(step.departure),
         }
         return {name: value for name, value in written.items() if value not in (None, [], {})}
@@ -215,9 +215,8 @@ class _Writer:
             if change.field != change.name
         ]
 
-    def _changes(self, moment: DrawnStep) -> list[int]:
+    def _changes(self, moment: DrawnStep, own: str | None) -> list[int]:
         """Return each change as a short text. It names its actor if that is not the one that took the step."""
-        own = None if moment.step is None else moment.step.actor
         return [
             self._text(f"{'' if one.actor == own else f'{one.actor} '}{one.field}: {one.before} → {one.after}")
             for one in moment.changes

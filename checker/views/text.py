@@ -18,7 +18,7 @@ from __future__ import annotations
 
 import re
 import textwrap
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from io import StringIO
 from itertools import groupby
@@ -117,10 +117,10 @@ def cause_lines(trace: Trace, width: int | None) -> list[str]:
 
 def step_lines(trace: Trace, shown: Collection[int], width: int, remarks: Iterable[str] = ()) -> list[str]:
     """Return the brief table of *trace*, in which all but the *shown* steps are folded. *remarks* describe a loop."""
-    table = _fitting_table(build_diagram(trace), width, is_brief=True)
+    table = _fitting_table(trace, width, is_brief=True)
     folds = {steps: text for steps, text in table.folds().items() if all(number in shown for number in steps)}
     for steps in stretches(number for number in range(1, len(trace.steps) + 1) if number not in shown):
-        folds[steps] = f"steps {steps[0]} to {steps[-1]}"
+        folds[steps] = _steps_text(steps)
     ends = [table.remark("∞", text) for text in remarks]
     commands = _commands(trace, width) if is_about_application(trace) else []
     return [*map(_plain, (*_steps(table, folds), *ends, *_legend(table)[1:], *commands))]
@@ -138,7 +138,7 @@ def _plain(line: _Line) -> str:
 def _lines(
     trace: Trace, width: int | None, *, is_brief: bool, blamed: Trace | None = None, idle: Iterable[range] = ()
 ) -> list[_Line]:
-    table = _fitting_table(build_diagram(trace), width, is_brief=is_brief)
+    table = _fitting_table(trace, width, is_brief=is_brief)
     folds = {steps: fold_text(trace, steps, "") for steps in idle} or table.folds()
     steps = [(_Span(""),), *_steps(table, folds)] if trace.steps or table.actors or trace.loop is not None else []
     opening = _opening(trace, blamed or trace, width, is_brief=is_brief)
@@ -168,6 +168,10 @@ def _steps(table: _Table, folds: Mapping[range, str]) -> list[_Line]:
         # Only a service's check goes on after its trace. A Raft's ends at a deadline, and a script with its reads.
         lines.append(table.remark("…", "the run goes on until the check fails; its later steps are not shown"))
     return lines
+
+
+def _steps_text(numbers: Sequence[int]) -> str:
+    return f"steps {numbers[0]} to {numbers[-1]}" if numbers[1:] else f"step {numbers[0]}"
 
 
 def _demand_text(trace: Trace) -> str:
@@ -233,17 +237,18 @@ class _Table:
             kept.update(*folds)
             quiet = [moment.number for moment in self.diagram.steps if self.is_about_connection(moment)]
             for steps in stretches(number for number in quiet if number not in kept):
-                folds[steps] = f"steps {steps[0]} to {steps[-1]}: connections open or close"
+                folds[steps] = f"{_steps_text(steps)}: connections open or close"
             for (event, _), group in groupby(enumerate(trace.steps, 1), lambda pair: (pair[1].name, pair[0] in kept)):
                 numbers = [number for number, _ in group]
                 if is_environment(event) and numbers[0] not in kept:
-                    where = f"steps {numbers[0]} to {numbers[-1]}" if numbers[1:] else f"step {numbers[0]}"
                     # One clock can catch up with the others, so the step does not always concern all nodes.
                     nodes = "several nodes" if numbers[1:] else trace.steps[numbers[0] - 1].actor
-                    folds[range(numbers[0], numbers[-1] + 1)] = f"{where}: {plain_environment(event)} at {nodes}"
+                    folds[range(numbers[0], numbers[-1] + 1)] = (
+                        f"{_steps_text(numbers)}: {plain_environment(event)} at {nodes}"
+                    )
             if (end := trace.faults_end or 0) > _UNSHRUNK_STEPS and SCRIPT not in trace.about:
                 for steps in stretches(number for number in range(1, end - _LAST_STEPS + 1) if number != self.cause):
-                    folds[steps] = f"steps {steps[0]} to {steps[-1]}: -v and the HTML trace show them"
+                    folds[steps] = f"{_steps_text(steps)}: -v and the HTML trace show them"
         return folds
 
     def routine_steps(self) -> Iterator[int]:
@@ -275,12 +280,11 @@ class _Table:
         if step is None:
             return self.flow(start, spans)
         spans += self.effects(moment, step)
+        is_cause = moment.number == self.cause
         if is_broken and self.is_brief:
             spans.append(_Span("  <- violation", "bold red"))
-        elif moment.number == self.cause and step.departure is not None and not is_broken:
-            spans.append(_Span(f"  <- {_departure_text(step.departure)}", "bold yellow"))
-        elif step.departure is not None and not (self.is_brief or is_broken):
-            spans.append(_Span(f"  <- {_departure_text(step.departure)}", "yellow"))
+        elif step.departure is not None and not is_broken and (is_cause or not self.is_brief):
+            spans.append(_Span(f"  <- {_departure_text(step.departure)}", "bold yellow" if is_cause else "yellow"))
         bar = f"{' ' * (self.number_width + 3)}│ "
         printed = (part for text in step.printed for part in _wrapped(one_line(text), self.width, first=bar, rest=bar))
         return [*self.flow(start, spans), *((_Span(part, "dim"),) for part in printed)]
@@ -394,10 +398,9 @@ def _sent_text(sent: Iterable[SentMessage]) -> str:
     return one_line(", ".join(f"{text} to {' '.join(names)}" for text, names in targets.items()))
 
 
-def _fitting_table(diagram: Diagram, width: int | None, *, is_brief: bool) -> _Table:
+def _fitting_table(trace: Trace, width: int | None, *, is_brief: bool) -> _Table:
     """Return the table, with the fields of each column reduced until the events have room."""
-    trace = diagram.trace
-    bars, messages = call_bars(trace), messages_of(trace)
+    diagram, bars, messages = build_diagram(trace), call_bars(trace), messages_of(trace)
     clients = frozenset(bar.client for bar in bars)
     abandoning = frozenset(bar.last for bar in bars if bar.outcome == "unknown") & {bar.first for bar in bars}
     cause = blamed_step(trace) if trace.violation else 0
@@ -526,13 +529,12 @@ def _legend(table: _Table) -> list[_Line]:
     return [(_Span(line, "dim"),) for line in ("", *lines)] if parts else []
 
 
-def _legend_of_columns(fields: _Shown) -> list[str]:
+def _legend_of_columns(fields: _Shown) -> Iterator[str]:
     """Return one text if all columns have the same fields, else one for each group of actors with equal fields."""
-    actors = grouped((names, one_line(actor)) for actor, names in fields.items() if names)
-    texts = {names: ", ".join(map(one_line, names)) for names in actors}
-    if len(actors) == 1:
-        return [f"columns: {text}" for text in texts.values()]
-    return [f"column {', '.join(actors[names])}: {text}" for names, text in texts.items()]
+    groups = grouped((names, one_line(actor)) for actor, names in fields.items() if names)
+    for names, actors in groups.items():
+        title = "columns" if len(groups) == 1 else f"column {', '.join(actors)}"
+        yield f"{title}: {', '.join(map(one_line, names))}"
 
 
 def _wrapped(text: str, width: int | None, *, first: str = "", rest: str = "") -> list[str]:
