@@ -95,8 +95,12 @@ def with_every_rule(
         ]
         # The shortest run with a set of rules may break some of them needlessly.
         more = [replay.shorter(found, is_late) if len(found.signature().rules) > 1 else found for found in more]
-        report = evolve(report, violations=distinct((*report.violations, *more)))
-        report = evolve(report, complete=again.complete, limits_hit=again.limits_hit)
+        report = evolve(
+            report,
+            violations=distinct((*report.violations, *more)),
+            complete=again.complete,
+            limits_hit=again.limits_hit,
+        )
         excused = {
             name: excused[name] | {found.reason} for name, found in new.items() if found.reason not in excused[name]
         }

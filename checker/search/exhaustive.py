@@ -24,13 +24,12 @@ from checker.model.abilities import abilities_of
 from checker.model.determinism.second_process import SWITCH
 from checker.model.determinism.source_digest import NoDigestError, digest_of_system
 from checker.model.properties import Predicate, Property, StepRule
-from checker.model.state_space import StateSpace
 from checker.model.step_runner import DETERMINISTIC_STEP
 from checker.search.by_rule import with_every_rule
 from checker.search.certificate import CertificateFile, has_same_answers
 from checker.search.hash_seeds import begin
 from checker.search.liveness import check_liveness
-from checker.search.problem import Predicates, SearchProblem
+from checker.search.problem import SearchProblem
 from checker.search.reduced import explore_reduced
 from checker.search.report import Report
 from checker.search.run_search import report_after, run_search, shortened
@@ -45,7 +44,6 @@ from checker.search.strategy import (
     Reduced,
     Strategy,
 )
-from checker.traces.replay import Properties
 
 
 def explore_bounded(
@@ -173,8 +171,7 @@ def _make_search(problem: SearchProblem, strategy: Strategy) -> Search:
     if isinstance(storage, EveryTransition):
         return FullSearch(store=GraphStore(row, fingerprint), **parts)
     if isinstance(storage, Checkpoint):
-        asked = _describe_problem(problem.space, problem.properties, problem.predicates)
-        keeper = CheckpointWriter(storage, asked, partial(has_same_answers, problem))
+        keeper = CheckpointWriter(storage, _describe_problem(problem), partial(has_same_answers, problem))
         return FullSearch(store=HashStore(row, fingerprint, keeper.links), checkpoint_writer=keeper, **parts)
     from checker.engine.spilling.store import SpilledStore
 
@@ -183,22 +180,21 @@ def _make_search(problem: SearchProblem, strategy: Strategy) -> Search:
 
 def _describe_question(problem: SearchProblem, strategy: Strategy) -> str:
     """Return everything that one call of `check` asks, as text."""
-    about = _describe_problem(problem.space, problem.properties, problem.predicates)
     limits = evolve(problem.watch.limits, time_s=None)  # time does not change a search that ends
     method = strategy, may_derive_images(problem.space, problem.sample), os.environ.get(SWITCH)
-    return repr((about, problem.space.start, limits, problem.stop_at_first, method))
+    return repr((_describe_problem(problem), problem.space.start, limits, problem.stop_at_first, method))
 
 
-def _describe_problem(space: StateSpace, properties: Properties, predicates: Predicates) -> dict[str, str]:
+def _describe_problem(problem: SearchProblem) -> dict[str, str]:
     """Return what a checkpoint must have in common with the search that resumes it, as text."""
-    allow = space.allow
+    space, allow = problem.space, problem.space.allow
     local = "all" if allow.local is None else ", ".join(f"{kind} at {actor}" for kind, actor in sorted(allow.local))
     network = {"deliver": allow.deliver, "drop": allow.drop, "duplicate": allow.duplicate}
     checked: tuple[Property | Predicate, ...] = (
-        *properties.invariants,
+        *problem.properties.invariants,
         *space.step_rules,
         *space.monitors,
-        *predicates.all,
+        *problem.predicates.all,
     )
     return {
         "system": type(space.system).__name__,

@@ -151,7 +151,11 @@ class _LivenessSearch:
         name, begin = given.name, len(lasso.stem)
         try:
             run = replay_in_space(self.space, Properties(silent=silent), actions, stop_at_first=False)
-            reason = _reason(given, self._optional_events(lasso), self._spent_events(run.states[-1]))
+            reason = describe_violation(given)
+            if optional := self._optional_events(lasso):
+                reason += f"; {', '.join(optional)} could happen, but need not (fairness: none)"
+            if spent := self._spent_events(run.states[-1]):
+                reason += f"; {', '.join(spent)} cannot happen any more: the budget is spent"
             if (
                 self.space.network_rules.keeps_messages
                 and run.states[-1].channels
@@ -184,15 +188,3 @@ class _LivenessSearch:
             for number, kind in enumerate(kinds, start=1)
             if kind.budget and self.fair.strength[number] != FREE and end.used_of(kind.budget) >= bounds.of(kind.budget)
         )
-
-
-def _reason(given: TemporalProperty, optional: tuple[str, ...], spent: tuple[str, ...]) -> str:
-    """Return what is wrong with the run. At its end, the events *optional* are free to stay away, and *spent* have no
-    budget left.
-    """
-    text = describe_violation(given)
-    if optional:
-        text += f"; {', '.join(optional)} could happen, but need not (fairness: none)"
-    if spent:
-        text += f"; {', '.join(spent)} cannot happen any more: the budget is spent"
-    return text

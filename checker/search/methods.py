@@ -107,7 +107,20 @@ class FullMethod(Method):
         self.search.advance(lambda: self.work < work)
 
 
-class ReducedMethod(Method):
+class _MeteredMethod(Method):
+    """A method whose search counts its own work."""
+
+    search: ReducedSearch | NetworkAbstraction
+
+    @property
+    def work(self) -> float:
+        return self.search.work
+
+    def advance(self, work: float) -> None:
+        self.search.advance(work)
+
+
+class ReducedMethod(_MeteredMethod):
     """Searches the reduced space. It pauses between two rounds."""
 
     name = "the reduced search"
@@ -123,15 +136,8 @@ class ReducedMethod(Method):
         self.search.workers = Workers(problem.workers)  # last: if anything above raises, nobody ends its threads
 
     @property
-    def work(self) -> float:
-        return self.search.work
-
-    @property
     def has_ended(self) -> bool:
         return self.search.has_ended
-
-    def advance(self, work: float) -> None:
-        self.search.advance(work)
 
     def report(self) -> Report:
         search = self.search
@@ -143,7 +149,7 @@ class ReducedMethod(Method):
         )
 
 
-class ProofMethod(Method):
+class ProofMethod(_MeteredMethod):
     """Attempts a proof by network abstraction."""
 
     name = NETWORK_ABSTRACTION
@@ -168,19 +174,12 @@ class ProofMethod(Method):
         return only_verdict and why_not_abstract(problem.space) is None
 
     @property
-    def work(self) -> float:
-        return self.search.work
-
-    @property
     def share(self) -> float:
         return max(1, PROOF_SHARE - self.search.refinements)
 
     @property
     def has_ended(self) -> bool:
         return self.search.complete or self.search.why_open is not None
-
-    def advance(self, work: float) -> None:
-        self.search.advance(work)
 
     def report(self) -> Report:
         return evolve(super().report(), decided_by=NETWORK_ABSTRACTION)

@@ -16,9 +16,6 @@ So the portfolio needs about twice the work of a proof, and three to five times 
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from functools import partial
-
 from attrs import evolve
 
 from checker.engine.reductions.choice import ReductionChoice
@@ -74,14 +71,11 @@ class Portfolio:
         return report
 
     def _begin_others(self) -> None:
-        problem, makers = self._problem, list[Callable[[], Method]]()
-        if not self._only_reduced and ProofMethod.fits(problem):
-            makers.append(partial(ProofMethod, problem, self.chosen.used))
-        if self.chosen.used:
-            makers.append(partial(ReducedMethod, problem, self.chosen))
         try:
-            for make in makers:
-                self._open.append(make())
+            if not self._only_reduced and ProofMethod.fits(self._problem):
+                self._open.append(ProofMethod(self._problem, self.chosen.used))
+            if self.chosen.used:
+                self._open.append(ReducedMethod(self._problem, self.chosen))
         except NotSymmetric as error:
             self._give_up_symmetry(error)
 

@@ -26,8 +26,7 @@ from checker.traces.replay import Properties
 if TYPE_CHECKING:
     from checker.engine.property_checks import PropertyChecker
     from checker.engine.search import FullSearch
-    from checker.engine.tables.known_steps import OtherSearches
-    from checker.engine.tables.tables import FindKnownStep, Tables
+    from checker.engine.tables.tables import Tables
     from checker.search.stored_steps import StoredSteps
 
 
@@ -96,7 +95,13 @@ class SearchProblem:
 
         groups = groups_of(self.properties.invariants, self.predicates.watched, self.predicates.prune)
         others = OtherSearches(self.tables, len(self.tables))
-        find_step = self._finder(others, len(self.tables))
+
+        def find_anywhere(state: int, column: int) -> Outcomes | None:
+            """Look a step up in the other searches, and then among the steps of earlier runs."""
+            found = others.find_step(state, column)
+            return self.stored.find(known, state, column) if found is None and self.stored else found
+
+        find_step = others.find_step if self.stored is None else find_anywhere
         interner = self.tables[0].interner if self.tables else None
         if interner is None and self.stored is not None:
             interner = self.stored.interner
@@ -107,18 +112,6 @@ class SearchProblem:
             property_checker.log = []
             self.property_checkers.append(property_checker)
         return known, property_checker
-
-    def _finder(self, others: OtherSearches, own: int) -> FindKnownStep:
-        """Return a function that finds known steps for the tables with the index *own*."""
-        find, stored = others.find_step, self.stored
-        if stored is None:
-            return find
-
-        def find_anywhere(state: int, column: int) -> Outcomes | None:
-            found = find(state, column)
-            return stored.find(self.tables[own], state, column) if found is None else found
-
-        return find_anywhere
 
     def search(self, parts: SearchParts) -> FullSearch:
         """Return a search of the full space, in memory, that stands at the initial state."""

@@ -77,8 +77,7 @@ def _search_again(problem: SearchProblem, chosen: ReductionChoice) -> Report | N
 
 def _second_problem(problem: SearchProblem, report: Report) -> SearchProblem:
     """Return the problem of the second search: no deeper than the first one, with half of the time that is left."""
-    found = [failure.schedule for failure in report.violations]
-    found += [] if report.reached is None else [report.reached.schedule]
+    found = [run.schedule for run in (*report.violations, report.reached) if run is not None]
     watch, limits = problem.watch, problem.watch.limits
     most_states = STATES_AFTER_A_SEARCH if report.decided_by is None else STATES_AFTER_A_PROOF
     second = evolve(

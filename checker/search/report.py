@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from attrs import frozen
 
@@ -14,6 +15,9 @@ from checker.traces.baseline import outdated_hint
 from checker.traces.files import write_file
 from checker.traces.fitting import cut_line, wrap_line
 from checker.views.text import render_brief
+
+if TYPE_CHECKING:
+    from checker.views.index_page import IndexEntry
 
 _TITLE_WIDTH = 70  # leaves room for pytest's words around a `repr`
 
@@ -32,8 +36,8 @@ class Report(ReportFacts):
 
         `notes` has the details that this leaves out.
         """
-        shown = next((one.trace for one in (*self.violations, self.reached, *self.departures) if one is not None), None)
-        table = [render_brief(shown)] if shown is not None else []
+        traces = [one.trace for one in (*self.violations, self.reached, *self.departures) if one is not None]
+        table = map(render_brief, traces[:1])
         lines = [f"also violated: {other.trace.title}" for other in self.violations[1:]]
         lines += [f"known: {known.signature}  ({known.why})" for known in self.known]
         lines += [outdated_hint("FILE")] if any(known.is_outdated for known in self.known) else []
@@ -49,15 +53,13 @@ class Report(ReportFacts):
     def write_pages(self, folder: Path | str) -> Path:
         """Write a page for each violation and warning into *folder*, and an index of them. Return its path."""
         from checker.views.html import render_html
-        from checker.views.index_page import IndexEntry, file_names, render_index
+        from checker.views.index_page import file_names, render_index
 
-        findings, index, entries = (*self.violations, *self.departures), Path(folder) / "index.html", []
-        for found, name in zip(findings, file_names([found.signature() for found in findings]), strict=True):
+        findings, index = (*self.violations, *self.departures), Path(folder) / "index.html"
+        names = file_names([found.signature() for found in findings])
+        for found, name in zip(findings, names, strict=True):
             write_file(index.with_stem(name), render_html(found.trace))
-            entries.append(
-                IndexEntry(found.trace, {"html": f"{name}.html"}, "new" if found in self.violations else "warning")
-            )
-        entries += [IndexEntry(known.counterexample.trace, {}, "known") for known in self.known]
+        entries = index_entries(self, ({"html": f"{name}.html"} for name in names))
         write_file(index, render_index(entries, {self.verdict: self.summary(), **self.system_info.labelled()}))
         return index
 
@@ -98,6 +100,17 @@ class Report(ReportFacts):
     def summary(self, bounds: str = "its bounds") -> str:
         """Return how much was searched: `the whole space within timeouts=1, 28 states, 54 transitions, depth 8`."""
         return wording.summary(self, bounds)
+
+
+def index_entries(report: Report, links: Iterable[Mapping[str, str]]) -> list[IndexEntry]:
+    """Return the rows of the index of *report*. *links* has the files of each violation, and then of each warning."""
+    from checker.views.index_page import IndexEntry
+
+    entries = [
+        IndexEntry(found.trace, files, "new" if found in report.violations else "warning")
+        for found, files in zip((*report.violations, *report.departures), links, strict=True)
+    ]
+    return entries + [IndexEntry(known.counterexample.trace, {}, "known") for known in report.known]
 
 
 __all__ = ["Counterexample", "Report", "SometimesResult", "Verdict", "Witness"]

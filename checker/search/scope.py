@@ -45,8 +45,8 @@ def with_scope(report: Report, problem: SearchProblem) -> Report:
     has_recovered = report.sampling is not None and report.sampling.recoveries > 0
     no_property = () if names or problem.predicates.watched or has_recovered else (Gap(GapKind.NO_PROPERTY),)
     excluded = {event.name for event in _missed_events(report, space) if event.why in (Why.NO_BUDGET, Why.NOT_ALLOWED)}
-    nothing, no_success = tuple(_nothing_happened(report, space)), tuple(_no_success(report, problem, seen))
-    no_success += () if has_recovered else tuple(_no_recovery(report, problem, has_property=not no_property))
+    nothing = tuple(_nothing_happened(report, space))
+    no_success = tuple(_no_success(report, problem, seen, has_property=not no_property))
     lacks_evidence = any(gap.kind in (GapKind.NO_RECOVERY, GapKind.NEVER_SUCCEEDS) for gap in report.gaps)
     is_void = report.verdict == "pass" and bool(
         no_success or lacks_evidence or (nothing and temporal and space.start is None)
@@ -79,26 +79,19 @@ def _nothing_happened(report: Report, space: StateSpace) -> Iterator[Gap]:
         yield Gap(GapKind.NOTHING_HAPPENED, detail=str(kinds[0].budget), names=tuple(kind.name for kind in kinds))
 
 
-def _no_success(report: Report, problem: SearchProblem, seen: Set[str]) -> Iterator[Gap]:
-    """Yield a gap if the system has a mark for a successful operation, as a `Service` does, and no step made it."""
-    mark = abilities_of(problem.space.system).success_mark
+def _no_success(report: Report, problem: SearchProblem, seen: Set[str], *, has_property: bool) -> Iterator[Gap]:
+    """Yield a gap if no operation has succeeded, or if a `Service`'s unchecked condition is all that was asked."""
+    if report.verdict != "pass" and problem.stop_at_first:  # Otherwise, a baseline may accept all violations.
+        return
+    abilities = abilities_of(problem.space.system)
+    mark = abilities.success_mark
     is_whole_story = problem.space.start is None and problem.predicates.goal is None  # a scenario has earlier calls
-    if mark is not None and _may_pass(report, problem) and is_whole_story and mark not in {*seen, *report.unconfirmed}:
+    if mark is not None and is_whole_story and mark not in {*seen, *report.unconfirmed}:
         yield Gap(GapKind.NO_SUCCESS)
-
-
-def _no_recovery(report: Report, problem: SearchProblem, *, has_property: bool) -> Iterator[Gap]:
-    """Yield a gap if the unchecked condition of a `Service` is all that was asked."""
     was_wanted = not has_property and Gap(GapKind.NO_RECOVERY) not in report.gaps
-    system = problem.space.system
-    has_condition = abilities_of(system).recovered is not None
     has_failed = any(found.property == "recovers" for found in report.violations)
-    if _may_pass(report, problem) and was_wanted and has_condition and not has_failed:
+    if was_wanted and abilities.recovered is not None and not has_failed:
         yield Gap(GapKind.NO_RECOVERY)
-
-
-def _may_pass(report: Report, problem: SearchProblem) -> bool:
-    return report.verdict == "pass" or not problem.stop_at_first  # a baseline may accept all violations
 
 
 def _missed_events(report: Report, space: StateSpace) -> Iterator[Missed]:

@@ -45,13 +45,11 @@ def compared(report: Report, problem: SearchProblem, explore: Callable[[SearchPr
         difference = find_difference(problem.space.system, steps, problem.watch.limits.time_s)
     except CannotCompare as error:
         return evolve(report, not_compared=str(error))
-    if difference is None:
-        if stored is not None:
-            stored.compared = len(steps)
-        return evolve(report, steps_compared=len(steps))
-    return evolve(
-        _report_difference(report, problem, explore, steps[difference.place], difference), steps_compared=len(steps)
-    )
+    if difference is not None:
+        report = _report_difference(report, problem, explore, steps[difference.place], difference)
+    elif stored is not None:
+        stored.compared = len(steps)
+    return evolve(report, steps_compared=len(steps))
 
 
 def sample_steps(report: Report, problem: SearchProblem) -> list[RecordedStep]:

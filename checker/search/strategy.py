@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from attrs import Attribute, field, frozen
+from attrs.validators import optional
 
 from checker.engine.walk_settings import RandomWalks as RandomWalks
 from checker.errors import UsageError
@@ -21,14 +22,16 @@ if TYPE_CHECKING:
 SHRINK_TIME_S: Final = 10.0
 
 
+def _is_whole_number(value: object, *, at_least: int) -> bool:
+    return isinstance(value, int) and not isinstance(value, bool) and value >= at_least
+
+
 def _is_positive(_strategy: object, _field: Attribute[int], workers: int) -> None:
-    if not isinstance(workers, int) or isinstance(workers, bool) or workers < 1:
+    if not _is_whole_number(workers, at_least=1):
         raise UsageError(f"workers is {workers!r}; write a whole number, 1 or more")
 
 
-def _is_positive_or_none(strategy: object, attribute: Attribute[Any], workers: int | None) -> None:
-    if workers is not None:
-        _is_positive(strategy, attribute, workers)
+_is_positive_or_none: Callable[[object, Attribute[Any], Any], object] = optional(_is_positive)
 
 
 def _as_names(names: Iterable[str] | None) -> tuple[str, ...] | None:
@@ -84,12 +87,12 @@ class Distributed:
 
 
 def _is_seed(_strategy: object, _field: Attribute[int], seed: int) -> None:
-    if not isinstance(seed, int) or isinstance(seed, bool) or seed < 0:
+    if not _is_whole_number(seed, at_least=0):
         raise UsageError(f"seed is {seed!r}; write a whole number, 0 or more")
 
 
 def _is_count(_strategy: object, _field: Attribute[int | None], runs: int | None) -> None:
-    if runs is not None and (not isinstance(runs, int) or isinstance(runs, bool) or runs < 1):
+    if runs is not None and not _is_whole_number(runs, at_least=1):
         raise UsageError(f"runs is {runs!r}; write a number above 0, or None to sample until the time is up")
 
 

@@ -159,9 +159,9 @@ def why_void(report: ReportFacts) -> str:
     kinds = {gap.kind for gap in report.gaps}
     if GapKind.NO_RECOVERY in kinds:
         return "recovery is unchecked"
-    if GapKind.NEVER_SUCCEEDS in kinds and GapKind.NO_SUCCESS not in kinds:
-        return "an operation never succeeded"
-    return "no operation has succeeded" if GapKind.NO_SUCCESS in kinds else ""
+    if GapKind.NO_SUCCESS in kinds:
+        return "no operation has succeeded"
+    return "an operation never succeeded" if GapKind.NEVER_SUCCEEDS in kinds else ""
 
 
 def shortfall(sampling: Sampling) -> str:
@@ -412,7 +412,7 @@ def _sampled_coverage(report: ReportFacts, sampling: Sampling) -> dict[str, list
         "reached": _reached(sampling),
         "strategies": _strategies(sampling),
         "varied between runs": [
-            *[f"{_listed(sampling.sizes)} servers"] * (len(sampling.sizes) > 1),
+            *[f"{' or '.join(map(str, sampling.sizes))} servers"] * (len(sampling.sizes) > 1),
             *sampling.settings,
         ],
         "slow, since it saves each state": [sampling.no_live_nodes] if sampling.no_live_nodes else [],
@@ -463,10 +463,6 @@ def left_out(missed: Iterable[Missed]) -> Iterator[str]:
 def _left_out(missed: Iterable[Missed]) -> list[str]:
     untried = (one for one in missed if not _was_tried(one) and not one.option)
     return [f"{_title(one)} ({one.advice or _WHY[one.why]})" for one in untried]
-
-
-def _listed(numbers: Sequence[int]) -> str:
-    return " or ".join(map(str, numbers))
 
 
 def _title(missed: Missed) -> str:
@@ -577,12 +573,8 @@ def never_happened(report: ReportFacts) -> Iterator[str]:
             yield f"never possible, although allowed: {names}"
         else:
             yield f"never happened in the runs that were searched, although allowed: {names}"
-    if unconfirmed := _names(one for one in report.missed if one.sort == "event" and one.name in report.unconfirmed):
-        yield f"no run was found with {unconfirmed}; --reduce none decides whether there is one"
-
-
-def _names(missed: Iterable[Missed]) -> str:
-    return ", ".join(one.name for one in missed)
+    if unconfirmed := [one.name for one in report.missed if one.sort == "event" and one.name in report.unconfirmed]:
+        yield f"no run was found with {', '.join(unconfirmed)}; --reduce none decides whether there is one"
 
 
 def unused(report: ReportFacts) -> Iterator[str]:

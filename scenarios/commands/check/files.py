@@ -19,7 +19,7 @@ from checker.model.abilities import abilities_of
 from checker.model.describing.debugging import DEBUGGING
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.temporal import TemporalProperty
-from checker.search.report import Counterexample
+from checker.search.report import Counterexample, index_entries
 from checker.simulation import RECOVERS
 from checker.simulation.shrink import confirming
 from checker.traces.files import write_file
@@ -27,7 +27,7 @@ from checker.traces.pytest_file import render_scenario_test
 from checker.traces.replay import Properties, replay_in_space
 from checker.traces.trace import FOUND_BY, SCRIPT, Trace
 from checker.traces.variants import TraceVariant
-from checker.views.index_page import LONGEST_NAME, IndexEntry, file_names, render_index
+from checker.views.index_page import LONGEST_NAME, file_names, render_index
 from scenarios.commands.check.flags import FLAGS, CheckOptions, Source
 from scenarios.commands.check.known_findings import BaselineResult
 from scenarios.commands.check.subject import Subject
@@ -102,7 +102,8 @@ def write_files(
     named = dict(written[0]) if written else {}
     if (index := _beside(options, options.html_file, "index")) and (findings or report.known):
         about = {"command": options.command_line(), **info}
-        write_file(index, render_index(_index_entries(result, written, index.parent), about))
+        links = ({kind: os.path.relpath(path, index.parent) for kind, path in files.items()} for files in written)
+        write_file(index, render_index(index_entries(report, links), about))
         named["index"] = str(index)
     if options.coverage_file is not None:
         named |= write_coverage(options.coverage_file, report)
@@ -142,14 +143,6 @@ def _beside(options: CheckOptions, path: Path | None, name: str) -> Path | None:
     if path is None or not options.keep_going or path.parent == Path("/dev"):
         return None
     return None if path.exists() and not path.is_file() else path.with_name(f"{path.stem}_{name}{path.suffix}")
-
-
-def _index_entries(result: BaselineResult, written: Sequence[Mapping[str, str]], folder: Path) -> list[IndexEntry]:
-    report, entries = result.report, []
-    for found, files in zip((*report.violations, *report.departures), written, strict=True):
-        links = {kind: os.path.relpath(path, folder) for kind, path in files.items()}
-        entries.append(IndexEntry(found.trace, links, "new" if found in report.violations else "warning"))
-    return [*entries, *(IndexEntry(known.counterexample.trace, {}, "known") for known in report.known)]
 
 
 def _write_failure(
