@@ -39,13 +39,16 @@ class GroupedCommand(click.Command):
         super().__init__(*args, **settings)
         self.headings, self.common = headings, common
         if common:
-            eager: dict[str, Any] = {
-                "is_flag": True,
-                "is_eager": True,
-                "expose_value": False,
-                "callback": _show_all_options,
-            }
-            self.params.append(click.Option([HELP_ALL], help="Show all options and exit.", **eager))
+            self.params.append(
+                click.Option(
+                    [HELP_ALL],
+                    help="Show all options and exit.",
+                    is_flag=True,
+                    is_eager=True,
+                    expose_value=False,
+                    callback=_show_all_options,
+                )
+            )
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write one section for each group."""

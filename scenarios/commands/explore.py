@@ -62,8 +62,11 @@ def command(
     raftframe explore --system lock.py:workers --invariant lock.py:mutual_exclusion
     """
     from scenarios.dialects import STANDARD_SYSTEM
+    from scenarios.explorer.explorer import Explorer
     from scenarios.explorer.server import ExplorerServer
+    from scenarios.language.formats import NEWEST_FORMAT
     from scenarios.language.settings import project_system, settings_of
+    from scenarios.session import ScenarioSession
 
     project = settings_of(Path.cwd()) if file is None and reference in (None, STANDARD_SYSTEM) and not app else None
     if file is None and reference is None and (app or state_map) and (own := project_system()):
@@ -85,7 +88,10 @@ def command(
     else:
         _refuse(at=at_line, needed="a FILE")
         _refuse(app=app, mutant=state_map, seed=seed, needed="Raft: leave out --system")
-        explorer = _explore_system(reference, servers, invariants, network, settings)
+        session = ScenarioSession.of_system(
+            reference, invariants=invariants, network=network, servers=servers, settings=settings, format=NEWEST_FORMAT
+        )
+        explorer = Explorer.of_start(session, reference)
     try:
         server = ExplorerServer(explorer, port)
     except OSError as error:
@@ -109,15 +115,12 @@ def _refuse(*, needed: str, **flags: object) -> None:
 def _explore_new(servers: int, app: str, state_map: str | None, seed: int | None) -> Explorer:
     """Return an explorer of servers that have just started."""
     from scenarios.explorer.explorer import Explorer
-    from scenarios.explorer.scenario_position import ScenarioPosition
-    from scenarios.explorer.tree import RunTree
     from scenarios.language.formats import NEWEST_FORMAT
     from scenarios.session import ScenarioSession
 
     session = ScenarioSession.begin(servers=servers, app=app, state_map=state_map, seed=seed, format=NEWEST_FORMAT)
     session.copy().execute("settle")  # builds the parser now, which would delay the first click
-    title = f"{servers} servers that have just started"
-    return Explorer(RunTree.of(ScenarioPosition(session, title)), Path.cwd())
+    return Explorer.of_start(session, f"{servers} servers that have just started")
 
 
 def explore_file(
@@ -137,19 +140,3 @@ def explore_file(
     instance = one_instance(file, state_map, system, settings)
     text = read_text(Path(instance.path))
     return Explorer.of_file(ScenarioSession(instance, text, state_map=state_map, seed=seed), at_line)
-
-
-def _explore_system(
-    reference: str, servers: int | None, invariants: tuple[str, ...], network: str | None, settings: Binding
-) -> Explorer:
-    """Return an explorer of actors that have just started."""
-    from scenarios.explorer.explorer import Explorer
-    from scenarios.explorer.scenario_position import ScenarioPosition
-    from scenarios.explorer.tree import RunTree
-    from scenarios.language.formats import NEWEST_FORMAT
-    from scenarios.session import ScenarioSession
-
-    session = ScenarioSession.of_system(
-        reference, invariants=invariants, network=network, servers=servers, settings=settings, format=NEWEST_FORMAT
-    )
-    return Explorer(RunTree.of(ScenarioPosition(session, reference)), Path.cwd())

@@ -145,10 +145,11 @@ def _checked(selection: FileSelection, state_map: str | None, printed: set[str])
                 with programs_of(instance.path):
                     dialect_of(instance, Overrides(state_map=None if keeps_its_own else state_map))
             except SetupError as error:
-                if str(error) not in found and (error.key in instance.header.lines or str(error) not in printed):
-                    click.echo(render(diagnostic_of(error, instance)), err=True)
-                found.setdefault(str(error), diagnostic_of(error, instance))
-                printed.add(str(error))
+                if (text := str(error)) not in found:
+                    found[text] = diagnostic_of(error, instance)
+                    if error.key in instance.header.lines or text not in printed:
+                        click.echo(render(found[text]), err=True)
+                    printed.add(text)
     if not found:
         return selection
     return selection.with_file(instances=(), diagnostics=(*selection.file.diagnostics, *found.values()))

@@ -118,11 +118,13 @@ def command(
         print_json({"format": 1, **result.as_json()})
     else:
         _print_result(result, None if is_interrupted else steps)
-    if page is not None and result.trace is not None and not is_interrupted:
+    if is_interrupted:
+        raise click.Abort
+    if page is not None and result.trace is not None:
         output_trace(result.trace, "html", page)
-    if debugs and result.trace is not None and not is_interrupted:
+    if debugs and result.trace is not None:
         _say_why_not_stopped(debug_instance(instance, result.trace, state_map=state_map, line=to_line))
-    raise click.Abort if is_interrupted else click.exceptions.Exit(EXIT_CODES[result.verdict])
+    raise click.exceptions.Exit(EXIT_CODES[result.verdict])
 
 
 def _print_result(result: InstanceResult, steps: Sequence[str] | None) -> None:

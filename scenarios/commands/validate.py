@@ -14,7 +14,7 @@ from scenarios.commands.common import EXIT_CODES, PATH, json_option, print_json
 from scenarios.commands.output import printable
 
 if TYPE_CHECKING:
-    from checker.raft.validation.results import Deviation, Validation
+    from checker.raft.validation.results import Validation
 
 
 MOST_SHOWN = 10  # places where events are missing
@@ -78,12 +78,20 @@ def _lines(validation: Validation) -> Iterator[str]:
 
 def _as_json(validation: Validation) -> dict[str, Any]:
     found = validation.deviation
+    deviation = found and {
+        "file": found.place.file or None,
+        "line": found.place.line,
+        "server": found.server,
+        "text": found.text,
+        "logged": dict(found.logged),
+        "expected": dict(found.expected),
+    }
     return {
         "format": 1,
         "verdict": validation.verdict,
         "events": validation.events,
         "servers": list(validation.servers),
-        "deviation": None if found is None else _deviation_as_json(found),
+        "deviation": deviation,
         "missing": [
             {
                 "file": gap.place.file or None,
@@ -94,15 +102,4 @@ def _as_json(validation: Validation) -> dict[str, Any]:
             }
             for gap in validation.missing
         ],
-    }
-
-
-def _deviation_as_json(found: Deviation) -> dict[str, object]:
-    return {
-        "file": found.place.file or None,
-        "line": found.place.line,
-        "server": found.server,
-        "text": found.text,
-        "logged": dict(found.logged),
-        "expected": dict(found.expected),
     }

@@ -29,13 +29,13 @@ def serve(server: LanguageServer, incoming: BinaryIO, outgoing: BinaryIO) -> int
 def _read_content(incoming: BinaryIO) -> bytes | None:
     """Return the content of the next message, or None at the end of the stream."""
     fields: dict[bytes, bytes] = {}
-    while (line := incoming.readline()).strip() or not fields:
-        if not line:
-            return None
+    while line := incoming.readline():
         if line.strip():
             name, _, value = line.partition(b":")
             fields[name.strip().lower()] = value.strip()
-    if not line:
+        elif fields:
+            break
+    else:
         return None
     length = fields.get(b"content-length", b"")
     if not length.isdigit() or len(length) > 9:

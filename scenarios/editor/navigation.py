@@ -37,20 +37,21 @@ def hover(document: ScenarioDocument, number: int, column: int) -> tuple[Span, s
     """Return the word at a place with its help as Markdown, or None."""
     line, vocabulary = document.line(number), document.vocabulary
     word = _found_at(_WORD, line, column)
-    if word is None or re.search(r'(?<!\S)#|"', re.sub(r'"(?:\\.|[^"\\])*"', "", line[: word.start()])):
+    before = line[: word.start()] if word else ""
+    if word is None or re.search(r'(?<!\S)#|"', re.sub(r'"(?:\\.|[^"\\])*"', "", before)):
         return None
-    name, is_first = word[0], _LEAD.fullmatch(line, 0, word.start()) is not None
+    name, is_first = word[0], _LEAD.fullmatch(before) is not None
     if any(header.number == number for header in document.layout.header) and is_first:
         text = KEYS.get(name)
     elif is_first and name in vocabulary.verbs:
         text = describe_verb(vocabulary.verbs[name])
-    elif name.startswith("$") or line[: word.start()].split()[-1:] == ["call"]:
+    elif name.startswith("$") or before.split()[-1:] == ["call"]:
         span = definition(document, number, column)
         define = document.defines.get(name)
         code = define.line.code if define else document.line(span.line).strip() if span else None
         text = code and f"```scenario\n{code}\n```"
     else:
-        text = _meaning(document, name, is_field=line[: word.start()].endswith("."))
+        text = _meaning(document, name, is_field=before.endswith("."))
     return (Span(document.path, number, word.start() + 1, len(name)), text) if text else None
 
 
@@ -87,9 +88,10 @@ def definition(document: ScenarioDocument, number: int, column: int) -> Span | N
     if word[0].startswith("$"):
         return document.variables(number).get(word[0][1:])
     if line[: word.start()].split()[-1:] == ["call"]:
-        define = document.defines.get(word[0])
-        start = 0 if define is None else define.line.code.index(define.name, len("define"))
-        return None if define is None else define.line.span(start, start + len(define.name))
+        if (define := document.defines.get(word[0])) is None:
+            return None
+        start = define.line.code.index(define.name, len("define"))
+        return define.line.span(start, start + len(define.name))
     naming = re.compile(rf"\bas +({re.escape(word[0])})(?![\w-])")
     lines = (block.line for block in document.blocks() if block.line.number <= number)
     named = [one.span(*found.span(1)) for one in lines if (found := naming.search(one.code))]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
 
@@ -26,12 +26,12 @@ def fields_in_source(scenario: Path, app: str) -> list[str]:
 def fields_of_state(state: object) -> list[str]:
     """Return the keys or attributes of *state*."""
     if isinstance(state, Mapping):
-        return _public(iter(state))
+        return _public(state)
     slots = (name for kind in type(state).__mro__ for name in vars(kind).get("__slots__", ()))
-    return _public(iter((*getattr(state, "_fields", ()), *getattr(state, "__dict__", ()), *slots)))
+    return _public((*getattr(state, "_fields", ()), *getattr(state, "__dict__", ()), *slots))
 
 
-def _public(names: Iterator[object]) -> list[str]:
+def _public(names: Iterable[object]) -> list[str]:
     return [*dict.fromkeys(name for name in names if isinstance(name, str) and name.isidentifier() and name[0] != "_")]
 
 

@@ -7,6 +7,7 @@ from typing import Final, NamedTuple
 
 from checker.model.describing.description import assignments
 from checker.raft.system import RaftServer
+from checker.traces.fitting import cut_line
 from scenarios.editor.state_fields import fields_of_state
 from scenarios.language.tree import Statement
 from scenarios.runner.run import AnyRun
@@ -82,5 +83,4 @@ def _summary(fields: Mapping[str, str], first: Mapping[str, str]) -> str:
 
 
 def _shortened(text: str, longest: int) -> str:
-    text = " ".join(text.split())
-    return text if len(text) <= longest else f"{text[: longest - 1]}…"
+    return cut_line(" ".join(text.split()), longest)

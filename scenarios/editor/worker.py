@@ -73,21 +73,20 @@ def run_text(path: str, texts: dict[str, str]) -> dict[str, Any]:  # Any: JSON
         summary = "the file has errors" if problems else "the file has no statements"
         return {"ok": False, "summary": summary, "problems": [*map(asdict, problems)], "hints": [], "words": {}}
     sources = Sources({name: split_lines(text) for name, text in texts.items()})
-    results: list[InstanceResult] = []
-    shown: tuple[InstanceResult, StateRecorder] | None = None
+    runs: list[tuple[InstanceResult, StateRecorder]] = []
     for instance in loaded.instances:
         states = StateRecorder(path)
         result, _ = execute_guarded(instance, sources, {**HANDLERS, Statement: states})
-        results.append(result)
+        runs.append((result, states))
         problems += _problems_of(path, result)
-        if shown is None or (not result.ok and shown[0].ok) or (states.states and not shown[1].states and shown[0].ok):
-            shown = result, states
-    assert shown is not None, "the file has instances"
-    states, vocabulary = shown[1], loaded.instances[0].vocabulary
+
+    # The hints show the first run that failed, or else the first one that has states.
+    shown, states = min(runs, key=lambda run: (run[0].ok, run[0].ok and not run[1].states))
+    results, vocabulary = [result for result, _ in runs], loaded.instances[0].vocabulary
     firsts = {(problem.span, problem.text.partition("\n")[0]): problem for problem in reversed(problems)}
     return {
         "ok": all(result.ok for result in results),
-        "summary": _summary(results, shown[0]),
+        "summary": _summary(results, shown),
         "problems": [asdict(problem) for problem in reversed(firsts.values())],
         "hints": [(line, states.hint(line), states.details(line)) for line in sorted(states.states)],
         "words": {

@@ -57,6 +57,11 @@ class Explorer:
     _search: RunningSearch | None = field(default=None, init=False)
 
     @classmethod
+    def of_start(cls, session: ScenarioSession, title: str) -> Explorer:
+        """Return an explorer of a *session* that has no file. It saves runs in the current folder."""
+        return cls(RunTree.of(ScenarioPosition(session, title)), Path.cwd())
+
+    @classmethod
     def of_file(cls, session: ScenarioSession, at_line: int | None) -> Explorer:
         """Return an explorer of the file that *session* has opened. It begins after *at_line*."""
         start = ScenarioPosition(session, session.run.instance.header.title)
@@ -86,14 +91,14 @@ class Explorer:
 
     def select(self, request: Mapping[str, Any]) -> Json:
         """Return the view after the line `node`."""
-        return self._view(self._node(request["node"]), request)
+        return self._view(self._node(request), request)
 
     def execute(self, request: Mapping[str, Any]) -> Json:
         """Carry out `line` after the line `node`."""
-        return self._view(self.tree.execute(self._node(request["node"]).number, str(request["line"])), request)
+        return self._view(self.tree.execute(self._node(request).number, str(request["line"])), request)
 
-    def _node(self, number: object) -> RunLine:
-        if not isinstance(number, int) or not 0 <= number < len(self.tree.nodes):
+    def _node(self, request: Mapping[str, Any]) -> RunLine:
+        if not isinstance(number := request["node"], int) or not 0 <= number < len(self.tree.nodes):
             raise UsageError(f"there is no line {number!r}")
         return self.tree.nodes[number]
 
@@ -124,7 +129,7 @@ class Explorer:
             str(request.get("goal", "")).strip(),
             tuple(filter(None, (command.strip() for command in str(request.get("commands", "")).split(",")))),
         )
-        number = self._node(request["node"]).number
+        number = self._node(request).number
         self._search = search = RunningSearch(number, self.tree.position(number), wanted)
         search.thread = threading.Thread(target=search.run, name="search", daemon=True)
         search.thread.start()
@@ -171,7 +176,7 @@ class Explorer:
 
     def _file_to_save(self, request: Mapping[str, Any]) -> tuple[Path, SavedFile]:
         path = self._new_file(str(request["name"]))
-        return path, self.tree.position(self._node(request["node"]).number).save(str(request["title"]), path)
+        return path, self.tree.position(self._node(request).number).save(str(request["title"]), path)
 
     def _new_file(self, name: str) -> Path:
         """Return the path of the new file *name*. Raise UsageError for anything but the plain name of a new file."""

@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import Any, TypeAlias
 
 from attrs import field, frozen
 
 from checker.traces.trace import ActorLog
-
-if TYPE_CHECKING:
-    pass
 
 Json: TypeAlias = dict[str, Any]  # the boundary: what json.dumps takes
 
@@ -87,17 +84,6 @@ class SearchSummary:
     lines: Sequence[str]
     sentence: str
     is_cut: bool = False
-
-    @classmethod
-    def after(cls, lines: Sequence[str], states: int, *, violated: str, is_complete: bool) -> SearchSummary:
-        """Return the result of a search of *states*, with a sentence. *violated* is empty if *lines* reach a goal."""
-        if lines or violated:
-            way = "one line" if len(lines) == 1 else f"{len(lines)} lines"
-            end = f"{violated} is violated" if violated else "the goal"
-            return cls(lines, f"found in {states:,} states, {way} from here: {end}")
-        if not is_complete:
-            return cls((), "nothing found so far: the search was stopped", is_cut=True)
-        return cls((), f"nothing found: all {states:,} states within these bounds were searched")
 
 
 @frozen

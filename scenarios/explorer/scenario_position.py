@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 from attrs import evolve, frozen
 
 from checker.errors import UsageError
+from checker.grouping import grouped
 from checker.model.abilities import abilities_of
 from checker.model.describing.message_text import kind_of
 from checker.model.properties import as_property, properties_for, without_states
@@ -93,11 +94,9 @@ class ScenarioPosition:
         return ScenarioPosition(session, self.title), [tuple(map(_broken_by, each)) for each in failures]
 
     def actors(self) -> tuple[ActorView, ...]:
-        events: dict[str, list[NextEvent]] = {name: [] for name in self.session.cluster.names}
-        for event in self.session.events():
-            events[event.server].append(event)
+        events = grouped((event.server, event) for event in self.session.events())
         with self.session.importing():
-            return tuple(self._actor(name, own) for name, own in events.items())
+            return tuple(self._actor(name, events.get(name, [])) for name in self.session.cluster.names)
 
     def _actor(self, name: str, events: list[NextEvent]) -> ActorView:
         cluster = self.session.cluster
@@ -118,13 +117,12 @@ class ScenarioPosition:
         rest = envelope.text.removeprefix(kind).strip()
         own = [event for event in events if event.message == envelope.number]
         holds = self.session.cluster.messages.holds_on(envelope)
-        held = f"held by {' '.join(holds)}" if holds else ""
         fields = sent_message(envelope, self.session.cluster.system).own
         return WaitingMessage(
             kind,
             envelope.source,
             rest,
-            held or _STAGES[envelope.stage],
+            f"held by {' '.join(holds)}" if holds else _STAGES[envelope.stage],
             tuple(_choice(event) for event in own if event.verb == "deliver"),
             tuple(_choice(event) for event in own if event.verb in _FAULTS),
             "" if fields is None else fields.description().text,
@@ -145,7 +143,13 @@ class ScenarioPosition:
             progress=progress,
             stop=stop,
         )
-        return SearchSummary.after(found.lines, found.states, violated=found.violated, is_complete=found.is_complete)
+        if found.lines or found.violated:
+            way = "one line" if len(found.lines) == 1 else f"{len(found.lines)} lines"
+            end = f"{found.violated} is violated" if found.violated else "the goal"
+            return SearchSummary(found.lines, f"found in {found.states:,} states, {way} from here: {end}")
+        if not found.is_complete:
+            return SearchSummary((), "nothing found so far: the search was stopped", is_cut=True)
+        return SearchSummary((), f"nothing found: all {found.states:,} states within these bounds were searched")
 
     def save(self, title: str, path: Path) -> SavedFile:
         """Return the new file for *path* that ends here, after a run of it. Raise UsageError if there can be none."""

@@ -60,7 +60,8 @@ class RunTree:
         for each in after.broken():
             known[each.name] -= 1
             fresh += [each] if known[each.name] < 0 else []
-        return self._add(number, text, None, origin, after, tuple(fresh))
+        self.nodes.append(RunLine(len(self.nodes), number, text, None, origin, after, tuple(fresh)))
+        return self.nodes[-1]
 
     def position(self, number: int) -> ScenarioPosition:
         """Return the position after the node *number*."""
@@ -81,19 +82,6 @@ class RunTree:
             node = self.execute(node.number, line, "search")
         return node
 
-    def _add(
-        self,
-        parent: int,
-        text: str,
-        line: int | None,
-        origin: Origin,
-        position: ScenarioPosition | None,
-        broken: tuple[BrokenProperty, ...],
-    ) -> RunLine:
-        node = RunLine(len(self.nodes), parent, text, line, origin, position, broken)
-        self.nodes.append(node)
-        return node
-
     def run_file(self, start: ScenarioPosition) -> str:
         """Add the statements of the file of *start*. Return why the run ends early, or an empty text."""
         position, number, lines = start, 0, list(start.session.next_lines)
@@ -110,7 +98,8 @@ class RunTree:
             for place, each in enumerate(broken, start=1):
                 line, text = lines.pop(0)
                 kept = position if place == count else None
-                number = self._add(number, text, line, "file", kept, each).number
+                parent, number = number, len(self.nodes)
+                self.nodes.append(RunLine(number, parent, text, line, "file", kept, each))
         return ""
 
     def place_of(self, line: int | None) -> int:

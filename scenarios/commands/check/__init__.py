@@ -96,10 +96,17 @@ def _check(options: CheckOptions, form: OutputFormat, stop: Callable[[], bool]) 
                 if (sampled := instead_of_liveness(options, subject)) is not None:
                     options, subject = sampled, context.with_resource(subject_of(sampled))
             so_far.known = findings_for(baseline, subject.name)
-            told: dict[str, Any] = {"known": so_far.known, "on_finding": so_far.on_finding}
             with forced(*SEARCH_SHARES), redirect_stdout(printed):
                 loading_s, ACTIVITY.status = time.perf_counter() - begin_s, "searching"
-                options, report = search(options, subject, so_far.on_progress, stop, loading_s=loading_s, **told)
+                options, report = search(
+                    options,
+                    subject,
+                    so_far.on_progress,
+                    stop,
+                    loading_s=loading_s,
+                    known=so_far.known,
+                    on_finding=so_far.on_finding,
+                )
                 is_forced = is_interrupted_here()
     except ForcedStop:
         return last_words()

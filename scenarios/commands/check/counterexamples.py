@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -12,12 +12,14 @@ from checker.model.properties import Property, as_property
 from checker.model.temporal import Eventually
 from checker.raft.adapter import RaftAdapter
 from checker.raft.application_contract import CONTRACT
-from checker.raft.simulation.cluster import retried_serial
+from checker.raft.simulation.cluster import reference_of, retried_serial
 from checker.raft.system import RaftSystem
 from checker.search.report import Counterexample
 from checker.simulation import RECOVERS
 from checker.traces.trace import SCRIPT
 from checker.traces.variants import TraceVariant
+from scenarios.commands.check.flags import CheckOptions
+from scenarios.commands.systems import commands_of, reference_in
 from scenarios.language.header import property_name
 from scenarios.language.loaded import Header
 from scenarios.raft.builtin.dialect import BuiltInRaft
@@ -51,8 +53,9 @@ def scenario_of_system(failure: Counterexample, header: Header, place: Path, ori
         texts = dict(header.settings) | {name: text_of_setting(value) for name, value in values.items()}
         header = evolve(header, settings=tuple(texts.items()))
     setup = own_dialect(evolve(header, is_system_replaced=True, server_count=drawn or header.server_count), "")
-    setup.references = _needed(setup, failure.property)
-    name = _name_in_header(setup, failure.property)
+    name, keys = _name_in_header(setup, failure.property), ("eventually", "invariant")
+    # The file leaves out the user's other properties, whose bugs must not fail it.
+    setup.references = [(key, one) for key, one in setup.references if key not in keys or property_name(one) == name]
     if (failure.trace.loop is None or name == RECOVERS) and name not in (one.name for one in setup.temporal_properties):
         try:
             return scenario_of_run(setup, failure, name, place, origin)
@@ -133,33 +136,35 @@ def _name_in_header(setup: Dialect, violated: str) -> str:
     return violated
 
 
-def _needed(setup: Dialect, violated: str) -> list[tuple[str, str]]:
-    """Return the references of *setup* without the user's other properties, whose bugs must not fail this file."""
-    name, keys = _name_in_header(setup, violated), ("eventually", "invariant")
-    return [(key, one) for key, one in setup.references if key not in keys or property_name(one) == name]
-
-
 def scenario_of_raft(
     failure: Counterexample,
+    options: CheckOptions,
     system: RaftSystem,
     headers: Mapping[str, str],
-    *,
-    commands: Sequence[str],
-    network: str,
-    properties: Iterable[Property] | None,
+    properties: Iterable[Property],
     place: Path,
     origin: Mapping[str, str],
 ) -> str:
-    """Return the scenario for the file *place*. *headers* build *system*, whose client sends *commands* in turn.
+    """Return the scenario for the file *place*. *headers* have the application and the options of *system*.
 
-    *properties* is None for a run that never ends. Raise ValueError if no scenario can show the run.
+    Raise ValueError if no scenario can show the run.
     """
+    own = [reference_in(place, reference) for reference in options.invariants]
+    is_own = failure.property in (reference.rpartition(":")[2] for reference in own)
+    invariants = ", ".join(filter(None, (*own, None if is_own else reference_of(failure.property))))
+    lines = {**headers, "state_map": options.state_map, "invariant": invariants}
+    headers = {name: text for name, text in lines.items() if text}
     drawn = failure.space.system
     servers = len(drawn.configuration.voters if isinstance(drawn, RaftSystem) else system.actors)
     parts = plain_parts(servers, system.states, find_application(headers["app"])[1], headers)
-    spares = tuple(str(actor) for actor in failure.space.system.actors if actor not in parts.servers)
-    parts = evolve(parts, joining=spares, are_spares_running=True)
-    setup = BuiltInRaft(evolve(parts, commands=tuple(commands), delivers_twice=network == "ever-sent"))
-    if properties is None:
+    parts = evolve(
+        parts,
+        joining=tuple(str(actor) for actor in drawn.actors if actor not in parts.servers),
+        are_spares_running=True,
+        commands=commands_of(headers["app"], options.operations),
+        delivers_twice=options.network == "ever-sent",
+    )
+    setup = BuiltInRaft(parts)
+    if options.eventually:  # The run never ends.
         return str(recovery_file(setup, failure, handlers=HANDLERS, headers=origin, place=place))
     return scenario_of_run(setup, failure, failure.property, place, origin, properties=properties)

@@ -184,10 +184,7 @@ def _print_runs(report: Report, *, is_brief: bool) -> None:
     """Print the counterexamples and the run to the goal. A brief failure only names the runs that are warnings."""
     from checker.views import print_text
 
-    traces = [found.trace for found in report.violations]
-    if report.reached is not None:
-        traces.append(report.reached.trace)
-    for trace in traces:
+    for trace in (run.trace for run in (*report.violations, report.reached) if run is not None):
         print_text(trace, brief=is_brief)
         click.echo("")
     for departure in report.departures:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import time
 from collections.abc import Collection
-from typing import Any
 
 from attrs import evolve
 
@@ -50,9 +49,6 @@ class PartialResults:
     def without_report(self) -> BaselineResult:
         """Return the result of a search that has returned no report."""
         progress = self._progress if self._options.bounds else None  # random simulation counts events instead
-        fields: dict[str, Any] = dict.fromkeys(("transitions", "distinct_steps", "deadlocks", "pruned"), 0)
-        fields |= dict.fromkeys(("visited_bytes", "disk_bytes", "compile_seconds", "collision_probability"), 0)
-        fields |= {name: {} for name in ("sometimes", "marks", "events", "first_depth")}
         report = Report(
             verdict="unknown",
             system=self._options.reference or "",
@@ -64,7 +60,18 @@ class PartialResults:
             violations=(),
             reached=None,
             never_enabled=(),
-            **fields,
+            transitions=0,
+            distinct_steps=0,
+            deadlocks=0,
+            pruned=0,
+            visited_bytes=0,
+            disk_bytes=0,
+            compile_seconds=0,
+            collision_probability=0,
+            sometimes={},
+            marks={},
+            events={},
+            first_depth={},
         )
         reached = f"after {counted(report.states, 'state')}" if progress else "before the search had a result"
         return self.with_lost_findings(BaselineResult("unknown", report, f"interrupted {reached}"))

@@ -206,11 +206,11 @@ def _numbers(
     numbers = {}
     other_option, other_names = other
     for name, text in pairs(texts, f"--{option}", "timeouts=2" if option == "bound" else "time=60").items():
-        if name not in names and name in other_names:
-            raise UsageError(f"{name} is a {other_option}, not a {option}: write --{other_option} {name}={text}")
-        if name not in names and option == "bound" and (hint := disk_budget_hint(name)):
-            raise UsageError(f"no event of this system spends the bound {name!r}; {hint}")
         if name not in names:
+            if name in other_names:
+                raise UsageError(f"{name} is a {other_option}, not a {option}: write --{other_option} {name}={text}")
+            if option == "bound" and (hint := disk_budget_hint(name)):
+                raise UsageError(f"no event of this system spends the bound {name!r}; {hint}")
             raise UsageError(f"there is no {option} {name!r}; {did_you_mean(name, (*names, *other_names))}")
         if not text.isdecimal():
             raise UsageError(f"the {option} {name} is {text!r}; write a whole number, 0 or more, as in {name}=2")

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -224,16 +223,20 @@ def _built_in(options: CheckOptions) -> Subject:
         kept = _without_ignored(options, [*RAFT_PROPERTIES, *history])
         properties = [*_stepwise(kept), *own.values(), *(one for one in history if one in kept)]
     headers = {"app": app, "options": ", ".join(map("=".join, chosen.items()))}
-    write = partial(_write_built_in, evolve(options, invariants=tuple(own)), plain, headers, properties)
-    references = {one.name: reference for reference, one in own.items()}
-    network = options.network or "unordered"
+
+    def write(failure: Counterexample, place: Path, origin: Mapping[str, str]) -> str:
+        from scenarios.commands.check.counterexamples import scenario_of_raft  # slow to import: the whole runner
+
+        distinct = evolve(options, invariants=tuple(own))
+        return scenario_of_raft(failure, distinct, plain, headers, _stepwise(properties), place, origin)
+
     return Subject(
         system=system,
         name=plain.name_in_reports(options.state_map),
         properties=properties,
-        network=network,
+        network=options.network or "unordered",
         write=write,
-        references=references,
+        references={one.name: reference for reference, one in own.items()},
     )
 
 
@@ -260,32 +263,3 @@ def _with_clients(options: CheckOptions, plain: Any) -> Any:  # Any: a RaftSyste
         return plain
     requests = [Request("c1", operation, text) for text, operation in operations.items()]
     return RaftSystem(plain.states, servers=servers, operations=plain.operations, requests=requests)
-
-
-def _write_built_in(
-    options: CheckOptions,
-    plain: Any,
-    headers: Mapping[str, str],
-    properties: Sequence[Property],
-    failure: Counterexample,
-    place: Path,
-    origin: Mapping[str, str],
-) -> str:
-    from checker.raft.simulation.cluster import reference_of
-    from scenarios.commands.check.counterexamples import scenario_of_raft
-    from scenarios.commands.systems import commands_of, reference_in
-
-    own = [reference_in(place, reference) for reference in options.invariants]
-    is_own = failure.property in (reference.rpartition(":")[2] for reference in own)
-    invariants = ", ".join(filter(None, (*own, None if is_own else reference_of(failure.property))))
-    lines = {**headers, "state_map": options.state_map, "invariant": invariants}
-    return scenario_of_raft(
-        failure,
-        plain,
-        {name: text for name, text in lines.items() if text},
-        commands=commands_of(headers["app"], options.operations),
-        network=options.network or "unordered",
-        properties=None if options.eventually else _stepwise(properties),
-        place=place,
-        origin=origin,
-    )

@@ -11,7 +11,7 @@ from typing import Any, Final
 from urllib.parse import quote
 
 from checker.model.system_info import SystemInfo
-from scenarios.commands.results.annotations import Annotation
+from scenarios.commands.results.annotations import Annotation, repository_root
 from scenarios.commands.results.github import path_in_repository
 from scenarios.language.terms import Span
 from scenarios.raft.words import INVARIANTS
@@ -69,7 +69,7 @@ def _place_of_command() -> Span:
     It is the workflow that runs the command, or else the project's settings, or the project's folder.
     """
     workflow = re.search(r"\.github/workflows/[^@]+", os.environ.get("GITHUB_WORKFLOW_REF", ""))
-    root = Path(os.environ.get("GITHUB_WORKSPACE") or ".")
+    root = repository_root()
     files = [root / name for name in (*([workflow[0]] if workflow else ()), "pyproject.toml", "README.md")]
     return Span(str(next(filter(Path.is_file, files), root)), 1, 1, 0)
 
