@@ -9,6 +9,7 @@ coverage.py only writes the result. Its tracer would compete with that of preemp
 
 from __future__ import annotations
 
+import atexit
 import os
 import sys
 from collections import defaultdict
@@ -71,6 +72,7 @@ class LineRecorder:
         if self.is_on:
             return
         self.is_on = True
+        atexit.register(self._stop)
         files = (vars(module).get("__file__") for module in [*sys.modules.values()] if type(module) is ModuleType)
         self._unknown.update(filter(is_user_file, filter(None, files)))
         if _MONITORING and _MONITORING.get_tool(_TOOL):
@@ -85,6 +87,10 @@ class LineRecorder:
             self._obstacle = "this build of Python has an unknown memory layout"
         else:
             self.events.update(_CODE_EVENTS, _TRACER_EVENTS)
+
+    def _stop(self) -> None:
+        """Ignore all further events. The audit hook outlives this module's variables when Python exits."""
+        self.events.clear()
 
     def on_audit_event(self, event: str, arguments: tuple[Any, ...]) -> None:
         """Watch the code that is about to run, or to become a function. The audit hook calls this, also in steps."""

@@ -149,3 +149,24 @@ def test_the_interruption_of_a_step_is_not_taken_for_a_debugger(tmp_path):
     done = subprocess.run([sys.executable, "main.py"], cwd=tmp_path, capture_output=True, text=True, check=True)
 
     assert done.stdout.split() == ["False", str(sys.version_info < (3, 12))]
+
+
+LATE_FINALIZER = """\
+import os, sys
+from checker.objects.ground import line_coverage
+from checker.objects.world.refusals import record_lines
+class Late:
+    def __del__(self, run=eval, code=compile("1", "late.py", "eval"), write=os.write, module=line_coverage):
+        run(code, {"__builtins__": {}})
+        write(1, b"cleared" * (module.LINES is None))
+record_lines()
+sys.late = Late()  # Python clears `sys` after the other modules.
+"""
+
+
+def test_code_can_run_while_python_clears_its_modules(tmp_path):
+    (tmp_path / "main.py").write_text(LATE_FINALIZER)
+
+    done = subprocess.run([sys.executable, "main.py"], cwd=tmp_path, capture_output=True, text=True, check=True)
+
+    assert (done.stdout, done.stderr) == ("cleared", "")
