@@ -14,6 +14,7 @@ from checker.model.describing.step_differences import describe_result, explain_d
 from checker.model.determinism.second_process import (
     BEGIN,
     MAX_STEPS,
+    SWITCH,
     CannotCompare,
     Difference,
     RecordedStep,
@@ -93,6 +94,7 @@ def rule_against(system: System, taken: RecordedStep, difference: Difference) ->
     )
     if event is BEGIN:
         return None, f"{reason}, while the node is made"
+    reason += f"; if a library does that harmlessly, {SWITCH}=off skips this test"
     rule = StepRule(DETERMINISTIC_STEP, lambda *step: reason if step[:3] == taken[:3] else None)
     return rule, f"{reason}; no run to this step was found again, so the trace has no events"
 

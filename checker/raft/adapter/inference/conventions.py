@@ -23,6 +23,7 @@ _UNGUARDED: Final = (
     "Let command= call the code that checks for a leader, or declare that it does not: "
     'habits=["unguarded_commands"]. If your clients do call this code, the Raft has a bug, which trial=False shows'
 )
+_UNREAD: Final = "If the messages cannot show their types, trial=False checks what the servers' fields show."
 
 
 class Inferred(NamedTuple):
@@ -55,7 +56,7 @@ def infer(stated: Conventions, size: int | None, *, is_strict: bool, is_guarded:
         if is_strict or not drafter.has_started:
             raise AdapterError("\n  ".join([str(error), *source.messages.described_samples()])) from error
     if is_strict and source.messages.missing:
-        raise AdapterError("\n".join(source.messages.notes))
+        raise AdapterError("\n".join([*source.messages.notes, _UNREAD]))
     if is_strict and is_guarded and drafter.missing_guard:
         raise AdapterError(f"{drafter.missing_guard}. {_UNGUARDED}")
     fields = {name: guess for name, guess in source.fields.items() if guess.code and hinted_path(name) in guess.place}

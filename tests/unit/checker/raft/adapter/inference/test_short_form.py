@@ -116,6 +116,7 @@ def test_a_bug_of_the_program_is_found(run):
             {"server": FORM["server"].replace("s.server.role", '"leader"'), "decode": "lambda _: {}"},
             "leads from its start",
         ),
+        ({"decode": "lambda data: {}"}, "cannot show their types, trial=False"),
     ],
 )
 def test_a_mistake_is_named_with_its_way_out(run, changes, words):
