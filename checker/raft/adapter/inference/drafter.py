@@ -452,7 +452,7 @@ class Drafter:
         source = self.source
         ends = ((source.messages.last_index(content), values) for content, values in cluster.sent_by_first)
         appends = [(end, values) for end, values in ends if end is not None]
-        seen = Observation(start, elected, cluster.everybody(), cluster.history, appends)
+        seen = Observation(start, elected, cluster.everybody(), cluster.history, appends, cluster.of_others())
         server = guess_server(seen, source.hinted_options.get("first_index"), has_fixed_size=bool(source.size_reason))
 
         def is_hinted(name: str) -> bool:

@@ -35,7 +35,7 @@ class Observation:
     """The values of all servers at the start, after the election of the first one, and after its two commands.
 
     `history` has the values of the first server after each of its steps. `appends` has the last index of each
-    AppendEntries that it has sent, with its values at that moment.
+    AppendEntries that it has sent, with its values at that moment. `others` has values of the other servers in between.
     """
 
     start: Sequence[Values]
@@ -43,6 +43,7 @@ class Observation:
     end: Sequence[Values]
     history: Sequence[Values]
     appends: Sequence[tuple[int, Values]]
+    others: Sequence[Values] = ()
 
     def always_has(self, path: str) -> bool:
         """Check whether an adapter can read *path* from each server, in every role."""
@@ -201,10 +202,10 @@ def _guess_term(seen: Observation) -> Guess:
 
 def _guess_vote(seen: Observation, *, has_fixed_size: bool) -> Guess:
     for path in _by_name((path for path in seen.end[0] if "vote" in _last_name(path)), "votedfor"):
-        nobody, *later = _changes(seen.history, path)
-        vote = later[0] if later else None  # a leader may clear its own
-        is_shared = any(values.get(path) == vote for values in seen.elected[1:])
         is_named = _last_name(path) == "votedfor" or path == hinted_path("vote")  # a voter may forget its vote
+        nobody, *later = _changes([*seen.history, *(seen.others if is_named else ())], path)
+        vote = later[0] if later else None  # a leader may clear its own, or never store it
+        is_shared = any(values.get(path) == vote for values in seen.elected[1:])
         is_likely = path in seen.start[0] and (is_shared or is_named)
         if not is_likely or type(vote) not in (int, str):
             continue

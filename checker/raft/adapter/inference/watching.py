@@ -93,6 +93,10 @@ class UnknownServers:
         """Return the values of each server now."""
         return [self.values(actor) for actor in self.system.actors]
 
+    def of_others(self) -> list[Values]:
+        """Return all values that were read of other servers than the first one, the earliest first."""
+        return [values for (actor, _), values in self._values.items() if actor != self.first]
+
     def fork(self) -> UnknownServers:
         """Return a copy that continues independently."""
         other = copy(self)

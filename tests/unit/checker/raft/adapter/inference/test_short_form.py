@@ -270,3 +270,15 @@ def test_an_error_of_the_adapter_names_the_failed_write_before_it(run):
 
     with pytest.raises(AdapterError, match=r"after a simulated write failed; .*opt_out=\[.disk_faults.\]"):
         cluster.fire(0, "timeout")
+
+
+@pytest.mark.extended
+def test_a_vote_is_read_that_only_a_voter_shows_until_its_first_heartbeat(run):
+    omits_its_own = '"candidate", self.term + 1, self.name', '"candidate", self.term + 1, None'
+    clears = "commit: int) -> None:\n", "commit: int) -> None:\n        self.vote = None\n"
+    fields = FORM["server"].replace("role=", "vote=s.server.vote, role=")
+
+    code, text = run(edits=[omits_its_own, clears], server=fields)
+
+    assert code != 2, text
+    assert any("vote is read as" in reason for reason in runpy.run_path("form.py")["raft"]._conventions.reasons)
