@@ -6,7 +6,7 @@ import time
 from collections import namedtuple
 from dataclasses import dataclass
 from enum import Enum
-from itertools import islice, starmap
+from itertools import islice, product, starmap
 from pathlib import Path
 
 import pytest
@@ -269,3 +269,21 @@ def test_live_messages_are_read_like_saved_ones():
 
     for message in ({"type": "append_reply", "grant": True, "entries": e} | c for e in shapes for c in changes):
         assert reader.live_message(message) == reader.read_message(message)
+
+
+def test_a_message_is_read_the_same_after_other_messages():
+    def translate(message):
+        kind, body = message
+        return {"type": kind, "term": body["term"], "entries": body["log"], "grant": body["ok"] is True}
+
+    def new_reader():
+        return Reader(system, None, translate, None, 1)
+
+    system = RaftAdapter(small_raft.cluster).system
+    reader = new_reader()
+    body = {}  # one object that changes, as in a program that reuses its buffer
+    kinds, logs = ("append", "append_reply"), ([], [[1, "a"]], [[2, "a"]], [[1, Path("no plain data")]])
+
+    for kind, term, log, ok in 2 * [*product(kinds, (1, 2), logs, (True, 1, False))]:
+        body.update(term=term, log=log, ok=ok)
+        assert reader.read_message((kind, body)) == new_reader().read_message((kind, body))

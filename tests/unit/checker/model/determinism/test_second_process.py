@@ -38,6 +38,7 @@ def test_a_step_that_depends_on_the_hash_of_text_is_found() -> None:
         (failure,) = report.violations
         assert (failure.property, len(failure.schedule)) == (DETERMINISTIC_STEP, 3)
         assert "a handles go differently in a process with another hash seed: marks = (" in failure.reason
+        assert f"{SWITCH}=off skips this test" in failure.reason
 
 
 def test_the_report_tells_how_many_steps_were_compared(monkeypatch: pytest.MonkeyPatch) -> None:
