@@ -4,9 +4,9 @@ A system turns on each opt-in of its edition that it can support. The edition is
 of the project whose file creates the system. The current folder does not matter, so each process and each saved
 counterexample that loads the system has the same edition.
 
-To add a demand, add a row to `OPT_INS` with the next release. A released edition never changes. A Raft then has the
-name in `RaftAdapter.features`, and any other system in `edition_of(system).opt_ins`. If not every Raft can support the
-demand, add its condition to `checker/raft/adapter/opt_ins.py`.
+To add a demand, add a row to `OPT_INS` with the next release. A Raft then has the name in `RaftAdapter.features`, and
+any other system in `edition_of(system).opt_ins`. If not every Raft can support the demand, add its condition to
+`checker/raft/adapter/opt_ins.py`. A released edition changes only to correct a wrong verdict.
 """
 
 from __future__ import annotations
