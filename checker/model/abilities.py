@@ -187,6 +187,8 @@ class Abilities:
     """Take a step of the user's application again, as `HandlerCall.repeat` does."""
     APPLICATION_SEARCH: str | None = None
     """The `module:name` of a search of the application alone: see `checker/simulation/application.py`."""
+    _has_own_application: bool = False
+    """True if the user wrote the application. Only `APPLICATION_SEARCH` tests its contract."""
 
     # --- the scope of a verdict ---------------------------------------------------------------------------------------
 

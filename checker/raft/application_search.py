@@ -48,7 +48,6 @@ from checker.traces.replay import Properties, replay_in_space
 from checker.traces.trace import Violation
 from raftframe import Role
 from raftframe import messages as msg
-from raftframe.checked_app import own_app
 from raftframe.fast_evolve import fast_evolve
 from raftframe.values import key_of
 
@@ -69,8 +68,7 @@ def search_application(problem: SearchProblem, seed: int, progress: Callable[[in
     system = problem.space.system
     assert isinstance(system, RaftSystem)
     invariants = [one for one in problem.properties.invariants if _is_own(one)]
-    app = system.states.app
-    if not invariants and origin_of(type(own_app(app)).__module__) != "foreign":
+    if not invariants and not system._has_own_application:
         return None
     cluster = _FaultFreeCluster(evolve(problem.space, monitors=(), step_rules=()))
     if not cluster.elect():

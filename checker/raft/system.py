@@ -20,6 +20,7 @@ from attrs import evolve, field, frozen
 
 import raftframe
 from checker.model.describing.debugging import DEBUGGING
+from checker.model.determinism.reachable_code import origin_of
 from checker.model.properties import Property
 from checker.model.renaming import rename_actors
 from checker.model.system import (
@@ -475,6 +476,10 @@ class RaftSystem:
             yield from command_features(self.operations, self.states.app, bounds, properties)
         yield from option_features(self.states.options)
         yield from features_of_one_server(properties) if len(self.actors) == 1 else ()
+
+    @property
+    def _has_own_application(self) -> bool:
+        return origin_of(type(own_app(self.states.app)).__module__) == "foreign"
 
     # For drivers that steer a cluster by hand
 

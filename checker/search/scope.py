@@ -36,6 +36,8 @@ def with_scope(report: Report, problem: SearchProblem) -> Report:
     temporal = () if problem.liveness is None else problem.liveness.properties
     list_features = abilities_of(space.system).features_to_report or abilities_of(space.system).features
     features: tuple[Feature, ...] = (*list_features(space.bounds, given),) if list_features else ()
+    if report.sampling is None and abilities_of(space.system)._has_own_application:
+        features += (Feature("application_contract", frozenset(), "a search without --bound"),)
     unchecked = {*checked.silent, *(feature.disables for feature in features)}
     names = (*(one.name for one in given if one.name not in unchecked), *(one.name for one in temporal))
     seen = {*report.happened, *(mark for mark, count in report.marks.items() if count)}

@@ -161,6 +161,22 @@ def test_check_compares_replicas_of_an_application_without_snapshots(call: Call)
     assert (code, "at one replica" in out) == (1, True)
 
 
+OWN_APP = f"--app={__name__}:Store", "--command=put a 1"
+BOUNDS = "--bound=timeouts=1", "--bound=commands=1"
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    ("flags", "is_listed"),
+    [((*OWN_APP, *BOUNDS), True), ((*OWN_APP, "--runs=1"), False), (BOUNDS, False)],
+    ids=["bounded", "random", "shipped"],
+)
+def test_a_bounded_pass_lists_the_contract_as_not_checked(call: Call, flags: tuple[str, ...], is_listed: bool) -> None:
+    _, out, _ = call("check", *flags, "--json")
+
+    assert ({"name": "application_contract", "why": "off"} in json.loads(out)["missed"]) == is_listed
+
+
 class CountsOnSelf(Store):
     count = 0
 

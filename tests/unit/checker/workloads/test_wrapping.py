@@ -36,7 +36,7 @@ WITHHELD = {
     "only a RaftAdapter asks its own system": {"is_partial", "protocol_version", "visible", "wants_hold", "wrappers"},
     "only a Raft has them, and it has its own clients": {
         *("APPLICATION_SEARCH", "commands_between", "show_step", "deadlines", "scripted_kinds"),
-        *("describe_own_message", "describe_own_state", "reader", "_default_properties"),
+        *("describe_own_message", "describe_own_state", "reader", "_default_properties", "_has_own_application"),
     },
 }
 
