@@ -1,7 +1,7 @@
 """Completes the markers that put each test into a tier.
 
-A test is `slow` if it takes half a second or more, and quicker tests find the same faults. All searches by several
-machines are slow too, because `make test` does not install Ray. A seeded bug needs a test that is not slow.
+docs/internals/testing.md says what each tier is for. All searches by several machines are `slow`, because `make test`
+does not install Ray. A seeded bug needs a test that is not slow.
 
 A test is `long` if CI has no time for it. On a slow machine, that is a test over 12 s, a case over 1.5 s beside a
 cheaper one, or a test over 5 s that would stand for its file. Tests of releases, documents, browsers and several
