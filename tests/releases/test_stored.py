@@ -128,6 +128,7 @@ def test_a_checkpoint_of_raft_is_resumed_or_left_alone(release, tmp_path, caplog
     assert release in ("0.1.0", "0.2.0", "0.3.0") or "cannot be continued" not in caplog.text
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("release", "folder", "system", "bound", "states", "restarts"),
     [
@@ -359,6 +360,7 @@ def test_a_trace_of_a_stuck_cluster_that_names_no_demand_still_fails(tmp_path):
     assert (code, report["reason"].partition(":")[0]) == (1, "recovers")
 
 
+@pytest.mark.extended
 @since("0.4.0")
 def test_recorded_failures_are_still_known(release, tmp_path):
     expected = sample(release, "known_failures.tar.xz", tmp_path)

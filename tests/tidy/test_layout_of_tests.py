@@ -1,5 +1,7 @@
 """The tests of a module can be found, moved and deleted."""
 
+import pytest
+
 from tests.selection.tiers import read_list
 
 from .repository import ROOT, imports, python_files, shown
@@ -16,6 +18,7 @@ def test_the_folders_of_unit_tests_mirror_the_source():
     assert {folder for folder in folders if not (UNIT / folder / "__init__.py").exists()} == set()
 
 
+@pytest.mark.extended
 def test_no_test_file_is_imported():
     wrong = [
         f"{shown(path)} imports {name}; move that into a module without tests"

@@ -121,6 +121,7 @@ def test_a_short_check_of_an_adapter_loads_no_compiler_and_no_mutants() -> None:
     assert not loaded & {"numpy", "numba", "llvmlite", "scipy", "networkx", "rich", "checker.raft.mutants"}
 
 
+@pytest.mark.extended
 def test_a_check_that_passes_loads_no_runner_of_scenarios() -> None:
     """Imports are most of the time of a second run with `--reuse-steps`."""
     loaded = _loaded_by("check", "--bound", "timeouts=1")

@@ -137,6 +137,7 @@ def test_the_race_is_found():
 """
 
 
+@pytest.mark.extended
 def test_code_in_a_folder_with_our_name_is_the_users(python: Python, tmp_path: Path) -> None:
     (tmp_path / "checker").mkdir()
     (tmp_path / "checker" / "test_shop.py").write_text(SHOP, encoding="utf-8")

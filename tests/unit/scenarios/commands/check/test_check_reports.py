@@ -144,6 +144,7 @@ counter = ObjectSystem(["a"], lambda *_: SimpleNamespace(count=0), events={"coun
 """
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("limit", "is_unfinished"), [(24, True), (3, False)])
 def test_an_unfinished_shrink_says_so_in_the_text_and_in_the_report_of_the_json(call, limit, is_unfinished):
     Path(file := f"counter_{limit}.py").write_text(COUNTER.replace("LIMIT", str(limit)))
