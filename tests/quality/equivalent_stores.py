@@ -7,6 +7,7 @@ raftframe selects a runtime from the names in the code, so each variant is a tex
 from __future__ import annotations
 
 import itertools
+from collections.abc import Iterator
 from typing import NamedTuple
 
 TRANSPORTS = ("send", "stream", "datagram")
@@ -406,3 +407,26 @@ def _exists(variant: Variant) -> bool:
 
 
 VARIANTS = [*filter(_exists, itertools.starmap(Variant, itertools.product(BUGS, TRANSPORTS, RUNTIMES, CLOCKS)))]
+
+# Each bug has a row, and each of RUNTIMES has a column. Transports and clocks are placed so that any two values meet in
+# some variant, and so that no two variants have the same transport, runtime and clock.
+_PAIRWISE_TABLE = """
+reply_before_write   datagram-polling  stream-tick       stream-timer      send-polling      send-tick
+missing_sync         datagram-tick     datagram-timer    send-timer        stream-timer      stream-polling
+rewrite_in_place     send-polling      stream-polling    datagram-polling  datagram-tick     datagram-timer
+ignored_error        stream-timer      send-timer        send-tick         datagram-polling  stream-tick
+broken_error_path    send-timer        send-tick         datagram-timer    stream-polling    datagram-polling
+retry_applied_twice  stream-tick       stream-timer      datagram-tick     send-tick         send-polling
+dead_worker          datagram-timer    send-polling      stream-tick       send-timer        datagram-tick
+restarted_timeout    send-tick         datagram-polling  stream-polling    datagram-timer    send-timer
+"""
+
+
+def _variants_in(table: str) -> Iterator[Variant]:
+    for bug, *cells in map(str.split, table.strip().splitlines()):
+        for runtime, cell in zip(RUNTIMES, cells, strict=True):
+            transport, clock = cell.split("-")
+            yield Variant(bug, transport, runtime, clock)
+
+
+PAIRWISE_VARIANTS = [*_variants_in(_PAIRWISE_TABLE)]

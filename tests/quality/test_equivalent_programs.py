@@ -1,5 +1,9 @@
-"""Equivalent programs get the same verdict, whatever their transport, runtime and clock."""
+"""Equivalent programs get the same verdict, whatever their transport, runtime and clock.
 
+The tests run enough variants to cover all pairs of values. They can miss a fault that needs three particular values.
+"""
+
+from itertools import combinations
 from pathlib import Path
 
 import pytest
@@ -7,7 +11,7 @@ import pytest
 from scenarios.runner import run_file
 from tests.unit.conftest import call as call
 
-from .equivalent_stores import BUGS, VARIANTS
+from .equivalent_stores import BUGS, PAIRWISE_VARIANTS, VARIANTS
 
 pytestmark = pytest.mark.extended
 
@@ -36,8 +40,19 @@ def cause_of(text, system):
     return instance.cause.check if instance.verdict == "fail" else instance.verdict
 
 
+def pairs_in(variants):
+    return {pair for variant in variants for pair in combinations(variant, 2)}
+
+
+def test_the_tested_variants_cover_all_pairs_of_values():
+    assert set(PAIRWISE_VARIANTS) <= set(VARIANTS)
+    assert pairs_in(PAIRWISE_VARIANTS) == pairs_in(VARIANTS)
+
+
 @pytest.fixture(
-    params=[pytest.param(one, id=str(one), marks=[pytest.mark.slow] * (str(one) not in SAMPLE)) for one in VARIANTS]
+    params=[
+        pytest.param(one, id=str(one), marks=[pytest.mark.slow] * (str(one) not in SAMPLE)) for one in PAIRWISE_VARIANTS
+    ]
 )
 def variant(request, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
