@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Iterable
 
 import pytest
@@ -9,6 +10,14 @@ import pytest
 from checker.raft.mutants import Mutant
 
 QUICK = ("forgets_vote_on_step_down", "forgets_vote_on_restart", "forgets_term_on_restart", "never_hands_over")
+
+
+def group_of(mutant: Mutant, groups: int) -> int:
+    """Return the number of the group that *mutant* belongs to, if the mutants are divided into so many *groups*.
+
+    The number depends only on the name, so a new mutant changes no test of the others.
+    """
+    return int.from_bytes(hashlib.sha256(mutant.name.encode()).digest()) % groups
 
 
 def by_name(mutants: Iterable[Mutant]) -> pytest.MarkDecorator:

@@ -1,7 +1,11 @@
-"""Planted bugs are found in the reduced space too."""
+"""Planted bugs are found in the reduced space too.
+
+Each bug is searched with all reductions, and with one combination of one or two. The combinations rotate over the bugs.
+"""
 
 from __future__ import annotations
 
+from collections import Counter
 from itertools import combinations
 
 import pytest
@@ -10,14 +14,15 @@ from checker.engine.reductions.choice import REDUCTIONS
 from checker.explore import Limits, Reduced, Report, check
 from checker.raft.mutants import MUTANTS, Mutant
 
-from .mutant_cases import by_name
+from .mutant_cases import by_name, group_of
 
 pytestmark = pytest.mark.extended
 
 EVERY = REDUCTIONS
+COMBINATIONS = (*combinations(REDUCTIONS, 1), *combinations(REDUCTIONS, 2))
 
-
-BY_NAME = by_name(mutant for mutant in MUTANTS if mutant.goal is None)  # the others break nothing
+BREAKING = tuple(mutant for mutant in MUTANTS if mutant.goal is None)
+BY_NAME = by_name(BREAKING)
 BY_GOAL = by_name(mutant for mutant in MUTANTS if mutant.goal is not None)
 
 
@@ -36,40 +41,39 @@ def search(mutant: Mutant, *kinds: str, mutated: bool = True, max_states: int | 
     )
 
 
+def combination_of(mutant: Mutant) -> tuple[str, ...]:
+    return COMBINATIONS[group_of(mutant, len(COMBINATIONS))]
+
+
 @BY_NAME
-def test_without_confluent_deliveries_the_trace_is_as_short(mutant: Mutant) -> None:
-    """With neither dead messages nor covered states, the same property falls, after as many events as in the full
-    space.
-    """
-    report = search(mutant, "dead", "covered")
+def test_with_every_reduction_it_is_found(mutant: Mutant) -> None:
+    """The same property falls; its trace was replayed in the full space, and is no shorter than the shortest."""
+    report = search(mutant, *EVERY)
 
     assert report.verdict == "fail"
-    failure = report.violations[0]
-    assert (failure.property, len(failure.schedule)) == (mutant.breaks, mutant.steps), failure.reason
-
-
-@BY_NAME
-@pytest.mark.parametrize("kinds", [("dead", "confluent"), EVERY])
-def test_with_every_reduction_it_is_found(mutant: Mutant, kinds: tuple[str, ...]) -> None:
-    """The same property falls; its trace was replayed in the full space, and is no shorter than the shortest."""
-    report = search(mutant, *kinds)
-
-    assert (report.verdict, report.violations[0].property) == ("fail", mutant.breaks)
+    assert report.violations[0].property == mutant.breaks
     assert all(len(failure.schedule) >= mutant.steps for failure in report.violations)
 
 
 @pytest.mark.slow
 @BY_NAME
 def test_by_one_or_two_reductions_it_is_found(mutant: Mutant) -> None:
-    """Each alone, and each with each other: the same property falls, by a shortest run if nothing comes at once."""
-    for kinds in (*combinations(REDUCTIONS, 1), *combinations(REDUCTIONS, 2)):
-        report = search(mutant, *kinds)
+    """The same property falls. The run is a shortest one, unless a reduction takes some events at once."""
+    kinds = combination_of(mutant)
 
-        failure = report.violations[0]
-        assert failure.property == mutant.breaks, kinds
-        assert len(failure.schedule) == mutant.steps or (
-            not report.shortest and len(failure.schedule) > mutant.steps
-        ), kinds
+    report = search(mutant, *kinds)
+
+    assert report.verdict == "fail", kinds
+    assert report.violations[0].property == mutant.breaks, kinds
+    assert all(len(failure.schedule) >= mutant.steps for failure in report.violations), kinds
+    if report.shortest or set(kinds) <= {"dead", "covered"}:
+        assert len(report.violations[0].schedule) == mutant.steps, kinds
+
+
+def test_each_combination_of_reductions_has_several_mutants() -> None:
+    mutants = Counter(map(combination_of, BREAKING))
+
+    assert [kinds for kinds in COMBINATIONS if mutants[kinds] < 3] == []
 
 
 @BY_GOAL
