@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 import pytest
-from attrs import evolve
+from attrs import evolve, fields
 
 from checker.explore import Limits, Report, check
 from checker.model.state_space import Action, GlobalState
 from checker.raft.mutants import MUTANTS, Mutant
 from checker.raft.mutants.sources import SOURCES
+from checker.raft.spaces import Space
 from checker.raft.system import RaftSystem
 from checker.traces.minimise import Attempt, minimise
 from checker.traces.replay import replay
@@ -68,10 +69,20 @@ def _attempt(mutant: Mutant, system: RaftSystem, start: GlobalState | None) -> A
     return attempt
 
 
+def _deepest_in_its_space(mutant: Mutant) -> Mutant:
+    """Return the mutant with the longest trace among those that have the same space as *mutant*."""
+    names = [field.name for field in fields(Space)]
+    alike = (other for other in BREAKING if all(getattr(other, name) == getattr(mutant, name) for name in names))
+    return max(alike, key=lambda other: other.steps)
+
+
 @pytest.mark.slow  # `test_explored.py` searches the correct protocol in the short suite
-@BY_NAME
+@by_name(mutant for mutant in BREAKING if mutant is _deepest_in_its_space(mutant))
 def test_the_correct_protocol_survives_the_same_search(mutant: Mutant) -> None:
-    """The same search of the same cluster without the bug finds nothing, at least as deep as the bug lay."""
+    """The same search of the same cluster without the bug finds nothing, at least as deep as the bug lay.
+
+    Mutants with the same space differ only in their bugs, so the deepest search is the control for all of them.
+    """
     system = mutant.system(mutated=False)
 
     report = check(
