@@ -46,14 +46,25 @@ SETTINGS = {
 }
 
 
+def distinct_options():
+    """Return the options for each setting and each pair of settings, by name. Leave out a pair that adds nothing."""
+    first_names = {}
+    for names in (*combinations(SETTINGS, 1), *combinations(SETTINGS, 2)):
+        options = Options(**{key: value for name in names for key, value in SETTINGS[name].items()})
+        first_names.setdefault(options, "+".join(names))
+    return {name: options for options, name in first_names.items()}
+
+
+OPTIONS = distinct_options()
+
+
 def test_every_safe_option_has_a_setting():
     assert set(attrs.fields_dict(Options)) - set(SETTINGS) == {"disable_conf_change_validation"}
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("names", [*combinations(SETTINGS, 1), *combinations(SETTINGS, 2)], ids="+".join)
-def test_sampled_runs_violate_nothing(names):
-    options = Options(**{key: value for name in names for key, value in SETTINGS[name].items()})
+@pytest.mark.parametrize("options", OPTIONS.values(), ids=list(OPTIONS))
+def test_sampled_runs_violate_nothing(options):
     system = open_cluster(StandardStateMap(RecordingInParts(), options), operations={"x": "x", "read": "read"})
 
     report = check(system, properties=promised_properties(system), strategy=Unbounded(seed=SEED, runs=RUNS))
