@@ -10,6 +10,7 @@ from checker.raft.mutants import MUTANTS
 
 RECORD = read_record()
 BUGS = read_bugs(RECORD)
+FILES_BY_KILLER = sorted(RECORD, key=lambda file: str(RECORD[file]))  # Neighbours share a cached adapter.
 
 
 def test_each_file_has_a_recorded_killer():
@@ -30,7 +31,7 @@ def test_a_mutant_that_passes_or_fails_in_the_setup_is_no_killer(mutant, reason)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("file", RECORD)
+@pytest.mark.parametrize("file", FILES_BY_KILLER)
 def test_the_file_fails_at_its_own_check(file):
     assert not own_failure(file, RECORD[file]).is_mistake
 
@@ -72,8 +73,16 @@ def test_each_mutant_has_a_file_that_requires_only_the_features_of_its_bug():
     assert skipped == [], "see: python -m benchmarks.killers --fewest-features --search"
 
 
+def repeats_a_recorded_run(bug):
+    """Check whether `test_the_file_fails_at_its_own_check` already runs *bug* with the fewest features.
+
+    A pair of adapters has no options that could be turned off, so it is the same Raft in both tests.
+    """
+    return ":" in bug.mutant and any(RECORD[file].mutant == bug.mutant for file in bug.files())
+
+
 @pytest.mark.slow
-@pytest.mark.parametrize("mutant", BUGS)
+@pytest.mark.parametrize("mutant", [name for name, bug in BUGS.items() if not repeats_a_recorded_run(bug)])
 def test_the_mutant_is_detected_with_the_fewest_features(mutant):
     assert BUGS[mutant].detecting_file() in FILES
 
