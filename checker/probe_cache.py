@@ -6,6 +6,7 @@ A stale result must never change a verdict. Three rules see to that:
 2. The file lists each source file and library that was loaded. If one has changed, all results are dropped.
 3. A program may depend on more, such as a data file. So `confirm_probes` repeats the probes before a failure is
    reported. A pass needs leader changes and commits, which the runs read with the cached results.
+   Results that this command has measured are not repeated, so the command after a stale result always gets a verdict.
 
 Only the command line turns the cache on. A test in Python may patch a class, which none of the first two rules sees.
 """
@@ -18,9 +19,9 @@ import pickle
 import sys
 import time
 from collections.abc import Callable, Hashable, Iterable
-from contextlib import suppress
+from contextlib import AbstractContextManager, nullcontext, suppress
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final, TypeAlias, TypeVar
 
 from checker.disk_cache import cache_folders, delete_oldest, read_cached, write_cached
 from checker.errors import UsageError
@@ -31,10 +32,15 @@ PROBE_CACHE: Final = "RAFTFRAME_PROBE_CACHE"  # environment variable: `on` or `o
 MOST_BYTES: Final = 32 << 20  # of all files together
 _PREFIX: Final = "probes-"
 _LINES: Final = "lines"  # with the key of a probe, the key of the lines that it has run first
+_MEASURED_NS: Final = "measured"  # likewise, the key of the time of its result
 _STARTED_NS: Final = time.time_ns()  # before the user's code is loaded
 # Shells and child processes set these variables, and none of them reaches a result.
 _VOLATILE: Final = ("_", "OLDPWD", "SHLVL", "PYTHONHASHSEED", "RAFTFRAME_SECOND_PROCESS", "RAFTFRAME_PROGRESS")
-_UNCONFIRMED: Final[dict[tuple[ProbeCache, Hashable], Callable[[], object]]] = {}
+Imports: TypeAlias = Callable[[], AbstractContextManager[object]]
+IMPORTS: Final[list[Imports]] = [nullcontext]
+"""The last item makes the user's present modules importable again. A scenario unloads them when it ends, and a probe
+without them could not even pickle a message."""
+_UNCONFIRMED: Final[dict[tuple[ProbeCache, Hashable], tuple[Callable[[], object], Imports]]] = {}
 
 
 class ProbeCache:
@@ -59,13 +65,14 @@ class ProbeCache:
         lines = self._results.get((_LINES, key)) if LINES.is_on else LineCoverage()
         if key in self._results and lines is not None:
             LINES.borrowed += lines  # or the report would call the code unreached that only this probe runs
-            _UNCONFIRMED.setdefault((self, key), probe)
+            if self._results.get((_MEASURED_NS, key), 0) < _STARTED_NS:
+                _UNCONFIRMED.setdefault((self, key), (probe, IMPORTS[-1]))
             known: T = self._results[key]
             return known
         before = LINES.result()
         result = probe()
         if may_keep(result):
-            self._results[key] = result
+            self._results[key], self._results[_MEASURED_NS, key] = result, time.time_ns()
             if LINES.is_on and not (after := LINES.result()).obstacle:
                 self._results[_LINES, key] = LineCoverage(after.lines - before.lines)
             self._save()
@@ -82,11 +89,11 @@ class ProbeCache:
 
 
 def confirm_probes() -> None:
-    """Repeat each probe whose result has come from a cache. Raise UsageError if a result differs."""
+    """Repeat each probe whose result has come from an earlier command. Raise UsageError if a result differs."""
     while _UNCONFIRMED:
         cache, key = first = next(iter(_UNCONFIRMED))  # later probes rest on earlier ones
-        probe, is_same = _UNCONFIRMED.pop(first), False
-        with suppress(Exception):  # the next command will show it
+        (probe, imports), is_same = _UNCONFIRMED.pop(first), False
+        with imports(), suppress(Exception):  # the next command will show it
             is_same = probe() == cache._results[key]
         if not is_same:
             _UNCONFIRMED.clear()

@@ -16,7 +16,7 @@ import sys
 import sysconfig
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
-from functools import lru_cache
+from functools import lru_cache, partial
 from pathlib import Path
 from types import ModuleType
 from typing import Final
@@ -24,6 +24,7 @@ from typing import Final
 from attrs import define, field
 
 from checker.own_code import top_level
+from checker.probe_cache import IMPORTS
 
 Folders = tuple[Path, ...]
 
@@ -71,9 +72,11 @@ def importing_from(folders: Folders) -> Iterator[None]:
     """Search *folders* first for modules. Modules that were imported from them before are available again."""
     before = _current
     _switch(folders)
+    IMPORTS.append(again := partial(importing_from, folders))
     try:
         yield
     finally:
+        IMPORTS.remove(again)
         _switch(before)
 
 
