@@ -20,6 +20,7 @@ RELEASES = {
     "0.5.0": "3ac34021",
     "0.6.0": "01fab0af",
     "0.7.0": "47c54a96",
+    "0.8.0": "cc828c2a",
 }
 BIN = Path(sys.executable).parent
 
