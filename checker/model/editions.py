@@ -6,7 +6,7 @@ counterexample that loads the system has the same edition.
 
 To add a demand, add a row to `OPT_INS` with the next release. A Raft then has the name in `RaftAdapter.features`, and
 any other system in `edition_of(system).opt_ins`. If not every Raft can support the demand, add its condition to
-`checker/raft/adapter/opt_ins.py`. A released edition changes only to correct a wrong verdict.
+`checker/raft/adapter/opt_ins.py`. A released edition never changes: `tests/releases/test_editions.py` has them all.
 """
 
 from __future__ import annotations
@@ -85,13 +85,13 @@ OPT_INS: Final[Mapping[str, OptIn]] = {
     "own_network": OptIn("0.6", _ALL, "the bounds of `check` never replace the system's network"),
     "timed_deadlines": OptIn("0.6", (RAFT,), "a deadline is an error if the Raft has no clock"),
     "file_faults": OptIn("0.7", _ALL, "disk faults also reach the real files of a Go node"),
-    "split_votes": OptIn("0.7", (RAFT,), "the election timeouts of the servers differ"),
     "stable_recovery": OptIn(
         "0.7", (SERVICE,), "after faults, `recovered` must not keep becoming false", is_feature=True
     ),
     "frequent_ticks": OptIn(
         "0.7", (SERVICE,), "without `tick_period_s`, ticks are at most ten seconds apart", is_feature=True
     ),
+    "split_votes": OptIn("0.8", (RAFT,), "the election timeouts of the servers differ"),
     "answered_calls": OptIn(
         "0.8", (SERVICE,), "after faults, a waiting call must end if the model accepts it", is_feature=True
     ),
@@ -121,6 +121,8 @@ OPT_INS: Final[Mapping[str, OptIn]] = {
         is_feature=True,
     ),
 }
+# Release 0.8.0 applied this opt-in to edition 0.7 too. So that edition warns instead, and `opt_out` may name it.
+WARNED: Final[Mapping[str, str]] = {"split_votes": "0.7"}
 PROCESS_FAULTS: Final = frozenset({"graceful_stops", "stream_ends", "silent_peers", "short_reads", "backpressure"})
 # These faults have no event whose budget a search could set to 0. So `--without` selects a variant of the system, with
 # a setting such as `opt_out=backpressure+stream_ends`. As a setting, that reaches workers and saved counterexamples.
@@ -135,6 +137,14 @@ class Edition(NamedTuple):
     opt_ins: frozenset[str] = frozenset()
     opt_out: frozenset[str] = frozenset()
     is_implicit: bool = False  # No argument has chosen it, so the arguments of a wrapper override it.
+
+    def includes(self, name: str) -> bool:
+        """Check whether this is the edition *name*, or a later one."""
+        return self.name in EDITIONS[EDITIONS.index(name) :]
+
+    def warns_of(self, opt_in: str) -> bool:
+        """Check whether the check *opt_in* runs, and only warns."""
+        return WARNED.get(opt_in) == self.name and opt_in not in self.opt_out
 
     def split_settings(self, values: Mapping[str, Any]) -> tuple[Edition, Mapping[str, Any]]:
         """Return this edition without the faults that the setting `OPT_OUT` names, and the other settings."""
@@ -219,7 +229,7 @@ def read_edition(name: str | None, opt_out: Iterable[str], kind: str, system: ob
     editions = EDITIONS[: EDITIONS.index(name) + 1]
     known = [opt_in for opt_in, row in OPT_INS.items() if row.edition in editions and kind in row.systems]
     for opt_in in excluded:
-        if opt_in not in known:
+        if opt_in not in known and not (WARNED.get(opt_in) == name and kind in OPT_INS[opt_in].systems):
             raise UsageError(
                 f"{phrase(OPT_OUT)}: edition {name} has no {opt_in!r} for {kind}; {did_you_mean(opt_in, known)}"
             )

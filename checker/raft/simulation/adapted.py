@@ -269,8 +269,9 @@ class AdapterGuide(RaftGuide):
         """Return the opt-ins of recovery that are off, and why no time is measured."""
         parts = {"strict_recovery": "idle catch-up, transfers and campaigns", "answers": "unanswered requests"}
         off = {part: f"the edition's {name}" for name, part in parts.items() if name in self._raft.opt_ins_off}
-        has_split_votes = "split_votes" in edition_of(self._raft).opt_ins and "clock" in self._features
-        if has_split_votes and self._raft.shows(may_have_pinned_timeouts):
+        edition = edition_of(self._raft)
+        has_split_votes = "split_votes" in edition.opt_ins or edition.warns_of("split_votes")
+        if has_split_votes and "clock" in self._features and self._raft.shows(may_have_pinned_timeouts):
             off[SPLIT_VOTES] = "an SDK, an import or the start of a server may have pinned the election timeouts"
         return off | ({"time": reason} if (reason := self._why_untimed(space)) else {})
 

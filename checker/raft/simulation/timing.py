@@ -131,8 +131,10 @@ class TimeCheck:
                 self._fail_over(leader)
             elif leader is not None:
                 self._lose_follower(leader, self._run.random.uniform(*ABSENCES[self._experiment]))
-            if "split_votes" in edition_of(self._raft).opt_ins and self._raft.shows(has_equal_timeouts):
-                self._split_votes()
+            edition = edition_of(self._raft)
+            is_warning = edition.warns_of("split_votes")
+            if (is_warning or "split_votes" in edition.opt_ins) and self._raft.shows(has_equal_timeouts):
+                self._split_votes(is_warning=is_warning)
             return (REPAIR, math.inf) not in self._times
         return bool(self._run.cut) or not all(self._view(server).is_up for server in members)
 
@@ -268,7 +270,7 @@ class TimeCheck:
         others = " and ".join(self._names[server] for server in side if server != leader)
         self._measure(goals, f"the leader {self._names[leader]} is cut off{f' with {others}' * bool(others)}", [leader])
 
-    def _split_votes(self) -> None:
+    def _split_votes(self, *, is_warning: bool) -> None:
         """Show the effect of equal election timeouts: the last heartbeat has started all of them at the same time."""
         self._cut_off(())
         if (leader := self._await_leader()) is None:
@@ -281,7 +283,8 @@ class TimeCheck:
             self._wait(0, bool, rest)
         if self._is_quorum(rest, leader) and self._leader() not in rest:
             text = "all servers have the same election timeout, so they keep splitting the vote (§5.2); randomize it"
-            self._add(SPLIT_VOTES, f'{text}, or write opt_out=["split_votes"] if only your adapter pins it', ())
+            text += ', or write opt_out=["split_votes"] if only your adapter pins it'
+            self._add(SPLIT_VOTES, text + "; edition 0.8 fails this" * is_warning, (), is_warning=is_warning)
         self._cut_off(())
 
     def _checks_quorum(self, leader: int) -> bool:
