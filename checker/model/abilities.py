@@ -80,6 +80,8 @@ class Abilities:
 
     scripted_kinds: Sequence[EventKind] = ()
     """The events that a run takes only on request."""
+    _other_meanings: Callable[[], Mapping[str, str]] = dict
+    """Return the event that a saved line may mean instead, for each event that releases have defined differently."""
     takes_commands: bool = False
     """True if `step` accepts a `ClientCommand`."""
     _takes_messages: bool = True

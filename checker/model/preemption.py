@@ -16,6 +16,7 @@ from checker.model.system import EventKind
 LOOP_TURN: Final = "loop_turn"  # the event that continues what such an outcome has left
 HELD: Final = " is held "  # in the `choice` of such an outcome, behind the name of the thread
 HELD_DATA: Final = f"the data{HELD}back"  # as a hold, it costs a scenario no replay for each message
+CONTINUES: Final = " continues"  # in the `choice` of `LOOP_TURN`, between the thread's name and its further choices
 BEFORE_LINE: Final = "before the line"  # follows `HELD`
 
 PREEMPTIONS: Final = "preemptions"  # the opt-in, and its budget

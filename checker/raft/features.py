@@ -48,7 +48,12 @@ FAIL_CALL: Final = "fail_call"
 """A system's own event: an open call ends with an error. It implies the feature failing_calls, and the habit calls."""
 ELAPSE: Final = "elapse"
 """One tick passes on the clock of a server in any role, and the timers that are due fire. It needs the opt-in clock."""
-ELAPSES: Final = "clock_ticks"  # its budget
+LONG_ELAPSE: Final = "long elapse"
+"""The same for an eighth of an election timeout, even if a tick is shorter because of the Raft's RPC timeouts. No
+search takes it. It is the `elapse` of the files that 0.7.0 has saved, and of scenarios before edition 0.8."""
+SHORT_ELAPSE: Final = "short elapse"  # the name of `ELAPSE` in those scenarios
+TICKS: Final = (ELAPSE, LONG_ELAPSE, SHORT_ELAPSE)
+ELAPSES: Final = "clock_ticks"  # their budget
 PASS_TIME: Final = "pass time"  # an event of scenarios only
 PREEMPTIBLE_EVENTS: Final = {f"preemptible {event}": event for event in ("timeout", "heartbeat")}
 PARTIAL_EVENTS: Final = {

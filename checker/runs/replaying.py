@@ -12,9 +12,9 @@ from typing import Final
 
 from checker.model.channels import place_of
 from checker.model.describing.message_text import describe_message
-from checker.model.preemption import holds_thread
+from checker.model.preemption import CONTINUES, LOOP_TURN, holds_thread
 from checker.model.state_space import Action, Delivery, Disconnect, Drop, LocalEvent
-from checker.model.system import Event, Local
+from checker.model.system import Event, Local, Step
 from checker.runs.moves import (
     ACT,
     COPY,
@@ -67,6 +67,28 @@ def similar_choices(run: Run, actor: int, event: Event, saved: str, *, takes_any
         return []
     choices = [outcome.step.choice for outcome in run.peek(actor, event, may_hold=holds_thread(saved))]
     return choices if takes_any else rank_choices(saved, choices)
+
+
+def split_choice(run: Run, actor: int, event: Event, saved: str) -> list[str]:
+    """Return the choices of *event* and of the turns after it that together take the *saved* options, or nothing.
+
+    A step of threads ends before its options have too many combinations (`Choices.has_no_room`). A line may name the
+    options of such a step as a whole, as in `plan a (10, 9)` for `plan a (10)` and a `loop_turn` that chooses 9.
+    """
+
+    def parts(taken: Event, rest: str, after: Step | None) -> list[str]:
+        for step, _, _ in run.peek(actor, taken, may_hold=holds_thread(rest), after=after):
+            chosen = step.choice if after is None else step.choice.partition(f"{CONTINUES}, ")[2]
+            if chosen == rest:
+                return [step.choice]
+            if rest.startswith(f"{chosen}, ") and (later := parts(Local(LOOP_TURN), rest[len(chosen) + 2 :], step)):
+                return [step.choice, *later]
+        return []
+
+    if LOOP_TURN not in run.rules.kinds or ", " not in saved:
+        return []
+    is_outcome = any(step.choice == saved for step, _, _ in run.peek(actor, event, may_hold=holds_thread(saved)))
+    return [] if is_outcome else parts(event, saved, None)
 
 
 def repeat_move(run: Run, move: Move) -> bool:

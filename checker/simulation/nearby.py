@@ -4,7 +4,7 @@
 the step does: an added round trip, a renamed message, one more tick. Each run begins at the first saved step, because
 the cause of a divergence can lie before the line that shows it. The search has these stages:
 
-1. Follow the saved steps.
+1. Follow the saved steps, also with the events that another release meant by them.
 2. On asyncio or threads, follow them with the timers and turns that a new wait in the code needs.
 3. Follow them with other counts (`checker/traces/counts.py`).
 4. If a line has diverged, follow a part of them, and continue at random.
@@ -30,6 +30,7 @@ from typing import Final, NamedTuple, TypeAlias, cast
 from attrs import evolve, field, frozen
 
 from checker.deprecated.traces import exception_type
+from checker.model.abilities import abilities_of
 from checker.model.describing.debugging import DEBUGGING
 from checker.model.describing.tracebacks import failure_kind
 from checker.model.environment import is_environment
@@ -44,7 +45,7 @@ from checker.model.write_faults import DAMAGE_BUDGETS
 from checker.objects.runtimes.base import LOOP_TURN, TIMER
 from checker.runs.moves import LOCAL, Move
 from checker.runs.nodes import SavedNodes
-from checker.runs.replaying import similar_choices, similar_packets
+from checker.runs.replaying import similar_choices, similar_packets, split_choice
 from checker.runs.run import Found, MoveCounts, Packet, Run, RunEnds
 from checker.simulation import NO_BOUND
 from checker.simulation.guide import Guide, guide_of
@@ -174,6 +175,9 @@ class NearbySearch:
             follower.follow()
             follower.finish()
 
+        def follow_exactly(steps: Sequence[SavedStep], run: Run) -> None:
+            _Follower(run, steps, self).follow_strictly()
+
         def simulate(run: Run) -> None:
             prefix = self.steps[: run.random.randint(0, len(self.steps))]
             while prefix and is_environment(prefix[-1].kind):  # time must pass at all nodes, or at none
@@ -204,13 +208,14 @@ class NearbySearch:
         has_runtime = LOOP_TURN in kinds_by_name(self.space.system)
         cost = max(SLOW_STEP_COST, len(self.steps) // 2) * has_runtime  # a longer run has longer histories
         stages: list[tuple[Iterable[_Strategy], StateSpace, int]] = [
+            ([partial(follow_exactly, steps) for steps in self._other_readings()], self._bounded(1), NO_BOUND),
             (repeat(follow), self._bounded(1 + has_diverged), GUIDED_STEPS if has_diverged else UNCHANGED_STEPS),
             (self._with_waits(), self._bounded(1, unbounded=[TIMER] * has_diverged), WAITING_STEPS * has_runtime),
             (self._with_other_counts(), self._bounded(NO_BOUND, losses=NO_BOUND), COUNT_STEPS),
             (repeat(simulate), self._bounded(1), RANDOM_STEPS if has_diverged else 0),
             (repeat(simulate_anew), self._bounded(NO_BOUND), SIMULATED_STEPS),
         ]
-        for strategies, space, budget in stages[:1] if self.bounds == "saved" else stages:
+        for strategies, space, budget in stages[:2] if self.bounds == "saved" else stages:
             attempts = (partial(violates, choose) for choose in strategies)
             if (actions := self._sample(space, attempts, budget, muted, counts, cost)) is not None:
                 break
@@ -265,7 +270,13 @@ class NearbySearch:
         if self.only_waits_longer:
             every = chain([list(self.steps)], variants, counts.others())
             variants = (steps for steps in every if len(steps) >= len(self.steps))
-        return list(islice(variants, MOST_COUNTED_RUNS))
+        return [*self._other_readings(), *islice(variants, MOST_COUNTED_RUNS)]
+
+    def _other_readings(self) -> list[list[SavedStep]]:
+        """Return the saved steps as another release meant them, if that differs."""
+        others = abilities_of(self.space.system)._other_meanings()
+        steps = [evolve(one, kind=others.get(one.kind, one.kind)) if one.verb == EVENT else one for one in self.steps]
+        return [] if steps == [*self.steps] else [steps]
 
     def _open_runs(self) -> Iterator[Run]:
         """Yield runs of `space` that have just begun, and which only an exception ends."""
@@ -546,7 +557,7 @@ class _Follower:
             event = run.next_event(kind)
             if not is_environment(kind.name):
                 self._last_events[target] = kind.name
-            return run.fire(target, kind.name, self._outcome(step, event))
+            return self._take_outcome(step, event, partial(run.fire, target, kind.name))
         for packet in self._candidates(step):
             if step.verb == DROP:
                 self._dropped.add(packet)
@@ -556,6 +567,14 @@ class _Follower:
                 continue
             return True
         return False
+
+    def _take_outcome(self, step: SavedStep, event: Event, take: Callable[[Move | None], bool]) -> bool:
+        """Let *take* select the saved outcome of *event*, and add the turns that this outcome needs."""
+        run, actor = self._run, self._places[step.target]
+        if not (parts := split_choice(run, actor, event, step.choice)):
+            return take(self._outcome(step, event))
+        first = Move(LOCAL, actor, len(run.moves) + 1, choice=parts[0])
+        return take(first) and all(run.fire_outcome(actor, LOOP_TURN, choice) for choice in parts[1:])
 
     def _outcome(self, step: SavedStep, event: Event) -> Move | None:
         """Return a move that selects the saved outcome of *event*, or None to leave it to the run."""
@@ -602,7 +621,7 @@ class _Follower:
         ahead = [] if is_copy else [other for other in run.ahead_of(packet) if not self._is_lost(other)]
         if not all(map(run.deliver, ahead)):
             return False
-        if not run.deliver(packet, None if step is None else self._outcome(step, packet.event)):
+        if not (self._take_outcome(step, packet.event, partial(run.deliver, packet)) if step else run.deliver(packet)):
             return False
         self._copies[packet] -= is_copy
         return True

@@ -37,6 +37,8 @@ _LONGEST_CHANGE: Final = 80  # characters of one side; a line of 120 then has ro
 _TOKEN: Final = re.compile(r"""'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"|.""", re.DOTALL)  # a string, or one character
 _EVENTS: Final = {
     "elapse": "clock tick at {}",
+    "long elapse": "clock tick at {}",
+    "short elapse": "clock tick at {}",
     "loop_turn": "{} resumes",
     "timer": "a timer fires at {}",
     "time_jump": "the clock of {} jumps ahead",

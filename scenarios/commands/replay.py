@@ -140,7 +140,8 @@ def _print_result(result: InstanceResult, steps: Sequence[str] | None) -> None:
         if steps is not None:
             _print_source(trace, steps)
     warnings = [line for warning in result.warnings for line in diagnostic_lines(warning, width)]
-    reason = f" ({result.reason})" if result.reason else ""
+    remark = result.reason or "diverged from the saved run" * (result.has_diverged and result.verdict == "pass")
+    reason = f" ({remark})" if remark else ""
     verdict = f"{result.verdict}: {name}{reason}"
     click.echo("\n".join([*warnings, *places, *(wrap_line(verdict, width) if reason else [verdict])]))
 

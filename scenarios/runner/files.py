@@ -192,7 +192,8 @@ def execute_guarded(
         return result, run
     from scenarios.runner.counterexamples.regression import search_nearby  # slow to import: the search
 
-    return search_nearby(result, run, evolve(overrides, event_logs=None, ends_early=False)), run
+    result = search_nearby(result, run, evolve(overrides, event_logs=None, ends_early=False))
+    return evolve(result, has_diverged=run.divergence is not None), run
 
 
 def with_output(

@@ -131,6 +131,7 @@ class InstanceResult:
     steps: int = 0
     ignored: tuple[str, ...] = ()
     injected: bool = False
+    has_diverged: bool = False  # a line of a saved counterexample could not be followed
     explorations: tuple[Exploration, ...] = ()
     measured: frozenset[str] = frozenset()  # the names of the times that a deadline can limit
     shown: tuple[str, ...] = ()
@@ -261,6 +262,7 @@ class InstanceResult:
             "seconds": round(self.seconds, 3),
             "steps": self.steps,
             "ignored": list(self.ignored),
+            "diverged": self.has_diverged,
             "injected": self.injected,
             "explorations": [exploration.as_json() for exploration in self.explorations],
             "shown": list(self.shown),

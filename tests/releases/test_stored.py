@@ -23,6 +23,7 @@ from checker.engine.native.compiled import KERNELS
 from raftframe.comms.keys import ClusterKey
 from raftframe.comms.udp import loopback_addresses
 from raftframe.effects import Done
+from raftframe.entries import Command
 from raftframe.storage.sqlite import SqliteLogStore
 from scenarios.cli import raftframe as command_line
 from scenarios.commands.projects.scaffold import LIBRARY, library_files
@@ -351,6 +352,43 @@ def test_init_updates_the_sdk_of_a_crate_and_keeps_its_own_files(release, tmp_pa
     assert {path: path.read_text() for path in expected} == expected
 
 
+@since("0.8.0")
+def test_the_edition_of_a_project_applies_to_its_scenarios_and_its_baseline(release, tmp_path):
+    expected = sample(release, "edition_project.tar.xz", tmp_path)
+
+    (_, ran), (_, searched) = (
+        report_of("run", "."),
+        report_of("check", *expected["search"], "--known-failures", "known.json"),
+    )
+
+    assert {Path(file["path"]).stem: file["instances"][0]["cause"] for file in ran["results"]} == expected["causes"]
+    assert ran["header_warnings"] == []
+    assert (searched["verdict"], len(searched["known_findings"])) == ("known-bug", 1)
+
+
+@since("0.8.0")
+@pytest.mark.parametrize("name", ["torn", "short", "stopped", "hall", "shelf", "raft"])
+def test_a_counterexample_of_an_everyday_fault_fails_as_a_scenario_and_as_a_trace(release, name, tmp_path):
+    violated = sample(release, "everyday_faults.tar.xz", tmp_path)[name]["property"]
+
+    (_, scenario), (code, trace) = report_of("replay", f"{name}.scenario"), report_of("replay", f"{name}.json")
+
+    assert violated in {failure["check"] for failure in scenario["failures"]}
+    assert (code, trace["reason"].partition(":")[0]) == (1, violated)
+    assert_read_whole(f"{name}.json")
+
+
+@since("0.8.0")
+def test_an_event_log_and_a_log_keep_their_first_commands(release, tmp_path):
+    expected = sample(release, "first_commands.tar.xz", tmp_path)
+
+    with closing(SqliteLogStore("s1.sqlite", cluster="demo", identity="s1")) as store:
+        commands = [entry.command for entry in store.load().log]
+
+    assert raftframe("validate", "s1.jsonl")[0] == 0
+    assert [command.client for command in commands if isinstance(command, Command)] == expected["clients"]
+
+
 @pytest.mark.extended
 def test_a_trace_of_a_stuck_cluster_that_names_no_demand_still_fails(tmp_path):
     sample("0.3.0", "unfinished.tar.xz", tmp_path)
@@ -383,6 +421,10 @@ def test_recorded_failures_are_still_known(release, tmp_path):
         ("0.6.0", "services", "test_store.py", "linearizable"),
         ("0.7.0", "live_systems", "test_hall.py", "no_overbooking"),
         ("0.7.0", "services", "test_store.py", "linearizable"),
+        ("0.8.0", "live_systems", "test_hall.py", "no_overbooking"),
+        ("0.8.0", "services", "test_store.py", "linearizable"),
+        ("0.8.0", "edition_project", "test_short.py", "whole_writes"),
+        ("0.8.0", "everyday_faults", "test_torn.py", "whole_records"),
     ],
 )
 def test_a_written_test_still_fails(release, name, file, violated, tmp_path):
@@ -401,3 +443,52 @@ def test_a_log_keeps_the_own_fields_of_a_state_map(release, tmp_path):
     done = subprocess.run([sys.executable, "lone_server.py"], capture_output=True, text=True, check=True)
 
     assert json.loads(done.stdout) == {name: count + 1 for name, count in expected.items()}
+
+
+@pytest.mark.parametrize("release", ["0.7.0", "0.8.0"])
+@pytest.mark.parametrize(("name", "violated"), [("clock_ticks", "one_term"), ("many_choices", "short")])
+def test_a_counterexample_fails_although_releases_have_cut_its_steps_differently(release, name, violated, tmp_path):
+    """0.8.0 has a shorter `elapse` than 0.7.0, and ends a step of threads after fewer choices."""
+    sample(release, f"{name}.tar.xz", tmp_path)
+
+    (_, scenario), (code, trace) = report_of("replay", "saved.scenario"), report_of("replay", "saved.json")
+    test = subprocess.run([sys.executable, "-m", "pytest", "-q", "test_saved.py"], capture_output=True, text=True)
+
+    assert (scenario["cause"], code, trace["reason"].partition(":")[0]) == (violated, 1, violated)
+    assert f"AssertionError: {violated}" in test.stdout
+    assert release != "0.7.0" or not scenario["diverged"]
+
+
+@pytest.mark.parametrize(("edition", "role"), [("0.7", "candidate"), ("0.8", "follower")])
+def test_the_line_elapse_keeps_the_length_of_its_edition(edition, role, tmp_path):
+    sample("0.7.0", "clock_ticks.tar.xz", tmp_path)
+    raft, lines = Path("loop_raft.py"), ["elapse s1"] * 8
+    raft.write_text(raft.read_text().replace('edition="0.7"', f'edition="{edition}"'))
+    header = ["scenario: eight ticks", "format: 3", "system: loop_raft.py:raft", ""]
+    Path("eight.scenario").write_text("\n".join([*header, *lines, f"expect s1.role == {role}", ""]))
+
+    assert report_of("replay", "eight.scenario")[1]["failures"] == []
+
+
+def test_the_short_ticks_of_a_search_are_saved_as_such_in_an_old_edition(tmp_path):
+    sample("0.7.0", "clock_ticks.tar.xz", tmp_path)
+    search = "--system loop_raft.py:raft --invariant loop_raft.py:nobody_leads --without timeouts --runs 60"
+    report_of("check", *search.split(), "--shrink-time=1", "--write", "new.scenario")
+
+    _, scenario = report_of("replay", "new.scenario")
+
+    assert "short elapse" in Path("new.scenario").read_text()
+    assert (scenario["cause"], scenario["diverged"]) == ("nobody_leads", False)
+
+
+@pytest.mark.parametrize(("options", "diverged"), [(12, 0), (9, 1)])
+def test_the_summary_counts_a_pass_that_could_not_follow_its_counterexample(options, diverged, tmp_path):
+    sample("0.7.0", "many_choices.tar.xz", tmp_path)
+    program = Path("dice.py")
+    fixed = program.read_text().replace("self.span = self.node", "self.span = 100 + self.node")
+    program.write_text(fixed.replace("planners(12)", f"planners({options})"))
+
+    code, report = report_of("run", "saved.scenario")
+
+    assert (code, report["passed"], report["diverged"]) == (0, 1, diverged)
+    assert ("1 passed (1 diverged from the saved run)" in raftframe("run", "saved.scenario")[1]) == bool(diverged)

@@ -12,7 +12,7 @@ from functools import partial
 from typing import Any, ClassVar, Final, NamedTuple, TypeAlias
 
 from checker.model.system import Deliver, Disconnected, Event, Local, Step
-from checker.raft.features import ELAPSE, FAIL_CALL
+from checker.raft.features import FAIL_CALL, TICKS
 from checker.raft.operations.connects import PendingConnects
 from checker.raft.operations.scheduler import give_up_calls
 from checker.raft.operations.traits import RaftTraits
@@ -205,7 +205,7 @@ class RaftControl(ABC):
         self._observe_role(server, role, "restarted" in step.marks, answers_leader)
         if self.connects is not None:
             is_asked = isinstance(event, Deliver) and read(event.message).type in (REQUEST_VOTE, APPEND)
-            if is_asked or (event == Local(ELAPSE) and role != FOLLOWER):
+            if is_asked or (isinstance(event, Local) and event.kind in TICKS and role != FOLLOWER):
                 self.connects.expect_message(self.names[server])
             self.connects.observe(self.names[server], event, step)
 

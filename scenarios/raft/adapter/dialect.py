@@ -8,6 +8,7 @@ from typing import Any, ClassVar, Final
 from attrs import evolve
 
 from checker.errors import UsageError
+from checker.model.editions import edition_of
 from checker.model.properties import Property
 from checker.model.state_space import initial_state
 from checker.model.system import Bounds, EventKind, Message, State, System
@@ -18,7 +19,7 @@ from checker.raft.adapter.replicas import replica_properties
 from checker.raft.adapter.settings import OUTSIDERS, required_settings
 from checker.raft.adapter.tick_lengths import why_untimed
 from checker.raft.adapter.trial import awaits_responses, overlaps_commands, sends_snapshots, writes_in_background
-from checker.raft.features import EVENTS, PARTIAL_EVENTS, PASS_TIME, SIZES
+from checker.raft.features import ELAPSE, EVENTS, LONG_ELAPSE, PARTIAL_EVENTS, PASS_TIME, SHORT_ELAPSE, SIZES, TICKS
 from checker.raft.habits import HABITS
 from checker.raft.operations.connects import PendingConnects
 from scenarios.language import terms, tree
@@ -85,6 +86,11 @@ class AdaptedRaft(RaftDialect):
     def parse(self, text: str) -> Hashable:
         return self._parse(text)
 
+    def kind_in_line(self, name: str) -> str:
+        """Before edition 0.8, `elapse` is the long tick."""
+        is_old = name == ELAPSE and not edition_of(self.system).includes("0.8")
+        return self.system._other_meanings().get(name, name) if is_old else name
+
     def why_untimed(self) -> str | None:
         return why_untimed(self.system)
 
@@ -121,7 +127,7 @@ class AdaptedRaft(RaftDialect):
         return evolve(
             ADAPTED_RAFT,
             default_servers=len(own.actors),
-            events=(*events, PASS_TIME, *PARTIAL_EVENTS),  # only the verb `event` can select one of its outcomes
+            events=(*events, PASS_TIME, *TICKS[1:], *PARTIAL_EVENTS),  # only the verb `event` selects an outcome
             budgets={**ANY_RAFT.budgets, **own.budgets},
             built=frozenset(built),
         ).extended(invariants=(one.name for one in replica_properties(system.stepper.system)))
@@ -293,7 +299,7 @@ class AdaptedRaft(RaftDialect):
         if event is None and kind in VERBS.keys() - {"elapse", "fail_call"}:  # the user's own `tick`, and not the verb
             return self.choosing_line(kind, name)
         if event is None or not event.servers:
-            return super().event_line(kind, name)
+            return super().event_line(self._word_for(kind), name)
         if EVENTS[event.name].budget != "changes":
             return f"{event.name} {name} -> {event.servers[0]}"
         if event.name == "change_voters":
@@ -303,7 +309,12 @@ class AdaptedRaft(RaftDialect):
 
     def choosing_line(self, kind: str, name: str) -> str:
         """Write `event`, because Raft's own verbs let the seed select an outcome."""
-        return f"event {name_in_line(kind)} {self.name_in_line(name)}"
+        return f"event {name_in_line(self._word_for(kind))} {self.name_in_line(name)}"
+
+    def _word_for(self, kind: str) -> str:
+        """Undo `kind_in_line`."""
+        names = {ELAPSE: SHORT_ELAPSE, LONG_ELAPSE: ELAPSE}
+        return names[kind] if kind in names and self.kind_in_line(ELAPSE) != ELAPSE else kind
 
     def _entry_texts(self, name: str, state: State) -> list[str]:
         log = self.system.log_of(name, state)

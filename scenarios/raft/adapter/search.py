@@ -8,7 +8,7 @@ from typing import Any, cast
 from attrs import define, field
 
 from checker.raft.adapter import RaftAdapter
-from checker.raft.features import PASS_TIME
+from checker.raft.features import PASS_TIME, TICKS
 from scenarios.language import terms, tree
 from scenarios.raft.adapter.control import READ
 from scenarios.raft.adapter.replacements import command_warning, limit_warning
@@ -88,7 +88,7 @@ class AdaptedPlan(RaftPlan):
     def events_by_lines(self, statements: Sequence[tree.Statement]) -> dict[tuple[str, ...], tuple[str, str]]:
         setup = self.run.setup
         waits: dict[tuple[str, ...], tuple[str, str]] = {
-            (setup.event_line(PASS_TIME, name),): (PASS_TIME, name) for name in setup.actors
+            (setup.event_line(kind, name),): (kind, name) for kind in (PASS_TIME, *TICKS) for name in setup.actors
         }
         return super().events_by_lines(statements) | requests_by_line(self, statements) | waits
 

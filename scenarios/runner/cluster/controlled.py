@@ -42,6 +42,7 @@ from checker.model.system import (
 )
 from checker.model.write_faults import MESSAGES_ARRIVE, has_final_sends
 from checker.runs.nodes import SavedNodes
+from checker.runs.replaying import split_choice
 from checker.runs.rules import RunRules
 from checker.runs.run import MoveEffects, Run
 from checker.traces.departures import result_of
@@ -130,6 +131,9 @@ class Cluster:
         self.observers: list[Callable[[], None]] = []
         self._redeliveries: dict[Envelope, Wording | None] = {}  # the line of each copy that `deliver` has made
         self._seeded: dict[str, str] = {}  # by server: its last outcome that was not plain, if the seed has chosen it
+        self._later_turns: Sequence[
+            str
+        ] = ()  # the choices of the turns that complete the outcome of `choose`
         self.early_connects: set[Link] = set()  # lost, because their source had not heard of a reset
         self._turn = (0, 0)  # the time and the number of the next local event that the scheduler tries
 
@@ -549,8 +553,10 @@ class Cluster:
     def choose(self, name: str, event: Event, choice: str | None) -> StepOutcome:
         """Return the outcome *choice* of *event*, or one by the seed. Raise NothingToActOn if there is none.
 
-        The empty choice selects the outcome without one, or else the first.
+        The empty choice selects the outcome without one, or else the first. If *choice* spans several steps, return
+        the first of them, and let `take` add the others.
         """
+        self._later_turns = ()
         outcomes = self.outcomes_for(name, event, choice)
         if not outcomes:
             raise NothingToActOn(f"{describe_event(event)} is impossible at {name} now")
@@ -569,14 +575,17 @@ class Cluster:
                 return outcome
         if not choice:
             return outcomes[0]
-        raise NothingToActOn(f"this has no outcome ({choice}) now; {choices_of(outcomes)}")
+        if not (parts := split_choice(self.run, self.indexes[name], event, choice)):
+            raise NothingToActOn(f"this has no outcome ({choice}) now; {choices_of(outcomes)}")
+        first, self._later_turns = self.choose(name, event, parts[0]), parts[1:]
+        return first
 
     def _has_several(self, name: str, event: Event) -> bool:
         return len(self.outcomes(name, event)) > 1
 
     def take(self, name: str, cause: StepCause) -> tuple[str, ...]:
         """Let *name* take a step of the system, and return its marks."""
-        event, before = cause.checker_event, self.servers[name]
+        event, before, turns = cause.checker_event, self.servers[name], self._later_turns
         step, violations, _ = self.choose(name, event, cause.choice)
         kind = self.setup.kind(event.kind) if type(event) is Local else None
         self.recorder.remember_reaction(before, event, result_of(step, violations))
@@ -591,6 +600,8 @@ class Cluster:
         self._after_step(name, before, step, fresh if cause.send_at_once else [])
         if self.follow_step is not None:
             self.follow_step(self, name, cause, step.marks)
+        for choice in turns:
+            self.local(name, LOOP_TURN, choice)
         return step.marks
 
     def _after_step(self, name: str, before: State, step: Step, fresh: Collection[Envelope]) -> None:

@@ -1,8 +1,12 @@
 """A later command reuses the probes of an adapter, and a stale result changes no verdict."""
 
+import itertools
 import json
 import math
 import runpy
+import shutil
+import subprocess
+import time
 from pathlib import Path
 
 import pytest
@@ -11,6 +15,7 @@ from checker import probe_cache
 from checker.raft.adapter import ordinary, system
 from checker.raft.adapter.inference.drafter import Drafter
 from checker.raft.adapter.steps import Stepper
+from tests.releases.support import BIN, ROOT
 from tests.unit.checker.raft.drafting.raft_program import GREETING_NODE, NODE
 
 FORM = """\
@@ -126,3 +131,25 @@ def test_live_servers_find_the_same_greetings_as_saved_states(probes, monkeypatc
 
     assert [stepper.system in systems for stepper in (live, saved)] == [False, True]
     assert live.system.opening == saved.system.opening != {}
+
+
+def test_the_results_of_the_same_command_are_not_repeated(probes, monkeypatch):
+    monkeypatch.setattr(probe_cache.ProbeCache, "_save", lambda _cache: None)
+    monkeypatch.setattr(probe_cache, "_STARTED_NS", time.time_ns())
+    cache, probe = probe_cache.ProbeCache("raft", tuple), itertools.count().__next__
+
+    results = [cache.get("tick", probe, lambda _: True) for _ in range(2)]
+    probe_cache.confirm_probes()
+
+    assert (results, probe()) == ([0, 0], 1)
+
+
+def test_a_probe_is_repeated_with_the_modules_of_its_scenario(call, probes):
+    """The messages of this Raft are instances of its own classes, which pickle looks up by their module."""
+    shutil.copytree(ROOT / "benchmarks/corpus/programs/raft_membership", ".", dirs_exist_ok=True)
+    Path("fails.scenario").write_text("scenario: fails\nformat: 3\n\nelect s1\nexpect s2.role == leader\n")
+    words = "run", "fails.scenario", "--system", "adapter.py:raft", "--workers", "1"
+
+    cold, warm = (subprocess.run([BIN / "raftframe", *words], capture_output=True, text=True) for _ in range(2))
+
+    assert (cold.returncode, warm.returncode) == (1, 1), warm.stderr

@@ -15,7 +15,7 @@ from greenlet import getcurrent
 from checker.errors import UsageError
 from checker.model.caveats import Remedy, untried
 from checker.model.exclusive import owns_process, without_logs
-from checker.model.preemption import ADAPTER_GAP, LOCK_GAP
+from checker.model.preemption import ADAPTER_GAP, CONTINUES, LOCK_GAP
 from checker.objects.ground.choices import Unfinished
 from checker.objects.ground.clock import LateInstant
 from checker.objects.ground.loans import LOCK
@@ -239,7 +239,7 @@ class ThreadRuntime:
 
     def _proceed(self, scheduler: Scheduler) -> None:
         work = [
-            Unfinished(f"{thread.title(thread.own_frames())} continues", partial(scheduler.switch_to, thread))
+            Unfinished(thread.title(thread.own_frames()) + CONTINUES, partial(scheduler.switch_to, thread))
             for thread in scheduler.threads
             if thread.is_held
         ]
