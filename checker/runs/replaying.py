@@ -14,6 +14,7 @@ from checker.model.channels import place_of
 from checker.model.describing.message_text import describe_message
 from checker.model.preemption import CONTINUES, LOOP_TURN, holds_thread
 from checker.model.state_space import Action, Delivery, Disconnect, Drop, LocalEvent
+from checker.model.step_runner import MAX_OUTCOMES
 from checker.model.system import Event, Local, Step
 from checker.runs.moves import (
     ACT,
@@ -89,6 +90,22 @@ def split_choice(run: Run, actor: int, event: Event, saved: str) -> list[str]:
         return []
     is_outcome = any(step.choice == saved for step, _, _ in run.peek(actor, event, may_hold=holds_thread(saved)))
     return [] if is_outcome else parts(event, saved, None)
+
+
+def raising_choice(run: Run, actor: int, event: Event) -> list[str]:
+    """Return the choices of *event* and of the next turn if that turn raises, or nothing.
+
+    A saved step that raises names no options, so `split_choice` cannot tell which of them lead to the exception.
+    """
+    outcomes = run.peek(actor, event) if LOOP_TURN in run.rules.kinds else ()
+    left = MAX_OUTCOMES  # a step that was saved as a whole had no more
+    for step, _, _ in outcomes if len(outcomes) > 1 and all(one.step.choice for one in outcomes) else ():
+        turns = run.peek(actor, Local(LOOP_TURN), after=step)
+        if any(turn.violations for turn in turns):
+            return [step.choice, ""]
+        if (left := left - len(turns)) <= 0:
+            break
+    return []
 
 
 def repeat_move(run: Run, move: Move) -> bool:

@@ -45,7 +45,7 @@ from checker.model.write_faults import DAMAGE_BUDGETS
 from checker.objects.runtimes.base import LOOP_TURN, TIMER
 from checker.runs.moves import LOCAL, Move
 from checker.runs.nodes import SavedNodes
-from checker.runs.replaying import similar_choices, similar_packets, split_choice
+from checker.runs.replaying import raising_choice, similar_choices, similar_packets, split_choice
 from checker.runs.run import Found, MoveCounts, Packet, Run, RunEnds
 from checker.simulation import NO_BOUND
 from checker.simulation.guide import Guide, guide_of
@@ -571,7 +571,9 @@ class _Follower:
     def _take_outcome(self, step: SavedStep, event: Event, take: Callable[[Move | None], bool]) -> bool:
         """Let *take* select the saved outcome of *event*, and add the turns that this outcome needs."""
         run, actor = self._run, self._places[step.target]
-        if not (parts := split_choice(run, actor, event, step.choice)):
+        may_raise = step is self._steps[-1] and not step.choice
+        parts = raising_choice(run, actor, event) if may_raise else split_choice(run, actor, event, step.choice)
+        if not parts:
             return take(self._outcome(step, event))
         first = Move(LOCAL, actor, len(run.moves) + 1, choice=parts[0])
         return take(first) and all(run.fire_outcome(actor, LOOP_TURN, choice) for choice in parts[1:])

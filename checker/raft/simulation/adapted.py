@@ -37,11 +37,12 @@ from checker.raft.features import (
 )
 from checker.raft.habits import HABITS
 from checker.raft.simulation.guide import RaftGuide
+from checker.raft.simulation.hints import SPLIT_VOTES
 from checker.raft.simulation.leader_terms import freshness
 from checker.raft.simulation.recovery import LEADERLESS
 from checker.raft.simulation.split_votes import may_have_pinned_timeouts
 from checker.raft.simulation.strategy import CHANGES
-from checker.raft.simulation.timing import EXPERIMENTS, SPLIT_VOTES, TimeCheck, experiment_of, timed_seed
+from checker.raft.simulation.timing import EXPERIMENTS, TimeCheck, experiment_of, timed_seed
 from checker.raft.simulation.watch import TWINS, RaftWatch
 from checker.raft.view import FOLLOWER, LEADER, ServerView, configuration_with, has_majority, view_of
 from checker.runs.checks import Watch

@@ -29,6 +29,7 @@ WEIGHTS: Final = {
     "heartbeats": 1.0,
 }
 """Most bugs need some elections and some entries. A server that is down does nothing, so crashes are rarer."""
+SPLIT_VOTES: Final = "split votes"  # a demand of the timed recovery check
 LEADER_CHANGES, LATER_COMMITS, CRASHES = "leader changes", "commits after a leader change", "crashes"
 LEAST_COVERAGE: Final = 30
 """A pass needs so many of each. A bug that shows in one of ten then escapes with a chance below 5%."""

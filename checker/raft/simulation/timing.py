@@ -35,7 +35,7 @@ from checker.raft.deadlines import (
 )
 from checker.raft.operations.control import Link, OperationLimits
 from checker.raft.operations.timers import RaftTicks
-from checker.raft.simulation.hints import RaftHints
+from checker.raft.simulation.hints import SPLIT_VOTES, RaftHints
 from checker.raft.simulation.plans.control import PlanControl, StepAbandoned
 from checker.raft.simulation.split_votes import has_equal_timeouts
 from checker.raft.view import FOLLOWER, LEADER, VOTE_TYPES, ServerView, has_majority
@@ -49,7 +49,6 @@ FAILOVER, LONG_ABSENCE = "failover", "long_absence"
 ABSENCES: Final = {LONG_ABSENCE: (10, 20), "absence": (0.5, 3)}  # in election timeouts
 EXPERIMENTS: Final = (FAILOVER, *ABSENCES)
 STABLE_LEADER: Final = "stable leader"
-SPLIT_VOTES: Final = "split votes"
 SHOWN_SPLITS: Final = 3  # in a counterexample
 STABLE_TIMEOUTS: Final = 3  # for which a leader must last; its quorum check has run at least once by then
 MISSED_COMMANDS: Final = 3
