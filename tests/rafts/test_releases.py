@@ -1,24 +1,19 @@
-"""The programs and trace digests of releases that need a toolchain. `tests/releases` runs the others."""
+"""The programs of releases that need a toolchain. `tests/releases` runs the others."""
 
 import pytest
 
 from tests.rafts.tools import BIN, run
-from tests.releases.digests import digests_of, recorded
 from tests.releases.programs import assert_program_works, programs
 from tests.releases.support import project_of, sample, since
 
 
+@pytest.mark.always
 @pytest.mark.parametrize(("commit", "line"), programs(needs_toolchain=True))
 def test_a_program_of_a_release_works(commit, line, tmp_path):
     assert_program_works(commit, line, tmp_path)
 
 
-def test_scenarios_keep_their_steps_on_etcd():
-    expected = recorded("etcd")
-
-    assert digests_of("etcd", expected) == expected
-
-
+@pytest.mark.always
 @since("0.6.0")
 def test_a_go_test_module_finds_its_bug_with_its_own_sdk_and_after_an_update(release, tmp_path):
     sample(release, "go_module.tar.xz", tmp_path)

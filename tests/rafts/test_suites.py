@@ -18,11 +18,11 @@ from checker.raft.habits import HABITS
 from checker.traces.baseline import Baseline
 from scenarios.raft.adapter.portable import short_name
 from tests.rafts.tools import BIN, run
+from tests.releases.digests import digest_of, recorded
 from tests.tidy.repository import ROOT, shown
 
 RUNS = Path(__file__).with_name("runs.json")
 MAJOR_RAFTS = {"etcd_raft", "hashicorp_raft", "raft_rs", "openraft", "microraft"}
-QUICK_RAFTS = {"etcd_raft", "oxidedb"}  # CI runs the suite on one Raft behind a pipe, and on one in Python.
 MAX_NOT_EXERCISED = 0.05  # of the files whose features a major Raft has
 
 
@@ -34,8 +34,7 @@ def _adapters():
         for variant in ("raft", *variants):
             record = adapter.with_name(f"{prefix}known_failures.{variant}.json".replace(".raft.", "."))
             name = example if variant == "raft" else f"{example}/{variant}"
-            marks = [] if name in QUICK_RAFTS else [pytest.mark.slow]
-            yield pytest.param(name, f"{shown(adapter)}:{variant}", record, id=name, marks=marks)
+            yield pytest.param(name, f"{shown(adapter)}:{variant}", record, id=name)
 
 
 @pytest.mark.parametrize(("name", "system", "record"), list(_adapters()))
@@ -71,6 +70,12 @@ def test_the_suite_fails_as_recorded(name, system, record):
     assert not_exercised == set(baseline.not_exercised or ())
     reasons = {skips[file] for file in unsupported}
     assert [reason for reason in reasons if "requires" not in reason and not any(map(reason.count, HABITS))] == []
+    if name == "etcd_raft":
+        expected = recorded("etcd")
+        found = {
+            file: digest_of([results[file] | ({"verdict": "fail"} if file in failed else {})]) for file in expected
+        }
+        assert found == expected
     if name in MAJOR_RAFTS:
         assert len(_files_of(not_exercised)) <= MAX_NOT_EXERCISED * len(_files_of(ran)), sorted(not_exercised)
 

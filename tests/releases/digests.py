@@ -2,7 +2,8 @@
 
 A digest covers the kind, the event, the node, the peer and the message type of each step, and no wording or time.
 Files with a search have none. `python -m tests.releases.digests` records the files that have no digest yet, and
-keeps all others. To see why one differs, compare `raftframe replay FILE` before and after your change.
+keeps all others. An instance of the library has a digest of its own, which `DigestCheck` compares when pytest runs
+it. To see why a digest differs, compare `raftframe replay FILE` before and after your change.
 """
 
 import hashlib
@@ -12,6 +13,11 @@ import re
 import subprocess
 import sys
 import tempfile
+from pathlib import Path
+
+import pytest
+
+from checker.traces.json_format import to_json
 
 from .support import BIN, FILES, ROOT
 
@@ -27,6 +33,7 @@ SYSTEMS = {  # each runs the conformance suite
 # The programs of these releases have scenarios about any system.
 WITH_OWN_SYSTEMS = ("0e60c6d", "9cf3333", "3ac34021", "01fab0af", "47c54a96")
 SUITES = ("library", *WITH_OWN_SYSTEMS, *SYSTEMS)
+RUN_BY_PYTEST = ("library", "adapted")
 SEARCH = re.compile(r"^\s*(explore|reach|recovers)\b", re.MULTILINE)
 
 
@@ -46,7 +53,35 @@ def digests_of(suite, names):
         done = subprocess.run(command, cwd=project, env=os.environ | {"PYTHONPATH": str(ROOT)}, capture_output=True)
     assert done.stdout, done.stderr.decode()
     results = json.loads(done.stdout)["results"]
+    if suite == "library":
+        return {_name_in_library(one["id"]): digest_of([one]) for result in results for one in result["instances"]}
     return {_name_of(project / result["path"], folder): digest_of(result["instances"]) for result in results}
+
+
+class DigestCheck:
+    """A plugin that fails a scenario of the library if it has other steps than those on record."""
+
+    def __init__(self):
+        self.expected = {name: digest for suite in RUN_BY_PYTEST for name, digest in recorded(suite).items()}
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_call(self, item):
+        options = [item.config.getoption(f"--scenario-{name}") for name in ("mode", "seed", "system", "state-map")]
+        if not item.path.is_relative_to(LIBRARY) or options != ["sim", None, None, None]:
+            return
+        run, expected = item._run_and_judge, self.expected.get(_name_in_library(item.instance.id))
+
+        def run_and_compare():
+            result = run()
+            if result.ok:  # otherwise its own report says more
+                result.skip_replays()
+                trace = result.trace and json.loads(to_json(result.trace))
+                found = digest_of([{"verdict": result.verdict.value, "trace": trace}])
+                assert found == expected, f"the scenario's digest was `{expected}`, and is `{found}`"
+            return result
+
+        if expected is not None:
+            item._run_and_judge = run_and_compare
 
 
 def digest_of(instances):
@@ -82,6 +117,11 @@ def _name_of(path, folder):
     return path.resolve().relative_to(folder).with_suffix("").as_posix()
 
 
+def _name_in_library(instance_id):
+    path, _, parameters = instance_id.partition(".scenario")
+    return _name_of(Path(f"{path}.scenario"), LIBRARY) + parameters
+
+
 def _files_of(suite):
     folder = _folder_of(suite)
     paths = sorted(folder.glob("*.scenario" if suite in WITH_OWN_SYSTEMS else "**/*.scenario"))
@@ -95,7 +135,7 @@ def record(suites):
     """Add the missing digests of *suites*. Threads are slow, so they keep the sample that they have."""
     digests = json.loads(RECORD.read_text())
     for suite in suites:
-        missing = sorted({*_files_of(suite)} - recorded(suite).keys())
+        missing = sorted({*_files_of(suite)} - {name.partition("[")[0] for name in recorded(suite)})
         for name, digest in digests_of(suite, missing).items() if missing and suite != "threaded" else ():
             digests.setdefault(name, {})[suite] = digest
     lines = ",\n".join(f"{json.dumps(name)}: {json.dumps(digests[name])}" for name in sorted(digests))
