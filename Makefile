@@ -13,7 +13,7 @@ PYTEST := $(BIN)/pytest -n 2 --dist loadfile
 unexport PYTHONDONTWRITEBYTECODE  # tests start hundreds of processes, each of which would compile all modules
 
 .DEFAULT_GOAL := help
-.PHONY: help demo browser pictures docs vsix test quick test-changed test-all test-extended not-slow compile test-python test-lowest test-bounds test-slow test-rafts test-rafts-quick record-rafts plans test-threads test-udp soak bench lint types fmt clean
+.PHONY: help demo browser pictures docs vsix test quick test-changed test-all test-extended not-slow compile test-python test-newest durations test-lowest test-bounds test-slow test-rafts test-rafts-quick record-rafts plans test-threads test-udp soak bench lint types fmt clean
 
 help: ## this list
 	@sed -nE 's/^([a-z-]+):.*## (.*)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 20
@@ -21,12 +21,8 @@ help: ## this list
 test: $(INSTALLED) ## lint, types and the quick tests
 	@$(MAKE) --no-print-directory --jobs 2 lint types quick
 
-# Files without a quick test are not even imported.
-NOT_QUICK = $(addprefix --ignore=,$(shell grep -E '^scenarios[^:]*$$' tests/selection/extended.txt; \
-  grep -rlE --include='test_*.py' '^pytestmark = .*mark\.extended' tests))
-
 quick: $(COMPILED) ## the quick tests alone
-	@$(PYTEST) -m "not slow and not extended" $(NOT_QUICK) $(TESTS)
+	@$(PYTEST) -m "not slow and not extended" $(TESTS)
 
 test-changed: $(COMPILED) ## the quick and extended tests of the folders that differ from main
 	@paths=$$($(BIN)/python -m tests.selection.changed) && { test -z "$$paths" || $(PYTEST) -m "not slow" $$paths; }
@@ -34,8 +30,8 @@ test-changed: $(COMPILED) ## the quick and extended tests of the folders that di
 test-all: test ## `make test`, then `make test-extended`
 	@$(MAKE) --no-print-directory test-extended
 
-test-extended: $(COMPILED) $(WITH_RAY) ## the extended tests, and one slow test of each file
-	$(PYTEST) -m "(extended and not slow) or smoke" $(TESTS)
+test-extended: $(COMPILED) $(WITH_RAY) ## the extended tests
+	$(PYTEST) -m extended $(TESTS)
 
 compile: $(COMPILED) ## compile the search kernels, which takes a minute after a change
 
@@ -44,11 +40,19 @@ $(COMPILED): $(INSTALLED) $(shell find checker/engine -name '*.py')
 	  RAFTFRAME_KERNELS=native $(BIN)/raftframe check --bound timeouts=2 --bound commands=1 >/dev/null && wait $$!
 	@touch $@
 
+TIERS := not slow
 not-slow: $(INSTALLED)
-	$(PYTEST) -m "not slow" $(TESTS)
+	$(PYTEST) -m "$(TIERS)" $(TESTS)
 
 test-python: ## all but the slow tests with another interpreter: make test-python PYTHON=python3.14 [TESTS=tests/unit/checker/objects]
 	@$(MAKE) --no-print-directory not-slow VENV=$(VENV)/other/$$($(PYTHON) -c 'import sys; print(sys.implementation.cache_tag)')
+
+NEWEST_PYTHON ?= python3.14
+RUNTIME_TESTS := tests/unit/checker/objects $(patsubst %,tests/differential/test_%.py,world idioms threads \
+  documented_threads preemption_points races blocking_sockets grpc)
+
+test-newest: ## the tests of Python nodes with NEWEST_PYTHON; TIERS="not slow and not extended" for the quick ones
+	@$(MAKE) --no-print-directory test-python PYTHON=$(NEWEST_PYTHON) TESTS="$(RUNTIME_TESTS)"
 
 test-lowest: ## all but the slow tests with the lowest version of each dependency that pyproject.toml allows
 	@mkdir -p $(VENV)/other
@@ -61,8 +65,21 @@ KERNEL_TESTS := kernel_is_state_space resumed_is_whole compact_is_dense reduced_
 test-bounds: $(INSTALLED) ## the kernels' differential tests, compiled with bounds checks
 	$(BIN)/python -m pytest -p tests.differential.bounds_checks -m "not slow" $(KERNEL_TESTS:%=tests/differential/test_%.py)
 
-test-slow: $(WITH_RAY) ## the tests that take longer, and all examples of random tests
-	ALL_EXAMPLES=1 $(PYTEST) -m "slow or hypothesis" $(TESTS)
+# With `loadfile`, one worker would get a whole file of hundreds of slow cases. Tests of Python nodes fork and scan the
+# heap, which grows with each search of a worker, so some folders get new workers.
+SLOW := ALL_EXAMPLES=1 $(PYTEST) --dist worksteal -m "slow or hypothesis"
+OWN_WORKERS := tests/differential tests/quality tests/unit/checker/objects
+test-slow: $(COMPILED) $(WITH_RAY) ## the slow tests, all examples of random tests, and `make test-newest`
+ifdef TESTS
+	$(SLOW) $(TESTS)
+else
+	code=0; for part in $(OWN_WORKERS) "$(OWN_WORKERS:%=--ignore=%)"; do $(SLOW) $$part || code=1; done; \
+	  $(MAKE) --no-print-directory test-newest && exit $$code
+endif
+
+# A scenario file alone would not load tests/conftest.py.
+durations: $(COMPILED) $(WITH_RAY) $(WITH_RAFTS) ## run TESTS in all tiers, and record the CPU seconds that decide their tiers
+	$(PYTEST) --record-durations $(if $(TESTS),tests/selection $(TESTS))
 
 # The linters and tests of all crates share their compiled dependencies.
 CARGO_TARGET_DIR ?= $(CURDIR)/build/cargo

@@ -14,6 +14,8 @@ from hypothesis import HealthCheck, settings
 from checker import exit_work
 from checker.model.determinism.second_process import SWITCH
 from checker.model.preemption import PREEMPTION
+from tests.releases.digests import DigestCheck
+from tests.selection.durations import Recorder, read_durations
 from tests.selection.reports import FileTimes, StrictSkips
 from tests.selection.tiers import Tiers, read_list
 
@@ -53,10 +55,17 @@ def _preemption_stays_on() -> Iterator[None]:
     assert not blocks
 
 
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--record-durations", action="store_true", help="Update tests/selection/durations.json.")
+
+
 def pytest_configure(config: pytest.Config) -> None:
-    """Register the plugins of `tests/selection`. Unlike hooks of this file, they also see the scenario files."""
-    config.pluginmanager.register(Tiers(read_list("extended")))
+    """Register the project's plugins. Unlike hooks of this file, they also see the scenario files."""
+    config.pluginmanager.register(Tiers(read_durations()))
     config.pluginmanager.register(FileTimes())
+    config.pluginmanager.register(DigestCheck())
+    if config.getoption("--record-durations", False):
+        config.pluginmanager.register(Recorder(config.rootpath))
     if os.environ.get("CI"):
         config.pluginmanager.register(StrictSkips(read_list("skips")))
     # A false alarm of Hypothesis on Python 3.14: after `gc.freeze`, it cannot see what holds its generator.

@@ -17,8 +17,6 @@ from scenarios.session import ScenarioSession
 from .looks import DRAWN, WIDTHS, accessibility_faults, cut_texts, overlapping_texts
 from .serving import figure_8, served
 
-pytestmark = pytest.mark.extended
-
 if TYPE_CHECKING:
     from playwright.sync_api import Page
 

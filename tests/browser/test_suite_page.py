@@ -9,8 +9,6 @@ from checker.views import render_html
 from scenarios.commands import run
 from tests.unit.checker.views.adapted_election import election
 
-pytestmark = pytest.mark.extended
-
 
 def test_the_filters_combine(page, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)

@@ -18,8 +18,6 @@ from tests.unit.checker.views.samples import SAMPLES, departing, hostile, long_r
 
 from .looks import DRAWN, WIDTHS, accessibility_faults, cut_texts, overlapping_texts
 
-pytestmark = pytest.mark.extended
-
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
@@ -194,7 +192,6 @@ def test_an_earlier_step_shows_only_the_commands_up_to_it(show: Show) -> None:
     assert page.locator(".commands tbody th").all_inner_texts() == ["book <b>ann</b>"]
 
 
-@pytest.mark.slow_cases("departing")
 @pytest.mark.parametrize("make", [departing, overbooked, SAMPLES["two_phase_commit"]])
 def test_it_looks_right(show: Show, make: Callable[[], Trace]) -> None:
     """At each width, no text overlaps or is cut. axe-core finds nothing, neither in what is folded at first."""

@@ -166,7 +166,6 @@ class Broken(AppContract):
         return made
 
 
-@pytest.mark.slow_cases("Unordered-test_results_do_not_depend_on_the_hash_seed")
 @pytest.mark.parametrize(
     ("make", "test"),
     [

@@ -109,7 +109,6 @@ def real_ends(kind):
     return ends
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("kind", ["tcp", "pair"])
 def test_random_calls_have_the_results_of_real_sockets(kind):
     """Loopback delivers within the call that sends, so the model delivers everything after each call."""

@@ -30,7 +30,6 @@ checked(words, {index})
 """
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("access", "index"), [("words[index]", 8), ("words[index]", -1), ("matches(words, index, words[0])", 1)]
 )

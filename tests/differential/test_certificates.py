@@ -21,8 +21,6 @@ from tests.unit.checker.toys import Counters
 
 from .random_systems import draw_rules
 
-pytestmark = pytest.mark.extended
-
 
 @pytest.fixture(autouse=True)
 def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
@@ -69,9 +67,8 @@ class Answers:
         return {"properties": [monitor, invariant, small, rule], "sometimes": [ever]}
 
 
-@pytest.mark.slow_cases("0-8-full", "0-8-portfolio", "0-8-reduced")
 @pytest.mark.parametrize("method", ["full", "reduced", "portfolio"])
-@pytest.mark.parametrize(("first", "end"), [(0, 8), pytest.param(8, 100, marks=pytest.mark.slow)])
+@pytest.mark.parametrize(("first", "end"), [(0, 8), (8, 100)])
 def test_a_single_changed_answer_is_noticed(method: str, first: int, end: int, monkeypatch: pytest.MonkeyPatch) -> None:
     """On random systems, one random call of each form of property gets another answer."""
     monkeypatch.setattr(methods.FullMethod, "runs_mostly_steps", False)
@@ -104,7 +101,6 @@ def _search_random_system(seed: int, method: str, answers: Answers, **more: Any)
     return check(space.system, bounds=space.bounds, network=space.network, limits=limits, strategy=strategy, **options)
 
 
-@pytest.mark.slow
 def test_a_proof_of_raft_is_checked_without_a_search(monkeypatch: pytest.MonkeyPatch) -> None:
     bounds = {"timeouts": 2, "commands": 1}
     search = partial(check, Space(bounds=bounds).cluster(), properties=RAFT_PROPERTIES, bounds=Bounds(bounds))

@@ -26,8 +26,6 @@ from scenarios.runner.verbs import HANDLERS
 
 from .random_systems import draw_rules
 
-pytestmark = pytest.mark.extended
-
 
 def walk(space, chance, length):
     state, actions = space.initial(), []

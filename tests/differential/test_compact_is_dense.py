@@ -20,8 +20,6 @@ from tests.example_counts import examples
 
 from .random_systems import draw_rules
 
-pytestmark = pytest.mark.extended
-
 SOON = 1 << 14  # bytes: a search begins with grids, and they become blocks on the way
 BOUNDS = (0, SOON)
 
@@ -66,7 +64,6 @@ def test_random_systems(seed: int, dense_bytes: int, graph: bool) -> None:
     assert_same(compact, dense)
 
 
-@pytest.mark.slow_cases("fifo-reduce1-0", "unordered-reduce0-0")
 @pytest.mark.parametrize("dense_bytes", BOUNDS)
 @pytest.mark.parametrize(
     ("network", "reduce"), [("unordered", ()), ("fifo", ()), ("ever-sent", ()), ("unordered", None)]
@@ -79,10 +76,9 @@ def test_raft_core(network: str, reduce: tuple[str, ...] | None, dense_bytes: in
     assert_same(explore(dense_bytes, raft_core(), **options), explore(sparse.DENSE_BYTES, raft_core(), **options))
 
 
-@pytest.mark.slow_cases("3-searched-0", "3-walked-0", "3-walked-16384")
 @pytest.mark.parametrize("dense_bytes", BOUNDS)
 @pytest.mark.parametrize("strategy", [Full(), RandomWalks(count=30, length=60)], ids=["searched", "walked"])
-@pytest.mark.parametrize("servers", [3, pytest.param(5, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("servers", [3, 5])
 def test_raft(servers: int, strategy: Full | RandomWalks, dense_bytes: int) -> None:
     """The real Raft with what it promises, of three servers and of five."""
     space = Space(bounds={"timeouts": 9, "commands": 9, "heartbeats": 9, "crashes": 2, "restarts": 2}, servers=servers)

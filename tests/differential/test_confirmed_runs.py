@@ -15,8 +15,6 @@ from examples.small_raft import Server, cluster, server
 
 from .race_systems import system_of
 
-pytestmark = pytest.mark.extended
-
 
 class NeverCommits(Server):
     def advance_commit(self):
@@ -43,7 +41,6 @@ def test_only_the_kept_moves_of_a_stuck_run_go_through_system_step(monkeypatch):
     assert (found.property, len(steps)) == ("recovers", len(found.schedule))
 
 
-@pytest.mark.long
 def test_a_stuck_run_has_the_trace_of_a_full_replay(monkeypatch):
     fast = stuck_run()
     replay_fully(monkeypatch)
@@ -51,7 +48,6 @@ def test_a_stuck_run_has_the_trace_of_a_full_replay(monkeypatch):
     assert fast.trace == stuck_run().trace
 
 
-@pytest.mark.long_cases("HalfMade")
 @pytest.mark.parametrize("program", ["LockOrder", "HalfMade"])
 def test_a_race_has_the_trace_of_a_full_replay(program, monkeypatch):
     def race():

@@ -15,23 +15,6 @@ OTHERS = ("lib", "portable")  # the first has no runs, and the second runs on ad
 TOPICS = sorted(folder.name for folder in LIBRARY.iterdir() if folder.is_dir() and folder.name not in OTHERS)
 
 
-@pytest.mark.extended
-@pytest.mark.slow_cases(
-    "async_storage",
-    "clients",
-    "commit",
-    "crashes",
-    "elections",
-    "etcd",
-    "log_repair",
-    "membership",
-    "partitions",
-    "prevote",
-    "reads",
-    "replication",
-    "snapshots",
-    "transfer",
-)
 @pytest.mark.parametrize("topic", TOPICS)
 def test_a_run_does_not_depart_from_its_own_rules(topic: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """The result of a step depends only on what the recorder remembers of it."""

@@ -34,7 +34,6 @@ def simulated_result(live, chooser):
     return "no end"
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("name", PROGRAMS)
 def test_random_schedules_give_the_real_result(name, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)

@@ -108,8 +108,7 @@ def _text(face: Any) -> str:
     return repr(sorted(map(repr, face)) if isinstance(face, frozenset) else face)
 
 
-@pytest.mark.extended
-@pytest.mark.parametrize(("first", "end"), [(0, 3), pytest.param(3, 12, marks=pytest.mark.slow)])
+@pytest.mark.parametrize(("first", "end"), [(0, 3), (3, 12)])
 @pytest.mark.parametrize("kind", ALIKE)
 def test_the_space_is_that_of_values_that_differ(kind: str, first: int, end: int) -> None:
     """Whatever is searched, in full or reduced."""

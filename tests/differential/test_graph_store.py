@@ -16,8 +16,6 @@ from tests.example_counts import examples
 from .fast_search import explore_fast
 from .random_systems import draw_rules
 
-pytestmark = pytest.mark.extended
-
 
 def _edges(graph: Graph | None) -> Counter[object]:
     assert graph is not None
@@ -28,7 +26,6 @@ def _edges(graph: Graph | None) -> Counter[object]:
     )
 
 
-@pytest.mark.slow_cases("0-4", "10-4", "4", "65536-4")
 @pytest.mark.parametrize("depth", [2, 4])
 @pytest.mark.parametrize("few_edges", [0, 10, graph_store.FEW_EDGES])
 def test_both_stores_keep_the_same_graph(depth: int, few_edges: int, monkeypatch: pytest.MonkeyPatch) -> None:

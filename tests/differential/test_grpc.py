@@ -42,7 +42,6 @@ async def make_on_asyncio(name, _node):
     return await rpc_programs.start_aio_server("[::]:7000") if name == "bank" else Client()
 
 
-@pytest.mark.slow_cases("asyncio-asyncio", "asyncio-threads", "threads-asyncio", "threads-threads")
 @pytest.mark.parametrize("client", ["threads", "asyncio"])
 @pytest.mark.parametrize("server", ["threads", "asyncio"])
 def test_a_client_sees_what_real_grpc_gives_it(server, client):

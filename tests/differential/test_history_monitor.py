@@ -7,7 +7,6 @@ from contextlib import suppress
 from itertools import combinations, permutations
 from random import Random
 
-import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -106,7 +105,6 @@ def make_history(random: Random) -> list[HistoryEvent]:
     return history
 
 
-@pytest.mark.extended
 @settings(max_examples=examples(600), deadline=None)
 @given(st.randoms(use_true_random=False))
 def test_the_monitor_agrees_with_the_definition(random: Random) -> None:

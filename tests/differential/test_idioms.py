@@ -19,7 +19,7 @@ from .idiom_subjects import IDIOMS, QUICK, Subject
 from .idioms import in_objects
 
 needs_fork = pytest.mark.skipif(not hasattr(os, "fork"), reason="each real run needs a process of its own")
-pytestmark = [pytest.mark.extended, needs_fork]
+pytestmark = needs_fork
 
 BUDGETS = ({"add": 2, "look": 2}, {"add": 2, "look": 1, "restart": 1})
 
@@ -98,16 +98,11 @@ def test_each_function_of_the_folder_is_an_idiom_with_a_name_of_its_own():
     assert sorted(re.findall(r"(?m)^def ([a-z]\w*)", "\n".join(texts))) == sorted(IDIOMS)
 
 
-@pytest.mark.long_cases(
-    "context_variable", "module_that_a_step_imports", "pool_submit", "weak_set", "write_that_is_not_flushed"
-)
 @pytest.mark.parametrize("name", QUICK)
 def test_an_idiom_does_what_it_does_in_real_processes(name, tmp_path, monkeypatch):
     compare(IDIOMS[name], tmp_path, monkeypatch)
 
 
-@pytest.mark.long_cases("blocking_queue")
-@pytest.mark.slow
 @pytest.mark.parametrize("name", IDIOMS)
 def test_each_idiom_does_so_and_a_fresh_process_agrees(name, tmp_path, monkeypatch):
     monkeypatch.delenv(SWITCH, raising=False)

@@ -17,8 +17,6 @@ from checker.raft.system import RaftSystem
 from raftframe import Options, StandardStateMap
 from raftframe.api.app import RecordingApp
 
-pytestmark = pytest.mark.extended
-
 
 def symmetry_of(space: StateSpace) -> Symmetry:
     tables = Tables(space)

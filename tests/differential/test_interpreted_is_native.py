@@ -25,8 +25,6 @@ from tests.example_counts import examples
 
 from .random_systems import draw_rules
 
-pytestmark = pytest.mark.extended
-
 
 def without_times(report):
     runs = [(one.property, one.schedule) for one in report.violations]
@@ -68,7 +66,7 @@ def test_temporal_properties(monkeypatch) -> None:
         )
 
 
-@pytest.mark.parametrize("network", ["unordered", pytest.param("fifo", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("network", ["unordered", "fifo"])
 def test_a_proof_and_a_reduced_search_with_symmetry(network, monkeypatch) -> None:
     monkeypatch.setattr(portfolio, "FIRST_TURN", 1)
     monkeypatch.setattr(methods.FullMethod, "runs_mostly_steps", False)
@@ -79,7 +77,6 @@ def test_a_proof_and_a_reduced_search_with_symmetry(network, monkeypatch) -> Non
     assert_same_in_every_mode(search, monkeypatch)
 
 
-@pytest.mark.slow
 def test_a_search_that_spills(tmp_path, monkeypatch) -> None:
     spilling = Full(Spill(folder=tmp_path, memory_bytes=1 << 16))
 
@@ -107,7 +104,6 @@ def test_a_small_search_with_an_empty_cache_compiles_nothing(tmp_path) -> None:
     assert not [*tmp_path.iterdir()]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("is_killed", [False, True])
 def test_a_kernel_goes_on_as_python_until_its_code_is_ready(is_killed, tmp_path, monkeypatch) -> None:
     """If the other process dies, this one compiles."""
@@ -128,7 +124,6 @@ def test_a_kernel_goes_on_as_python_until_its_code_is_ready(is_killed, tmp_path,
     assert has_own_loop(np.array([0, 1]), np.array([1], np.int32)) is False
 
 
-@pytest.mark.slow
 def test_code_that_is_not_ready_at_the_end_is_there_for_the_next_run(tmp_path) -> None:
     program = (
         "import numpy as np; from checker.engine.native import compiled; from checker.engine.liveness import kernel\n"

@@ -18,8 +18,6 @@ from tests.example_counts import examples
 from .fast_search import DEPTH, explore_fast
 from .random_systems import Explored, draw_rules, explore_plainly
 
-pytestmark = pytest.mark.extended
-
 
 def assert_same_graph(fast: Report, plain: Explored) -> None:
     """State by state and edge by edge."""
@@ -41,7 +39,6 @@ def test_random_systems(seed: int) -> None:
     compare_on_random_system(seed)
 
 
-@pytest.mark.slow
 @settings(max_examples=1_000, deadline=None)
 @given(seed=st.integers(0, 2**32))
 def test_many_random_systems(seed: int) -> None:
@@ -97,8 +94,6 @@ def test_from_the_middle(seed: int) -> None:
     assert_same_graph(fast, plain)
 
 
-@pytest.mark.slow_cases("fifo-budgets1", "unordered-budgets3")
-@pytest.mark.cheapest_cases("fifo-budgets1")
 @pytest.mark.parametrize(
     ("network", "budgets"),
     [
@@ -106,7 +101,7 @@ def test_from_the_middle(seed: int) -> None:
         ("fifo", {"timeouts": 1, "commands": 1}),
         ("ever-sent", {"timeouts": 1}),
         ("unordered", {"timeouts": 1, "drops": 1, "duplicates": 1}),
-        pytest.param("fifo", {"timeouts": 1, "drops": 1, "duplicates": 1, "restarts": 1}, marks=pytest.mark.slow),
+        ("fifo", {"timeouts": 1, "drops": 1, "duplicates": 1, "restarts": 1}),
     ],
 )
 def test_raft_core(network: str, budgets: dict[str, int]) -> None:

@@ -16,8 +16,6 @@ from checker.linearizability.models import MODELS, Impossible, SequentialModel, 
 from checker.linearizability.plain import explain
 from tests.example_counts import examples
 
-pytestmark = pytest.mark.extended
-
 Rng = random.Random
 OPERATIONS: dict[str, Callable[[Rng], tuple[object, ...]]] = {
     "register": lambda rng: rng.choice(
@@ -83,7 +81,6 @@ def is_explained(name: str, calls: Sequence[ClientCall]) -> bool:
     return explain(prepared, model.initial, model.apply) is not None
 
 
-@pytest.mark.slow_cases("queue")
 @pytest.mark.parametrize("name", MODELS)
 def test_verdicts_are_those_of_the_plain_search(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """Some calls have no outcome. The shortest wrong beginning and its smallest part are right, too."""
@@ -111,7 +108,6 @@ def test_verdicts_are_those_of_the_plain_search(name: str, monkeypatch: pytest.M
     assert 12 < verdicts.count("pass") < 108
 
 
-@pytest.mark.slow_cases("map", "register")
 @pytest.mark.parametrize("name", ["register", "map", "bank"])
 def test_stretches_give_the_verdicts_of_the_whole_search(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """A contradiction that was found in a suffix holds with all calls that had returned by its start."""

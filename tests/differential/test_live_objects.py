@@ -54,7 +54,6 @@ def compare_idiom(name):
     assert seen[0] == seen[1]
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("name", QUICK)
 def test_an_idiom_counts_the_same(name, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
@@ -64,7 +63,6 @@ def test_an_idiom_counts_the_same(name, tmp_path, monkeypatch):
     assert not list(tmp_path.iterdir())
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("name", [*QUICK, "weak_reference_with_a_callback", "finalize", "destructor"])
 def test_an_idiom_counts_the_same_among_frozen_objects(name, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
@@ -77,7 +75,6 @@ def test_an_idiom_counts_the_same_among_frozen_objects(name, tmp_path, monkeypat
     assert not list(tmp_path.iterdir())
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", IDIOMS)
 def test_each_idiom_counts_the_same(name, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
@@ -88,7 +85,6 @@ def test_each_idiom_counts_the_same(name, tmp_path, monkeypatch):
     assert not list(tmp_path.iterdir())
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("seed", range(3))
 def test_a_random_class(seed):
     compare(random_system(seed))
@@ -111,7 +107,6 @@ def test_a_random_service():
     compare(busy_system(0), length=8)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(1, 12))
 def test_more_random_services(seed):
     compare(busy_system(seed), length=12, rounds=2)
@@ -151,7 +146,6 @@ class Collector:
         self.writer.write(b"x")
 
 
-@pytest.mark.extended
 def test_data_for_a_reader_of_any_bytes_is_delayed():
     system = ObjectSystem(["a"], lambda _name, _node: Collector().start(), events={"write": Collector.write})
 
@@ -206,7 +200,6 @@ def echoes():
     return ObjectSystem(["a", "b"], lambda _name, _node: Echo().start(), events={"ask": Echo.ask})
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("make", "owner", "name", "twin"),
     [
@@ -238,7 +231,6 @@ def test_an_example(place):
     compare(example(place))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("place", "library"),
     [
@@ -254,7 +246,6 @@ def test_long_runs_of_an_example(place, library):
     compare(example(place), length=40, rounds=3)
 
 
-@pytest.mark.slow
 def test_services_on_libraries():
     for name in ("aiohttp", "httpx", "kademlia", "starlette", "uvicorn", "websockets"):
         pytest.importorskip(name)

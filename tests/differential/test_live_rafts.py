@@ -28,8 +28,6 @@ from raftframe import Options
 from tests.differential.sampling import new_run, open_variant
 from tests.unit.checker.ledgers import Ledger, no_more_than_paid
 
-pytestmark = pytest.mark.extended
-
 STICKY = RaftAdapter(small_raft.cluster, server=small_raft.server, features=["check_quorum"])
 
 
@@ -83,7 +81,6 @@ class HasGenerator(Diarist):
         super().tick()
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(("program", "can_be_saved"), [(Diarist, True), (HasGenerator, False)])
 def test_a_restored_follower_equals_a_replayed_one(program, can_be_saved, monkeypatch):
     raft = RaftAdapter(
@@ -128,7 +125,6 @@ BUGS = {
 }
 
 
-@pytest.mark.long_cases("keeps_conflicting_entries-state_machine_safety")
 @pytest.mark.parametrize(("bug", "name"), BUGS.items())
 def test_the_watch_objects_at_the_step_at_which_its_property_does(bug, name):
     mutant = find_mutant(bug)

@@ -99,7 +99,6 @@ def _plain_edges(space: StateSpace, states: Iterable[GlobalState]) -> Iterator[t
             yield state, None, name
 
 
-@pytest.mark.extended
 def test_edges_have_the_events_of_the_state_space() -> None:
     """Random systems have the same events in the same states, also where a constraint takes them away."""
     cut_somewhere = 0

@@ -56,8 +56,7 @@ def _networks(proof: NetworkAbstraction) -> dict[GlobalState, set[Sent]]:
     return found
 
 
-@pytest.mark.slow_cases("0-40-10")
-@pytest.mark.parametrize(("first", "end", "least"), [(0, 40, 10), pytest.param(40, 1500, 300, marks=pytest.mark.slow)])
+@pytest.mark.parametrize(("first", "end", "least"), [(0, 40, 10), (40, 1500, 300)])
 def test_the_kernel_computes_the_definition(first: int, end: int, least: int) -> None:
     """On random systems, the same abstract states have the same networks, and the alarms agree."""
     equal = 0
@@ -77,8 +76,7 @@ def test_the_kernel_computes_the_definition(first: int, end: int, least: int) ->
     assert equal >= least
 
 
-@pytest.mark.extended
-@pytest.mark.parametrize(("first", "end"), [(0, 60), pytest.param(60, 2000, marks=pytest.mark.slow)])
+@pytest.mark.parametrize(("first", "end"), [(0, 60), (60, 2000)])
 def test_the_full_search_passes_wherever_a_proof_does(first: int, end: int) -> None:
     """On random systems, the full search passes wherever there is a proof."""
     proven = open_ones = 0
@@ -95,10 +93,8 @@ def test_the_full_search_passes_wherever_a_proof_does(first: int, end: int) -> N
     assert min(proven, open_ones) >= (end - first) // 8
 
 
-@pytest.mark.extended
-@pytest.mark.slow_cases("0-30-2")
 @pytest.mark.parametrize("together", [2, 1 << 13])
-@pytest.mark.parametrize(("first", "end"), [(0, 30), pytest.param(30, 1000, marks=pytest.mark.slow)])
+@pytest.mark.parametrize(("first", "end"), [(0, 30), (30, 1000)])
 def test_sweeps_contain_the_runs_of_as_many_events(
     monkeypatch: pytest.MonkeyPatch, first: int, end: int, together: int
 ) -> None:
@@ -121,7 +117,6 @@ def test_sweeps_contain_the_runs_of_as_many_events(
     assert compared > 10 * (end - first)
 
 
-@pytest.mark.extended
 def test_votes_of_two_histories_are_kept_apart() -> None:
     """Three timeouts merge the votes for two candidates of one term. Without refinement, both would be leaders."""
     space = Space(bounds={"timeouts": 3})
@@ -168,7 +163,6 @@ def test_with_symmetry_every_state_is_contained(seed: int) -> None:
     _assert_contains_walks(proof, rules, walks=20, length=40)
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(("servers", "bounds"), [(0, {}), (3, {"timeouts": 1, "commands": 1}), (5, {"timeouts": 1})])
 def test_steps_derived_by_symmetry_are_those_of_the_code(
     servers: int, bounds: dict[str, int], monkeypatch: pytest.MonkeyPatch
@@ -198,28 +192,6 @@ def test_steps_derived_by_symmetry_are_those_of_the_code(
     assert tables.distinct_steps > before, "no step was derived"
 
 
-@pytest.mark.extended
-@pytest.mark.slow_cases(
-    "announce_commit",
-    "batch",
-    "batch_bytes",
-    "check_quorum",
-    "forget_leader",
-    "inflight",
-    "lease_reads",
-    "most_sessions",
-    "noop",
-    "nothing",
-    "pipelining",
-    "prevote",
-    "progress",
-    "sessions",
-    "snapshot_every",
-    "snapshot_keeps",
-    "snapshots",
-    "transfer",
-)
-@pytest.mark.long_cases("linearizable_reads")
 @pytest.mark.parametrize("name", [name for name in CASES if name != "async_storage"])  # whose disks are too many states
 def test_states_of_raft_are_contained(name: str) -> None:
     """With every option, each state of random walks is contained in an abstract state, up to symmetry."""

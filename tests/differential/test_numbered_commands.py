@@ -13,8 +13,6 @@ from checker.model.properties import Property
 from checker.model.system import ActorId, Bounds, Event, EventKind, Local, State, Step
 from examples.raft_core import RaftCore, election_safety, raft_core
 
-pytestmark = pytest.mark.extended
-
 NAMES = ("put a", "put b", "put c")
 
 
@@ -41,12 +39,11 @@ def search(system: RaftCore, budgets: dict[str, int], properties: list[Property]
     return check(system, properties=properties, bounds=Bounds({"timeouts": 1, **budgets}), **options)
 
 
-@pytest.mark.long_cases("3-97222-580030")
 @pytest.mark.parametrize(
     ("commands", "numbered", "named"),
     [
         (2, 4_216, 8_371),
-        pytest.param(3, 97_222, 580_030, marks=pytest.mark.slow),
+        (3, 97_222, 580_030),
     ],
 )
 def test_one_order_of_issue_stands_for_all(commands: int, numbered: int, named: int) -> None:

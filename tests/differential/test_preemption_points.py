@@ -198,7 +198,6 @@ def turn_off(monkeypatch, *rules):
         monkeypatch.setattr(*RULES[rule])
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("race", RACES)
 def test_a_race_is_found(race, load):
     *threads, outcome = RACES[race]
@@ -206,7 +205,6 @@ def test_a_race_is_found(race, load):
     assert repr(outcome) in searched_outcomes(load(threads))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("race", RACES)
 def test_a_search_without_the_rules_finds_no_further_outcome_of_a_race(race, load, monkeypatch):
     module = load(RACES[race][:2])
@@ -219,12 +217,9 @@ def test_a_search_without_the_rules_finds_no_further_outcome_of_a_race(race, loa
     assert searched_outcomes(module) == reduced
 
 
-SEEDS = [
-    pytest.param(seed, marks=pytest.mark.extended if seed < len(GROUPS) else pytest.mark.slow) for seed in range(40)
-]
+SEEDS = range(40)
 
 
-@pytest.mark.long_cases("5")
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_generated_program_has_the_outcomes_of_all_real_orders(seed, load, monkeypatch):
     threads = generated(seed)
@@ -234,7 +229,6 @@ def test_a_generated_program_has_the_outcomes_of_all_real_orders(seed, load, mon
     assert searched_outcomes(module) == real_outcomes(module, threads), threads
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(len(GROUPS)))
 def test_a_search_without_the_rules_finds_no_further_outcome_of_a_generated_program(seed, load, monkeypatch):
     module = load(generated(seed))
@@ -245,7 +239,6 @@ def test_a_search_without_the_rules_finds_no_further_outcome_of_a_generated_prog
     assert searched_outcomes(module) == reduced
 
 
-@pytest.mark.slow
 def test_holding_a_library_that_a_packet_wakes_gives_no_further_outcome(monkeypatch):
     reduced = sockets.endings(sockets.system_of(sockets.ask), restarts=1)
 

@@ -55,19 +55,15 @@ def scenario(tmp_path):
     return write
 
 
-@pytest.mark.long
-@pytest.mark.slow
 def test_every_portable_file_ends_alike_on_live_nodes():
     assert sum(ends_alike(path, SMALL) for path in sorted(FOLDER.glob("*/*.scenario"))) > 100
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("network", ["unordered", "fifo", "tcp", "ever-sent"])
 def test_cut_links_holds_and_passing_time_end_alike_on_live_nodes(scenario, network):
     assert ends_alike(scenario(f"network: {network}\n{FAULTY_START}"), SMALL)
 
 
-@pytest.mark.extended
 def test_a_link_that_the_scenario_has_cut_stays_cut(scenario):
     with closing(variant_of(space_after(scenario(FAULTY_START), SMALL))) as variant:
         run = new_run(variant, 0)
@@ -76,7 +72,6 @@ def test_a_link_that_the_scenario_has_cut_stays_cut(scenario):
         assert [(packet.target, run.deliver(packet)) for packet in list(run.flight)] == [(1, False)]
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("mode", Mode)
 def test_the_properties_remember_the_votes_of_the_scenario(scenario, mode):
     path = scenario("\ntimeout s1\ndeliver RequestVote s1 -> s2\ncrash s2\nrestart s2\n")
@@ -91,7 +86,6 @@ def test_the_properties_remember_the_votes_of_the_scenario(scenario, mode):
                 run.deliver(run.sent[-1])
 
 
-@pytest.mark.extended
 def test_live_objects_repeat_the_choices_and_crashes_of_a_scenario(scenario):
     space = space_after(scenario("\ntell a (3)\nsettle\ncrash a\n"), f"{__name__}:adders")
     with closing(variant_of(space)) as variant:
@@ -102,7 +96,6 @@ def test_live_objects_repeat_the_choices_and_crashes_of_a_scenario(scenario):
         assert [run.fire(0, kind) for kind in ("tell", "restart", "tell")] == [False, True, True]
 
 
-@pytest.mark.extended
 def test_a_report_says_why_it_has_no_live_nodes(scenario):
     space = space_after(scenario("\ntell a (3)\nsettle\n"), f"{__name__}:adders")
     first, *rest = space.start.moves

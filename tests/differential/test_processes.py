@@ -15,7 +15,7 @@ from checker.objects.world.network.sockets import HIGH_WATER, StreamEnd
 from .network.runs import Run
 from .world.comparing import cases_in, only_linux
 
-pytestmark = [pytest.mark.extended, only_linux]
+pytestmark = only_linux
 
 START = """
 import asyncio, concurrent.futures, fcntl, io, mmap, os, pickle, random, socket, sqlite3, struct, sys, threading, time

@@ -13,15 +13,8 @@ from . import classic_faults
 from .every_schedule import endings
 from .race_systems import system_of
 
-pytestmark = pytest.mark.extended
-
 FAULTS = [name for name in vars(classic_faults) if f"{name}Mended" in vars(classic_faults)]
-QUICK = ("LostUpdate", "LockOrder", "LostWakeup", "StaleOperand", "NoLock")
-PROGRAMS = [
-    pytest.param(f"{name}{twin}", marks=() if name in QUICK else pytest.mark.slow)
-    for name in FAULTS
-    for twin in ("", "Mended")
-]
+PROGRAMS = [f"{name}{twin}" for name in FAULTS for twin in ("", "Mended")]
 
 
 def searched_endings(system):
@@ -49,7 +42,6 @@ def test_there_are_twenty_faults_or_more():
     assert len(FAULTS) >= 20
 
 
-@pytest.mark.long_cases("NoLockMended", "NoLock")
 @pytest.mark.parametrize("name", PROGRAMS)
 def test_a_search_has_the_endings_of_all_schedules(name):
     kind = getattr(classic_faults, name)
@@ -62,7 +54,6 @@ def test_a_search_has_the_endings_of_all_schedules(name):
     assert (expected <= {(result, 0) for result in kind.RIGHT}) == name.endswith("Mended")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", [name for name in FAULTS if getattr(classic_faults, name).BETWEEN_LINES])
 def test_a_pass_that_misses_a_race_between_lines_names_the_option_that_finds_it(name):
     report = check(system_of(name, "awaits"), bounds=Bounds({"go": 1}), strategy=Full())
@@ -71,7 +62,6 @@ def test_a_pass_that_misses_a_race_between_lines_names_the_option_that_finds_it(
     assert 'interleave="lines"' in report.not_explored
 
 
-@pytest.mark.extended
 def test_random_simulation_resumes_a_held_thread_before_a_restart_hides_its_race():
     report = check(system_of("HalfMade", "lines"), strategy=Unbounded(runs=200))
 

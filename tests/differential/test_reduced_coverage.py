@@ -13,8 +13,6 @@ from checker.model.system import ActorId, Event, EventKind, State, Step, Steps, 
 
 from .limited_systems import EACH, draw
 
-pytestmark = pytest.mark.extended
-
 
 @frozen
 class Marked:
@@ -45,7 +43,7 @@ class Marked:
 
 @pytest.mark.parametrize(
     ("first", "end"),
-    [(0, 9), pytest.param(9, 18, marks=pytest.mark.slow), pytest.param(18, 300, marks=pytest.mark.slow)],
+    [(0, 9), (9, 18), (18, 300)],
 )
 def test_a_reduced_search_reports_only_real_marks_and_events(first: int, end: int) -> None:
     """No mark is made up, and events and what never happened are those of the full search."""

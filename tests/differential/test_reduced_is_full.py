@@ -20,8 +20,6 @@ from .crashing_systems import draw_crashing
 from .random_systems import draw_rules
 from .same_verdicts import Seen, assert_same_verdicts, explore, role_term_log_commit
 
-pytestmark = pytest.mark.extended
-
 REDUCTIONS = [
     ("dead",),
     ("confluent",),
@@ -52,7 +50,6 @@ def explore_rules(
     )
 
 
-@pytest.mark.long
 @settings(max_examples=examples(60), deadline=None, derandomize=True)
 @given(seed=st.integers(0, 2**32), watched=st.booleans())
 def test_random_systems(seed: int, watched: bool) -> None:
@@ -60,7 +57,6 @@ def test_random_systems(seed: int, watched: bool) -> None:
     compare_on_random_system(seed, watched)
 
 
-@pytest.mark.slow
 @settings(max_examples=600, deadline=None)
 @given(seed=st.integers(0, 2**32), watched=st.booleans())
 def test_many_random_systems(seed: int, watched: bool) -> None:
@@ -99,8 +95,7 @@ def test_random_systems_with_queues(seed: int, watched: bool) -> None:
         assert reduced.report.reduced_by == kinds
 
 
-@pytest.mark.slow_cases("0-12-3")
-@pytest.mark.parametrize(("first", "end", "least"), [(0, 12, 3), pytest.param(12, 600, 90, marks=pytest.mark.slow)])
+@pytest.mark.parametrize(("first", "end", "least"), [(0, 12, 3), (12, 600, 90)])
 def test_random_systems_that_crash(first: int, end: int, least: int) -> None:
     """On random systems in which restarts are mostly unseen; in a sixth of them, some are fused."""
     fused = 0
@@ -118,7 +113,7 @@ def test_random_systems_that_crash(first: int, end: int, least: int) -> None:
     assert fused >= least * len(FUSING)
 
 
-@pytest.mark.parametrize(("first", "end"), [(0, 12), pytest.param(12, 200, marks=pytest.mark.slow)])
+@pytest.mark.parametrize(("first", "end"), [(0, 12), (12, 200)])
 def test_claims_that_are_judged_while_the_search_goes_on(monkeypatch: pytest.MonkeyPatch, first: int, end: int) -> None:
     """Random systems, where claims are judged whenever there are twice as many states, from the first state on."""
     monkeypatch.setattr(search, "FIRST_CLAIM_CHECK", 1)
@@ -134,27 +129,7 @@ def test_claims_that_are_judged_while_the_search_goes_on(monkeypatch: pytest.Mon
     assert compared >= (end - first) * 3 // 4
 
 
-@pytest.mark.slow_cases(
-    "ever-sent-budgets4-kinds0",
-    "ever-sent-budgets4-kinds1",
-    "ever-sent-budgets4-kinds3",
-    "ever-sent-budgets4-kinds5",
-    "fifo-budgets5-kinds0",
-    "fifo-budgets5-kinds1",
-    "fifo-budgets5-kinds5",
-    "unordered-budgets0-kinds0",
-    "unordered-budgets0-kinds1",
-    "unordered-budgets0-kinds3",
-    "unordered-budgets0-kinds5",
-    "unordered-budgets1-kinds0",
-    "unordered-budgets1-kinds1",
-    "unordered-budgets1-kinds3",
-    "unordered-budgets1-kinds5",
-    "unordered-budgets2-kinds3",
-)
-@pytest.mark.parametrize(
-    "kinds", [pytest.param(kinds, marks=pytest.mark.slow if len(kinds) == 2 else ()) for kinds in REDUCTIONS]
-)
+@pytest.mark.parametrize("kinds", REDUCTIONS)
 @pytest.mark.parametrize(
     ("network", "budgets"),
     [
@@ -178,9 +153,6 @@ def test_raft_core(network: str, budgets: dict[str, int], kinds: tuple[str, ...]
     assert_same_verdicts(reduced, full)
 
 
-@pytest.mark.slow
-@pytest.mark.long
-@pytest.mark.cheapest
 def test_all_that_safety_speaks_of() -> None:
     """A thousand of 3,378,034 states are left; they show each of the 664 tuples of role, term, log and commit index."""
     asked: dict[str, Any] = {"properties": [election_safety], "bounds": Bounds({"timeouts": 2, "commands": 1})}

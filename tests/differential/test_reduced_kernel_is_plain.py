@@ -21,8 +21,6 @@ from tests.example_counts import examples
 from .crashing_systems import draw_crashing, parity
 from .random_systems import draw_rules
 
-pytestmark = pytest.mark.extended
-
 KINDS = [("dead",), ("confluent",), ("dead", "confluent")]
 FUSING = [("fused",), ("confluent", "fused"), ("dead", "confluent", "fused")]
 
@@ -75,8 +73,6 @@ def test_random_systems(seed: int) -> None:
         assert_same(rules, kinds)
 
 
-@pytest.mark.slow
-@pytest.mark.long
 def test_random_systems_that_crash() -> None:
     """On random systems, in a quarter of which restarts are fused."""
     fused = 0
@@ -88,7 +84,6 @@ def test_random_systems_that_crash() -> None:
     assert fused >= 8 * len(FUSING)
 
 
-@pytest.mark.slow_cases("ever-sent-budgets2-kinds1", "ever-sent-budgets2-kinds3")
 @pytest.mark.parametrize("kinds", [*KINDS, ("symmetry",), ("dead", "confluent", "symmetry")])
 @pytest.mark.parametrize(
     ("network", "budgets"),

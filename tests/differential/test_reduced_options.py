@@ -18,10 +18,6 @@ from raftframe import Options
 from .option_cases import CASES
 from .same_verdicts import Seen, assert_same_verdicts, explore
 
-pytestmark = pytest.mark.extended
-
-
-CRASHING = {"nothing", "prevote", "snapshots", "async_storage"}  # the short suite adds a crash to these
 ASYMMETRIC = {"reject_hint", "removed_leader_stays"}  # logs at the start, or an order that only one server is given
 EACH = [(name,) for name in REDUCTIONS] + [REDUCTIONS]
 
@@ -61,32 +57,6 @@ def test_every_option_has_a_case() -> None:
     assert set(CASES) == {field.name for field in attrs.fields(Options)} | {"nothing"}
 
 
-@pytest.mark.slow_cases(
-    "announce_commit",
-    "batch",
-    "batch_bytes",
-    "catch_up",
-    "check_quorum",
-    "disable_conf_change_validation",
-    "forget_leader",
-    "inflight",
-    "lease_reads",
-    "linearizable_reads",
-    "membership",
-    "most_sessions",
-    "noop",
-    "nothing",
-    "pipelining",
-    "prevote",
-    "progress",
-    "reject_hint",
-    "removed_leader_stays",
-    "sessions",
-    "snapshot_every",
-    "snapshot_keeps",
-    "snapshots",
-    "transfer",
-)
 @pytest.mark.parametrize("name", CASES)
 def test_reduced_is_full(name: str) -> None:
     """By each reduction alone and by all of them; symmetry is refused where somebody is named."""
@@ -99,10 +69,7 @@ def test_reduced_is_full(name: str) -> None:
         assert reduced.report.states <= full.report.states
 
 
-@pytest.mark.slow_cases("nothing", "prevote", "snapshots")
-@pytest.mark.parametrize(
-    "name", [pytest.param(name, marks=() if name in CRASHING else pytest.mark.slow) for name in CASES]
-)
+@pytest.mark.parametrize("name", CASES)
 def test_with_a_crash(name: str) -> None:
     """Restarts are fused, alone and with all other reductions. With leases, a restart starts a timer, and stays."""
     full = search(name, (), kept, 1)

@@ -13,10 +13,8 @@ from checker.search import methods, portfolio
 
 from .limited_systems import EACH, draw
 
-pytestmark = pytest.mark.extended
-
 ALL_STATES = 20_000
-SEEDS = [(0, 6), pytest.param(6, 12, marks=pytest.mark.slow), pytest.param(12, 400, marks=pytest.mark.slow)]
+SEEDS = [(0, 6), (6, 12), (12, 400)]
 
 
 def lengths(report: Report) -> dict[str, int]:
@@ -72,7 +70,7 @@ def test_a_limit_on_states_adds_nothing(monkeypatch: pytest.MonkeyPatch, first: 
     assert cut > end - first
 
 
-@pytest.mark.parametrize(("first", "end"), [(0, 30), pytest.param(30, 3000, marks=pytest.mark.slow)])
+@pytest.mark.parametrize(("first", "end"), [(0, 30), (30, 3000)])
 def test_no_violation_lies_within_the_searched_events(first: int, end: int) -> None:
     """A reduced search that is cut before it finds a violation claims fewer events than the shortest one has."""
     gaps = []

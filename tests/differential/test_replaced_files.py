@@ -58,7 +58,6 @@ def random_events(seed):
     return Random(seed).choices([*OWN, *["replace", "look"] * 3, *FAULTS, "power_failure", "restart"], k=80)
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     "events",
     [

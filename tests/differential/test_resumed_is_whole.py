@@ -11,8 +11,6 @@ from tests.example_counts import examples
 
 from .random_systems import draw_rules
 
-pytestmark = pytest.mark.extended
-
 
 def counts(report):
     runs = sorted((one.property, len(one.schedule)) for one in report.violations)

@@ -21,8 +21,6 @@ BUGS = {
 }
 
 
-@pytest.mark.long_cases("skips_consistency_check-consistency_check")
-@pytest.mark.extended
 @pytest.mark.parametrize(("bug", "name"), BUGS.items())
 def test_each_broken_rule_is_at_risk(bug, name):
     raft = adapt(find_mutant(bug).options, mixin=find_mutant(bug).rules)

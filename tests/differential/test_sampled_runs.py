@@ -21,7 +21,6 @@ def in_flight_of(run):
     return {(run.rules.actors[one.source], run.rules.actors[one.target], one.message) for one in run.flight}
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("has_bounds", [True, False])
 @pytest.mark.parametrize("network", NETWORKS)
 def test_the_state_space_replays_every_sampled_run(network, has_bounds):
@@ -45,8 +44,6 @@ def test_the_state_space_replays_every_sampled_run(network, has_bounds):
     assert moves > 100
 
 
-@pytest.mark.long
-@pytest.mark.slow
 def test_sampling_finds_only_what_the_plain_search_finds_and_nearly_all_of_it():
     expected = found = 0
     for seed in range(16):

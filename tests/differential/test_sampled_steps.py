@@ -54,8 +54,6 @@ def _search(rules: StateSpace, strategy: Full | Reduced, *, every: bool) -> Repo
     )
 
 
-@pytest.mark.extended
-@pytest.mark.slow_cases("strategy0", "strategy1")
 @pytest.mark.parametrize("strategy", [Full(), Reduced(("symmetry",)), Reduced(("dead", "confluent", "symmetry"))])
 def test_random_systems(strategy: Full | Reduced) -> None:
     for seed in range(examples(60)):
@@ -67,7 +65,6 @@ def test_random_systems(strategy: Full | Reduced) -> None:
             assert _found(sampled) == _found(tested), f"seed {seed}"
 
 
-@pytest.mark.slow_cases("options0", "options1")
 @pytest.mark.parametrize("options", [Options(), Options(prevote=True, check_quorum=True), Options(async_storage=True)])
 def test_raft(options: Options) -> None:
     space = Space(bounds={"timeouts": 1, "commands": 1}, options=options, servers=3)

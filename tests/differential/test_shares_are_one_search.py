@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
@@ -14,7 +13,6 @@ from .fast_search import DEPTH, explore_fast
 from .random_systems import draw_rules
 
 
-@pytest.mark.slow
 @settings(max_examples=examples(10), deadline=None, derandomize=True)
 @example(seed=777883266)  # two properties break after equally many events, at states of different owners
 @given(seed=st.integers(0, 2**32))

@@ -20,8 +20,6 @@ from tests.example_counts import examples
 
 from .random_systems import draw_rules
 
-pytestmark = pytest.mark.extended
-
 
 def leads_term_two(states: Mapping[ActorId, State]) -> bool:
     """A predicate that holds in some states."""
@@ -46,27 +44,9 @@ def explore(**options: Any) -> Report:
     return check(raft_core(3), **given)
 
 
-@pytest.mark.slow_cases(
-    "options0-1073741824-1",
-    "options0-400000-2",
-    "options1-400000-2",
-    "options2-400000-2",
-    "options3-400000-2",
-    "options6-1073741824-1",
-    "options6-400000-2",
-    "options7-400000-2",
-    "options8-400000-2",
-)
 @pytest.mark.parametrize(
     ("memory_bytes", "workers"),
-    [
-        (400_000, 2),
-        (1 << 30, 1),
-        *(
-            pytest.param(memory_bytes, workers, marks=pytest.mark.slow)
-            for memory_bytes, workers in ((100_000, 1), (100_000, 2), (400_000, 1), (1 << 30, 2))
-        ),
-    ],
+    [(400_000, 2), (1 << 30, 1), (100_000, 1), (100_000, 2), (400_000, 1), (1 << 30, 2)],
 )
 @pytest.mark.parametrize(
     "options",
@@ -122,7 +102,6 @@ def test_random_systems(tmp_path_factory: pytest.TempPathFactory, seed: int, max
     assert alike(spilled) == alike(in_memory)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("bounds", "counts"),
     [

@@ -16,7 +16,7 @@ from checker.objects.world.sqlite import database_disk, vfs
 
 from .world.comparing import only_linux
 
-pytestmark = [only_linux, pytest.mark.extended]
+pytestmark = only_linux
 
 IO_ERROR = 10
 TABLES = "PRAGMA page_size = 512; CREATE TABLE a (x); CREATE TABLE b (x); CREATE TABLE c (x)"
@@ -127,7 +127,6 @@ def observe(address, settings, fault, aim):
     return [*seen, rows_after_a_kill()]
 
 
-@pytest.mark.long_cases("write-DELETE-synchronous = FULL-1", "write-PERSIST-synchronous = OFF-2")
 @pytest.mark.parametrize(
     ("kind", "journal", "setting", "count"),
     [

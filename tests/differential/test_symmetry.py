@@ -105,7 +105,6 @@ def states_of(rules: StateSpace) -> frozenset[GlobalState]:
     return frozenset(met)
 
 
-@pytest.mark.slow
 @settings(max_examples=24, deadline=None, derandomize=True)
 @given(seed=st.integers(0, 2**32), network=st.sampled_from(NETWORKS))
 def test_one_state_an_orbit(seed: int, network: str) -> None:
@@ -123,7 +122,6 @@ def test_one_state_an_orbit(seed: int, network: str) -> None:
             assert (reduced.report.states, reduced.report.states_represented) == (orbits, full.report.states)
 
 
-@pytest.mark.slow
 def test_one_orbit_of_restarts() -> None:
     """On random systems of actors that are alike and crash: which restarts are fused is the same for all images."""
     bounds, fused = Bounds({"ticks": 1, "crashes": 2, "restarts": 2}), 0
@@ -143,8 +141,6 @@ def test_one_orbit_of_restarts() -> None:
     assert fused == 12
 
 
-@pytest.mark.extended
-@pytest.mark.long_cases("0")
 @pytest.mark.parametrize("seed", range(8))
 def test_choices_of_actors_that_are_alike(seed: int) -> None:
     """The images of the outcomes of an event are outcomes, in whatever order; a run makes the choices of its actors."""
@@ -168,18 +164,6 @@ def parity(_actor: ActorId, state: State) -> Hashable:
     return state[0] % 2
 
 
-@pytest.mark.extended
-@pytest.mark.slow_cases(
-    "ever-sent-budgets3-kinds0",
-    "ever-sent-budgets3-kinds1",
-    "ever-sent-budgets3-kinds2",
-    "ever-sent-budgets3-kinds3",
-    "unordered-budgets0-kinds0",
-    "unordered-budgets0-kinds1",
-    "unordered-budgets0-kinds2",
-    "unordered-budgets0-kinds3",
-)
-@pytest.mark.cheapest_cases("unordered-budgets0-kinds0")
 @pytest.mark.parametrize("kinds", KINDS)
 @pytest.mark.parametrize(
     ("network", "budgets"),
@@ -212,8 +196,6 @@ def test_symmetry_leaves_about_one_state_for_each_permutation() -> None:
     assert five.verdict == "pass" and five.states_represented is not None
 
 
-@pytest.mark.extended
-@pytest.mark.slow_cases("unordered")
 @pytest.mark.parametrize("network", ["unordered", "ever-sent"])
 def test_raft_with_default_properties(network: str) -> None:
     """raftframe's Raft and its monitors are symmetric, and its states stand for the full space."""
@@ -280,7 +262,6 @@ def test_an_actor_with_a_budget_of_its_own_has_no_twin() -> None:
     assert "no two actors are alike" in report.not_reduced["symmetry"]
 
 
-@pytest.mark.slow
 def test_orders_that_name_a_server() -> None:
     """`transfer to s2` becomes `transfer to s3`: what is kept stands for the full space."""
     space = Space(options=Options(transfer=True), bounds={"timeouts": 1, "transfers": 1})
@@ -307,7 +288,6 @@ class OneFlaw(Alike):
         return Step(state) if state[0] == 9 else super().step(actor, state, event)
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("actors", ["abc", "abcd"])
 @pytest.mark.parametrize("strategy", [Reduced(), Reduced("symmetry"), Reduced(REDUCTIONS)])
 def test_a_single_asymmetric_step_is_found(actors: str, strategy: Reduced, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -348,7 +328,6 @@ class NeverVotes:
         return False
 
 
-@pytest.mark.extended
 def test_images_are_derived_only_if_no_code_of_the_user_takes_part(monkeypatch: pytest.MonkeyPatch) -> None:
     def derives(system: RaftSystem, **more: Any) -> bool:
         return may_derive_images(StateSpace(system=system, **more), Sample())

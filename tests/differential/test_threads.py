@@ -34,8 +34,6 @@ def test_a_live_node_gets_the_real_result(name):
 
 
 # `pool` waits below `sum`, so no two of its states are equal. The three programs behind it have its parts.
-@pytest.mark.long_cases("lock")
-@pytest.mark.slow
 @pytest.mark.parametrize("name", [name for name in PROGRAMS if name != "pool"])
 def test_each_run_of_a_search_gets_the_real_result_and_a_fresh_process_agrees(name, monkeypatch):
     monkeypatch.delenv(SWITCH, raising=False)

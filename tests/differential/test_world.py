@@ -52,7 +52,6 @@ def test_calls_give_what_they_give_on_the_real_machine(text, tmp_path):
     compare(text, tmp_path)
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("text", [*cases_in("pipes.txt")])
 def test_pipes_behave_as_on_the_real_machine(text, tmp_path):
     compare(text, tmp_path, interleave="locks")

@@ -9,8 +9,6 @@ import pytest
 
 from checker.raft.mutants import Mutant
 
-QUICK = ("forgets_vote_on_step_down", "forgets_vote_on_restart", "forgets_term_on_restart", "never_hands_over")
-
 
 def group_of(mutant: Mutant, groups: int) -> int:
     """Return the number of the group that *mutant* belongs to, if the mutants are divided into so many *groups*.
@@ -21,11 +19,5 @@ def group_of(mutant: Mutant, groups: int) -> int:
 
 
 def by_name(mutants: Iterable[Mutant]) -> pytest.MarkDecorator:
-    """A test of each of *mutants*, slow but for a few."""
-    return pytest.mark.parametrize(
-        "mutant",
-        [
-            pytest.param(mutant, id=mutant.name, marks=() if mutant.name in QUICK else pytest.mark.slow)
-            for mutant in mutants
-        ],
-    )
+    """Return a mark that runs a test for each of *mutants*."""
+    return pytest.mark.parametrize("mutant", [pytest.param(mutant, id=mutant.name) for mutant in mutants])

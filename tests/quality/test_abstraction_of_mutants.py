@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import pytest
-
 from benchmarks.planted_bugs import from_the_beginning
 from checker.engine.proofs.network_abstraction import NetworkAbstraction, why_not_abstract
 from checker.model.state_space import StateSpace
@@ -27,7 +25,6 @@ def test_a_violated_property_is_not_proven(mutant: Mutant) -> None:
     assert not proof.complete
 
 
-@pytest.mark.extended
 def test_the_slice_before_an_alarm_has_the_bug() -> None:
     """A late message breaks the property. The path to the alarm delivers it twice, so a replay alone finds nothing."""
     proof = _attempt(from_the_beginning(find_mutant("backs_up_without_floor")), with_symmetry=True)

@@ -30,14 +30,11 @@ def test_a_mutant_that_passes_or_fails_in_the_setup_is_no_killer(mutant, reason)
         own_failure("elections/missing_entry_loses", Killer(mutant))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("file", FILES_BY_KILLER)
 def test_the_file_fails_at_its_own_check(file):
     assert not own_failure(file, RECORD[file]).is_mistake
 
 
-@pytest.mark.long_cases("elections/half_is_no_majority-most of the basic files")
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("file", "reason"),
     [("elections/half_is_no_majority", "most of the basic files"), ("calls/leader_calls_again", "the verdict is skip")],
@@ -47,7 +44,6 @@ def test_a_gross_bug_or_a_file_that_does_not_pass_without_it_shows_nothing(file,
         check_controls(file, Killer("leads_with_half"))
 
 
-@pytest.mark.extended
 def test_the_benchmark_fails_for_a_file_without_a_killer_and_searches_for_one(monkeypatch, capsys):
     monkeypatch.setattr(benchmark, "read_record", dict)
     monkeypatch.setattr(benchmark, "ALL_MUTANTS", ["never_concedes", "counts_duplicate_votes"])
@@ -66,7 +62,6 @@ def test_the_listed_needs_are_features_of_recorded_mutants():
     assert {file for bug in BUGS.values() for file in bug.killers} == set(FILES)
 
 
-@pytest.mark.extended
 def test_each_mutant_has_a_file_that_requires_only_the_features_of_its_bug():
     skipped = [name for name, bug in BUGS.items() if not bug.files()]
 
@@ -81,13 +76,11 @@ def repeats_a_recorded_run(bug):
     return ":" in bug.mutant and any(RECORD[file].mutant == bug.mutant for file in bug.files())
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("mutant", [name for name, bug in BUGS.items() if not repeats_a_recorded_run(bug)])
 def test_the_mutant_is_detected_with_the_fewest_features(mutant):
     assert BUGS[mutant].detecting_file() in FILES
 
 
-@pytest.mark.extended
 def test_the_benchmark_fails_if_the_only_file_for_a_bug_requires_a_further_feature(monkeypatch, capsys):
     file, mutant = "snapshots/snapshot_keeps_acknowledged_entries", "discards_a_longer_log"
     bug = Bug(mutant, frozenset({"snapshots"}), {file: Killer(mutant)})

@@ -81,7 +81,6 @@ def test_a_find_does_not_count_if_its_scenario_blames_the_correct_program(tmp_pa
     assert "found in 0 of 1 searches with a bug; unconfirmed: 1" in summary([trial])
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(("name", "bug", "runs"), FINDS)
 def test_a_short_search_finds_the_bug(name, bug, runs, tmp_path):
     trial = search(read(name), bug, tmp_path / "search", seed=0, runs=runs)
@@ -89,8 +88,6 @@ def test_a_short_search_finds_the_bug(name, bug, runs, tmp_path):
     assert trial.result == "found", trial.remark
 
 
-@pytest.mark.long_cases("locks-20")
-@pytest.mark.extended
 @pytest.mark.parametrize(("name", "runs"), QUIET)
 def test_a_short_search_of_a_correct_program_is_quiet_and_has_a_profile(name, runs, tmp_path):
     trial = search(read(name), None, tmp_path / "search", seed=0, runs=runs)
@@ -103,8 +100,6 @@ def test_a_short_search_of_a_correct_program_is_quiet_and_has_a_profile(name, ru
     assert float(cells[4]) > 0.5  # Nearly every event is a step of a node.
 
 
-@pytest.mark.long_cases("lease-120", "outbox-40")
-@pytest.mark.extended
 @pytest.mark.parametrize(("name", "runs"), [("lease", 120), ("deltaset", 60), ("outbox", 40)])
 def test_most_events_of_a_search_have_faults(name, runs, tmp_path):
     events = search(read(name), None, tmp_path / "search", seed=0, runs=runs).events
@@ -121,7 +116,6 @@ def test_a_bug_counts_as_a_strategys_own_if_no_other_finds_it():
     assert rows[1:3] == [["random", "6", "5", "1", "0"], ["timed", "3", "4", "2", "1"]]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("lines", "problem"),
     [
@@ -136,7 +130,6 @@ def test_a_scenario_that_shows_no_bug_is_rejected(lines, problem, tmp_path):
     assert scenario_problem(read("deltaset"), "deltas_not_saved", path, tmp_path / "copies") == problem
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", NAMES)
 def test_the_scenario_of_each_bug_fails_with_it_and_passes_without(name, tmp_path, monkeypatch):
     monkeypatch.delenv(SWITCH)  # only a second process shows a bug that depends on the hash seed

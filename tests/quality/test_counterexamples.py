@@ -26,8 +26,6 @@ from scenarios.runner.counterexamples.counterexample import (
 from scenarios.runner.files import run_loaded
 from scenarios.runner.verbs import HANDLERS
 
-pytestmark = pytest.mark.extended
-
 
 @frozen
 class Found:
@@ -101,69 +99,12 @@ def _found(mutant: Mutant) -> Found:
 
 
 TOLD = tuple(mutant for mutant in MUTANTS if mutant.breaks in INVARIANTS)
-LARGE = {"reads_before_its_own_commit", "reads_from_the_beginning", "answers_before_it_is_applied"}  # spaces
 UNTOLD = tuple(mutant for mutant in MUTANTS if mutant not in TOLD and mutant.goal is None)
 
 
-@pytest.mark.slow_cases(
-    "acknowledges_before_it_is_stored",
-    "acknowledges_before_sync",
-    "acknowledges_own_last_index",
-    "appends_covered_entries",
-    "applies_only_the_last",
-    "applies_what_has_expired",
-    "backs_up_without_floor",
-    "believes_late_rejections",
-    "changes_without_barrier",
-    "claims_a_newer_log",
-    "commit_index_goes_back",
-    "commits_by_the_new_half",
-    "commits_unverified_entries",
-    "compares_log_length_only",
-    "compares_with_message_term",
-    "compares_without_its_snapshot",
-    "confirms_reads_by_an_earlier_term",
-    "counts_earlier_rounds",
-    "counts_entries_not_carried",
-    "counts_its_vote_before_it_is_stored",
-    "counts_pre_votes_as_votes",
-    "counts_refusals",
-    "counts_stale_votes",
-    "discards_a_longer_log",
-    "forgets_its_leader_on_a_late_response",
-    "forgets_own_vote_on_restart",
-    "forgets_the_configuration_on_restart",
-    "forgets_vote_on_restart",
-    "ignores_candidate_log",
-    "keeps_conflicting_entries",
-    "keeps_entries_that_differ",
-    "keeps_its_lease_in_a_transfer",
-    "knows_no_answers",
-    "leader_alone_remembers",
-    "leads_before_it_is_stored",
-    "leads_with_half",
-    "leases_without_a_quorum",
-    "match_index_goes_back",
-    "mixes_parts",
-    "numbers_rounds_by_the_request",
-    "reads_at_any_follower",
-    "reads_without_a_quorum",
-    "remembers_without_the_answer",
-    "renews_its_lease_by_late_answers",
-    "sends_entries_it_has_no_more",
-    "stands_before_it_is_stored",
-    "switches_directly",
-    "takes_older_snapshots",
-    "takes_parts_twice",
-    "takes_the_snapshots_term",
-    "uses_what_is_applied",
-    "votes_before_it_is_stored",
-    "votes_right_after_a_restart",
-)
-@pytest.mark.long_cases("counts_the_union")
 @pytest.mark.parametrize(
     "mutant",
-    [pytest.param(mutant, id=mutant.name, marks=pytest.mark.slow if mutant.name in LARGE else ()) for mutant in TOLD],
+    [pytest.param(mutant, id=mutant.name) for mutant in TOLD],
 )
 def test_a_counterexample_is_a_scenario_that_fails_for_the_same_reason(mutant: Mutant, tmp_path: Path) -> None:
     """Explored, minimised, written, loaded again and run: the same property falls, and no event can be spared."""
@@ -184,7 +125,6 @@ def test_a_counterexample_is_a_scenario_that_fails_for_the_same_reason(mutant: M
         assert not any(attempt((*events[:index], *events[index + 1 :])) for index in removable)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ["acknowledges_own_last_index", "renews_its_lease_by_late_answers"])
 def test_shrinking_keeps_the_given_state_and_the_lease_expiries_that_correct_rules_need(name):
     text = str(_found(find_mutant(name)).example()).replace(f"state_map: {name}\n", "")
@@ -194,13 +134,6 @@ def test_shrinking_keeps_the_given_state_and_the_lease_expiries_that_correct_rul
     assert result.verdict == "pass", text
 
 
-@pytest.mark.slow_cases(
-    "accepts_completions_by_index",
-    "accepts_completions_of_earlier_terms",
-    "counts_stale_acknowledgements",
-    "keeps_its_transfer_flag",
-    "restores_one_change_only",
-)
 @pytest.mark.parametrize("mutant", UNTOLD, ids=lambda mutant: mutant.name)
 def test_an_event_without_a_line_is_refused(mutant: Mutant) -> None:
     """No file is better than one that fails for another reason."""

@@ -13,22 +13,8 @@ from tests.unit.conftest import call as call
 
 from .equivalent_stores import BUGS, PAIRWISE_VARIANTS, VARIANTS
 
-pytestmark = pytest.mark.extended
-
 RANDOM = [f"--without={name}" for name in ("restarts", "power_failures", "tears", "disconnects")]
 RUNS = {"buggy": 200, "fixed": 12}  # a search ends at its first failure, and twelve runs can miss the failed write
-SAMPLE = {  # for CI: each bug, and each runtime on streams, whose data a crash treats in its own way
-    "reply_before_write-stream-task-tick",
-    "reply_before_write-stream-thread-timer",
-    "missing_sync-datagram-task-timer",
-    "rewrite_in_place-send-class-polling",
-    "ignored_error-stream-class-timer",
-    "broken_error_path-stream-task_program-polling",
-    "retry_applied_twice-datagram-thread-tick",
-    "dead_worker-stream-thread-tick",
-    "dead_worker-send-task_program-timer",
-    "restarted_timeout-send-class-tick",
-}
 
 
 def cause_of(text, system):
@@ -49,11 +35,7 @@ def test_the_tested_variants_cover_all_pairs_of_values():
     assert pairs_in(PAIRWISE_VARIANTS) == pairs_in(VARIANTS)
 
 
-@pytest.fixture(
-    params=[
-        pytest.param(one, id=str(one), marks=[pytest.mark.slow] * (str(one) not in SAMPLE)) for one in PAIRWISE_VARIANTS
-    ]
-)
+@pytest.fixture(params=[pytest.param(one, id=str(one)) for one in PAIRWISE_VARIANTS])
 def variant(request, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     for name, text in request.param.files().items():
@@ -61,12 +43,6 @@ def variant(request, tmp_path, monkeypatch):
     return request.param
 
 
-@pytest.mark.long_cases(
-    "broken_error_path-stream-task_program-polling",
-    "dead_worker-send-task_program-timer",
-    "dead_worker-stream-thread-tick",
-    "missing_sync-datagram-task-timer",
-)
 def test_a_scenario_fails_with_the_bug_and_passes_without(variant):
     header = "scenario: a classic bug\nformat: 3\nsystem: glue.py:buggy\nnetwork: tcp\ninvariant: glue.py:holds\n\n"
 
@@ -75,17 +51,6 @@ def test_a_scenario_fails_with_the_bug_and_passes_without(variant):
     assert causes == [BUGS[variant.bug].check, "pass"]
 
 
-@pytest.mark.long_cases(
-    "broken_error_path-stream-task_program-polling",
-    "dead_worker-send-task_program-timer",
-    "dead_worker-stream-thread-tick",
-    "ignored_error-stream-class-timer",
-    "reply_before_write-stream-task-tick",
-    "reply_before_write-stream-thread-timer",
-    "restarted_timeout-send-class-tick",
-    "retry_applied_twice-datagram-thread-tick",
-    "rewrite_in_place-send-class-polling",
-)
 def test_a_search_and_its_saved_scenario_fail_with_the_bug_and_pass_without(variant, call):
     def search(system, *flags):
         size = [f"--bound={bound}" for bound in variant.bounds()] or [f"--runs={RUNS[system]}", *RANDOM]

@@ -24,8 +24,6 @@ from raftframe.api.app import RecordingInParts
 from raftframe.events import Reconfigure, SendSnapshot
 from raftframe.membership import Change
 
-pytestmark = pytest.mark.extended
-
 
 @frozen(kw_only=True)
 class Explored(Space):
@@ -38,7 +36,6 @@ class Explored(Space):
     most_states: int | None = None
     sometimes: tuple[Predicate, ...] = ()
     marks: frozenset[str] = field(default=frozenset(), converter=frozenset)
-    is_slow: bool = False
 
 
 def _server(_actor: ActorId, state: State) -> ServerState | None:
@@ -191,7 +188,6 @@ CLIENTS: Final = (
         requests=(WRITE, READ),
         states=4_928_589,
         marks={"confirmed_read", "answered_read"},
-        is_slow=True,
     ),
     Explored(
         name="a read between two elections",
@@ -200,7 +196,6 @@ CLIENTS: Final = (
         requests=(READ,),
         states=4_141_055,
         marks={"redirected_read", "answered_read"},
-        is_slow=True,
     ),
     Explored(
         name="a command that is sent again, beside another client's",
@@ -209,7 +204,6 @@ CLIENTS: Final = (
         requests=(TRY, Request("c2", "y", "y")),
         states=5_705_176,
         marks={"repeated_answer", "passed_over_repetition"},
-        is_slow=True,
     ),
 )
 
@@ -227,7 +221,6 @@ def changing(
     timeouts: int = 1,
     marks: Collection[str] = (),
     most_states: int | None = None,
-    is_slow: bool = False,
 ) -> Explored:
     """A row in which an operator asks once, at any moment, whoever leads for *change*; it leads *into* voters."""
     order = OperatorEvent("change", Reconfigure("operator", 1, change), "changes", frozenset({Role.LEADER}))
@@ -242,7 +235,6 @@ def changing(
         most_states=most_states,
         sometimes=(committed(*into),),
         marks={"changed_configuration", *marks},
-        is_slow=is_slow,
     )
 
 
@@ -306,7 +298,6 @@ MEMBERS: Final = (
         joining=("s4", "s5"),
         states=5_929_846,
         into=FIVE,
-        is_slow=True,
     ),
     changing(
         "one of three swapped, two elections: too large for a test",
@@ -534,40 +525,7 @@ STORAGE: Final = (
 TABLE: Final = (*ELECTIONS, *CLIENTS, *MEMBERS, *COMPACTIONS, *STORAGE)
 
 
-def _rows() -> list[object]:
-    slow = pytest.mark.slow
-    return [pytest.param(row, id=row.name, marks=[slow] if row.is_slow else []) for row in TABLE]
-
-
-@pytest.mark.slow_cases(
-    "3 to 5",
-    "a command that is sent again",
-    "all of three swapped",
-    "async_storage, a crash in the midst of overwriting",
-    "async_storage, one entry, with a crash",
-    "async_storage, one entry",
-    "async_storage, receipts of earlier terms",
-    "async_storage, snapshots, with a crash in the midst of compaction",
-    "async_storage, two elections, with a crash",
-    "both swapped",
-    "one of three swapped, two elections: too large for a test",
-    "one of three swapped",
-    "prevote and check_quorum",
-    "prevote",
-    "reads at leaders and followers, with a crash",
-    "reads inside a lease and outside",
-    "snapshots in parts, with a crash",
-    "snapshots that are stored later, with a crash between any two writes",
-    "snapshots that nobody needs",
-    "snapshots that servers take by themselves",
-    "snapshots, and a command that is sent again",
-    "snapshots, while one of two servers is swapped",
-    "snapshots, with a crash",
-    "snapshots, with flow control",
-    "transfer of a command, with check_quorum and a forgotten leader",
-    "transfer",
-)
-@pytest.mark.parametrize("row", _rows())
+@pytest.mark.parametrize("row", TABLE, ids=lambda row: row.name)
 def test_the_whole_space_is_sound(row: Explored) -> None:
     """Nothing breaks in any of its states, what makes the row interesting happens in some, and the size is the one that
     is written down; or the limit is named that cut it.

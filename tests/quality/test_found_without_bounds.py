@@ -19,8 +19,6 @@ MISSED = {  # docs/project/performance.md names them
 }
 
 
-@pytest.mark.long_cases("counts_stale_votes")
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "mutant", [one for one in MUTANTS if one.goal is None and one.name not in MISSED], ids=lambda one: one.name
 )

@@ -5,7 +5,6 @@ The library's own tests show that each file passes by the rules.
 
 from __future__ import annotations
 
-import re
 from pathlib import Path
 from typing import Final
 
@@ -151,15 +150,7 @@ KILLED_BY: Final = {
 """Mutant: the file that finds it, and one of the checks that fail in it."""
 
 
-@pytest.mark.extended
-@pytest.mark.slow_cases(
-    "commits_old_term_by_counting",
-    "counts_the_union",
-    "overwrites_its_own_log",
-    "skips_consistency_check",
-    "truncates_always",
-)
-@pytest.mark.long_cases("keeps_conflicting_entries", "never_sends_the_first_entry")
+@pytest.mark.always  # so that no mutant is left to the slow tier
 @pytest.mark.parametrize("mutant", KILLED_BY)
 def test_the_scenario_fails_with_the_bug(mutant: str) -> None:
     """For the reason that is named here, among others that may follow from it."""
@@ -174,13 +165,3 @@ def test_the_scenario_fails_with_the_bug(mutant: str) -> None:
 def test_every_mutant_is_killed_by_a_scenario() -> None:
     """A bug that no file finds marks a blind spot of the library."""
     assert set(KILLED_BY) == {mutant.name for mutant in MUTANTS}
-
-
-def test_no_mutant_is_left_to_the_slow_tests() -> None:
-    """The scenario that finds a bug may be slow, or the search that does, but not both."""
-    files = Path(__file__), Path(__file__).with_name("test_counterexamples.py")
-    markers = (re.findall(r"mark\.slow_cases\(([^)]*)\)", file.read_text(encoding="utf-8")) for file in files)
-    scenarios, searches = (set(re.findall(r"\w+", " ".join(arguments))) for arguments in markers)
-
-    assert scenarios and searches
-    assert not scenarios & searches

@@ -18,7 +18,7 @@ import pytest
 
 from benchmarks.corpus.catalog import PROGRAMS, CorpusProgram
 
-pytestmark = pytest.mark.extended
+pytestmark = pytest.mark.always
 
 RAFTFRAME = Path(sys.executable).with_name("raftframe")
 PYSYNCOBJ = Path("examples", "pysyncobj")

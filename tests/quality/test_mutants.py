@@ -25,7 +25,6 @@ BY_NAME = by_name(BREAKING)  # `test_counterexamples.py` searches the full space
 BY_GOAL = pytest.mark.parametrize("mutant", HINDERING, ids=lambda mutant: mutant.name)
 
 
-@pytest.mark.extended
 @BY_NAME
 def test_the_mutant_is_killed_by_its_shortest_trace(mutant: Mutant) -> None:
     """The search finds the property that falls first, after exactly so many events, none of which can be spared."""
@@ -76,7 +75,6 @@ def _deepest_in_its_space(mutant: Mutant) -> Mutant:
     return max(alike, key=lambda other: other.steps)
 
 
-@pytest.mark.slow  # `test_explored.py` searches the correct protocol in the short suite
 @by_name(mutant for mutant in BREAKING if mutant is _deepest_in_its_space(mutant))
 def test_the_correct_protocol_survives_the_same_search(mutant: Mutant) -> None:
     """The same search of the same cluster without the bug finds nothing, at least as deep as the bug lay.
@@ -119,7 +117,6 @@ def _search_for_goal(mutant: Mutant, *, mutated: bool) -> Report:
     )
 
 
-@pytest.mark.extended
 @BY_GOAL
 def test_the_mutant_never_comes_to_where_the_correct_protocol_comes(mutant: Mutant) -> None:
     """The correct rules reach the goal in exactly so many events; with the bug all of the space is without it, and no

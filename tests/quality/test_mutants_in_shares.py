@@ -5,15 +5,12 @@ The test takes a fixed sample of the bugs. `tests/differential` compares this se
 
 from __future__ import annotations
 
-import pytest
-
 from checker.raft.mutants import MUTANTS, Mutant
 from tests.unit.checker.engine.distributed.shares import check_in_shares
 
 from .mutant_cases import by_name, group_of
 
 
-@pytest.mark.slow_cases("forgets_term_on_restart", "forgets_vote_on_restart", "forgets_vote_on_step_down")
 @by_name(mutant for mutant in MUTANTS if mutant.goal is None and group_of(mutant, 4) == 0)
 def test_the_shortest_run_is_found(mutant: Mutant) -> None:
     """The same property falls, after as many events as for one engine."""

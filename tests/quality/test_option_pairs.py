@@ -62,7 +62,6 @@ def test_every_safe_option_has_a_setting():
     assert set(attrs.fields_dict(Options)) - set(SETTINGS) == {"disable_conf_change_validation"}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("options", OPTIONS.values(), ids=list(OPTIONS))
 def test_sampled_runs_violate_nothing(options):
     system = open_cluster(StandardStateMap(RecordingInParts(), options), operations={"x": "x", "read": "read"})

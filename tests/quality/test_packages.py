@@ -91,7 +91,6 @@ def test_each_case_has_pinned_releases_and_glue() -> None:
         assert all((GLUE / file).exists() for file in re.findall(r"\w+\.py", case.check)), case.name
 
 
-@pytest.mark.extended
 def test_a_failed_installation_is_not_cached(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
 
@@ -101,8 +100,6 @@ def test_a_failed_installation_is_not_cached(tmp_path: Path, monkeypatch: pytest
     assert not list(tmp_path.rglob("site-packages"))
 
 
-@pytest.mark.long_cases("pickle_db-no_handler_error", "redis_async-linearizable")
-@pytest.mark.extended
 @pytest.mark.parametrize(("name", "violated"), [("pickle_db", "no_handler_error"), ("redis_async", "linearizable")])
 def test_the_known_bug_is_found_and_its_fix_passes(name: str, violated: str, tmp_path: Path) -> None:
     trial = search_case(read_cases()[name], tmp_path, runs=40, seed=0)

@@ -38,14 +38,13 @@ def _raft(options: Options, servers: int = 3) -> RaftSystem:
     return RaftSystem(StandardStateMap(RecordingApp(), options), servers=servers)
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     "options",
     [
-        pytest.param(PLAIN, id="plain", marks=pytest.mark.slow),
+        pytest.param(PLAIN, id="plain"),
         pytest.param(PREVOTE, id="prevote"),
-        pytest.param(CHECKED, id="check_quorum", marks=pytest.mark.slow),
-        pytest.param(BOTH, id="both", marks=pytest.mark.slow),
+        pytest.param(CHECKED, id="check_quorum"),
+        pytest.param(BOTH, id="both"),
     ],
 )
 def test_a_leader_comes_after_any_storm(options: Options) -> None:
@@ -94,7 +93,6 @@ def test_livelocks_that_shipped_are_found(name: str, wanted: RecoveryProperty, o
     assert right.verdict == "pass"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ["ignores_stale_appends", "sticks_to_no_leader", "ignores_the_term_of_answers"])
 def test_livelocks_are_found_from_a_new_cluster(name: str) -> None:
     raft = RaftSystem(find_mutant(name).states(RecordingApp(), CHECKED))
@@ -105,8 +103,6 @@ def test_livelocks_are_found_from_a_new_cluster(name: str) -> None:
     assert report.verdict == "fail"
 
 
-@pytest.mark.slow_cases("options0-fail")
-@pytest.mark.cheapest_cases("options0-fail")
 @pytest.mark.parametrize(("options", "verdict"), [(PLAIN, "fail"), (BOTH, "pass")])
 def test_a_leader_lasts_though_some_reach_only_some(options: Options, verdict: str) -> None:
     """Of five servers, s4 and s5 reach one other each. Without pre-votes and the check of the quorum, they depose every

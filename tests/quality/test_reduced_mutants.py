@@ -16,8 +16,6 @@ from checker.raft.mutants import MUTANTS, Mutant
 
 from .mutant_cases import by_name, group_of
 
-pytestmark = pytest.mark.extended
-
 EVERY = REDUCTIONS
 COMBINATIONS = (*combinations(REDUCTIONS, 1), *combinations(REDUCTIONS, 2))
 
@@ -55,7 +53,6 @@ def test_with_every_reduction_it_is_found(mutant: Mutant) -> None:
     assert all(len(failure.schedule) >= mutant.steps for failure in report.violations)
 
 
-@pytest.mark.slow
 @BY_NAME
 def test_by_one_or_two_reductions_it_is_found(mutant: Mutant) -> None:
     """The same property falls. The run is a shortest one, unless a reduction takes some events at once."""

@@ -84,7 +84,6 @@ def answer(code=0):
     return run("simtest", "sh", "-c", "go test -v -run=TestAnswer 2>&1", code=code)
 
 
-@pytest.mark.slow
 def test_an_old_module_stays_as_it_is_and_a_clone_has_a_failing_first_test(tmp_path_factory):
     shutil.copytree(OLD_MODULE, ".", dirs_exist_ok=True)
     write({".gitignore": "*.txt\n*.lock\n*.whl\nraftframe*\n!raftframe-*\n"})

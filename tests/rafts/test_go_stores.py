@@ -39,7 +39,7 @@ def play(test, body):
         "table-rewrite_in_place",
         "journal-no_sync",
         "journal-truncate_before_checkpoint",
-        pytest.param("journal-partial_record", marks=pytest.mark.slow),
+        "journal-partial_record",
         "bolt-no_sync",
         "wal-no_sync",
     ],
@@ -91,7 +91,6 @@ client c1 get y to db => ok 3
     play(f"TestStore/{store}", body)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("test", "violated"),
     [
@@ -109,7 +108,6 @@ def test_a_search_finds_the_bug_of_a_store_that_goes_on_after_errors(test, viola
     assert f"{violated} violated" in str(search(test, 20_000))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("test", ["TestWAL", "TestSnap", "TestSeg"])
 def test_a_search_passes_a_correct_store_that_goes_on_after_errors(test, monkeypatch):
     monkeypatch.chdir("recovering")

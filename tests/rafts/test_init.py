@@ -32,7 +32,6 @@ def site(tmp_path_factory):
     return folder
 
 
-@pytest.mark.slow_cases("java", "rust")
 @pytest.mark.parametrize("name", SOURCES)
 def test_a_new_project_passes_and_is_built_again_after_a_change(name, site, tmp_path, monkeypatch):
     monkeypatch.setenv("PYTHONPATH", str(site))
@@ -54,6 +53,17 @@ def test_a_new_project_passes_and_is_built_again_after_a_change(name, site, tmp_
     assert (done.returncode, f"{source.name}:" in done.stdout + done.stderr) == (2, True), done.stdout + done.stderr
 
 
+@pytest.mark.always
+@pytest.mark.parametrize("name", SOURCES)
+def test_a_short_search_of_a_new_project_has_faults_and_passes(name, tmp_path):
+    run(tmp_path, BIN / "raftframe", "init", "--for", "raft", "--language", name)
+
+    report = json.loads(run(tmp_path, BIN / "raftframe", "check", "--runs=20", "--json"))
+
+    assert (report["verdict"], report["sampling"]["runs"]) == ("pass", 20)
+    assert min(report["sampling"]["coverage"][count] for count in ("leader changes", "crashes")) > 0
+
+
 @pytest.mark.parametrize("name", ["go", "rust"])
 def test_the_servers_of_a_new_project_end_a_split_vote(name, tmp_path):
     run(tmp_path, BIN / "raftframe", "init", "--for", "raft", "--language", name)
@@ -63,7 +73,6 @@ def test_the_servers_of_a_new_project_end_a_split_vote(name, tmp_path):
     assert len(set(waits[-3:])) == 3
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("members", "start"), [('"store"', "."), ('"store"', "store"), ('"store", "sim*"', "."), ('"store"', "new")]
 )

@@ -151,7 +151,6 @@ def test_only_the_opt_in_clock_fails_an_rpc_timeout_below_one_tick(timeout, feat
     assert result.verdict == verdict
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("method", "lines"),
     [
@@ -205,7 +204,6 @@ LAYOUTS = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("layout", LAYOUTS)
 def test_the_layout_of_each_year_runs_and_stays_unchanged(layout, tmp_path, failures):
     write(tmp_path / "src", LAYOUTS[layout])
@@ -230,7 +228,6 @@ def test_a_service_that_is_refused_each_snapshot_stays_behind(solution, failures
     assert "index 2, but the service expects index 1" in failures(solution(more=refusal))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("right", "wrong", "reason"),
     [

@@ -6,7 +6,7 @@ from scenarios.raft.adapter.portable import FOLDER
 from tests.differential.prefixes import ends_alike
 
 
-@pytest.mark.parametrize("stride", [30, pytest.param(1, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("stride", [30, 1])
 @pytest.mark.parametrize("name", ["etcd_raft", "hashicorp_raft"])
 def test_portable_files_end_alike_on_live_nodes(name, stride):
     paths = sorted(FOLDER.glob("*/*.scenario"))[::stride]

@@ -6,8 +6,6 @@ from checker import PipeSystem, build_program
 from examples.microraft import adapter
 from tests.unit.checker.pipes.walks import compare_runs
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.mark.parametrize("settings", [{}, {"slow_disk": True, "order": "drawn", "seed": 7}])
 def test_live_servers_answer_like_those_that_repeat_their_histories(settings):

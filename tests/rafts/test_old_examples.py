@@ -16,8 +16,6 @@ from tests.rafts.tools import BIN
 from tests.releases.old_examples import EXAMPLES
 from tests.tidy.repository import ROOT
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.mark.parametrize("name", ["etcd_raft", "hashicorp_raft", "microraft", "noraft", "openraft", "raft_rs"])
 def test_a_later_scenario_fails_an_example_of_0_5_only_by_a_bug(name, tmp_path):

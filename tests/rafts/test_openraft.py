@@ -6,8 +6,6 @@ from checker import PipeSystem, build_program
 from tests.tidy.repository import ROOT
 from tests.unit.checker.pipes.walks import compare_runs
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.mark.parametrize("settings", [{}, {"order": "drawn", "slow_disk": True, "seed": 7}])
 def test_live_servers_answer_like_stepped_ones(settings):

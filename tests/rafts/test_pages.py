@@ -7,8 +7,6 @@ import pytest
 
 from tests.tidy.documents import TOOLCHAIN_PAGES, lay_out, run_page
 
-pytestmark = pytest.mark.slow
-
 PAGES = {page.stem: page for page in TOOLCHAIN_PAGES}
 
 

@@ -7,8 +7,6 @@ from scenarios.runner.files import run_file
 from tests.tidy.repository import ROOT
 from tests.unit.checker.pipes.walks import compare_runs
 
-pytestmark = pytest.mark.slow
-
 ADDED_AGAIN = """scenario: a server that the leader's snapshot does not list catches up
 system: raft
 servers: 3

@@ -14,7 +14,6 @@ from scenarios.commands.projects.scaffold import COPIES, LIBRARY, RELEASED_FILES
 from .released_sdks import digests_of_releases
 from .support import project_of
 
-pytestmark = pytest.mark.extended
 WORKFLOW = Path(".github/workflows/raftframe.yml")
 OLD_WHEEL = "raftframe-0.5.0-py3-none-any.whl"
 

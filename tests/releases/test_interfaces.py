@@ -76,7 +76,6 @@ def test_every_name_exists(release):
     assert [place for place in recorded(release, "name") if not exists(place)] == []
 
 
-@pytest.mark.extended
 @each_release
 def test_every_parameter_is_taken_at_its_position(release):
     lines = [line.split() for line in recorded(release, "parameter")]
@@ -91,7 +90,6 @@ def test_every_flag_is_accepted(release):
     assert [line for line in recorded(release, "flag") if not accepts(*line.split())] == []
 
 
-@pytest.mark.extended
 @each_release
 def test_every_json_key_is_printed(release):
     pairs = [line.split(" ", 1) for line in recorded(release, "key")]
@@ -111,7 +109,6 @@ def test_the_package_has_one_version():
     assert tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]["version"] == RELEASE
 
 
-@pytest.mark.extended
 @each_release
 def test_every_rule_of_a_release_is_still_called(release):
     """An override of a rule that nothing calls would be ignored without a word."""

@@ -118,11 +118,8 @@ def open_and_die(folder, moment):
     os._exit(0)
 
 
-@pytest.mark.slow_cases("bank_stopped.tar.xz-3")
 @pytest.mark.filterwarnings("ignore:.*multi-threaded:DeprecationWarning")
-@pytest.mark.parametrize(
-    ("name", "stride"), [(SAMPLES[0], 3), *(pytest.param(name, 1, marks=pytest.mark.slow) for name in SAMPLES)]
-)
+@pytest.mark.parametrize(("name", "stride"), [(SAMPLES[0], 3), *((name, 1) for name in SAMPLES)])
 def test_a_log_opens_whole_after_a_kill_at_any_moment_of_the_migration(tmp_path, name, stride):
     sample("0.1.0", name, tmp_path / "old")
     expected, formats = loaded(shutil.copytree(tmp_path / "old", tmp_path / "whole")), set()

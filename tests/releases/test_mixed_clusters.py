@@ -15,8 +15,6 @@ from raftframe.release import RELEASE
 
 from .support import RELEASES, each_release, source_of
 
-pytestmark = pytest.mark.extended
-
 NAMES = ("s1", "s2", "s3")
 
 
@@ -82,7 +80,6 @@ def cluster(tmp_path):
         process.communicate()
 
 
-@pytest.mark.slow_cases("0.2.0")
 @each_release
 def test_a_rolling_upgrade_keeps_the_state(cluster, release):
     for name in NAMES:
@@ -101,7 +98,6 @@ def test_a_rolling_upgrade_keeps_the_state(cluster, release):
     cluster.wait_for_value("bob")
 
 
-@pytest.mark.extended
 def test_servers_agree_on_late_first_commands_during_an_upgrade_from_0_7(cluster):
     def send(client):
         return [cluster.status(name, [client], opening=client)[2][1:].decode() for name in NAMES]
@@ -129,7 +125,6 @@ def test_servers_agree_on_late_first_commands_during_an_upgrade_from_0_7(cluster
     cluster.wait_for_value("bs3")
 
 
-@pytest.mark.slow_cases("0.3.0-None", "None-0.3.0", "0.4.0-None", "None-0.4.0")
 @pytest.mark.parametrize(
     ("majority", "latecomer"),
     [pair for release in [*RELEASES][1:] for pair in ((release, None), (None, release))],

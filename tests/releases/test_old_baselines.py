@@ -38,7 +38,6 @@ def write(version, **tables):
     Path("known.json").write_text(json.dumps({"format": version, "failures": {}, "not_exercised": {}, **tables}))
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(("version", "codes"), [(1, [0, 0, 0]), (2, [1, 0, 0]), (3, [1, 1, 0])])
 def test_a_newer_scenario_is_skipped_and_an_older_one_fails(version, codes, run):
     write(version)
@@ -46,7 +45,6 @@ def test_a_newer_scenario_is_skipped_and_an_older_one_fails(version, codes, run)
     assert [run(name, "known") for name in (OF_0_5, OF_0_6, LATER)] == codes
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("version", [1, 2, 3])
 def test_a_newer_scenario_must_stay_exercised_once_it_is_recorded(version, run):
     write(version)
@@ -55,21 +53,18 @@ def test_a_newer_scenario_must_stay_exercised_once_it_is_recorded(version, run):
     assert [run(LATER, "known"), run(f"{LATER}_still", "known")] == [1, 0]
 
 
-@pytest.mark.extended
 def test_a_newer_scenario_with_a_known_failure_must_stay_exercised(run):
     write(2, failures={OF_0_6: {"checks": ["expect"], "signatures": ["expect s1 is leader"], "why": "a bug"}})
 
     assert run(OF_0_6, "known") == 1
 
 
-@pytest.mark.extended
 def test_recording_other_scenarios_does_not_make_a_baseline_newer(run):
     write(2)
 
     assert [run(OF_0_5, "record"), run(OF_0_6, "known")] == [0, 0]
 
 
-@pytest.mark.extended
 def test_a_folder_named_like_the_suite_does_not_excuse_an_older_scenario(run):
     write(3)
     Path("portable").mkdir()
@@ -86,7 +81,6 @@ def test_a_baseline_of_0_6_keeps_its_format_when_it_is_written(tmp_path):
     assert json.loads(path.read_text()) == {"format": 3, "failures": {}, "not_exercised": {}}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("commit", ["9cf3333", "3ac34021", "01fab0af"])
 def test_the_pysyncobj_example_of_a_release_passes_with_its_own_baseline(commit, tmp_path):
     pytest.importorskip("pysyncobj")

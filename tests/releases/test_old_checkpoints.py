@@ -26,7 +26,6 @@ RESTARTS = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("commit", RESTARTS)
 def test_a_resumed_search_ends_as_a_fresh_one(commit, tmp_path):
     environment = {"PYTHONPATH": str(copy_examples("3ac34021", tmp_path)), "RAFTFRAME_SECOND_PROCESS": "off"}
@@ -65,7 +64,6 @@ def is_small(nodes):
 system = None  # a checkpoint finds the system of its states by this name
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("before", "after", "bounds", "verdict"),
     [

@@ -114,7 +114,6 @@ def test_each_old_attribute_and_keyword_has_its_successor():
         assert new in parameters_of(resolve_name(place)), (place, new)
 
 
-@pytest.mark.extended
 def test_current_names_give_no_warning():
     code = "import inspect, checker, raftframe as r; [*map(inspect.getmembers, (checker.Report, r.StandardStateMap))]"
 
@@ -166,7 +165,6 @@ def test_old_keywords_that_do_not_fit_are_refused(old):
         checker.check(TwoPhaseCommit(), **old)
 
 
-@pytest.mark.extended
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")
 def test_the_local_pass_proves_only_what_holds():
     from checker.local_pass import local_pass
@@ -219,7 +217,6 @@ def test_an_old_flag_is_replaced_with_one_line(old, new, capsys):
     assert len(capsys.readouterr().err.splitlines()) == 1
 
 
-@pytest.mark.extended
 def test_old_words_of_a_scenario_work_with_one_line_each(tmp_path):
     (tmp_path / "old.scenario").write_text(
         "scenario: stayed_loyal\nformat: 2\nstate_map: boasts_of_its_log\nparam: N = 1, 2\n\n"

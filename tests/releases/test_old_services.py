@@ -38,7 +38,6 @@ def test_cas_on_an_absent_key_is_opt_in(options, verdict):
     assert check(store(**options), bounds=Bounds({"calls": 1})).verdict == verdict
 
 
-@pytest.mark.extended
 def test_random_runs_and_recovery_call_cas_only_with_a_seen_value():
     report = check(store(), strategy=Unbounded(runs=10, seed=0, workers=1))
 
@@ -74,7 +73,6 @@ def test_a_bound_that_the_own_network_lacks_selects_the_unordered_one(network, f
     assert report.verdict == "pass" and f"network {chosen}" in report.fault_model
 
 
-@pytest.mark.extended
 def test_an_adapter_on_tcp_takes_a_bound_on_drops():
     raft = RaftAdapter(cluster, server=server, servers=1, network="tcp")
 

@@ -53,7 +53,6 @@ def test_the_list_of_original_verbs_has_not_grown():
     assert {"sweep", "premise", "recovers", "elapse", "measure", "pass_time", "expire_lease"} <= {*LATER_VERBS}
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("system", ["plain", "service", "raft"])
 def test_an_own_event_wins_over_each_later_verb(system, tmp_path):
     forms = ("{} s2", "{} s1 s2", "{} all", "try {} s2", "{} at s2", "for x in s2\n  {} $x", "event {} s2")
@@ -76,14 +75,12 @@ def test_lint_without_an_import_reports_a_sweep_without_a_block():
     assert error.message == "`sweep` needs a block"
 
 
-@pytest.mark.extended
 def test_a_verb_keeps_its_other_forms_beside_an_own_event(tmp_path):
     result = run(tmp_path, "raft", "elect s1\npremise s1 is leader\nexpect s1.own_events == 0")
 
     assert result.ok, result.failures[0]
 
 
-@pytest.mark.extended
 def test_the_conformance_suite_means_the_verb():
     path = next(
         path
@@ -146,12 +143,10 @@ with_values, with_other_methods, with_private_hooks = WithValues(), WithOtherMet
 WITH_OWN_ATTRIBUTES = ("with_values", "with_other_methods", "with_private_hooks")
 
 
-@pytest.mark.extended
 def test_the_hooks_are_found_in_the_source():
     assert {"live", "take_warnings", "crash_effects", "counts_writes", "APPLICATION_SEARCH", "read"} <= {*hook_names()}
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("wrap", [lambda system: system, Service], ids=["alone", "in a service"])
 @pytest.mark.parametrize("name", WITH_OWN_ATTRIBUTES)
 @pytest.mark.parametrize("search", [{"bounds": Bounds({"adds": 2})}, {"strategy": Unbounded(runs=20)}], ids=str)
@@ -172,7 +167,6 @@ class OwnObjects(ObjectSystem):
             setattr(self, name, "mine")
 
 
-@pytest.mark.extended
 def test_a_subclass_keeps_the_names_that_its_base_class_lacks():
     system = OwnObjects()
 
@@ -180,7 +174,6 @@ def test_a_subclass_keeps_the_names_that_its_base_class_lacks():
     assert check(system, strategy=Unbounded(runs=5)).verdict == "pass"
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("name", WITH_OWN_ATTRIBUTES)
 def test_a_scenario_takes_no_own_attribute_for_a_hook(name, tmp_path):
     result = run(tmp_path, name, "add a\ncrash a\nsettle\nshow\nexplore\n  limit runs 3\nexplore\n  vary deliver, add")

@@ -4,7 +4,7 @@ import pytest
 
 from .programs import assert_program_works, programs
 
-pytestmark = pytest.mark.extended
+pytestmark = pytest.mark.always
 
 
 @pytest.mark.parametrize(("commit", "line"), programs(needs_toolchain=False))

@@ -5,6 +5,7 @@ Kernels are interpreted here, as on a machine with an empty cache. Samples that 
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -30,6 +31,8 @@ from scenarios.commands.projects.scaffold import LIBRARY, library_files
 from tests.tidy.commands import run_raftframe
 
 from .support import FILES, each_release, sample, since, source_of
+
+pytestmark = pytest.mark.always
 
 NAMES = ("s1", "s2", "s3")
 
@@ -63,7 +66,6 @@ def contents(folder):
     return {path.name: path.read_bytes() for path in folder.iterdir() if path.is_file()}
 
 
-@pytest.mark.extended
 @each_release
 @pytest.mark.parametrize("name", ["bank_stopped.tar.xz", "bank_killed.tar.xz"])
 def test_a_bank_has_its_logs_balance_and_sessions(release, name, tmp_path):
@@ -93,7 +95,6 @@ def test_a_bank_has_its_logs_balance_and_sessions(release, name, tmp_path):
         assert outcome == Done(Balance(last["answer"]))
 
 
-@pytest.mark.extended
 @each_release
 def test_the_folder_of_a_bank_cluster_has_its_balance(release, tmp_path):
     expected = sample(release, "bank_cluster.tar.xz", tmp_path)
@@ -113,7 +114,6 @@ def test_a_key_is_written_as_it_was(release, tmp_path):
     assert (tmp_path / "again.key").read_text() == (tmp_path / "cluster.key").read_text()
 
 
-@pytest.mark.extended
 @each_release
 def test_a_checkpoint_of_raft_is_resumed_or_left_alone(release, tmp_path, caplog, each_kernel):
     expected = sample(release, "checkpoint.tar.xz", tmp_path)
@@ -129,16 +129,13 @@ def test_a_checkpoint_of_raft_is_resumed_or_left_alone(release, tmp_path, caplog
     assert release in ("0.1.0", "0.2.0", "0.3.0") or "cannot be continued" not in caplog.text
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("release", "folder", "system", "bound", "states", "restarts"),
     [
         ("0.3.0", "pipe", "counter", "up=6", 7, 0),
         ("0.4.0", "pipe", "counter", "up=6", 7, 0),
-        pytest.param(
-            "0.3.0", "raft", "stuck", "timeouts=1", 175, 1, marks=pytest.mark.extended
-        ),  # a property has changed
-        pytest.param("0.4.0", "raft", "stuck", "timeouts=1", 175, 0, marks=pytest.mark.extended),
+        ("0.3.0", "raft", "stuck", "timeouts=1", 175, 1),  # a property has changed
+        ("0.4.0", "raft", "stuck", "timeouts=1", 175, 0),
     ],
 )
 @pytest.mark.usefixtures("each_kernel")
@@ -152,7 +149,6 @@ def test_a_checkpoint_of_a_users_system_is_resumed_or_reported(release, folder, 
     assert sum("cannot be continued" in warning for warning in report["warnings"]) == restarts
 
 
-@pytest.mark.extended
 def test_a_checkpoint_of_unchanged_code_is_continued(tmp_path):
     old = source_of("0.2.0", tmp_path / "old", "raftframe", "checker")
     shutil.copy(FILES / "programs" / "faa20dc" / "examples" / "two_phase_commit.py", tmp_path)
@@ -209,7 +205,6 @@ def test_a_recorded_scenario_passes(release, tmp_path):
     assert raftframe("run", "recorded.scenario")[0] == 0
 
 
-@pytest.mark.extended
 @since("0.2.0")
 def test_a_history_and_event_logs_are_judged(release, tmp_path):
     sample(release, "records.tar.xz", tmp_path)
@@ -217,7 +212,6 @@ def test_a_history_and_event_logs_are_judged(release, tmp_path):
     assert (raftframe("linearize", "history.jsonl", "--model", "bank")[0], raftframe("validate", "events")[0]) == (0, 0)
 
 
-@pytest.mark.extended
 @since("0.3.0")
 @pytest.mark.parametrize("name", ["shop", "tokens", "raft"])
 def test_a_counterexample_of_a_users_system_still_fails(release, name, tmp_path):
@@ -230,7 +224,6 @@ def test_a_counterexample_of_a_users_system_still_fails(release, name, tmp_path)
     assert_read_whole(f"{name}.json")
 
 
-@pytest.mark.extended
 @since("0.4.0")
 @pytest.mark.parametrize("name", ["hall", "sockets", "calls", "tokens", "till", "stock", "stuck"])
 def test_a_counterexample_of_a_live_system_fails_as_a_scenario_and_as_a_trace(release, name, tmp_path):
@@ -243,7 +236,6 @@ def test_a_counterexample_of_a_live_system_fails_as_a_scenario_and_as_a_trace(re
     assert_read_whole(f"{name}.json")
 
 
-@pytest.mark.extended
 @since("0.5.0")
 @pytest.mark.parametrize("name", ["store", "gossip", "torn", "till", "till_no_handler_error_keyerror_in_till_look_up"])
 def test_a_counterexample_of_a_service_fails_as_a_scenario_and_as_a_trace(release, name, tmp_path):
@@ -255,7 +247,6 @@ def test_a_counterexample_of_a_service_fails_as_a_scenario_and_as_a_trace(releas
     assert_read_whole(f"{name}.json")
 
 
-@pytest.mark.extended
 @since("0.5.0")
 def test_run_and_check_know_each_entry_of_a_baseline(release, tmp_path):
     expected = sample(release, "baseline.tar.xz", tmp_path)
@@ -266,7 +257,6 @@ def test_run_and_check_know_each_entry_of_a_baseline(release, tmp_path):
     assert (searched["verdict"], len(searched["known_findings"])) == ("known-bug", expected["findings"])
 
 
-@pytest.mark.extended
 @since("0.6.0")
 def test_an_entry_of_a_baseline_excuses_its_own_system_and_no_other(release, tmp_path):
     search = sample(release, "baseline_by_system.tar.xz", tmp_path)["search"]
@@ -279,7 +269,6 @@ def test_an_entry_of_a_baseline_excuses_its_own_system_and_no_other(release, tmp
     assert (ran["known_bug"], own["verdict"], other["verdict"]) == (1, "known-bug", "fail")
 
 
-@pytest.mark.extended
 @since("0.6.0")
 @pytest.mark.parametrize("name", ["journal", "program", "raft"])
 def test_a_counterexample_of_an_edition_or_a_program_fails_as_a_scenario_and_as_a_trace(release, name, tmp_path):
@@ -291,7 +280,6 @@ def test_a_counterexample_of_an_edition_or_a_program_fails_as_a_scenario_and_as_
     assert_read_whole(f"{name}.json")
 
 
-@pytest.mark.extended
 @since("0.6.0")
 def test_a_saved_report_runs_only_if_it_is_named(release, tmp_path):
     names = sample(release, "saved_reports.tar.xz", tmp_path)["reports"]
@@ -308,7 +296,6 @@ def test_a_saved_report_runs_only_if_it_is_named(release, tmp_path):
     }
 
 
-@pytest.mark.extended
 @since("0.7.0")
 @pytest.mark.parametrize(("name", "fixed"), [("signed_counterexamples", "refund"), ("saved_bounds", "restricted")])
 def test_a_counterexample_passes_once_its_own_bug_is_fixed(release, name, fixed, tmp_path):
@@ -326,7 +313,6 @@ def test_a_counterexample_passes_once_its_own_bug_is_fixed(release, name, fixed,
     assert results() == (causes | {fixed: None}, 0)
 
 
-@pytest.mark.extended
 @since("0.7.0")
 def test_a_baseline_keeps_its_suite_additions_when_it_is_recorded_again(release, tmp_path):
     expected = sample(release, "baseline_with_additions.tar.xz", tmp_path)
@@ -339,7 +325,6 @@ def test_a_baseline_keeps_its_suite_additions_when_it_is_recorded_again(release,
     assert json.loads(Path("known.json").read_text())["suite_additions"] == expected["suite_additions"]
 
 
-@pytest.mark.extended
 @since("0.7.0")
 def test_init_updates_the_sdk_of_a_crate_and_keeps_its_own_files(release, tmp_path):
     crate = Path(sample(release, "rust_crate.tar.xz", tmp_path)["crate"])
@@ -389,7 +374,6 @@ def test_an_event_log_and_a_log_keep_their_first_commands(release, tmp_path):
     assert [command.client for command in commands if isinstance(command, Command)] == expected["clients"]
 
 
-@pytest.mark.extended
 def test_a_trace_of_a_stuck_cluster_that_names_no_demand_still_fails(tmp_path):
     sample("0.3.0", "unfinished.tar.xz", tmp_path)
 
@@ -398,7 +382,6 @@ def test_a_trace_of_a_stuck_cluster_that_names_no_demand_still_fails(tmp_path):
     assert (code, report["reason"].partition(":")[0]) == (1, "recovers")
 
 
-@pytest.mark.extended
 @since("0.4.0")
 def test_recorded_failures_are_still_known(release, tmp_path):
     expected = sample(release, "known_failures.tar.xz", tmp_path)
@@ -408,7 +391,6 @@ def test_recorded_failures_are_still_known(release, tmp_path):
     assert (code, report["known_bug"]) == (0, expected["failures"])
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("release", "name", "file", "violated"),
     [
@@ -445,18 +427,27 @@ def test_a_log_keeps_the_own_fields_of_a_state_map(release, tmp_path):
     assert json.loads(done.stdout) == {name: count + 1 for name, count in expected.items()}
 
 
-@pytest.mark.parametrize("release", ["0.7.0", "0.8.0"])
-@pytest.mark.parametrize(("name", "violated"), [("clock_ticks", "one_term"), ("many_choices", "short")])
-def test_a_counterexample_fails_although_releases_have_cut_its_steps_differently(release, name, violated, tmp_path):
-    """0.8.0 has a shorter `elapse` than 0.7.0, and ends a step of threads after fewer choices."""
+@pytest.mark.parametrize(
+    ("release", "name", "violated"),
+    [
+        ("0.7.0", "clock_ticks", "one_term"),
+        ("0.8.0", "clock_ticks", "one_term"),
+        ("0.7.0", "many_choices", "short"),
+        ("0.8.0", "many_choices", "short"),
+        ("0.7.0", "raising_choice", "no_handler_error"),
+        ("0.8.0", "split_votes", "recovers"),
+    ],
+)
+def test_a_counterexample_fails_although_releases_differ_about_its_steps(release, name, violated, tmp_path):
+    """0.8.0 has a shorter `elapse`, ends a step of threads after fewer choices, and gives 0.7 `split_votes`."""
     sample(release, f"{name}.tar.xz", tmp_path)
 
     (_, scenario), (code, trace) = report_of("replay", "saved.scenario"), report_of("replay", "saved.json")
     test = subprocess.run([sys.executable, "-m", "pytest", "-q", "test_saved.py"], capture_output=True, text=True)
 
     assert (scenario["cause"], code, trace["reason"].partition(":")[0]) == (violated, 1, violated)
-    assert f"AssertionError: {violated}" in test.stdout
-    assert release != "0.7.0" or not scenario["diverged"]
+    assert re.search(rf"AssertionError: .*{violated}", test.stdout), test.stdout
+    assert scenario["diverged"] == ((release, name) in [("0.8.0", "clock_ticks"), ("0.7.0", "raising_choice")])
 
 
 @pytest.mark.parametrize(("edition", "role"), [("0.7", "candidate"), ("0.8", "follower")])

@@ -5,8 +5,6 @@ import pytest
 from scenarios.language.loader import load
 from scenarios.runner import Verdict, run_loaded
 
-pytestmark = pytest.mark.extended
-
 CLOSED = """scenario: a late first command
 format: 3
 app: bank

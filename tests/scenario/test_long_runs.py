@@ -7,11 +7,8 @@ import pytest
 from scenarios.runner import Verdict
 from tests.scenario.support import run
 
-pytestmark = pytest.mark.extended
 
-
-@pytest.mark.long_cases("1000")
-@pytest.mark.parametrize("count", [40, pytest.param(1000, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("count", [40, 1000])
 def test_commands_in_a_row_take_a_fixed_number_of_steps_each(count: int) -> None:
     lines = [f"client c1 credit 1 to s1 => ok {balance}" for balance in range(1, count + 1)]
 

@@ -13,8 +13,6 @@ import pytest
 from scenarios.runner import Verdict, run_file
 from tests.tidy.repository import ROOT
 
-pytestmark = pytest.mark.extended
-
 RECIPES = ROOT / "scenarios" / "library" / "recipes"
 PAGE = (ROOT / "docs/reference/scenarios.md").read_text(encoding="utf-8")
 MUTANTS = dict(re.findall(r"/recipes/(\w+)\.scenario\) \|[^|]+\| `?(\w*)", PAGE))
@@ -24,8 +22,6 @@ def test_the_index_lists_every_recipe():
     assert set(MUTANTS) == {path.stem for path in RECIPES.glob("*.scenario")}
 
 
-@pytest.mark.slow_cases("leader_in_the_end-sticks_to_no_leader")
-@pytest.mark.long_cases("split_vote-votes_for_everybody")
 @pytest.mark.parametrize(("name", "mutant"), [row for row in MUTANTS.items() if row[1]])
 def test_a_recipe_fails_with_its_mutant(name, mutant):
     (result,) = run_file(RECIPES / f"{name}.scenario", state_map=mutant).instances
@@ -34,7 +30,6 @@ def test_a_recipe_fails_with_its_mutant(name, mutant):
     assert result.failures[0].check != "setup"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("system", "skipped"),
     [

@@ -46,39 +46,18 @@ def _cluster_after(instance: Instance) -> SimCluster:
 
 
 def _folders() -> list[str]:
-    return sorted({path.parent.name for path in LIBRARY.glob("*/*.scenario")})  # `portable` is in the slow test
+    return sorted({path.parent.name for path in LIBRARY.glob("*/*.scenario")})  # the next test has `portable`
 
 
-@pytest.mark.extended
-@pytest.mark.slow_cases(
-    "clients",
-    "commit",
-    "crashes",
-    "elections",
-    "etcd",
-    "log_repair",
-    "membership",
-    "partitions",
-    "portable/clients",
-    "portable/commit",
-    "portable/elections",
-    "portable/membership",
-    "portable/partitions",
-    "portable/replication",
-    "reads",
-    "replication",
-    "snapshots",
-)
 @pytest.mark.parametrize("folder", _folders())
 def test_the_library_happens_again(folder: str) -> None:
-    """Of each file the first instance; all others are a slow test."""
+    """Of each file the first instance. The next test has the others."""
     files = (load_if_fit(path) for path in sorted((LIBRARY / folder).glob("*.scenario")))
     ready = (file.instances[0] for file in files if file.instances)
 
     assert not [each for instance in ready if instance.skip_reason is None for each in _differences(instance)]
 
 
-@pytest.mark.slow
 def test_every_instance_of_the_library_happens_again() -> None:
     """With all their seeds and cases."""
     files = (load_if_fit(path, vocabulary_of=vocabulary_by_import) for path in sorted(LIBRARY.rglob("*.scenario")))

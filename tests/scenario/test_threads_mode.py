@@ -65,7 +65,6 @@ def no_thread_is_left() -> Iterator[None]:
     assert not left
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("name", FILES)
 def test_a_file_of_the_library_passes(name: str) -> None:
     """Every instance, as it stands in the library."""
@@ -83,8 +82,6 @@ def test_these_files_use_every_verb_of_the_mode() -> None:
     assert unused == {"use", "define", "note", "wipe"}  # the first three act on no cluster
 
 
-@pytest.mark.extended
-@pytest.mark.slow_cases("elections/e14_higher_term_demotes", "log_repair/l03_extra_suffix")
 @pytest.mark.parametrize("name", SCRIPTED)
 def test_a_scripted_run_leaves_the_very_trace_that_sim_leaves(name: str) -> None:
     """Threads or not: the same lines, the same steps, step by step, with the same messages and states."""
@@ -219,7 +216,6 @@ def test_a_file_may_say_that_it_is_not_for_threads() -> None:
     assert run_loaded(loaded).instances[0].verdict is Verdict.SKIP
 
 
-@pytest.mark.slow
 def test_the_command_line_skips_what_cannot_run_and_refuses_to_compare_bytes() -> None:
     """A folder runs, the rest of it is skipped; `--check-determinism` asks for what threads cannot promise."""
     folder = CliRunner().invoke(command, [str(LIBRARY / "reads"), "--mode", "threads", "-v"])
@@ -230,7 +226,6 @@ def test_the_command_line_skips_what_cannot_run_and_refuses_to_compare_bytes() -
     assert twice.exit_code == 2 and "only sim is deterministic" in twice.output
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("round_", range(2))
 def test_the_whole_library_passes(round_: int) -> None:
     """Every file that can run in this mode does, and passes."""

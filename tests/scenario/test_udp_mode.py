@@ -28,8 +28,6 @@ from tests.scenario import support
 from tests.scenario.support import LIBRARY, only_failure, verbs_of_mode, verbs_used
 from tests.unit.scenarios.runner.pause_points import POINTS
 
-pytestmark = pytest.mark.extended
-
 FILES = (
     support.PORTABLE_VERBS,
     "clients/k10_no_lost_no_double_credit",
@@ -100,20 +98,6 @@ def no_process_is_left() -> Iterator[None]:
     assert not multiprocessing.active_children()
 
 
-@pytest.mark.slow_cases(
-    "clients/k10_no_lost_no_double_credit",
-    "commit/c08_no_commit_without_new_term_entry",
-    "counterexamples/12_two_leaders_after_forgotten_vote",
-    "crashes/08_pause_points",
-    "crashes/p06_leader_crash_after_send",
-    "crashes/p14_crash_losing_unsynced",
-    "crashes/p18_stop_is_clean",
-    "elections/07_vote_survives_restart",
-    "elections/e21_disruptive_rejoiner",
-    "partitions/n16_clock_skew",
-    "reads/query_goes_through_the_log",
-    "replication/r17_slow_follower_does_not_slow_commit",
-)
 @pytest.mark.parametrize("name", FILES)
 def test_a_file_of_the_library_leaves_the_very_trace_that_sim_leaves(name: str) -> None:
     """Processes or values: every instance passes, with the same steps, messages and states, one by one."""
@@ -260,7 +244,6 @@ def test_a_missing_ability_is_reported_before_the_run() -> None:
     assert all("`explore` does not work" in (one.skip_reason or "") for one in load_if_fit(path, mode=MODE).instances)
 
 
-@pytest.mark.slow
 def test_the_command_line_runs_a_folder() -> None:
     """The command skips files that cannot run here. `--check-determinism` is for the simulation only."""
     folder = CliRunner().invoke(command, [str(LIBRARY / "reads"), "--mode", "udp", "-v"])
@@ -278,7 +261,6 @@ class Prints(RecordingApp):
         return super().apply(state, operation)
 
 
-@pytest.mark.slow
 def test_output_of_servers_is_not_in_the_json(tmp_path: Path) -> None:
     file = tmp_path / "prints.scenario"
     file.write_text(f"scenario: prints\nservers: 1\napp: {ME}:Prints\n\nelect s1\nclient c1 go => ok\n", "utf-8")
@@ -292,7 +274,6 @@ def test_output_of_servers_is_not_in_the_json(tmp_path: Path) -> None:
     assert "applied go" in ran.stderr
 
 
-@pytest.mark.slow_cases("15--15", "2-130", "9--9")
 @pytest.mark.parametrize(("how", "code"), [(signal.SIGINT, 130), (signal.SIGKILL, -9), (signal.SIGTERM, -15)])
 def test_no_process_outlives_the_runner(how: signal.Signals, code: int, tmp_path: Path) -> None:
     """Interrupted, terminated or killed in the middle of a run, and one of its servers stopped by SIGSTOP: all end."""
@@ -311,7 +292,6 @@ def test_no_process_outlives_the_runner(how: signal.Signals, code: int, tmp_path
     assert comes_true(lambda: not any(runs(pid) for pid in started))
 
 
-@pytest.mark.slow
 def test_the_whole_library_passes() -> None:
     """Every file that can run in this mode does, and passes."""
     ran = 0

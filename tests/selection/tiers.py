@@ -1,18 +1,45 @@
-"""Completes the markers that put each test into a tier.
+"""Computes the tier of each test from its recorded CPU seconds. docs/internals/testing.md says what each tier is for.
 
-docs/internals/testing.md says what each tier is for. All searches by several machines are `slow`, because `make test`
-does not install Ray. A seeded bug needs a test that is not slow.
-
-A test is `long` if CI has no time for it. On a slow machine, that is a test over 12 s, a case over 1.5 s beside a
-cheaper one, or a test over 5 s that would stand for its file. Tests of releases, documents, browsers and several
-machines are never long.
+The cases of a test function enter CI in the order of their cost, until the function has spent its budget. So a
+function with a hundred cases gives CI a sample, and the slow tier has the rest. A scenario file counts as a function.
 """
 
+from collections import defaultdict
 from pathlib import Path
+from typing import NamedTuple
 
 import pytest
 
-TIERS = ("extended", "slow", "long", "cheapest")
+QUICK, EXTENDED, SLOW = "quick", "extended", "slow"
+QUICK_S = 0.1  # of a quick case
+
+
+class Budget(NamedTuple):
+    """The CPU seconds in CI of all cases of a function. Its cheapest case may take up to `cheapest_s` instead."""
+
+    total_s: float
+    cheapest_s: float
+
+
+USUAL, SAMPLE = Budget(total_s=2, cheapest_s=3), Budget(total_s=0.5, cheapest_s=0.5)
+# The source of these folders gets only fixes, so their expensive tests guard little that changes.
+FROZEN = (
+    "tests/unit/checker/engine",
+    "tests/unit/checker/linearizability",
+    "tests/unit/checker/raft/validation",
+    "tests/unit/raftframe",
+    "tests/unit/scenarios/editor",
+    "tests/unit/scenarios/explorer",
+    "tests/browser/test_explorer.py",
+)
+NEEDS_TOOLCHAINS = "tests/rafts"
+NEVER_QUICK = ("tests/browser", "tests/unit/checker/engine/distributed/test_ray.py")  # they need Chromium or Ray
+NEVER_IN_CI = (
+    # A small change of a page should not need new pictures at once.
+    "tests/tidy/test_pictures.py::test_pictures_look_like_the_pages_of_today",
+    # The first of these cases to run would have to build a public Raft, which takes minutes.
+    *(f"tests/rafts/test_{name}.py" for name in ("known_bugs", "microraft", "noraft", "openraft", "raft_rs")),
+)
 
 
 def read_list(name):
@@ -25,40 +52,59 @@ def file_of(nodeid):
     return nodeid.partition("::")[0]
 
 
+def function_of(nodeid):
+    file = file_of(nodeid)
+    return file if file.endswith(".scenario") else nodeid.partition("[")[0]
+
+
 def names_of(nodeid):
     """Return every name by which a list can select a test: its case, its function, its file and its folders."""
     file = Path(file_of(nodeid))
     return {nodeid, nodeid.partition("[")[0], file.as_posix(), *(folder.as_posix() for folder in file.parents)}
 
 
-def tiers_of(item):
-    """Return the tiers that the markers of *item* name. A marker such as `slow_cases` names the ids of parameters."""
-    case = item.callspec.id if hasattr(item, "callspec") else None
-    marks = [mark.name for mark in item.iter_markers() if not mark.name.endswith("_cases") or case in mark.args]
-    return {name.removesuffix("_cases") for name in marks}.intersection(TIERS)
+def compute_tiers(durations, nodeids):
+    """Return the tier of each of *nodeids*. That of a recorded test does not depend on the other *nodeids*."""
+    recorded, new, tiers = defaultdict(dict), defaultdict(list), {}
+    for nodeid, seconds in durations.items():
+        recorded[function_of(nodeid)][nodeid] = seconds
+    for nodeid in nodeids:
+        new[function_of(nodeid)] += [] if nodeid in durations else [nodeid]
+    for function, unrecorded in new.items():
+        tiers |= _tiers_of_cases(names_of(function), recorded[function], unrecorded)
+    return {nodeid: tiers[nodeid] for nodeid in nodeids}
+
+
+def _tiers_of_cases(names, recorded, unrecorded):
+    """An *unrecorded* case counts as the most expensive one. A new function is quick, unless it may need a build."""
+    if names.intersection(NEVER_IN_CI) or (NEEDS_TOOLCHAINS in names and not recorded):
+        return dict.fromkeys([*recorded, *unrecorded], SLOW)
+    budget = SAMPLE if names.intersection([*FROZEN, NEEDS_TOOLCHAINS]) else USUAL
+    guess_s, spent_s, tiers = max(recorded.values(), default=0), 0, {}
+    for nodeid in [*sorted(recorded, key=lambda nodeid: (recorded[nodeid], nodeid)), *unrecorded]:
+        seconds = recorded.get(nodeid, guess_s)
+        spent_s += seconds if seconds > QUICK_S else 0
+        if seconds <= QUICK_S and not names.intersection(NEVER_QUICK):
+            tiers[nodeid] = QUICK
+        else:
+            tiers[nodeid] = EXTENDED if spent_s <= (budget.total_s if tiers else budget.cheapest_s) else SLOW
+    return tiers
 
 
 class Tiers:
-    """A plugin that sets the markers `slow`, `extended` and `smoke` before `-m` selects by them.
+    """A plugin that sets the markers `extended` and `slow` before `-m` selects by them."""
 
-    A long test is slow, and never stands for its file. No other test takes its place, since that may be longer still.
-    """
-
-    def __init__(self, extended_scenarios):
-        self.extended_scenarios = set(extended_scenarios)
+    def __init__(self, durations):
+        self.durations = durations
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_collection_modifyitems(self, items):
-        slow_by_file = {}
+        tiers = compute_tiers(self.durations, [item.nodeid for item in items])
         for item in items:
-            tiers = tiers_of(item)
-            if "slow" in tiers:
-                slow_by_file.setdefault(file_of(item.nodeid), []).append(item)
-            if tiers & {"slow", "long"}:
-                item.add_marker(pytest.mark.slow)
-            elif "extended" in tiers or names_of(item.nodeid) & self.extended_scenarios:
-                item.add_marker(pytest.mark.extended)
-        for tests in slow_by_file.values():
-            for item in [item for item in tests if "cheapest" in tiers_of(item)] or tests[:1]:
-                if "long" not in tiers_of(item):
-                    item.add_marker(pytest.mark.smoke)
+            if item.get_closest_marker(EXTENDED) or item.get_closest_marker(SLOW):
+                raise pytest.UsageError(f"{item.nodeid} names its tier; remove the marker, and run `make durations`")
+            tier = tiers[item.nodeid]
+            if tier == SLOW and item.get_closest_marker("always"):
+                tier = EXTENDED
+            if tier != QUICK:
+                item.add_marker(tier)

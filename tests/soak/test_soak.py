@@ -32,8 +32,6 @@ def test_choices_are_repeatable() -> None:
     assert {step.network for step in first} == set(Network)
 
 
-@pytest.mark.long
-@pytest.mark.slow
 def test_a_bank_comes_through_a_short_soak() -> None:
     """Six kills, the last three at once; a full disk, a leader cut off, losses."""
     tally = soak("short", kills=99, seconds=60, script=SHORT)
@@ -45,7 +43,6 @@ def test_a_bank_comes_through_a_short_soak() -> None:
     assert tally.entries > 10
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("plant", "step", "problem"),
     [

@@ -112,7 +112,6 @@ def test_a_seed_that_finds_nothing_counts_as_the_slowest():
     assert summary([early, never, never], 30) == "over 30 s (1 of 3)"
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="the time of other processes comes from /proc")
 @pytest.mark.parametrize("method", ["search", "plain"])
 def test_the_time_to_a_bug_ends_before_the_run_is_minimised(method):
@@ -121,7 +120,6 @@ def test_the_time_to_a_bug_ends_before_the_run_is_minimised(method):
     assert 0 < times.found_s < times.reported_s < float("inf")
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="the time of other processes comes from /proc")
 def test_the_findings_of_one_search_are_listed_by_signature(monkeypatch):
     monkeypatch.setattr("benchmarks.public_rafts.Unbounded", lambda seed: Unbounded(seed=seed, runs=25))

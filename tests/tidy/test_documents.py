@@ -19,8 +19,6 @@ NEEDS = {  # only the tests install them
 }
 
 
-@pytest.mark.extended
-@pytest.mark.slow_cases("docs/guides/your_raft.md", "examples/pysyncobj/README.md")
 @pytest.mark.parametrize("page", [pytest.param(page, id=shown(page)) for page in PAGES if page not in TOOLCHAIN_PAGES])
 def test_each_page_shows_the_real_output(page: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The blocks of each page run in order and show what they show."""

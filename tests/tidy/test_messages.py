@@ -87,7 +87,6 @@ def test_messages_are_checked_and_names_are_not():
     assert [*map(private_words, strings_in(ast.parse(source)))] == [["spoke", "_ instances"], [], []]
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("collect", [python_messages, sdk_messages, scenario_titles, help_tables])
 def test_messages_use_standard_terms(collect):
     messages = [(place, text) for place, text in collect() if text not in FIXED]

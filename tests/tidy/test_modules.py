@@ -64,7 +64,6 @@ def _named_somewhere(module: str) -> bool:
     return any(module in text and dotted.search(text) for path, text in text_files() if path != modules()[module])
 
 
-@pytest.mark.slow
 def test_no_module_is_dead() -> None:
     """Every module is imported, named by dotted path, found by its package, or an entry point; packages are exempt."""
     imported = {name for path in python_files() for name in imports(path)}
@@ -100,7 +99,6 @@ def _loaded_by(*words: str) -> set[str]:
     return set(subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout.split())
 
 
-@pytest.mark.extended
 def test_a_scenario_that_passes_loads_no_search_and_no_pages(tmp_path: Path) -> None:
     """Imports are most of the time of a short `run`."""
     (path := tmp_path / "short.scenario").write_text("scenario: short\nservers: 3\n\nelect s1\n")
@@ -112,7 +110,6 @@ def test_a_scenario_that_passes_loads_no_search_and_no_pages(tmp_path: Path) -> 
     assert not loaded & {"checker.explore", "checker.objects", "checker.raft.mutants", "checker.views"}
 
 
-@pytest.mark.extended
 def test_a_short_check_of_an_adapter_loads_no_compiler_and_no_mutants() -> None:
     """Imports are most of the time of `check --runs 1`."""
     loaded = _loaded_by("check", "--system", "examples/small_raft.py:raft", "--runs", "1", "--workers", "1")
@@ -121,7 +118,6 @@ def test_a_short_check_of_an_adapter_loads_no_compiler_and_no_mutants() -> None:
     assert not loaded & {"numpy", "numba", "llvmlite", "scipy", "networkx", "rich", "checker.raft.mutants"}
 
 
-@pytest.mark.extended
 def test_a_check_that_passes_loads_no_runner_of_scenarios() -> None:
     """Imports are most of the time of a second run with `--reuse-steps`."""
     loaded = _loaded_by("check", "--bound", "timeouts=1")

@@ -36,7 +36,6 @@ def test_a_picture_of_another_run_is_old(tmp_path: Path) -> None:
         refuse_old_pictures(document, tmp_path)
 
 
-@pytest.mark.slow  # not because it takes long: a small change of the page should not need new pictures at once
 def test_pictures_look_like_the_pages_of_today() -> None:
     """Run `make pictures` if they do not."""
     assert LOOKS.read_text(encoding="utf-8") == digest_of_looks()

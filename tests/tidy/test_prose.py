@@ -76,7 +76,6 @@ def test_the_rule_finds_a_search_for_words(source, is_renderer, is_found):
     assert bool(lines_that_read(source, is_renderer)) == is_found
 
 
-@pytest.mark.extended
 def test_no_code_reads_or_rewords_a_sentence():
     exempt = tuple(name for names in EXCEPTIONS.values() for name in names)
     names = [

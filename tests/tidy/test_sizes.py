@@ -4,15 +4,12 @@ from __future__ import annotations
 
 import ast
 
-import pytest
-
 from .repository import ROOT, python_files, shown, tree
 
 LONGEST_FUNCTION = 70
 MOST_MODULES, MOST_PACKAGES = 30, 13
 
 
-@pytest.mark.extended
 def test_no_function_is_longer_than_a_screen() -> None:
     """A function over 70 lines does two things: keep the branches in it, move the work out."""
     long = [

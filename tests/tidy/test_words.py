@@ -7,8 +7,6 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
-import pytest
-
 from .repository import PACKAGES, dotted_name, modules, python_files, shown, text_files, tree
 
 BANNED = re.compile(r"\b(FIX" r"ME|XX" r"X)\b")
@@ -55,7 +53,6 @@ def test_a_server_is_called_a_server() -> None:
     assert not wrong, "\n".join(wrong)
 
 
-@pytest.mark.extended
 def test_every_module_says_what_it_is() -> None:
     """Every module opens with a docstring."""
     silent = [shown(path) for path in python_files() if not ast.get_docstring(tree(path))]
@@ -97,7 +94,6 @@ GRAMMAR = {
 }  # their nodes are named after what they describe
 
 
-@pytest.mark.extended
 def test_a_class_name_stands_in_one_module() -> None:
     """Two classes with one name are told apart by their modules only, which no reader sees where they are used."""
     found: dict[str, list[str]] = {}
@@ -115,7 +111,6 @@ def test_a_class_name_stands_in_one_module() -> None:
 ODD_OPENING = re.compile(r"(what|whether|how|who|whoever|whose|where|when|which|that|there (is|are))\b", re.IGNORECASE)
 
 
-@pytest.mark.extended
 def test_docstrings_open_with_their_subject_or_a_verb() -> None:
     """No docstring opens with a question word, `that` or `there is`."""
     documented = (ast.Module, ast.ClassDef, ast.FunctionDef)
@@ -130,7 +125,6 @@ def test_docstrings_open_with_their_subject_or_a_verb() -> None:
     assert not odd, "\n".join(odd)
 
 
-@pytest.mark.extended
 def test_test_names_open_with_their_subject() -> None:
     """A name that begins with a question word states neither the subject nor the expected result."""
     odd = [

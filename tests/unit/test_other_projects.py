@@ -83,7 +83,6 @@ def test_scenarios_fail_where_a_package_is_in_the_way(python: Python, project: P
     assert "scenarios/__init__.py" in line and "raftframe run" in line
 
 
-@pytest.mark.slow_cases("False", "True")
 @pytest.mark.parametrize("on_the_path", [True, False])
 def test_the_command_works_where_a_package_is_in_the_way(python: Python, project: Path, on_the_path: bool) -> None:
     """Also in other processes, and even if the project is on the module path."""
@@ -98,7 +97,6 @@ def test_the_command_works_where_a_package_is_in_the_way(python: Python, project
     assert "1 passed" in done.stdout
 
 
-@pytest.mark.slow
 def test_only_scenario_files_of_other_programs_are_left_alone(python: Python, tmp_path: Path) -> None:
     """They are skipped, whatever is in them. A folder `scenarios` without modules is in nobody's way."""
     (tmp_path / "test_it.py").write_text("def test_it(): ...\n", encoding="utf-8")
@@ -137,7 +135,6 @@ def test_the_race_is_found():
 """
 
 
-@pytest.mark.extended
 def test_code_in_a_folder_with_our_name_is_the_users(python: Python, tmp_path: Path) -> None:
     (tmp_path / "checker").mkdir()
     (tmp_path / "checker" / "test_shop.py").write_text(SHOP, encoding="utf-8")

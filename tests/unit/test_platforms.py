@@ -75,8 +75,6 @@ def exit_codes(system: str, folder: Path, *commands: str) -> tuple[list[int], st
     return [int(line[5:]) for line in done.stdout.splitlines() if line.startswith("exit ")], done.stdout + done.stderr
 
 
-@pytest.mark.long_cases("macos")
-@pytest.mark.slow
 @pytest.mark.parametrize("system", MISSING)
 def test_scenarios_searches_and_histories_work_without_the_names_of_linux(system: str, tmp_path: Path) -> None:
     commands = [
@@ -95,7 +93,6 @@ def test_scenarios_searches_and_histories_work_without_the_names_of_linux(system
     assert codes == [0] * len(commands), errors
 
 
-@pytest.mark.slow
 def test_processes_say_that_they_need_unix(tmp_path: Path) -> None:
     (tmp_path / "piped.py").write_text("from checker import PipeSystem\nsystem = lambda: PipeSystem(['cat'])", "utf-8")
 

@@ -76,7 +76,6 @@ class Answers:
         return Step(state, (Send(event.source, FrozenDict(id=event.message["id"], result=self.result)),))
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("is_plain", [False, True])
 @pytest.mark.parametrize(("result", "unit"), [(((0,) * 6,) * 2, "items"), (("x" * 6,) * 2, "characters")])
 def test_an_oversized_result_is_refused_and_no_violation(result, unit, is_plain, monkeypatch) -> None:

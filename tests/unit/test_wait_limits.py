@@ -18,8 +18,6 @@ from checker.objects.world.guard import GUARD
 from checker.pipes import build
 from checker.simulation import workers
 
-pytestmark = pytest.mark.extended
-
 STALLING = """
 import time
 from checker import EventKind, Step
@@ -90,9 +88,6 @@ def test_a_worker_that_hangs_ends_the_search(monkeypatch):
         check(HangsInWorkers(), bounds=Bounds({"go": 2}), strategy=Unbounded(runs=1, workers=2))
 
 
-@pytest.mark.long_cases(
-    "check --system own.py:Plain --bound go=1 --invariant own.py:endless-2-endless", "run . --workers 2-3-Plain.step"
-)
 @pytest.mark.parametrize(
     ("line", "code", "name"),
     [
@@ -111,7 +106,6 @@ def test_a_call_of_the_user_that_never_returns_ends_the_command(line, code, name
     assert (done.returncode, f"error: {name} has not returned for 0.3 s" in done.stderr) == (code, True), done.stderr
 
 
-@pytest.mark.long_cases("check --system server.py:system-the import of server has not ended for 0.3 s")
 @pytest.mark.parametrize(
     ("line", "message"),
     [

@@ -106,7 +106,6 @@ def test_outcomes_in_words() -> None:
     assert "may or may not take effect" in describe_outcome(Unknown())
 
 
-@pytest.mark.extended
 def test_a_cluster_and_its_teller(tmp_path: Path) -> None:
     """The tour: credit, kill, restart, partition, mistakes, quit."""
     script = [
@@ -163,7 +162,6 @@ def serving(*arguments: object) -> Iterator[subprocess.Popen[str]]:
             process.kill()
 
 
-@pytest.mark.extended
 def test_a_server_that_is_served_from_one_start_to_the_next(tmp_path: Path, key_file: Path) -> None:
     """A cluster of one: credit, stop in good order, start again, query."""
     (host, port) = loopback_addresses(["s1"])["s1"]
@@ -196,7 +194,6 @@ def test_serve_puts_the_handlers_of_signals_back(tmp_path: Path, key_file: Path)
     assert (signal.getsignal(signal.SIGINT), signal.getsignal(signal.SIGTERM)) == before
 
 
-@pytest.mark.slow
 def test_the_teller_adds_and_removes_servers_and_finds_them_in_the_next_run(tmp_path: Path) -> None:
     first = bank("cluster", "--data", tmp_path, typed="credit 5\nadd s4\nremove s1\nremove s2")
     second = bank("cluster", "--data", tmp_path, typed="credit 1")

@@ -18,8 +18,6 @@ from raftframe.comms.udp import Address, loopback_addresses
 from raftframe.effects import Done
 from raftframe.ids import ServerId
 
-pytestmark = pytest.mark.extended
-
 SOON_S = 20.0
 KEY = ClusterKey.random()
 Servers = dict[ServerId, UDPBankTellerServer]
@@ -72,7 +70,6 @@ def test_a_server_with_a_lost_disk_is_replaced_and_nothing_is_lost(tmp_path: Pat
         assert servers["s4"].status().applied_index > 0
 
 
-@pytest.mark.slow
 def test_a_cluster_of_processes_begins_anew_only_in_an_empty_folder(tmp_path: Path) -> None:
     """If the others have logs, a server without one has lost it."""
     with udp_bank(2, data=tmp_path) as cluster:

@@ -22,8 +22,6 @@ from tests.unit.raftframe.support import PATIENCE_S, eventually
 
 from .calling import bank
 
-pytestmark = pytest.mark.extended
-
 NO_ELECTIONS = Timing((600.0, 600.0), 0.02)  # so each change of the leader is one that the test has caused
 
 

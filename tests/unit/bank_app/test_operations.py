@@ -38,7 +38,6 @@ def test_an_operation_answers_with_the_balance(balance: int, operation: Operatio
     assert BANK.apply(balance, operation) == after
 
 
-@pytest.mark.extended
 @given(operations)
 def test_the_balance_is_the_sum_of_what_was_accepted(asked: list[Operation]) -> None:
     """Never negative, whatever is asked; an operation that is refused changes nothing."""

@@ -24,7 +24,6 @@ def test_an_operation_is_a_word_and_an_amount(text: str, operation: Operation) -
     assert parse_operation(text) == operation
 
 
-@pytest.mark.extended
 @given(st.one_of(st.builds(Credit, st.integers(1, 10**15)), st.builds(Debit, st.integers(1, 10**15)), st.just(Query())))
 def test_the_text_of_an_operation_can_be_parsed(operation: Operation) -> None:
     """`str` and `parse_operation` are inverses."""
@@ -58,7 +57,6 @@ def test_a_mistake_is_named_with_the_way_out(text: str, problem: str) -> None:
     assert str(raised.value) == problem
 
 
-@pytest.mark.extended
 @given(st.one_of(st.text(max_size=12), st.from_regex(r"(query|credit|debit) *-?[0-9_.+]{0,4}", fullmatch=True)))
 def test_any_text_is_an_operation_that_the_bank_takes_or_a_value_error(text: str) -> None:
     """Nothing else comes out."""

@@ -354,7 +354,6 @@ print(report.violations[0].schedule, report.violations[0].trace)
 """
 
 
-@pytest.mark.extended
 def test_same_for_every_hash_seed() -> None:
     """Counts and counterexample do not depend on the hash seed of the process."""
     said = {

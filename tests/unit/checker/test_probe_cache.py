@@ -64,7 +64,6 @@ def test_a_second_command_runs_no_probe(call, probes):
     assert [run(call)[0], run(call)[0], probes] == [0, 0, ["watch", "run_trial"]]
 
 
-@pytest.mark.extended
 def test_cached_probes_give_the_same_runs(call, probes):
     cold, warm = (json.loads(command(call, "check", "--runs", "3", "--json")[1]) for _ in range(2))
 
@@ -72,7 +71,6 @@ def test_cached_probes_give_the_same_runs(call, probes):
     assert cold | {"seconds": 0} == warm | {"seconds": 0}
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("changed", ["node.py", "form.py", "settings.ini", "environment", "cache"])
 def test_a_change_repeats_the_smoke_test(call, probes, monkeypatch, changed):
     run(call)
@@ -85,7 +83,6 @@ def test_a_change_repeats_the_smoke_test(call, probes, monkeypatch, changed):
     assert (run(call)[0], probes.count("run_trial")) == (0, 2)
 
 
-@pytest.mark.extended
 def test_probes_are_not_kept_if_a_file_changed_during_the_command(call, probes, monkeypatch):
     monkeypatch.setattr(probe_cache, "_STARTED_NS", 0)
     run(call)
@@ -94,7 +91,6 @@ def test_probes_are_not_kept_if_a_file_changed_during_the_command(call, probes, 
     assert (run(call)[0], probes) == (0, first * 2)
 
 
-@pytest.mark.extended
 def test_a_failure_from_a_stale_probe_is_not_reported(call, probes):
     command(call, "check", "--runs", "1")
     Path("shift.txt").write_text("1")
@@ -105,7 +101,6 @@ def test_a_failure_from_a_stale_probe_is_not_reported(call, probes):
     assert "so run this one again" not in " ".join(fresh.split()) and probes.count("watch") == 3
 
 
-@pytest.mark.extended
 def test_the_probes_before_the_greetings_are_cached_and_confirmed(call, probes, monkeypatch):
     Path("node.py").write_text(GREETING_NODE)
     assert run(call)[0] == 0
@@ -118,7 +113,6 @@ def test_the_probes_before_the_greetings_are_cached_and_confirmed(call, probes, 
     assert (code, before) == (0, 0) and counts
 
 
-@pytest.mark.extended
 def test_live_servers_find_the_same_greetings_as_saved_states(probes, monkeypatch):
     Path("node.py").write_text(GREETING_NODE)
     monkeypatch.setenv("RAFTFRAME_PROBE_CACHE", "off")

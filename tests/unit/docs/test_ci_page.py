@@ -17,8 +17,6 @@ import yaml
 from tests.tidy.documents import blocks
 from tests.tidy.repository import ROOT
 
-pytestmark = pytest.mark.extended
-
 
 def workflows() -> list[Any]:
     """The YAML of docs/guides/ci.md."""
@@ -51,8 +49,6 @@ def run_step(step: dict[str, Any], project: Path) -> subprocess.CompletedProcess
     return subprocess.run(script, cwd=project, env=environment, capture_output=True, text=True, check=False)
 
 
-@pytest.mark.slow
-@pytest.mark.long
 def test_the_workflow_runs_tests_and_finds_the_bug(project: Path) -> None:
     """The scenario passes, the search fails, and the folder that is uploaded has the page and the scenario."""
     (tests, search, upload), _ = workflows()

@@ -15,8 +15,6 @@ from checker.deprecated import traces
 from scenarios.cli import COMMANDS, raftframe
 from scenarios.deprecated import command_line
 
-pytestmark = pytest.mark.extended
-
 ROOT = Path(__file__).parents[3]
 PAGE = (ROOT / "docs/reference/json.md").read_text(encoding="utf-8")
 KEY = re.compile(r"(?m)(?:^[|*]|\), and) `(\w+)` (?:\| |\()([\w ]+?)(, optional)?(?: \||\))")
@@ -128,8 +126,6 @@ def with_a_scenario(arguments: str, folder: Path) -> list[str]:
     return [word.replace("FILE", str(path)).replace("HISTORY", str(history)) for word in arguments.split()]
 
 
-@pytest.mark.slow_cases("check --bound timeouts=1 --prove-first")
-@pytest.mark.long_cases("check --runs 5 --workers 1")
 @pytest.mark.parametrize(
     "arguments",
     [

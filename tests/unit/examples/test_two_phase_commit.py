@@ -34,7 +34,6 @@ def everybody_commits(actors: Mapping[ActorId, Any]) -> bool:
     return all(actor.phase is Phase.COMMITTED for actor in actors.values())
 
 
-@pytest.mark.slow_cases("unordered")
 @pytest.mark.parametrize("network", ["unordered", "fifo", "ever-sent"])
 def test_it_is_atomic(network: str) -> None:
     """Whatever refuses, times out, crashes, is late or comes twice, nobody aborts what another commits."""

@@ -13,7 +13,6 @@ from tests.unit.raftframe.states.support import entries, log_of
 terms = st.lists(st.integers(1, 3), min_size=1, max_size=12).map(sorted)
 
 
-@pytest.mark.extended
 @given(terms, st.data())
 def test_compaction_keeps_the_later_entries(given_terms: list[int], data: st.DataObject) -> None:
     """Every index means the same entry; up to where it was cut only the last term is known."""
@@ -30,7 +29,6 @@ def test_compaction_keeps_the_later_entries(given_terms: list[int], data: st.Dat
             cut.at(index)
 
 
-@pytest.mark.extended
 @given(terms, st.data())
 def test_compaction_commutes_with_other_operations(given_terms: list[int], data: st.DataObject) -> None:
     """Appending, truncating and cutting once more."""
@@ -47,7 +45,6 @@ def test_compaction_commutes_with_other_operations(given_terms: list[int], data:
     assert cut.between(base + 1, later) == whole.between(base + 1, later)
 
 
-@pytest.mark.extended
 @given(terms, terms, st.data())
 def test_two_logs_agree_as_far_as_they_did(one: list[int], other: list[int], data: st.DataObject) -> None:
     """Cut where they agree, each at an index of its own, their common prefix is what it was."""

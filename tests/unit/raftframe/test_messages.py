@@ -218,7 +218,6 @@ def _names(message: Message) -> list[str]:
     return [attribute.name for attribute in attrs.fields(type(message))]
 
 
-@pytest.mark.extended
 @settings(max_examples=examples(100), deadline=None)
 @given(st.sampled_from(SERVERS), st.one_of(messages_of(some_fields), nearly_good(), garbage))
 def test_no_message_raises(before: ServerState, message: Any) -> None:
@@ -232,7 +231,6 @@ def test_no_message_raises(before: ServerState, message: Any) -> None:
         assert problem_with(message) is None
 
 
-@pytest.mark.extended
 @settings(max_examples=examples(100), deadline=None)
 @given(st.data())
 def test_no_sequence_of_plausible_messages_raises(data: st.DataObject) -> None:

@@ -70,7 +70,6 @@ def test_four_voters_need_three() -> None:
     assert committed_index({"s1": 9, "s2": 9, "s3": 4, "s4": 1}, VOTERS[:4]) == 4
 
 
-@pytest.mark.extended
 @given(acknowledged, voters)
 def test_the_committed_index_is_the_highest_that_a_quorum_has(acked: dict[str, int], among: tuple[str, ...]) -> None:
     """By definition: a quorum has acknowledged it, and none has acknowledged more."""
@@ -80,7 +79,6 @@ def test_the_committed_index_is_the_highest_that_a_quorum_has(acked: dict[str, i
     assert not is_quorum([voter for voter in among if acked.get(voter, 0) > index], among)
 
 
-@pytest.mark.extended
 @given(acknowledged, voters, st.sampled_from(VOTERS), st.integers(0, 9))
 def test_one_more_acknowledgement_never_lowers_it(
     acked: dict[str, int], among: tuple[str, ...], voter: str, index: int
@@ -91,7 +89,6 @@ def test_one_more_acknowledgement_never_lowers_it(
     assert committed_index(more, among) >= committed_index(acked, among)
 
 
-@pytest.mark.extended
 @given(acknowledged, voters, voters, st.sets(st.sampled_from(VOTERS)))
 def test_a_joint_decision_takes_both_halves(
     acked: dict[str, int], one: tuple[str, ...], other: tuple[str, ...], servers: set[str]

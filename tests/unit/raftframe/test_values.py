@@ -63,7 +63,6 @@ def test_neither_a_slice_nor_a_cut_wraps_around() -> None:
         log.up_to(-1)
 
 
-@pytest.mark.extended
 @given(logs, st.integers(0, 8), st.integers(0, 8))
 def test_the_parts_of_a_log_make_it_up(log: Log, first: int, second: int) -> None:
     """Cut anywhere, and followed by what was behind the cut, it is the same log again."""
@@ -74,7 +73,6 @@ def test_the_parts_of_a_log_make_it_up(log: Log, first: int, second: int) -> Non
     assert len(log.up_to(cut)) == min(cut, len(log))
 
 
-@pytest.mark.extended
 @given(logs, logs)
 def test_a_log_starts_with_another_or_differs_from_it(log: Log, other: Log) -> None:
     """A prefix is what a cut gives."""

@@ -111,14 +111,11 @@ def problems_of(project, name):
     return [(child.tag, child.text) for child in case if child.tag != "properties"]
 
 
-@pytest.mark.extended
-@pytest.mark.slow_cases("simulated")
 @pytest.mark.parametrize("name", ["simulated", "threads", "threads_read", "no_thread_is_left"])
 def test_a_correct_cluster_passes_and_is_stopped(project, name):
     assert problems_of(project, name) == []
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("name", "text"),
     [

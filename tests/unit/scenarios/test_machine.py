@@ -11,8 +11,6 @@ from scenarios import ClusterMachine, machine
 from scenarios.runner import run_file
 from scenarios.runner.next_events import next_events
 
-pytestmark = pytest.mark.extended
-
 CODE = '''
 from checker import ClientCommand, EventKind, Send, Step
 from raftframe import Applied
@@ -118,8 +116,6 @@ def test_a_bug_of_an_application_becomes_a_short_scenario_that_passes_after_the_
     assert run_file(path.rename(tmp_path / "mended" / path.name)).instances[0].ok
 
 
-@pytest.mark.long
-@pytest.mark.slow
 def test_the_commands_of_any_system_are_shrunk(run, tmp_path, monkeypatch):
     monkeypatch.setattr(machine, "SHRINKING_S", 1000.0)
 
@@ -156,7 +152,6 @@ def test_linearizability_is_checked_at_the_end_of_a_run(run):
         )
 
 
-@pytest.mark.slow
 def test_a_stale_read_is_found(run, tmp_path):
     """Hypothesis draws constants from all loaded modules, so other tests change its examples. Most need under 300."""
     commands = strategies.sampled_from(["credit 5", "query"])

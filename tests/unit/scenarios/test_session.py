@@ -146,9 +146,7 @@ def open_any(choose):
                 raise
 
 
-@pytest.mark.extended
-@pytest.mark.long_cases("0")
-@pytest.mark.parametrize("seed", [pytest.param(seed, marks=pytest.mark.slow if seed > 1 else ()) for seed in range(40)])
+@pytest.mark.parametrize("seed", range(40))
 def test_every_event_that_is_offered_can_happen(seed: int) -> None:
     """After 25 random events in a scenario of the library, its text ends in the same state."""
     choose = random.Random(seed)

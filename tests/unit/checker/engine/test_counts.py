@@ -23,8 +23,6 @@ def explore(
     )
 
 
-@pytest.mark.extended
-@pytest.mark.slow_cases("2-1-0-counts4")
 @pytest.mark.parametrize(
     ("timeouts", "commands", "heartbeats", "counts"),
     [
@@ -45,15 +43,12 @@ def test_counts(timeouts: int, commands: int, heartbeats: int, counts: tuple[int
     assert report.states < 1_000_000 or report.visited_bytes <= 16 * report.states
 
 
-@pytest.mark.slow_cases("2-1-1588717")
 @pytest.mark.parametrize(("timeouts", "commands", "states"), [(1, 1, 1_597), (2, 0, 17_041), (2, 1, 1_588_717)])
 def test_ever_sent(timeouts: int, commands: int, states: int) -> None:
     """The same on the network that only remembers what was ever sent."""
     assert explore(timeouts, commands, network="ever-sent").states == states
 
 
-@pytest.mark.extended
-@pytest.mark.slow_cases("unordered")
 @pytest.mark.parametrize("network", ["unordered", "fifo", "ever-sent"])
 def test_exact(network: str) -> None:
     """Keeping whole states finds the same as keeping fingerprints."""

@@ -58,7 +58,6 @@ def shopping(ticks: int = 20, **options: Any) -> Report:
     return check(Shop(), properties=[never_confirmed], bounds=bounds, **options)
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("reduce", [None, (), ("dead",), ("covered",), ("dead", "covered")])
 def test_a_violation_within_the_limit_on_depth_is_found(reduce: tuple[str, ...] | None) -> None:
     """The message `confirm` does nothing when it is sent, and matters later. The limit must not hide that."""
@@ -160,7 +159,6 @@ def test_a_depth_of_n_has_the_runs_of_n_events(options: dict[str, Any]) -> None:
     assert len(reports[1].violations[0].schedule) == 3
 
 
-@pytest.mark.extended
 def test_runs_are_shortened_while_there_is_time(monkeypatch: pytest.MonkeyPatch) -> None:
     """Ending the search also ends the shortening of its runs, and returns the runs as they are."""
     replays: list[int] = []
@@ -181,7 +179,6 @@ def test_runs_are_shortened_while_there_is_time(monkeypatch: pytest.MonkeyPatch)
     assert len(whole.violations[0].schedule) == 6 <= len(ended.violations[0].schedule)
 
 
-@pytest.mark.slow_cases("strategy1")
 @pytest.mark.parametrize("strategy", [Full(), Reduced()])
 def test_a_cut_search_says_how_long_the_runs_are_that_were_all_searched(strategy: Full | Reduced) -> None:
     """So it never claims the length of the shortest violation, which it would have found."""

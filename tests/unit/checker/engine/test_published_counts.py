@@ -18,8 +18,6 @@ from examples.simple_allocator import all_returned_again, clients_will_obtain, i
 from examples.single_copy_register import single_copy_register
 from examples.transaction_commit import consistent, transaction_commit
 
-pytestmark = pytest.mark.extended
-
 DEFAULT_AND_FULL = pytest.mark.parametrize("options", [{}, {"strategy": Full()}], ids=["default", "full"])
 
 
@@ -58,7 +56,6 @@ def test_tla_two_phase_commit() -> None:
     assert (report.verdict, report.states, report.transitions + 1, report.depth) == ("pass", 288, 1_146, 11)
 
 
-@pytest.mark.slow_cases("6-724274")
 @pytest.mark.parametrize(("latest", "states"), [(3, 10_209), (6, 724_274)])
 def test_tla_lamport_mutex(latest: int, states: int) -> None:
     """The larger number is published."""

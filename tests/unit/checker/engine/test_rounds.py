@@ -19,8 +19,6 @@ NO_PAGES = np.empty(0, np.int64)
 WORDS = st.lists(st.lists(st.integers(0, 60), max_size=40), min_size=1, max_size=6)  # of chunks; 0 is no marker here
 
 
-@pytest.mark.extended
-@pytest.mark.slow_cases("3")
 @pytest.mark.parametrize("workers", [1, 3])
 @settings(max_examples=60, deadline=None, derandomize=True)
 @given(WORDS)

@@ -15,8 +15,6 @@ from checker.raft.properties import RAFT_PROPERTIES
 from examples.raft_core import raft_core
 from tests.unit.checker.toys import Counters, Senders
 
-pytestmark = pytest.mark.extended
-
 RAFT = Bounds({"timeouts": 2, "commands": 1})
 
 
@@ -43,7 +41,6 @@ def test_walks_come_to_every_state_of_a_small_space_and_claim_nothing() -> None:
     assert (report.states, report.depth, report.marks) == (16, 7, {"counted": 6})
 
 
-@pytest.mark.slow_cases("True")
 @pytest.mark.parametrize("swarm", [False, True])
 def test_the_same_seed_makes_the_same_walks(swarm: bool) -> None:
     """Reports are equal, however the work is shared; another seed goes elsewhere."""
@@ -73,7 +70,6 @@ def test_a_walk_has_an_end() -> None:
     assert walking(RandomWalks(count=50, length=7)).depth == 8
 
 
-@pytest.mark.slow
 def test_a_swarm_goes_to_the_edges() -> None:
     """One of two counters reaches its end while the other never moves: a swarm finds that far more often."""
     bounds, aim = Bounds({"goes": 3}), [b_never_goes]
@@ -89,7 +85,6 @@ def test_a_swarm_goes_to_the_edges() -> None:
     assert plain < 40 < swarm  # of 200: 25 and 64 are expected
 
 
-@pytest.mark.slow
 def test_a_bug_is_found_and_its_run_is_shortened() -> None:
     """A planted bug of Raft is told by a run of which nothing can be left out: here as short as the shortest."""
     mutant = next(one for one in MUTANTS if one.name == "counts_stale_votes")

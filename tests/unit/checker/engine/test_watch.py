@@ -103,7 +103,6 @@ def test_time_is_looked_at_between_two_steps(monkeypatch: pytest.MonkeyPatch) ->
     assert late.check_limits(1, 1, 1, lambda: 0) == "max_time_s"
 
 
-@pytest.mark.extended
 def test_memory_is_a_limit() -> None:
     """A search that takes more memory than it may ends, and names the limit."""
     report = check(
@@ -117,7 +116,6 @@ def test_memory_is_a_limit() -> None:
     assert report.visited_bytes > 0
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("reduce", "states", "limit"),
     [((), 10_000, 1_200_000), (("dead", "covered"), 900, 2_000_000), (REDUCTIONS, 900, 2_000_000)],

@@ -45,7 +45,6 @@ def told(report: Report) -> dict[str, object]:
     return {name: value for name, value in kept.items() if "seconds" not in name}
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("strategy", "options"),
     [
@@ -67,7 +66,6 @@ def test_reports_are_the_same(
     assert one["violations"]
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("kinds", [("dead",), ("dead", "covered"), REDUCTIONS])
 def test_reports_of_a_reduced_space_are_the_same(monkeypatch: pytest.MonkeyPatch, kinds: tuple[str, ...]) -> None:
     """As with the full space, also when shares are so small that most levels have several."""
@@ -79,7 +77,6 @@ def test_reports_of_a_reduced_space_are_the_same(monkeypatch: pytest.MonkeyPatch
     assert one["violations"]
 
 
-@pytest.mark.extended
 def test_shares_have_all_states_in_order(monkeypatch: pytest.MonkeyPatch) -> None:
     """No share has more states than one has, and together they have all that are to be expanded; none is twice."""
     seen: list[list[int]] = []
@@ -146,8 +143,6 @@ def do_parts(done: Int64s, turns: Int64s, rounds: Number) -> None:
         part = atomic_fetch_add(turns, 0)
 
 
-@pytest.mark.extended
-@pytest.mark.slow_cases("1-1-4000")
 @pytest.mark.parametrize(("rounds", "patience"), [(1, PATIENCE), (1, 1), (100_000, 1)])
 @pytest.mark.parametrize("count", [1, 2, 4])
 def test_calls_are_shared(monkeypatch: pytest.MonkeyPatch, count: int, rounds: int, patience: int) -> None:

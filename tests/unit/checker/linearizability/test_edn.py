@@ -70,7 +70,6 @@ def test_mistakes_are_refused(text: str) -> None:
         read_value(text)
 
 
-@pytest.mark.extended
 @settings(max_examples=examples(400), derandomize=True, deadline=None)
 @given(texts())
 def test_a_printed_value_is_read_as_the_same(text: str) -> None:

@@ -191,7 +191,6 @@ def test_the_numbers_of_calls_and_of_bytes_are_limited(
         load_history(file)
 
 
-@pytest.mark.extended
 @settings(max_examples=examples(1_500), derandomize=True, deadline=None)
 @given(st.sampled_from([*WRITES.values()]), st.integers(0, 100), st.integers(0, 9), st.text('{}[]()#"\\:;,^_ \t\n1a'))
 def test_a_damaged_file_is_read_or_refused_with_a_line(text: str, place: int, length: int, damage: str) -> None:
@@ -201,7 +200,6 @@ def test_a_damaged_file_is_read_or_refused_with_a_line(text: str, place: int, le
         assert str(error).startswith(("line ", "this is not a history"))
 
 
-@pytest.mark.extended
 @settings(max_examples=examples(300), derandomize=True, deadline=None)
 @given(st.lists(st.text() | st.integers(), min_size=1, max_size=5), st.sampled_from([None, 2]), st.booleans())
 def test_json_is_read_in_any_layout(values: list[object], indent: int | None, is_array: bool) -> None:

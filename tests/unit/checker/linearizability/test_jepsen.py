@@ -128,8 +128,6 @@ def test_an_ambiguous_history_is_refused(tmp_path: Path, form: str, events: str,
         run(tmp_path, written(form, events))
 
 
-@pytest.mark.extended
-@pytest.mark.slow_cases("Counter-events0-0-edn")
 @pytest.mark.parametrize("form", ["edn", "json"])
 @pytest.mark.parametrize(
     ("name", "events", "code"),
@@ -202,7 +200,6 @@ def test_unknown_lines_and_second_runs_are_errors() -> None:
         read_history(written("log", calls("write 1")) + "INFO jepsen.core: Running test:\n")
 
 
-@pytest.mark.extended
 @settings(max_examples=examples(400), derandomize=True, deadline=None)
 @given(
     st.lists(
@@ -229,7 +226,6 @@ def test_all_formats_give_the_same_calls(steps: list[tuple[str, str, str]]) -> N
     assert all(other == first for other in others)
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(not PUBLIC.is_dir(), reason="RAFTFRAME_HISTORIES names no folder with public histories")
 def test_public_histories_get_their_published_verdicts() -> None:
     """Each folder has a `verdicts.tsv` with the columns `file`, and `expected` or `linearizable`."""

@@ -36,7 +36,6 @@ def test_the_smallest_part_is_found() -> None:
     assert len(found.smallest) <= 3
 
 
-@pytest.mark.extended
 def test_a_stale_balance_is_explained_after_what_came_before(monkeypatch: pytest.MonkeyPatch) -> None:
     """Without all earlier calls, an account may have any balance. So a list without them is too long."""
     monkeypatch.setattr("checker.linearizability.judge.MANY_CALLS", 1)
@@ -79,7 +78,6 @@ def test_a_hard_part_does_not_hide_a_wrong_one() -> None:
     assert judgement.failed.parts[0] == wrong
 
 
-@pytest.mark.extended
 def test_a_limit_makes_it_unknown() -> None:
     """The verdict is neither `pass` nor `fail`."""
     calls = [ClientCall(f"c{n}", ("enqueue", n), 0, 100) for n in range(30)]
@@ -181,7 +179,6 @@ def test_an_unknown_operation_is_refused() -> None:
         judge([ClientCall("a", ("enqueue",), 0, 1)], MODELS["queue"])
 
 
-@pytest.mark.extended
 def test_a_long_history_is_judged() -> None:
     """The memory for each call stays the same, however long the history is."""
     rng, value, calls = random.Random(1), None, []

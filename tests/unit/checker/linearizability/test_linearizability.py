@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from itertools import combinations, permutations
 
-import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -49,7 +48,6 @@ calls = st.builds(
 )
 
 
-@pytest.mark.extended
 @settings(max_examples=examples(400), deadline=None)
 @given(st.lists(calls, max_size=5))
 def test_explain_agrees_with_the_definition(history: list[ClientCall]) -> None:

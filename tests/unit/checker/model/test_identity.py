@@ -138,7 +138,6 @@ def test_numbers_stay_the_same_in_another_process() -> None:
     assert copied.number(Point((2, "a"))) != number
 
 
-@pytest.mark.extended
 def test_another_process_need_not_know_the_types_of_inner_parts() -> None:
     """A resumed search has the layouts of its checkpoint, but has not learnt their types."""
     interner, part = Interner(), (HTTPStatus.OK,)

@@ -152,8 +152,6 @@ def test_a_brief_summary_leaves_out_the_edition_and_keeps_the_users_name():
     assert lines == ["system: old; edition 0.6", "fault model: no crashes"]
 
 
-@pytest.mark.long_cases("tests/good.scenario")
-@pytest.mark.extended
 @pytest.mark.parametrize("test", ["tests/good.scenario", "test_fixture.py"])
 def test_pytest_names_the_system_in_its_summary_and_in_junit(project, test):
     code = "from scenarios import simulated_cluster\ndef test_a(simulated_cluster):\n    simulated_cluster()\n"
@@ -195,7 +193,6 @@ TestMachine.settings = settings(TestMachine.settings, max_examples=1, stateful_s
 """
 
 
-@pytest.mark.extended
 def test_every_kind_of_passing_test_names_its_own_system(project):
     Path("test_all.py").write_text(PASSING_TESTS)
 

@@ -2,12 +2,8 @@
 
 from __future__ import annotations
 
-import pytest
-
 from checker import Bounds, check
 from examples.async_lock import locks, mended_locks, one_holder
-
-pytestmark = pytest.mark.extended
 
 
 def test_a_late_answer_gives_the_lock_to_two_clients() -> None:
@@ -18,8 +14,6 @@ def test_a_late_answer_gives_the_lock_to_two_clients() -> None:
     assert len(failure.schedule) == 13
 
 
-@pytest.mark.slow
-@pytest.mark.long
 def test_a_client_that_renews_its_connection_is_safe() -> None:
     bounds = Bounds({"acquire": 3, "release": 1})
     report = check(mended_locks, properties=[one_holder], bounds=bounds, network="fifo")

@@ -2,12 +2,8 @@
 
 from types import SimpleNamespace
 
-import pytest
-
 from checker import Bounds, ObjectSystem, Unbounded, check
 from checker.objects.steps.live import LiveNode
-
-pytestmark = pytest.mark.extended
 
 
 def test_a_pass_warns_of_a_violation_that_saved_states_do_not_repeat(monkeypatch):

@@ -136,7 +136,6 @@ def test_a_handler_that_never_returns_is_stopped(kind: type[Toy], lines: list[st
     assert any(line in reason for line in lines)
 
 
-@pytest.mark.extended
 def test_a_process_that_takes_its_time_to_end_is_not_killed() -> None:
     """While Python ends, nobody handles the signal any more."""
     program = """
@@ -171,7 +170,6 @@ def test_an_attribute_that_cannot_be_read_is_named() -> None:
         check(system_of(HoldsSocket), bounds=GO)
 
 
-@pytest.mark.extended
 def test_a_process_ends_without_a_signal() -> None:
     program = """if True:
         import atexit, signal

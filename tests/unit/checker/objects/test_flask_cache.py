@@ -9,8 +9,6 @@ from checker.model.system import Deliver
 from examples import flask_cache
 from tests.differential.network.runs import Run
 
-pytestmark = pytest.mark.extended
-
 
 @pytest.mark.parametrize(
     ("cache", "reason"), [(flask_cache.Cache, "the cache has an old price of tea"), (flask_cache.MendedCache, None)]
@@ -32,8 +30,6 @@ def test_a_write_passes_while_the_reader_is_held_behind_its_request(cache, reaso
         assert flask_cache.no_stale_copy(run.states) == reason
 
 
-@pytest.mark.long_cases("system0-fail")
-@pytest.mark.slow
 @pytest.mark.parametrize(("system", "verdict"), [(flask_cache.caches, "fail"), (flask_cache.mended_caches, "pass")])
 def test_a_complete_search_finds_the_race_and_passes_the_mended_cache(system, verdict):
     bounds = Bounds({"read": 1, "write": 1})

@@ -14,8 +14,6 @@ from checker.engine import garbage
 from checker.engine.garbage import FREEZER
 from checker.objects.ground.redirects import referrers
 
-pytestmark = pytest.mark.extended
-
 
 class Cycle:
     def __init__(self):
@@ -72,8 +70,6 @@ def marks_of(events, context):
         return [live.step(0, "a", None, Local(event), "").marks for event in events]
 
 
-@pytest.mark.long
-@pytest.mark.extended
 def test_finalizers_run_in_the_same_steps_as_without_freezing():
     events = ["take", "take", "drop", "collect", "take"]
 
@@ -82,8 +78,6 @@ def test_finalizers_run_in_the_same_steps_as_without_freezing():
     assert frozen == marks_of(events, nullcontext()) == [(), (), (), ("released", "released"), ()]
 
 
-@pytest.mark.long_cases("False")
-@pytest.mark.extended
 @pytest.mark.parametrize("is_frozen", [False, True])
 def test_a_search_leaves_frozen_only_what_its_caller_has_frozen(is_frozen):
     before = Cycle()
@@ -97,7 +91,6 @@ def test_a_search_leaves_frozen_only_what_its_caller_has_frozen(is_frozen):
     assert (id(before) in seen, id(after) in seen) == (not is_frozen, True)
 
 
-@pytest.mark.extended
 def test_a_search_counts_the_frozen_objects_of_its_caller_once(monkeypatch):
     monkeypatch.setattr(garbage, "gc", spy := mock.Mock(wraps=gc))
     gc.freeze()
@@ -119,7 +112,6 @@ def test_ctrl_c_leaves_nothing_frozen():
     assert (gc.get_freeze_count(), FREEZER.is_on) == (0, False)
 
 
-@pytest.mark.extended
 def test_frozen_garbage_is_collected_after_a_period():
     with FREEZER.sampling():
         reference = weakref.ref(Cycle())
@@ -130,7 +122,6 @@ def test_frozen_garbage_is_collected_after_a_period():
         assert reference() is None
 
 
-@pytest.mark.extended
 def test_looking_for_referrers_keeps_new_objects_young():
     with FREEZER.sampling():
         FREEZER.count_steps(0)

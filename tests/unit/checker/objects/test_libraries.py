@@ -13,12 +13,9 @@ from examples.http_payments import booked_once, mended_payments, payments  # noq
 
 from .web_services import PAIRS, locks, one_holder  # noqa: E402
 
-pytestmark = pytest.mark.extended
-
 ONE_TIMEOUT = Bounds({"order": 1, "timeouts": 1})
 
 
-@pytest.mark.slow_cases("httpx and uvicorn")
 @pytest.mark.parametrize("pair", PAIRS)
 def test_a_client_gets_its_answer_and_equal_states_are_recognised(pair):
     system = locks(pair, is_broken=False)
@@ -29,7 +26,6 @@ def test_a_client_gets_its_answer_and_equal_states_are_recognised(pair):
     assert system.runner._snapshotter.last_opaque is None
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("pair", PAIRS)
 @pytest.mark.parametrize(("is_broken", "violated"), [(True, ["one_holder"]), (False, [])])
 def test_a_planted_bug_is_found_and_correct_code_passes(pair, is_broken, violated):
@@ -39,7 +35,6 @@ def test_a_planted_bug_is_found_and_correct_code_passes(pair, is_broken, violate
     assert report.verdict == ("fail" if is_broken else "pass")
 
 
-@pytest.mark.slow
 def test_a_repeated_request_is_booked_twice_and_the_trace_shows_only_the_service():
     report = check(payments, properties=[booked_once], bounds=ONE_TIMEOUT, network="tcp", strategy=Full())
 
@@ -51,7 +46,6 @@ def test_a_repeated_request_is_booked_twice_and_the_trace_shows_only_the_service
     assert {change.name for step in violation.trace.steps for change in step.changes} == {"ledger", "receipts"}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("fault", ["timeouts", "disconnects"])
 def test_the_mended_service_books_once(fault):
     report = check(mended_payments, properties=[booked_once], bounds=Bounds({"order": 1, fault: 1}), network="tcp")

@@ -8,8 +8,6 @@ import pytest
 
 from checker.own_code import ROOT
 
-pytestmark = pytest.mark.extended
-
 # A process of its own is needed, because the recorder cannot be stopped.
 DRIVER = """\
 import json, sys

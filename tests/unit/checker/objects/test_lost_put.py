@@ -9,7 +9,6 @@ pytest.importorskip("pysyncobj", reason="pip install pysyncobj==0.3.17")
 from examples.pysyncobj.lost_put import find_lost_put
 
 
-@pytest.mark.slow
 def test_a_confirmed_value_is_lost() -> None:
     run = find_lost_put()
 

@@ -16,7 +16,6 @@ from . import alarm, toys
 from .toys import Clocked, Generating, Global, Hoarder, Journal, Numbering, Stamping, Toy, system_of
 
 
-@pytest.mark.extended
 def test_a_bug_in_a_mutable_class_is_found() -> None:
     report = check(mutexes, properties=[one_holder], bounds=Bounds({"want": 2}))
 

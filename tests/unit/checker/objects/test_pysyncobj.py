@@ -13,8 +13,6 @@ pytest.importorskip("pysyncobj", reason="pip install pysyncobj==0.3.17")
 from examples.pysyncobj.store import committed_entries_are_on_a_majority, servers_keep_the_same_values, stores
 from examples.pysyncobj.variants import committed_entries_are_applied, journals, large_commands, members, snapshots
 
-pytestmark = pytest.mark.extended
-
 
 def test_a_committed_entry_is_lost_if_batches_arrive_twice() -> None:
     report = check(
@@ -58,8 +56,6 @@ def test_a_snapshot_of_several_members_does_not_depend_on_the_hash_seed(monkeypa
     assert report.steps_compared
 
 
-@pytest.mark.long
-@pytest.mark.slow
 def test_two_members_are_removed_at_once() -> None:
     events = [("timeout", "s1"), ("timeout", "s2"), ("remove", "s1"), ("command", "s1"), ("command", "s2")]
     report = check(
@@ -77,7 +73,6 @@ def test_two_members_are_removed_at_once() -> None:
     assert len(violation.schedule) == 18
 
 
-@pytest.mark.slow
 def test_the_first_part_of_a_snapshot_commits_entries_of_an_old_leader() -> None:
     events = [("timeout", "s1"), ("timeout", "s3"), ("compact", "s1"), ("command", "s1"), ("command", "s3")]
     report = check(

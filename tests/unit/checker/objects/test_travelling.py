@@ -23,8 +23,6 @@ from examples.mutex import mutexes, one_holder
 
 from .toys import Hoarder, Toy, listing, system_of
 
-pytestmark = pytest.mark.extended
-
 ROOT = Path(__file__).resolve().parents[4]
 BOUNDS = Bounds({"want": 2, "free": 1})
 
@@ -75,8 +73,6 @@ with_labels = store_with_objects_of(__name__)
 with_ignored_labels = store_with_objects_of(__name__, "label")
 
 
-@pytest.mark.long_cases("sqlalchemy")
-@pytest.mark.extended
 @pytest.mark.parametrize("system", [with_schema, with_ignored_labels], ids=["sqlalchemy", "ignored"])
 def test_mere_labels_may_differ_between_processes(system: ObjectSystem) -> None:
     report = check(system, bounds=Bounds({"go": 2}))
@@ -84,7 +80,6 @@ def test_mere_labels_may_differ_between_processes(system: ObjectSystem) -> None:
     assert (report.verdict, report.not_compared) == ("pass", None)
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("system", [with_rows, with_labels], ids=["rows", "own"])
 def test_data_must_not_differ_between_processes(system: ObjectSystem) -> None:
     assert check(system, bounds=Bounds({"go": 2})).violations[0].property == "deterministic_step"
@@ -137,26 +132,12 @@ def output_of_script(statement, command, folder):
     return subprocess.check_output([sys.executable, *command], cwd=folder, env=environment, text=True)
 
 
-@pytest.mark.long_cases("file-list-fail", "module-list-fail", "module-sorted-pass")
 @pytest.mark.parametrize(("order", "verdict"), [("list", "fail"), ("sorted", "pass")])
 @pytest.mark.parametrize("command", [["script.py"], ["-m", "script"]], ids=["file", "module"])
 def test_a_system_that_a_script_defines_is_compared(command, order, verdict, tmp_path):
     assert output_of_script(f"self.names = {order}(names)", command, tmp_path) == f"{verdict} None\n"
 
 
-@pytest.mark.long_cases(
-    "imported-Record(1)-pass",
-    "imported-Record(dict.fromkeys(names))-fail",
-    "imported-Record(frozenset(names))-pass",
-    "imported-Record(tuple(names))-fail",
-    "imported-[Plain(list(names))]-fail",
-    "run-Record(1)-pass",
-    "run-Record(dict.fromkeys(names))-fail",
-    "run-Record(frozenset(names))-pass",
-    "run-Record(tuple(names))-fail",
-    "run-[Plain(list(names))]-fail",
-    "run-[Plain(names)]-pass",
-)
 @pytest.mark.parametrize(
     ("message", "verdict"),
     [
@@ -289,7 +270,6 @@ addressed = system_of(Addressed)
 """
 
 
-@pytest.mark.long
 def test_a_cache_that_only_this_process_has_filled_is_no_finding(tmp_path, monkeypatch):
     monkeypatch.syspath_prepend(tmp_path)
     (tmp_path / "shared_address.py").write_text(SHARED_ADDRESS)

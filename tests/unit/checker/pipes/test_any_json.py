@@ -126,8 +126,6 @@ HARD_ANSWERS = {
 }
 
 
-@pytest.mark.long_cases("arrays", "digits", "error", "numbers", "objects", "signs", "target", "text")
-@pytest.mark.extended
 @pytest.mark.parametrize("name", HARD_ANSWERS)
 def test_a_hard_answer_is_reported_in_every_format(name):
     expected = [int(not command.startswith("show") and "known.json" not in command) for command in COMMANDS]
@@ -144,7 +142,6 @@ ANSWERS = st.one_of(
 )
 
 
-@pytest.mark.extended
 @settings(max_examples=examples(40))
 @given(ANSWERS, st.lists(st.sampled_from(COMMANDS[1:]), min_size=2, max_size=2))
 def test_no_answer_ends_in_an_internal_error(answer, commands):

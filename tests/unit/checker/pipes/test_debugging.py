@@ -40,7 +40,6 @@ def printed(result):
     return [step.get("printed") for step in json.loads(result.stdout)["trace"]["steps"]]
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("version", ["1", "replay", "2"])
 def test_each_step_shows_its_own_lines_once(version, replay):
     result = replay("count a", "count b", "count a", version=version)
@@ -52,7 +51,6 @@ def test_a_step_that_ends_the_program_shows_its_last_words(replay):
     assert printed(replay("count a", "die a")) == [["count at 0"], ["die at 1", "out of luck"]]
 
 
-@pytest.mark.slow
 def test_a_shown_step_has_no_time_limit_unless_it_hangs_anyway(replay):
     assert printed(replay("nap a", "hang a", timeout_s=0.25)) == [["nap at 0", "awake"], ["hang at 1"]]
 
@@ -65,7 +63,6 @@ def test_pdb_waits_for_a_debugger_before_the_step_that_fails(replay):
     assert '    main.go:7 in main\n    talker.py:1 in get: """A program that logs' in result.stdout
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="it attaches as Linux does")
 @pytest.mark.parametrize("is_attached", [True, False])
 def test_a_pause_is_no_hang_while_a_debugger_is_attached(is_attached, time_out_only):

@@ -12,8 +12,6 @@ from checker.model.forward import FORWARD
 from checker.objects.memory.messages import pack
 from checker.pipes import connection
 
-pytestmark = pytest.mark.extended
-
 
 def run(log, events, context, *flags):
     """Return the states after *events*, and the number of replayed events."""

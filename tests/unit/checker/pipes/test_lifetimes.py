@@ -94,7 +94,6 @@ def test_a_program_that_a_second_scenario_needs_stays_for_the_third(folder):
     assert (len(_started(folder)), _running(folder)) == (2, 1)
 
 
-@pytest.mark.extended
 def test_only_a_few_shared_programs_stay(folder):
     with programs_of("first"):
         systems = [_system(folder) for _ in range(MAX_SHARED + 1)]
@@ -106,7 +105,6 @@ def test_only_a_few_shared_programs_stay(folder):
     assert _running(folder) == MAX_SHARED
 
 
-@pytest.mark.extended
 def test_a_child_that_has_outlived_its_program_is_ended(folder):
     system = PipeSystem(["sh", "-c", """yes '"hang"' | "$0" -S "$1" &""", sys.executable, f"{folder}/node.py"])
 
@@ -130,7 +128,6 @@ def _interrupted(folder, how, *words):
     return process.returncode, output
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("how", "code"), [(signal.SIGINT, 130), (signal.SIGTERM, -signal.SIGTERM)])
 @pytest.mark.parametrize(
     ("words", "printed"),
@@ -148,7 +145,6 @@ def test_an_interrupted_command_prints_what_it_has_done(words, printed, how, cod
     assert printed in output
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("how", [signal.SIGINT, signal.SIGTERM])
 @pytest.mark.parametrize("words", [[], ["--reduce", "none"]])
 def test_a_search_that_waits_for_its_program_ends_with_its_report(how, words, folder):
@@ -160,6 +156,5 @@ def test_a_search_that_waits_for_its_program_ends_with_its_report(how, words, fo
     assert (code, report["verdict"], report["limits_hit"]) == (3, "unknown", ["interrupted"])
 
 
-@pytest.mark.slow
 def test_a_busy_program_ends_even_after_sigkill(folder):
     assert _interrupted(folder, signal.SIGKILL, "run", ".") == (-signal.SIGKILL, "")

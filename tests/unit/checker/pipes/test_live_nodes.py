@@ -52,7 +52,6 @@ def _living(lines):
     return {one["id"] for one in requests} - {one["id"] for one in requests if one.get("drop")}
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("values", [{}, {"greets": True, "most": 1, "seed": 5}])
 def test_live_nodes_answer_like_stepped_ones(values, lines):
     system = _gossip(lines, nodes=["x", "y", "z"]).with_settings(values)
@@ -125,7 +124,6 @@ def test_an_error_ends_only_its_run_and_shows_its_stack(lines):
     assert step.state["heard"] == [7]
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(("event", "reason"), [("die", "exit code 1: out of luck"), ("hang", "not printed a line")])
 def test_a_program_that_fails_in_a_shared_line_ends_only_the_guilty_run(event, reason, lines, time_out_only):
     time_out_only("hang")
@@ -152,7 +150,6 @@ def test_a_node_with_too_many_events_is_lost_with_its_program(lines, monkeypatch
     assert "is not made again" in str(_take(nodes, HEARING)[0])
 
 
-@pytest.mark.extended
 def test_steps_that_go_forward_send_one_event_each(lines):
     system = _gossip(lines, "partial")
     state = system.initial("a")
@@ -174,7 +171,6 @@ def test_a_step_that_goes_back_repeats_the_history_in_one_line(lines):
     assert repeated == [("start", True), ("tick", True), ("forget", False)]
 
 
-@pytest.mark.extended
 def test_a_complete_search_keeps_few_nodes_in_the_program(lines, monkeypatch):
     monkeypatch.setattr(connection, "MAX_RESTING_NODES", 4)
 
@@ -219,7 +215,6 @@ def test_an_unknown_setting_is_refused(values, reason, lines):
         _gossip(lines).with_settings(values)
 
 
-@pytest.mark.extended
 def test_a_state_travels_with_its_settings_its_nodes_and_its_history(lines):
     system = _gossip(lines, nodes=["x", "y"]).with_settings({"greets": True})
     first = state = system.initial("x")

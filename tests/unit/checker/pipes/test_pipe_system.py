@@ -70,7 +70,6 @@ def test_a_node_learns_that_a_connection_was_lost(tmp_path: Path) -> None:
     assert {"lost a", "lost b"} <= set(report.marks)
 
 
-@pytest.mark.extended
 def test_a_program_that_replays_events_is_explored_like_one_that_takes_states(tmp_path: Path) -> None:
     command = _program(tmp_path, TOKENS)
 
@@ -153,8 +152,6 @@ def test_a_program_that_keeps_something_between_requests_is_noticed(tmp_path: Pa
     assert "a handles go differently the second time" in report.violations[0].reason
 
 
-@pytest.mark.extended
-@pytest.mark.slow_cases("time.sleep(60)-the program has not printed a line for 0.5 s")
 @pytest.mark.parametrize(
     ("answer", "reason"),
     [
@@ -189,7 +186,6 @@ def test_a_program_that_announces_nothing_is_refused(program: str, reason: str, 
         PipeSystem(_program(tmp_path, program))
 
 
-@pytest.mark.extended
 def test_a_program_below_a_shell_is_ended(tmp_path: Path) -> None:
     """The program keeps a lock as long as it lives. It does not answer, and the shell waits for it."""
     lock = tmp_path / "lock"

@@ -30,7 +30,6 @@ def search(mode, **options):
     return check(PipeSystem([sys.executable, "-c", PROGRAM, mode]), bounds=Bounds({"go": 1}), **options)
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("options", [{}, {"strategy": Unbounded(runs=5)}])
 def test_a_search_shows_a_warning_and_ends_at_a_refusal(options):
     assert search("0", **options).warnings.count(TEXT) == 1
@@ -40,12 +39,10 @@ def test_a_search_shows_a_warning_and_ends_at_a_refusal(options):
     assert str(refusal.value) == TEXT
 
 
-@pytest.mark.extended
 def test_the_warning_of_another_worker_is_reported():
     assert TEXT in search(str(os.getpid()), strategy=Unbounded(runs=5, workers=2)).warnings
 
 
-@pytest.mark.extended
 def test_a_scenario_shows_a_warning(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     command = [sys.executable, "-c", PROGRAM, "0"]

@@ -92,7 +92,6 @@ class CountsReads(Store):
         return Applied(super().apply(state, command).state, self.reads)
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("app", "message"),
     [
@@ -113,7 +112,6 @@ def test_a_breach_is_shrunk_and_shows_both_values(app: type, message: str) -> No
     assert time.time.__name__ == "time"  # the module has its real clock again
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(("app", "commands"), [(Store, COMMANDS), (BankingApp(), ["credit 5", "debit 3", "query"])])
 def test_a_correct_application_passes(app: object, commands: list[str]) -> None:
     assert check_application(app, commands) is None
@@ -132,7 +130,6 @@ LOSSY = ("check", "--app", f"{__name__}:OmitsAField", "--command", "put a 1", "-
 WRONG_ANSWER = "`get a` answers ('1', 1) after a replay, and ('1', 0) after a restore"
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("option", ["snapshots=on", "snapshot_every=50"])
 def test_check_fails_a_wrong_snapshot(call: Call, option: str) -> None:
     code, out, _ = call(*LOSSY, "--option", option)
@@ -140,8 +137,6 @@ def test_check_fails_a_wrong_snapshot(call: Call, option: str) -> None:
     assert (code, out.startswith("application_contract violated"), WRONG_ANSWER in out) == (1, True, True)
 
 
-@pytest.mark.long_cases("flags1")
-@pytest.mark.extended
 @pytest.mark.parametrize("flags", [(), ("--option", "snapshots=on", "--without", "snapshots")])
 def test_check_only_warns_of_a_snapshot_that_cannot_happen(call: Call, flags: tuple[str, ...]) -> None:
     code, out, _ = call(*LOSSY, *flags, "--json")
@@ -154,7 +149,6 @@ class HasNoSnapshots(ReadsTheClock):
         raise NotImplementedError
 
 
-@pytest.mark.extended
 def test_check_compares_replicas_of_an_application_without_snapshots(call: Call) -> None:
     code, out, _ = call("check", "--app", f"{__name__}:HasNoSnapshots", "--command", "put a 1", "--runs", "1")
 
@@ -165,7 +159,6 @@ OWN_APP = f"--app={__name__}:Store", "--command=put a 1"
 BOUNDS = "--bound=timeouts=1", "--bound=commands=1"
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("flags", "is_listed"),
     [((*OWN_APP, *BOUNDS), True), ((*OWN_APP, "--runs=1"), False), (BOUNDS, False)],
@@ -185,14 +178,12 @@ class CountsOnSelf(Store):
         return Applied(state | {"version": self.count}, "ok")
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("app", [OmitsAField, CountsOnSelf])
 def test_a_restored_state_is_compared_although_no_answer_shows_it(app: type) -> None:
     with pytest.raises(AssertionError, match=r"the state is .*'version': \d.* after a replay, and .* after a restore"):
         check_application(app, ["put a 1"], trials=10)
 
 
-@pytest.mark.extended
 def test_write_says_how_to_repeat_a_breach(call: Call, tmp_path) -> None:
     flags = "--command=put a 1", "--runs=1", f"--write={tmp_path}/f.scenario"
 
@@ -255,11 +246,7 @@ class SortsItsSet(Store):
         return Applied(state, sorted(state["data"]))
 
 
-@pytest.mark.extended
-@pytest.mark.long_cases("global", "hash", "pid", "set order")
-@pytest.mark.parametrize(
-    "source", [*IN_ONE_PROCESS, *(pytest.param(one, marks=pytest.mark.extended) for one in BETWEEN_PROCESSES)]
-)
+@pytest.mark.parametrize("source", [*IN_ONE_PROCESS, *BETWEEN_PROCESSES])
 def test_a_nondeterministic_state_is_shown_where_it_differs(source: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(SWITCH, "on" if source in BETWEEN_PROCESSES else "off")
 
@@ -269,7 +256,6 @@ def test_a_nondeterministic_state_is_shown_where_it_differs(source: str, monkeyp
         check_application(Stamps(source), COMMANDS, trials=100)
 
 
-@pytest.mark.extended
 def test_the_clocks_are_real_again_after_an_exception() -> None:
     now = vars(datetime)["now"]
     deadline = time.time() + 86_400
@@ -284,20 +270,17 @@ def test_the_clocks_are_real_again_after_an_exception() -> None:
     assert (time.time() < deadline, vars(datetime)["now"]) == (True, now)
 
 
-@pytest.mark.extended
 def test_each_replica_is_constructed_anew() -> None:
     with pytest.raises(AssertionError, match="at one replica"):
         check_application(NamesItself, COMMANDS)
 
 
-@pytest.mark.extended
 def test_a_set_whose_order_no_client_sees_passes(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv(SWITCH)
 
     assert check_application(SortsItsSet, COMMANDS, trials=10) is None
 
 
-@pytest.mark.extended
 def test_an_application_that_no_other_process_can_import_gets_a_warning(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv(SWITCH)
 
@@ -305,7 +288,6 @@ def test_an_application_that_no_other_process_can_import_gets_a_warning(monkeypa
         check_application(type("Local", (Store,), {}), COMMANDS, trials=1)
 
 
-@pytest.mark.extended
 def test_check_compares_replicas_in_other_processes(call: Call, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv(SWITCH)
 
@@ -338,7 +320,6 @@ class RestoresAnother(Store):
         return self.restored
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("restored", [1.0, True])
 @pytest.mark.parametrize("wrap", [lambda n: n, lambda n: [{"a": (n,)}], lambda n: {n: "a"}, lambda n: {n}, Receipt])
 def test_an_equal_number_of_another_type_is_a_breach(wrap, restored) -> None:
@@ -346,7 +327,6 @@ def test_an_equal_number_of_another_type_is_a_breach(wrap, restored) -> None:
         check_application(RestoresAnother(wrap(1), wrap(restored)), COMMANDS, trials=1)
 
 
-@pytest.mark.extended
 def test_equal_numbers_in_a_reordered_dict_are_no_breach(monkeypatch) -> None:
     monkeypatch.setenv(SWITCH, "off")
 

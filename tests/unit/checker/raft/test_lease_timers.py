@@ -14,8 +14,6 @@ from raftframe import Options, StandardStateMap
 from raftframe.api.app import RecordingApp
 from raftframe.effects import Timer
 
-pytestmark = pytest.mark.extended
-
 OPTIONS = Options(announce_commit=False, linearizable_reads=True, check_quorum=True, lease_reads=True)
 LEASED = Space(
     options=OPTIONS,
@@ -51,8 +49,6 @@ def search(mixin=None, *, start=None):
     )
 
 
-@pytest.mark.long
-@pytest.mark.slow
 def test_correct_leases_pass() -> None:
     report = search()
 
@@ -64,9 +60,7 @@ def test_a_timer_that_the_rules_do_not_restart_may_fire_during_a_lease() -> None
     assert [one.property for one in search(ForgetsTheElectionTimer).violations] == ["linearizable"]
 
 
-@pytest.mark.parametrize(
-    ("knows_the_answers", "verdict"), [pytest.param(True, "pass", marks=pytest.mark.slow), (False, "fail")]
-)
+@pytest.mark.parametrize(("knows_the_answers", "verdict"), [(True, "pass"), (False, "fail")])
 def test_a_search_can_begin_during_a_lease(knows_the_answers: bool, verdict: str) -> None:
     events = LEASED.prelude_events(LEASED.cluster())
     sent = [event.message for event in events if hasattr(event, "message")] if knows_the_answers else []

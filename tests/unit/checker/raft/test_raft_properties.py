@@ -98,7 +98,6 @@ def _reasons(seed: int) -> tuple[object, ...]:
     )
 
 
-@pytest.mark.extended
 def test_skipping_the_equal_beginning_of_logs_changes_no_reason(monkeypatch: pytest.MonkeyPatch) -> None:
     skipping = [_reasons(seed) for seed in range(2000)]
     monkeypatch.setattr(properties, "_equal_up_to", lambda one, other: 0)

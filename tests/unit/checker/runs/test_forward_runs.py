@@ -39,8 +39,6 @@ from tests.unit.checker.ledgers import Ledger
 from tests.unit.checker.pipes import gossip
 from tests.unit.checker.raft.adapter import calling_rafts
 
-pytestmark = pytest.mark.extended
-
 
 def adapted(program=Server, **arguments):
     return RaftAdapter(lambda names: small_raft.cluster(names, program), server=server, **arguments)
@@ -109,7 +107,6 @@ def with_settings():
     return RaftAdapter(cluster, server=server, servers=3, settings={"careless": [False, True], "label": ["a", "b"]})
 
 
-@pytest.mark.slow
 def test_a_bug_that_needs_a_setting_is_found_without_the_other_settings():
     raft, strategy = with_settings(), Unbounded(runs=400, seed=3, workers=1)
 

@@ -74,7 +74,6 @@ def test_a_move_with_the_message_of_a_program_is_hashable():
     assert len({Move(DELIVER, 0, 1, Deliver("a", {"seat": seat}), 1) for seat in (1, 1, 2)}) == 2
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("live", [True, False])
 def test_passing_time_is_a_move(live):
     run = Run.of(small_raft.raft, live=live)

@@ -56,7 +56,6 @@ def steps(monkeypatch):
     return counts
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     "command",
     [

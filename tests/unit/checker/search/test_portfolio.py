@@ -27,8 +27,6 @@ from checker.search.problem import Predicates, SearchProblem
 from checker.traces.replay import Properties
 from examples.raft_core import RaftCore, Server, election_safety, raft_core
 
-pytestmark = pytest.mark.extended
-
 
 def explored(**options: Any) -> Report:
     """Return the report on a space of 3,378,034 states."""
@@ -166,7 +164,6 @@ def test_a_violation_that_the_proof_finds_has_a_shortest_run(monkeypatch: pytest
     assert len(report.violations[0].schedule) == len(full.violations[0].schedule)
 
 
-@pytest.mark.slow_cases("ReducedMethod")
 @pytest.mark.usefixtures("early")
 @pytest.mark.parametrize("finder", [ProofMethod, ReducedMethod])
 def test_no_method_uses_a_symmetry_that_one_has_refuted(
@@ -190,7 +187,6 @@ def test_no_method_uses_a_symmetry_that_one_has_refuted(
     assert turns[-1][0].search.symmetry is None
 
 
-@pytest.mark.slow_cases("fifo-2000")
 @pytest.mark.parametrize("states", [50, 2_000])
 @pytest.mark.parametrize("network", ["unordered", "fifo"])
 def test_a_limit_on_states_lets_the_default_search_get_as_far_as_the_full_one(network: str, states: int) -> None:
@@ -218,7 +214,6 @@ def test_a_limit_on_memory_ends_every_method() -> None:
     assert "--spill" in report.next_step
 
 
-@pytest.mark.slow
 def test_an_unknown_verdict_names_the_method_that_got_furthest() -> None:
     report = explored(bounds=Bounds({"timeouts": 4, "commands": 3}), limits=Limits(states=3_000))
 
@@ -266,7 +261,6 @@ class Heartbeats:
         return None if actor else Step(state, tuple(Send(peer, "beat") for peer in self.actors[1:]))
 
 
-@pytest.mark.long_cases("3-fifo")
 @pytest.mark.parametrize(("actors", "network"), [(2, "unordered"), (3, "fifo")])
 def test_endless_small_levels_do_not_keep_the_others_waiting(actors: int, network: str) -> None:
     """The states of one level differ, but they repeat those of earlier levels with more messages."""

@@ -183,7 +183,6 @@ def test_raft_warns_about_commands_and_options_that_were_asked_for(system, budge
     assert all(map(str.startswith, report.warnings, warned))
 
 
-@pytest.mark.slow_cases("reject_hint")
 @pytest.mark.parametrize("name", [one.name.split()[1] for one in option_features(Options())])
 def test_the_flags_for_an_option_exercise_it(name: str) -> None:
     needs = {"lease_reads": {"check_quorum": True, "linearizable_reads": True}}.get(name, {})
@@ -224,7 +223,6 @@ def never_b_before_a(states):
 """
 
 
-@pytest.mark.slow
 def test_named_commands_are_tried_in_every_order_and_the_scenario_repeats_it(tmp_path) -> None:
     (tmp_path / "shop.py").write_text(SHOP, encoding="utf-8")
     words = "check --servers 1 --app shop.py:Shop --invariant shop.py:never_b_before_a --command a --command b --json"
@@ -240,7 +238,6 @@ def test_named_commands_are_tried_in_every_order_and_the_scenario_repeats_it(tmp
     assert (sent.returncode, raftframe("run found.scenario").returncode) == (1, 1)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("line", "code"), [("error", 0), ("error::checker.EmptyPassWarning", 1)])
 def test_pytest_shows_the_warning_and_fails_only_on_request(line: str, code: int, tmp_path) -> None:
     (tmp_path / "pytest.ini").write_text(f"[pytest]\nfilterwarnings = {line}\n", encoding="utf-8")

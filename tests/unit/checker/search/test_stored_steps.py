@@ -23,8 +23,6 @@ from raftframe import StandardStateMap
 from raftframe.api.app import RecordingApp
 from tests.unit.checker.toys import Counters
 
-pytestmark = pytest.mark.extended
-
 SYSTEM = """
 from pathlib import Path
 
@@ -89,7 +87,6 @@ def test_the_same_search_runs_no_step_again(explored: Callable[..., Report]) -> 
     assert alike(first) == alike(second)
 
 
-@pytest.mark.slow_cases("fifo", "unordered")
 @pytest.mark.parametrize("network", ["unordered", "fifo"])
 def test_raft_has_the_same_report_with_known_steps(network: str) -> None:
     """It has several actors that are symmetric, messages, and monitors."""
@@ -102,7 +99,6 @@ def test_raft_has_the_same_report_with_known_steps(network: str) -> None:
     assert second.steps_reused >= second.distinct_steps > 100
 
 
-@pytest.mark.slow
 def test_a_proof_has_the_same_report_with_known_steps(monkeypatch: pytest.MonkeyPatch) -> None:
     """It has the same counts, although the searches beside it tested some of the images under symmetry."""
     monkeypatch.delenv(SWITCH, raising=False)  # so that another process repeats the steps of the proof

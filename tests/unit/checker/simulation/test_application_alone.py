@@ -14,8 +14,6 @@ from checker.raft.properties import RAFT_PROPERTIES
 from checker.raft.simulation.cluster import open_cluster
 from raftframe import Applied, Options, StandardStateMap
 
-pytestmark = pytest.mark.extended
-
 CODE = "abacab"
 
 
@@ -60,10 +58,6 @@ def search(app, *invariants, commands="abc", runs=100, options=None, servers=3, 
     return check(system, properties=[*RAFT_PROPERTIES, *own], strategy=strategy, **arguments)
 
 
-def slow(arguments):
-    return pytest.param(arguments, marks=pytest.mark.slow)
-
-
 def commands_in(failure):
     kinds = [one.kind for one in failure.schedule if isinstance(one, LocalEvent)]
     return [kind.split()[-1] for kind in kinds if kind.startswith("client")]
@@ -79,17 +73,16 @@ def test_the_run_has_one_election_the_fewest_commands_and_one_follower():
     assert "application alone" in report.summary()
 
 
-@pytest.mark.long_cases("5")
 @pytest.mark.parametrize(
     "arguments",
     [
         {"servers": 1},
-        slow({"servers": 5}),
-        slow({"network": "tcp"}),
-        slow({"network": "ever-sent"}),
-        slow({"options": Options(prevote=True, check_quorum=True, sessions=True, pipelining=True)}),
-        slow({"options": Options(async_storage=True)}),
-        slow({"options": Options(membership=True, snapshots=True)}),
+        {"servers": 5},
+        {"network": "tcp"},
+        {"network": "ever-sent"},
+        {"options": Options(prevote=True, check_quorum=True, sessions=True, pipelining=True)},
+        {"options": Options(async_storage=True)},
+        {"options": Options(membership=True, snapshots=True)},
     ],
     ids=["1", "5", "tcp", "ever-sent", "prevote", "async_storage", "membership"],
 )
@@ -99,7 +92,6 @@ def test_any_cluster_repeats_the_finding(arguments):
     assert (report.application.has_found, "".join(commands_in(report.violations[0]))) == (True, CODE)
 
 
-@pytest.mark.long_cases("False")
 @pytest.mark.parametrize("has_reads", [False, True])
 def test_an_exception_is_found_without_an_invariant(has_reads):
     report = search(Lock(), commands=[*"abc", "look"], options=Options(linearizable_reads=has_reads), servers=1)

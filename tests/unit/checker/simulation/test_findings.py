@@ -52,8 +52,7 @@ def simulate(system=plain, *, clock=None, **strategy):
     return check(system, strategy=Unbounded(**strategy), stop_at_first=False, clock=clock)
 
 
-@pytest.mark.extended
-@pytest.mark.parametrize("system", [plain, pytest.param(live, marks=pytest.mark.extended)])
+@pytest.mark.parametrize("system", [plain, live])
 def test_each_exception_is_shrunk_without_turning_into_the_other(system):
     report = simulate(system, runs=80)
 
@@ -62,7 +61,6 @@ def test_each_exception_is_shrunk_without_turning_into_the_other(system):
     assert all(1 < found.count < 80 for found in report.violations)
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("strategy", [Reduced(), Full(), RandomWalks(count=200)])
 def test_a_bounded_search_tells_exceptions_apart(strategy):
     report = check(plain, bounds=Bounds({"add": 3, "withdraw": 1, "share": 1}), strategy=strategy, stop_at_first=False)
@@ -70,7 +68,6 @@ def test_a_bounded_search_tells_exceptions_apart(strategy):
     assert signatures(report) == EXCEPTIONS
 
 
-@pytest.mark.extended
 def test_each_failing_run_counts_once():
     def never(states):
         return False
@@ -88,8 +85,6 @@ def fake_ray_cluster(*_):
     return cluster
 
 
-@pytest.mark.long_cases("False")
-@pytest.mark.extended
 @pytest.mark.parametrize("ray", [False, True])
 def test_the_counts_of_workers_add_up(ray, monkeypatch):
     monkeypatch.setattr("checker.engine.distributed.ray_pool.RayCluster", fake_ray_cluster)
@@ -101,7 +96,6 @@ def test_the_counts_of_workers_add_up(ray, monkeypatch):
     assert [found.count for found in report.violations] == [a.count + b.count for a, b in zip(*alone, strict=True)]
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("stop_at_first", [True, False])
 def test_a_finding_is_announced_before_it_is_shrunk(monkeypatch, stop_at_first):
     events, shrink = [], Shrinker.finding
@@ -127,14 +121,12 @@ def test_an_interrupt_loses_no_finding():
     assert "shrinking ran out of time" in str(report)
 
 
-@pytest.mark.extended
 def test_without_a_time_limit_the_speed_of_the_machine_changes_no_finding():
     fast, slow = (simulate(runs=20, clock=ticking_clock(tick_s)) for tick_s in (0.0, 1_000.0))
 
     assert fast.violations == slow.violations
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("stop_at_first", [True, False])
 def test_the_time_limit_covers_shrinking_and_confirming(stop_at_first):
     steps = []
@@ -159,7 +151,6 @@ def test_the_time_limit_covers_shrinking_and_confirming(stop_at_first):
     assert len(steps) <= 600 * 1.05
 
 
-@pytest.mark.extended
 def test_the_time_limit_covers_many_findings_that_are_slow_to_confirm(monkeypatch):
     costs_s = []
     for nodes, cost_s in ((LiveObjects, 0.01), (CheckedNodes, 0.08)):
@@ -182,8 +173,6 @@ def test_the_time_limit_covers_many_findings_that_are_slow_to_confirm(monkeypatc
     assert report.seconds <= 30 * 1.05
 
 
-@pytest.mark.long_cases("search0")
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "search", [{"strategy": Unbounded(runs=300, recovery=False)}, {"bounds": Bounds({"timeouts": 2})}]
 )
@@ -195,8 +184,6 @@ def test_two_bugs_of_a_raft_behind_one_property_are_two_findings(search):
     assert {*signatures(report)} == ELECTIONS
 
 
-@pytest.mark.long
-@pytest.mark.extended
 def test_a_rule_that_every_run_breaks_first_absorbs_no_bug():
     properties = [checked for checked in boastful.properties if checked.name == "election_safety"]
     strategy = Unbounded(runs=600, recovery=False)
@@ -243,7 +230,6 @@ def baseline(folder, findings):
     return path
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     "search", [{"strategy": Unbounded(runs=20)}, {"bounds": Bounds({"add": 3, "withdraw": 1, "share": 1})}]
 )
@@ -270,7 +256,6 @@ def test_a_wrong_baseline_is_refused(given, message):
         check(plain, known_failures=given)
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(("writes_files", "left_s"), [(False, 0), (True, 3 * WRITING_S)])
 def test_the_time_limit_leaves_time_for_the_files_of_each_finding(writes_files, left_s):
     steps = []
@@ -287,7 +272,6 @@ def test_the_time_limit_leaves_time_for_the_files_of_each_finding(writes_files, 
     assert report.seconds == pytest.approx(10 - left_s, abs=0.3)
 
 
-@pytest.mark.extended
 def test_the_index_links_a_page_for_each_finding_and_escapes_reasons(tmp_path):
     def marked_up(states):
         return "<script>"

@@ -59,7 +59,6 @@ def test_an_invariant_is_named_if_nothing_that_it_reads_changes(wrap):
     assert "held on inputs that no random run changed: one_holder (holders)," in str(report)
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("constant", [{}, {"data": 0}], ids=str)
 def test_a_mapped_field_that_never_changes_gets_a_warning(constant):
     def server(node):
@@ -73,7 +72,6 @@ def test_a_mapped_field_that_never_changes_gets_a_warning(constant):
     assert re.findall(r"`(\w+)` never changed", " ".join(report.vacuous)) == [*constant]
 
 
-@pytest.mark.extended
 def test_a_field_that_is_not_mapped_gets_no_warning():
     raft = RaftAdapter(small_raft.cluster, server=small_raft.server, servers=3)
 

@@ -27,7 +27,6 @@ def start(counter, request):
     request.ok(getattr(counter, request.name)(*request.args))
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("stop_at_first", [True, False])
 def test_an_exception_in_another_outcome_is_no_nondeterminism(stop_at_first):
     system = ObjectSystem(["a"], lambda name, node: UnsyncedCounter(), edition="0.7")

@@ -167,7 +167,6 @@ def one_is_low(states):
 LONG = events(*[2, 0, 1] * 8)
 
 
-@pytest.mark.extended
 def test_a_larger_budget_finishes_what_a_small_one_cuts_short(shrunk):
     brief, whole = (shrunk(LONG, one_is_low, strategy={"shrink_time_s": time_s}) for time_s in (0.001, 10))
 
@@ -175,7 +174,6 @@ def test_a_larger_budget_finishes_what_a_small_one_cuts_short(shrunk):
     assert [(found.is_over_budget, len(found.schedule)) for found in (brief, whole)] == [(True, 24), (False, 16)]
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(("length", "time_s", "is_over_budget"), [(24, 1, True), (24, 30, False), (16, 1, False)])
 def test_a_long_run_with_untried_pairs_is_over_budget(shrunk, length, time_s, is_over_budget):
     def is_low(states):
@@ -200,7 +198,6 @@ def test_with_a_time_limit_slow_attempts_end_within_ten_seconds(shrunk, monkeypa
     assert 5 < len(attempts) <= 10
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("has_threads", [False, True])
 def test_an_interrupt_still_shortens_a_run_that_is_slow_to_confirm(shrunk, monkeypatch, has_threads):
     monkeypatch.setattr("checker.simulation.shrink.abilities_of", lambda _: SimpleNamespace(has_threads=has_threads))
@@ -250,7 +247,6 @@ def test_the_flag_sets_the_budget_and_is_part_of_the_repeating_command():
     assert options.command_line() == "raftframe check --shrink-time 60"
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(("factor", "count"), [(1, 2), (10**6, 1)])
 def test_only_the_first_audit_may_exceed_the_share(monkeypatch, factor, count):
     audits, audit = [], sampler.Sampler._audit
@@ -262,7 +258,6 @@ def test_only_the_first_audit_may_exceed_the_share(monkeypatch, factor, count):
     assert len(audits) == count
 
 
-@pytest.mark.extended
 def test_a_side_search_that_completes_no_bound_gets_one_slice_of_a_default_check(monkeypatch):
     slices_s = []
 

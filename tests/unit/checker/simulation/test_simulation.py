@@ -31,8 +31,6 @@ from tests.clocks import ticking_clock
 from tests.differential.sampling import new_run, open_variant
 from tests.unit.checker.ledgers import Ledger, no_more_than_paid
 
-pytestmark = pytest.mark.extended
-
 
 def less_than_twelve(states):
     return states["b"] < 12
@@ -178,7 +176,6 @@ def test_arguments_that_do_not_fit_are_refused(arguments, message):
         check(Ledger(), strategy=Unbounded(), **arguments)
 
 
-@pytest.mark.slow
 def test_workers_take_the_next_seeds():
     def moves(**settings):
         return check(Ledger(), bounds=ONCE, strategy=Unbounded(runs=20, **settings)).sampling.events
@@ -206,7 +203,7 @@ def test_a_seed_repeats_its_counterexample():
 
 @pytest.mark.parametrize(
     "name",
-    [pytest.param("reads_without_a_quorum", marks=pytest.mark.slow), "knows_no_answers", "campaigns_as_a_learner"],
+    ["reads_without_a_quorum", "knows_no_answers", "campaigns_as_a_learner"],
 )
 def test_an_option_brings_the_events_that_its_bugs_need(name):
     mutant = find_mutant(name)
@@ -217,7 +214,6 @@ def test_an_option_brings_the_events_that_its_bugs_need(name):
     assert replay(correct, found.schedule, properties=promised_properties(correct), tolerant=True).violation is None
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "name", ["stands_before_it_is_stored", "votes_right_after_a_restart", "forgets_its_leader_on_a_late_response"]
 )
@@ -239,9 +235,6 @@ class NeverStands(FollowerState):
         return super().on_election_timeout(step) if step.term == 0 else step
 
 
-@pytest.mark.slow_cases("membership")
-@pytest.mark.long_cases("membership")
-@pytest.mark.cheapest_cases("membership")
 @pytest.mark.parametrize("options", [Options(), Options(membership=True)], ids=["plain", "membership"])
 def test_a_cluster_that_elects_nobody_does_not_recover(options):
     found = search_raft(options, mixin=NeverStandsAgain).violations[0]
@@ -255,7 +248,6 @@ def test_recovery_can_be_left_out():
     assert search_raft(Options(), mixin=NeverStands, runs=20).verdict == "fail"
 
 
-@pytest.mark.slow
 def test_an_adapted_raft_gets_reigns_and_recovery():
     mutant = find_mutant("ignores_candidate_log")
     wrong, right = adapt(mutant.options, mixin=mutant.rules), adapt(mutant.options)
@@ -297,9 +289,7 @@ LEASES = Options(check_quorum=True, linearizable_reads=True, lease_reads=True, p
 EVERYTHING = evolve(LEASES, sessions=True, membership=True, snapshots=True, async_storage=True, pipelining=True)
 
 
-@pytest.mark.slow_cases("all-briefly")
-@pytest.mark.long_cases("leases-briefly")
-@pytest.mark.parametrize("runs", [8, pytest.param(600, marks=pytest.mark.slow)], ids=["briefly", "at length"])
+@pytest.mark.parametrize("runs", [8, 600], ids=["briefly", "at length"])
 @pytest.mark.parametrize(
     ("options", "lost_disks"), [(Options(), True), (LEASES, False), (EVERYTHING, False)], ids=["disks", "leases", "all"]
 )

@@ -177,7 +177,6 @@ def test_a_wrong_result_is_blamed_on_the_line_that_sent_it():
     assert [line.text for line in blamed_lines(trace)] == ["request.ok(7)"]
 
 
-@pytest.mark.extended
 def test_a_wrong_result_quotes_only_its_sender_and_claims_no_cause():
     text = str(ids_report(Ids.stall))
 
@@ -211,7 +210,6 @@ class Deaf:
             return
 
 
-@pytest.mark.extended
 def test_a_stuck_service_shows_its_loop_and_no_handler():
     nodes = ObjectSystem(["a", "b"], Deaf, on_message=Deaf.receive, events={"tick": Deaf.tick})
     service = Service(nodes, recovered=lambda nodes: False, timers=["tick"], faults_at=[], recovery_rounds=4)
@@ -221,7 +219,6 @@ def test_a_stuck_service_shows_its_loop_and_no_handler():
     assert "in receive:" not in text and "repeat earlier ones and change nothing" in text
 
 
-@pytest.mark.extended
 def test_a_hang_names_the_line_at_which_the_handler_waits():
     trace = ids_report(Ids.leak).violations[0].trace
 
@@ -340,7 +337,6 @@ def test_a_disk_fault_names_its_file_operation():
     assert "of second, and restarted]" in str(report)
 
 
-@pytest.mark.extended
 def test_a_waiting_line_has_its_callers():
     async def serve(ids, request):
         await ids.leak(request)
@@ -357,7 +353,6 @@ def test_a_pass_says_that_no_other_hash_seed_was_tried():
     assert "other hash seeds" not in str(evolve(report, not_compared=None))
 
 
-@pytest.mark.extended
 def test_a_hang_without_a_fault_quotes_only_the_waiting_line():
     def make(*_):
         (gate := asyncio.Event()).set()
@@ -437,7 +432,6 @@ def test_no_write_is_chosen_among_many():
     assert quoted(sold_out(BusyGate)) == []
 
 
-@pytest.mark.extended
 def test_no_line_is_said_to_send_the_result_if_two_lines_send():
     def start(own, request):
         request.ok(7)
@@ -459,7 +453,6 @@ class RacingShop(Shop):
             self.stock["tea"].clear()
 
 
-@pytest.mark.extended
 def test_a_preempted_line_is_listed_in_its_step_and_not_quoted():
     trace = sold_out(RacingShop, interleave="lines")
 

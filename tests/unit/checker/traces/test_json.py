@@ -92,7 +92,6 @@ def traces(draw: st.DrawFn) -> Trace:
     )
 
 
-@pytest.mark.extended
 @settings(max_examples=examples(100), deadline=None)
 @given(traces())
 def test_round_trip(trace: Trace) -> None:
@@ -103,7 +102,6 @@ def test_round_trip(trace: Trace) -> None:
     assert to_json(from_json(text)) == text
 
 
-@pytest.mark.extended
 @settings(max_examples=examples(100), deadline=None)
 @given(traces())
 def test_every_view_draws_every_trace(trace: Trace) -> None:

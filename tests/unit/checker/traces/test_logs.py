@@ -47,7 +47,6 @@ def _growing(steps: int) -> Trace:
     return Trace("a long run", ("s1",), {}, tuple(appends), logs={"s1": ActorLog()})
 
 
-@pytest.mark.extended
 def test_a_file_grows_with_what_is_appended() -> None:
     short, long = (to_json(_growing(steps)) for steps in (100, 1000))
 

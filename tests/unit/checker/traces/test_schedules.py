@@ -31,7 +31,6 @@ def somebody_lost_a_connection(states: Mapping[ActorId, Any]) -> bool:
     return all("lost" not in heard for _, heard in states.values())
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("system", "rule", "budgets", "network"),
     [
@@ -155,7 +154,6 @@ def violation_of(system: Any, rule: Any, **options: Any) -> Counterexample:
     return check(system, properties=[rule], **options).violations[0]
 
 
-@pytest.mark.extended
 def test_a_counterexample_is_written_as_a_test(tmp_path: Any) -> None:
     failure = violation_of(mutexes, one_holder, bounds=Bounds({"want": 2}), network="fifo")
 
@@ -179,7 +177,6 @@ def test_a_test_imports_from_the_module_that_defines_the_system(monkeypatch: pyt
     assert ImportableName.find("the system", mutexes).module == "examples.mutex"
 
 
-@pytest.mark.extended
 def test_a_system_that_a_test_cannot_import_is_refused() -> None:
     """The error says what to do."""
     failure = violation_of(Postman(), in_order, bounds=Bounds({"letters": 2}))

@@ -43,7 +43,6 @@ def test_limits_are_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, text:
         read_trace(tmp_path / "trace")
 
 
-@pytest.mark.extended
 @settings(max_examples=examples(600), derandomize=True, deadline=None)
 @given(place=st.integers(0, len(TEXT)), length=st.integers(0, 9), damage=st.text('{}[]",:1a', max_size=3))
 def test_a_damaged_trace_is_read_or_refused(

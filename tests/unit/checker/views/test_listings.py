@@ -87,7 +87,6 @@ def test_a_step_that_raises_is_listed_up_to_its_exception():
     assert "ends at" not in render_text(trace, brief=True)
 
 
-@pytest.mark.extended
 def test_a_step_that_overflows_the_stack_has_no_listing():
     assert lines_of(trace_of(Till.recurse), 1) == []
 

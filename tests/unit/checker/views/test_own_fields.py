@@ -2,8 +2,6 @@
 
 import pickle
 
-import pytest
-
 from checker.model.describing.description import Description
 from checker.traces.trace import OwnFields
 from checker.views import render_html, render_text
@@ -12,7 +10,6 @@ from checker.views.own_fields import field_texts, with_own_fields
 from .adapted_election import election
 
 
-@pytest.mark.extended
 def test_only_the_page_has_own_fields_and_their_changes():
     trace = election()
 

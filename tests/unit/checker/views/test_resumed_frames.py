@@ -36,7 +36,6 @@ class Canceller:
         await asyncio.Event().wait()
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("kind", "search", "text"),
     [

@@ -5,8 +5,6 @@ import pytest
 from checker import ObjectSystem, Unbounded, check
 from checker.workloads import KeyValue, Service
 
-pytestmark = pytest.mark.extended
-
 
 class Register:
     """An ABD register. Unless it *is_correct*, two concurrent writes at one node get the same timestamp."""
@@ -59,7 +57,6 @@ def mostly_duels(monkeypatch):
     monkeypatch.setattr("checker.simulation.sampler._is_audited", lambda _number: False)  # those runs are no duels
 
 
-@pytest.mark.long_cases("0", "1")
 @pytest.mark.parametrize("seed", range(3))
 def test_duels_find_two_writes_with_the_same_timestamp(seed):
     report = search(seed, is_correct=False)

@@ -8,8 +8,6 @@ from checker import ObjectSystem, Unbounded, check
 from checker.workloads import GrowingSet, Service, UniqueIds
 from checker.workloads.recovery import ServiceRecovery
 
-pytestmark = pytest.mark.extended
-
 
 class Leaderless:
     def __init__(self, name, node):
@@ -22,7 +20,6 @@ class Leaderless:
         request.unknown("no leader")
 
 
-@pytest.mark.long_cases("refuse-UniqueIds")
 @pytest.mark.parametrize("workload", [UniqueIds, GrowingSet])
 @pytest.mark.parametrize("start", [Leaderless.refuse, Leaderless.shrug])
 def test_a_service_that_answers_without_success_violates_recovers(workload, start, monkeypatch) -> None:

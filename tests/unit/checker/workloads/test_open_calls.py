@@ -18,7 +18,6 @@ from checker.workloads import Linearizable, Service
 from checker.workloads.recovery import ServiceRecovery
 from examples.primary_backup import fixed
 
-pytestmark = pytest.mark.extended
 LOST_WAKE_UP = ("c1 take 1", "c2 give")
 
 

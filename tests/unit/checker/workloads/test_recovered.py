@@ -6,8 +6,6 @@ from pathlib import Path
 
 import pytest
 
-pytestmark = pytest.mark.extended
-
 CODE = """
 from checker import AlwaysEventually, EventuallyAlways, ObjectSystem
 from checker.workloads import Service

@@ -14,8 +14,6 @@ from checker.simulation.recovery import FaultEnding
 from checker.workloads import Bank, GrowingSet, KeyValue, Linearizable, Service, Workload
 from checker.workloads.recovery import ServiceRecovery
 
-pytestmark = pytest.mark.extended
-
 
 def verdict(make, workload, names=("a",), runs=12, **options):
     system = ObjectSystem(names, lambda name, _: make(name))
@@ -62,7 +60,6 @@ class BoundedQueue(Blocking):
         return getattr(ListModel, request.name)(self, *request.args)
 
 
-@pytest.mark.long_cases("operations0-True-None", "operations1-True-0.6")
 @pytest.mark.parametrize("edition", [None, "0.6"])
 @pytest.mark.parametrize("waits", [True, False])
 @pytest.mark.parametrize("operations", [*permutations(["enqueue {new}", "dequeue"])])
@@ -141,14 +138,12 @@ class RefusesAll(BoundedQueue):
         return False
 
 
-@pytest.mark.long_cases("NeverDequeues-True-operations0", "NeverDequeues-True-operations1")
 @pytest.mark.parametrize("operations", [*permutations(["enqueue {new}", "dequeue"])])
 @pytest.mark.parametrize(("kind", "waits"), [(NeverDequeues, True), (RefusesAll, False)])
 def test_a_stuck_queue_fails_in_any_order_of_its_operations(kind, waits, operations):
     assert verdict(lambda _: kind(waits=waits), Linearizable(ListModel, operations), edition="0.6") == "fail"
 
 
-@pytest.mark.long_cases("0.6-fail")
 @pytest.mark.parametrize(("edition", "expected"), [("0.6", "fail"), (None, "unknown")])
 def test_only_an_edition_demands_an_answer_to_the_later_operations(edition, expected):
     workload = Linearizable(ListModel, ["enqueue {new}", "dequeue"])

@@ -15,8 +15,6 @@ from checker.workloads.recovery import ServiceRecovery
 from checker.workloads.service import recovering
 from scenarios.runner.files import run_file
 
-pytestmark = pytest.mark.extended
-
 
 def service_of(kind, *arguments, **options):
     events = {"tick": kind.tick} if hasattr(kind, "tick") else {}

@@ -65,11 +65,10 @@ def test_the_fixed_store_passes(call: Call, body: str) -> None:
         ("fixed", "client c1 get k", "expected an operation, and `to` with a server"),
         ("fixed", "client c1 retry to a", "c1 has no call with an unknown outcome"),
         ("fixed", "await c1", "c1 has not called anything"),
-        pytest.param(
+        (
             "hang",
             "client c1 put k 5 to a\nrecovers losing messages",
             "`get x` succeeds at no node (a: no reply; b: failed not the primary)",
-            marks=pytest.mark.extended,
         ),
     ],
 )
@@ -80,7 +79,6 @@ def test_a_scenario_fails_with_the_cause(call: Call, system: str, body: str, mes
     assert message in out
 
 
-@pytest.mark.extended
 def test_recovers_fails_if_its_reads_show_a_lost_write(call: Call) -> None:
     body = (
         "client c1 get x to a\ndeliver replicate\nduplicate ack\ndeliver ack\nclient c2 put x 5 to a\ndrop replicate\n"
@@ -100,7 +98,6 @@ def test_the_command_cannot_ignore_the_workload(call: Call) -> None:
     assert "--ignore linearizable" in errors
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("options", ["vary deliver, client\n  limit calls 1", "limit runs 30"])
 def test_a_search_continues_the_history_of_its_scenario(call: Call, options: str) -> None:
     body = FAILOVER.replace(" k ", " x ").partition("client c2")[0]
@@ -111,8 +108,6 @@ def test_a_search_continues_the_history_of_its_scenario(call: Call, options: str
     assert "no order of the calls explains that" in out
 
 
-@pytest.mark.long_cases("stale_read-expect linearizable")
-@pytest.mark.extended
 @pytest.mark.parametrize(("system", "check"), [("stale_read", "expect linearizable"), ("hang", "recovers losing")])
 def test_a_counterexample_is_a_scenario_that_passes_after_the_fix(call: Call, system: str, check: str) -> None:
     code, *_ = call("check", "--system", f"{EXAMPLE}:{system}", "--runs", "100", "--write", "found.scenario")
@@ -125,7 +120,6 @@ def test_a_counterexample_is_a_scenario_that_passes_after_the_fix(call: Call, sy
     assert call("run", "found.scenario", "--system", f"{EXAMPLE}:fixed")[0] == 0
 
 
-@pytest.mark.extended
 def test_the_page_of_a_scenario_has_a_bar_for_each_call(call: Call) -> None:
     run(call, "stale_read", f"client c3 get k to b => failed\nclient c1 get k via b\nhold get to b\n{FAILOVER}")
 

@@ -19,26 +19,22 @@ from examples import primary_backup
 
 from . import services, threaded
 
-extended = pytest.mark.extended
-
 
 def simulate(service, runs=20, recovery=True, **options):
     return check(service, strategy=Unbounded(runs=runs, recovery=recovery, workers=1), **options)
 
 
-@pytest.mark.extended
-@pytest.mark.long_cases("growing_set-recovers", "on_threads-linearizable")
 @pytest.mark.parametrize(
     ("make", "violated"),
     [
         (services.plain_system, "linearizable"),
         (services.unique_ids, "unique_ids"),
-        pytest.param(services.piped, "linearizable", marks=extended),
-        pytest.param(services.bank, "linearizable", marks=extended),
-        pytest.param(services.own_model, "linearizable", marks=extended),
-        pytest.param(services.growing_set, "recovers", marks=extended),
-        pytest.param(services.on_asyncio, "total_balance", marks=extended),
-        pytest.param(threaded.on_threads, "linearizable", marks=extended),
+        (services.piped, "linearizable"),
+        (services.bank, "linearizable"),
+        (services.own_model, "linearizable"),
+        (services.growing_set, "recovers"),
+        (services.on_asyncio, "total_balance"),
+        (threaded.on_threads, "linearizable"),
     ],
 )
 def test_a_search_finds_the_bug_and_passes_without_it(make, violated) -> None:
@@ -51,8 +47,6 @@ def test_a_search_finds_the_bug_and_passes_without_it(make, violated) -> None:
     assert correct.sampling.recoveries > 0
 
 
-@pytest.mark.long_cases("applied_twice-linearizable-7", "lost_write-linearizable-4")
-@extended
 @pytest.mark.parametrize(
     ("name", "violated", "most_calls"),
     [("stale_read", "linearizable", 3), ("lost_write", "linearizable", 4), ("applied_twice", "linearizable", 7)],
@@ -67,14 +61,12 @@ def test_each_wrong_result_of_the_example_is_found_and_marked(name, violated, mo
     assert [bar.last for bar in bars if bar.is_unexplained] == [len(found.trace.steps)]
 
 
-@extended
 def test_the_fixed_example_passes() -> None:
     report = simulate(primary_backup.fixed, runs=40)
 
     assert (report.verdict, report.properties) == ("pass", ("linearizable",))
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("network", ["tcp", "fifo", "ever-sent"])
 def test_a_correct_service_that_restarts_passes_on_each_network(network) -> None:
     report = simulate(services.unique_ids(False), runs=5, network=network, bounds=Bounds({"power_failures": 0}))
@@ -94,7 +86,6 @@ def test_live_nodes_take_the_same_steps_as_the_system() -> None:
     assert live.outputs == stepped.outputs != []
 
 
-@extended
 def test_an_exhaustive_search_checks_the_workload_without_being_asked() -> None:
     report = check(services.plain_system(True), bounds=Bounds({"calls": 2, "retries": 1}))
 
@@ -117,7 +108,6 @@ class Flooder:
         request.ok(self.elements)
 
 
-@extended
 def test_a_set_must_converge_without_a_further_write() -> None:
     system = ObjectSystem(["a", "b"], Flooder, Flooder.merge)
 
@@ -137,7 +127,7 @@ def test_a_service_that_refuses_every_call_does_not_recover() -> None:
     assert found.reason.startswith("`add` succeeds at no node (a: failed read-only), even after 3 rounds")
 
 
-@pytest.mark.parametrize("is_sampled", [True, pytest.param(False, marks=extended)])
+@pytest.mark.parametrize("is_sampled", [True, False])
 def test_a_search_without_a_successful_operation_is_no_pass(is_sampled) -> None:
     report = simulate(refusing(), 2, recovery=False) if is_sampled else check(refusing(), bounds=Bounds({"calls": 1}))
 
@@ -145,7 +135,6 @@ def test_a_search_without_a_successful_operation_is_no_pass(is_sampled) -> None:
     assert "no operation has succeeded" in str(report)
 
 
-@pytest.mark.extended
 def test_a_known_hang_does_not_excuse_a_search_without_a_successful_operation() -> None:
     report = simulate(refusing(), 3, stop_at_first=False)
     known = {str(found.signature()): "accepted" for found in report.violations}
@@ -181,7 +170,6 @@ def answered(nodes):
     return not nodes["a"].is_waiting
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(("repeats", "reasons"), [(False, ["answered does not hold"]), (True, [])])
 def test_a_condition_must_hold_after_the_faults(repeats, reasons) -> None:
     service = Service(askers(repeats), recovered=answered, timers=["retry"], recovery_rounds=5)
@@ -191,7 +179,6 @@ def test_a_condition_must_hold_after_the_faults(repeats, reasons) -> None:
     assert [found.reason.partition(",")[0] for found in report.violations] == reasons
 
 
-@extended
 def test_a_temporal_property_does_not_pass_on_a_single_state() -> None:
     report = check(askers(False), properties=[AlwaysEventually(answered)], bounds=Bounds({"retry": 1}))
 
@@ -207,7 +194,6 @@ def test_only_the_named_nodes_restart(faults_at, restarted) -> None:
     assert {name for place, name in enumerate(service.actors) if run.fire(place, "restart")} == restarted
 
 
-@pytest.mark.extended
 def test_an_invariant_sees_only_the_nodes() -> None:
     def is_small(nodes):
         return all(total < 3 for total, _ in nodes.values())

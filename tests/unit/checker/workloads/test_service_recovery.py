@@ -17,8 +17,6 @@ from scenarios.runner.files import run_file
 
 from .recovering_services import Front, front_service, gossip, service_of
 
-pytestmark = pytest.mark.extended
-
 
 def recover(service, *faults, live=True):
     """Return the unmet demand after the local events *faults* at the first node, and the moves of the run."""
@@ -102,7 +100,6 @@ class ThreadedFront(Front):
         self.send("front", number)
 
 
-@pytest.mark.long_cases("ThreadedFront-in order")
 @pytest.mark.parametrize(("kind", "timers"), [(Front, "in order"), (Front, "any order"), (ThreadedFront, "in order")])
 def test_timers_of_different_nodes_fire_by_deadline(kind, timers):
     demands = [recover(front_service(kind, patience_s, timers))[0] for patience_s in (0.31, 0.29)]
@@ -244,7 +241,6 @@ def test_a_jump_to_a_rare_timer_does_not_hide_a_timeout_that_a_timer_restarts():
     assert recover(service_of(make, UniqueIds(), recovery_rounds=40))[0] == "generate"
 
 
-@pytest.mark.long_cases("RenewedLease-generate-3600", "RenewedLease-generate-45")
 @pytest.mark.parametrize("period_s", [45, 3600])
 @pytest.mark.parametrize(("kind", "demand"), [(RenewedLease, "generate"), (TickedLease, None)])
 def test_a_round_up_to_a_rare_timer_does_not_hide_a_timeout_that_each_tick_restarts(kind, demand, period_s):
@@ -422,7 +418,6 @@ class Pool:
             self.slots.pop(number).ok(number)
 
 
-@pytest.mark.long_cases("5")
 @pytest.mark.parametrize("seed", [5, 8])
 def test_a_hang_after_earlier_message_loss_is_shrunk(seed, monkeypatch):
     # Each run has many recovery checks, which lose the messages in flight.

@@ -5,7 +5,6 @@ import pytest
 from checker import ObjectSystem, Unbounded, check
 from checker.workloads import KeyValue, Service
 
-pytestmark = pytest.mark.extended
 DATA = {}
 
 

@@ -65,8 +65,6 @@ def store_with_retries(*, forgets_refusals):
     return Service(system, KeyValue(keys=["x"]), start=start, retries=True, faults_at=[], **options)
 
 
-@pytest.mark.extended
-@pytest.mark.long_cases("True-300")
 @pytest.mark.parametrize(("forgets_refusals", "runs"), [(True, 300), (False, 30)])
 def test_a_refused_cas_is_retried_when_it_would_succeed(forgets_refusals, runs):
     report = check(store_with_retries(forgets_refusals=forgets_refusals), strategy=Unbounded(runs=runs))

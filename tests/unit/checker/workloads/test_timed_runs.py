@@ -14,7 +14,6 @@ from checker.simulation.portfolio import QUORUMS, RANDOM, TIMED
 from checker.workloads import Linearizable, Service, UniqueIds
 from tests.unit.checker.workloads.recovering_services import Front, front_service, gossip
 
-pytestmark = pytest.mark.extended
 NAMES = ["a", "b", "c"]
 
 
@@ -68,7 +67,6 @@ dice = ObjectSystem(["a"], lambda *_: Dice(), events={"roll": Dice.roll})
 no_dice = ObjectSystem(["a"], lambda *_: Dice(), events={"roll": lambda _: None})
 
 
-@pytest.mark.long_cases("late_lease-sound_lease-one_holder-elapse -12")
 @pytest.mark.parametrize(
     ("system", "fixed", "invariant", "line", "most_steps"),
     [
@@ -90,7 +88,6 @@ def test_a_finding_replays_its_times_and_numbers(
     assert call("run", "f.scenario", f"--system={__file__}:{fixed}")[0] == 0
 
 
-@pytest.mark.long_cases("no edition")
 @pytest.mark.parametrize("system", [sound_lease, leases(True)], ids=["correct", "no edition"])
 def test_no_clock_is_skewed_and_none_moves_without_the_edition(system):
     report = check(system, properties=[one_holder], strategy=Unbounded(runs=250))

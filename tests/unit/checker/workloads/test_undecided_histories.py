@@ -41,8 +41,6 @@ class Orders:
         return sorted(self.placed)
 
 
-@pytest.mark.long
-@pytest.mark.slow
 def test_many_calls_without_a_result_do_not_stall_the_judge_of_a_model():
     workload = Linearizable(Orders, ["place {new}", "orders"])
     calls = [ClientCall(f"c{number}", ("place", number), number) for number in range(40)]

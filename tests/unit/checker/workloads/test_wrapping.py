@@ -77,7 +77,6 @@ class Able(Plain):
         return lambda *arguments: {"unexplored_races": "no races at atomics"}.get(name, {})
 
 
-@pytest.mark.extended
 def test_each_optional_member_is_passed_on_or_withheld_for_a_reason():
     members, service = optional_members(), Service(Able(), UniqueIds())
     withheld = set().union(*WITHHELD.values())
@@ -121,7 +120,6 @@ class Forwarding:
             request.ok(self.total)
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(("ignores_duplicates", "violated"), [(True, []), (False, ["linearizable"])])
 @pytest.mark.parametrize(
     ("start", "on_message"), [(Forwarding.forward, Forwarding.execute), (Forwarding.forward_or_execute, None)]

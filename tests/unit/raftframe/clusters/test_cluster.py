@@ -25,8 +25,6 @@ from raftframe.server import ServerError
 from raftframe.server_state import Role
 from raftframe.server_status import Phase
 
-pytestmark = pytest.mark.extended
-
 SOON_S = 15.0  # the machine may be busy; as a rule it takes milliseconds
 
 
@@ -88,8 +86,6 @@ def test_acknowledged_commands_survive_kill_9(cluster: ProcessCluster, client: C
     assert balance(client) == before + 10
 
 
-@pytest.mark.slow
-@pytest.mark.long
 def test_with_a_session_every_credit_counts_once_though_leaders_are_killed(cluster: ProcessCluster) -> None:
     """The client sends again what was not answered; no credit is lost, none counts twice, none is unknown."""
     with cluster.client(opening=Query()) as client:
@@ -315,7 +311,6 @@ def test_no_process_outlives_who_started_it(tmp_path: Path, shared: ProcessClust
     shared.wait_until(lambda: not any(is_running(pid) for pid in pids), timeout_s=SOON_S)
 
 
-@pytest.mark.slow
 def test_a_process_that_cannot_be_asked_to_stop_is_killed(monkeypatch: pytest.MonkeyPatch) -> None:
     """Stopped by a signal behind the cluster's back, it answers nobody: it ends all the same, and nothing is raised."""
     monkeypatch.setattr(processes, "END_TIMEOUT_S", 0.2)

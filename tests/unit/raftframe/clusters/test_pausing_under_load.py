@@ -107,7 +107,6 @@ def some_point(cluster: PausingCluster, rng: random.Random) -> PausePoint:
     return cluster.pause_on(where, scope="all")
 
 
-@pytest.mark.slow
 def test_a_hundred_pauses_under_load_change_nothing() -> None:
     """By hand and at points, all servers stop together: nothing moves in a pause, no timer fires in it or is brought
     about by its end, nothing is lost or doubled, everybody gets an answer, and nobody was ever deposed.
@@ -156,7 +155,6 @@ def test_no_server_takes_more_than_the_step_that_it_is_in() -> None:
             cluster.resume_all()
 
 
-@pytest.mark.extended
 def test_many_may_pause_resume_and_replace_servers_at_once() -> None:
     """The second caller learns that nothing is left to do. Nobody waits for ever, and all servers agree at the end."""
     over = threading.Event()

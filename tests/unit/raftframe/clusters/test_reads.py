@@ -28,7 +28,6 @@ def bank(request: pytest.FixtureRequest) -> Iterator[PausingCluster]:
         yield cluster
 
 
-@pytest.mark.slow_cases("rounds")
 def test_every_server_answers_a_query_without_an_entry(bank: PausingCluster) -> None:
     """Followers too, by way of their leader; and with what the leader has told its client a moment before."""
     leader = bank.leader()

@@ -92,7 +92,6 @@ def rejected(agent: Agent) -> int:
     return agent.port.stats().rejected
 
 
-@pytest.mark.slow_cases("TCP", "UDP")
 @pytest.mark.parametrize(
     ("flood", "refused"), [(floods_servers, unauthenticated), (floods_clients_ports, rejected)], ids=["UDP", "TCP"]
 )

@@ -38,7 +38,6 @@ def covered(state: ServerState) -> int:
     return 0 if state.snapshot is None else state.snapshot.last_index
 
 
-@pytest.mark.slow
 def test_a_server_that_was_down_gets_the_snapshot(cluster: ProcessCluster) -> None:
     """The entries that it lacks are gone; then all die, and begin again from their snapshots."""
     leader = cluster.wait_for_leader()

@@ -45,9 +45,7 @@ def followers_that_acted(cluster: PausingCluster, serial: int) -> int:
     return stored
 
 
-@pytest.mark.extended
-@pytest.mark.long_cases("1000")
-@pytest.mark.parametrize("rounds", [100, pytest.param(1000, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("rounds", [100, 1000])
 @pytest.mark.usefixtures("switching_often")
 def test_no_follower_handles_the_message_that_everybody_is_stopped_before(rounds: int) -> None:
     """The leader sends it to both, and both may get to the point at the same time."""

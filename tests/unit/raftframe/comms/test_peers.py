@@ -76,7 +76,6 @@ def test_a_datagram_is_accepted_once() -> None:
     ]
 
 
-@pytest.mark.extended
 def test_datagrams_may_be_reordered() -> None:
     """Within the window; what is older cannot be told from a replay."""
     one, other = acquainted()
@@ -281,8 +280,6 @@ def test_a_window_is_a_set_of_what_was_seen() -> None:
         highest = max(highest, number)
 
 
-@pytest.mark.slow
-@pytest.mark.long
 def test_two_hundred_thousand_wrong_datagrams() -> None:
     """The short form of `benchmarks/fuzz_wire.py`."""
     tally = fuzz(200_000, seed=4)

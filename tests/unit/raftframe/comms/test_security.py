@@ -182,7 +182,6 @@ def test_a_replay_from_another_cluster(cluster: Cluster) -> None:
     assert eventually(lambda: cluster.dropped("s2", DropReason.OTHER_CLUSTER) == 1)
 
 
-@pytest.mark.slow
 def test_a_flood_is_survived(cluster: Cluster) -> None:
     """Noise, forgeries, replays and fragments as fast as they can be sent: memory stays, and messages come through."""
     chooser = random.Random(1)

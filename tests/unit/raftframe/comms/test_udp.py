@@ -105,7 +105,6 @@ else:
 """
 
 
-@pytest.mark.extended
 def test_an_unbound_loopback_port_goes_to_no_other_call_process_or_fork() -> None:
     own = {loopback_addresses(["s1"])["s1"][1] for _ in range(100)}
 

@@ -117,7 +117,6 @@ def messages(draw: st.DrawFn) -> Message:
     raise AssertionError("a type of message without a strategy")
 
 
-@pytest.mark.extended
 @given(values)
 def test_a_value_comes_back(value: Any) -> None:
     """Equal, and of the same types to the bottom: 1 == True == 1.0, but they don't read alike."""
@@ -127,7 +126,6 @@ def test_a_value_comes_back(value: Any) -> None:
     assert repr(back) == repr(value)
 
 
-@pytest.mark.extended
 @given(messages())
 def test_a_message_comes_back(message: Message) -> None:
     """Every type, with all that its entries can hold."""
@@ -137,7 +135,6 @@ def test_a_message_comes_back(message: Message) -> None:
     assert repr(back) == repr(message)
 
 
-@pytest.mark.extended
 @given(numbers, numbers, st.lists(values, min_size=1, max_size=3), sessions(), configurations())
 def test_a_snapshot_comes_back(
     index: int, term: int, parts: list[Any], table: Sessions, members: Configuration
@@ -151,7 +148,6 @@ def test_a_snapshot_comes_back(
     assert repr(CODEC.decode_snapshot(data)) == repr(snapshot)
 
 
-@pytest.mark.extended
 @given(st.just(NOOP) | commands, st.integers(1, MAX_INDEX))
 def test_an_entry_comes_back(command: Any, term: int) -> None:
     """As it does from disk."""
@@ -161,14 +157,12 @@ def test_an_entry_comes_back(command: Any, term: int) -> None:
     assert command is NOOP or CODEC.problem_with(command) is None
 
 
-@pytest.mark.extended
 @given(messages(), messages())
 def test_different_messages_have_different_bytes(one: Message, other: Message) -> None:
     """Messages that differ have different bytes."""
     assert (CODEC.encode_message(one) == CODEC.encode_message(other)) == (repr(one) == repr(other))
 
 
-@pytest.mark.extended
 @given(commands)
 @example(Command("", MAX_INDEX, (Query(),) * 4))  # objects without fields still have the name of their class
 def test_the_estimated_size_is_close(command: Command) -> None:

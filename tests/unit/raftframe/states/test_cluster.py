@@ -19,8 +19,6 @@ from .cluster import Cluster
 from .support import ask
 from .walk import walk
 
-pytestmark = pytest.mark.extended
-
 some_options = st.builds(
     Options,
     noop=st.booleans(),

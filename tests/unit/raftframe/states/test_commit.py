@@ -63,7 +63,6 @@ def test_a_mixed_majority_commits_only_what_all_of_it_has() -> None:
     assert take(state, stored(4, "s4")).state.commit_index == 3
 
 
-@pytest.mark.extended
 @settings(deadline=None)
 @given(st.data())
 def test_the_commit_index_only_grows(data: st.DataObject) -> None:

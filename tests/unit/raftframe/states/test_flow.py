@@ -126,7 +126,6 @@ def of_terms(*terms: int) -> Log:
     return Log(tuple(Entry(term, Command("c", at, "x")) for at, term in enumerate(terms, start=1)))
 
 
-@pytest.mark.extended
 def test_the_hint_never_skips_an_entry_that_both_logs_hold() -> None:
     """On a thousand pairs of logs that match as logs of Raft do."""
     rng = random.Random(7)

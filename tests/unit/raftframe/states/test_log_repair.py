@@ -74,7 +74,6 @@ def test_entries_behind_the_leaders_log_stay_until_they_conflict(terms: tuple[in
     assert after.commit_index == 0
 
 
-@pytest.mark.extended
 @settings(deadline=None)
 @given(
     common=st.lists(st.integers(1, 3), max_size=4).map(sorted),

@@ -46,7 +46,6 @@ def test_a_step_can_be_pickled(before: ServerState, event: Event | Message, stat
     assert (copied, hash(copied), repr(copied)) == (step, hash(step), repr(step))
 
 
-@pytest.mark.extended
 def test_a_long_history_keeps_every_promise() -> None:
     """Every step of it was taken twice, on copies (see `cluster.assert_pure`), and much did happen."""
     cluster = walk(seed=15, length=LENGTH)
@@ -57,7 +56,6 @@ def test_a_long_history_keeps_every_promise() -> None:
     assert {Mark.BECAME_LEADER, Mark.COMMITTED, Mark.TRUNCATED_SUFFIX, Mark.BACKED_UP} <= marks
 
 
-@pytest.mark.extended
 def test_a_history_does_not_depend_on_the_hash_seed() -> None:
     """Texts hash differently in every process; nothing that a server does may depend on it."""
     here = digest(walk(seed=15, length=LENGTH))
@@ -75,7 +73,6 @@ def test_a_history_does_not_depend_on_the_hash_seed() -> None:
     assert [process.communicate()[0] for process in running] == [here] * 2
 
 
-@pytest.mark.extended
 def test_a_state_from_another_process_hashes_as_one_of_this() -> None:
     """A state keeps its hash, but not into a process where texts hash differently."""
     program = "import pickle, sys; from tests.unit.raftframe.states.support import leader; sys.stdout.buffer.write(%s)"

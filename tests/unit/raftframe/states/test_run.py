@@ -67,7 +67,6 @@ def test_an_index_outside_is_refused() -> None:
         shared(entries(2 * CHUNK))[2 * CHUNK]
 
 
-@pytest.mark.slow
 def test_appending_to_a_long_log_costs_what_it_costs_for_a_short_one() -> None:
     """A hundred thousand entries, or three hundred: less than ten times the time (a copied tuple: a hundred)."""
     short, long = Log(entries(300)), Log(entries(100_000))

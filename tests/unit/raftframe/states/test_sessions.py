@@ -220,8 +220,6 @@ def applied_in_a_random_run(seed, mixin=None):
     return cluster.running(leader).app_state
 
 
-@pytest.mark.long_cases("0")
-@pytest.mark.extended
 @pytest.mark.parametrize("seed", range(12))
 def test_each_command_is_applied_at_most_once(seed) -> None:
     applied = applied_in_a_random_run(seed)
@@ -229,7 +227,6 @@ def test_each_command_is_applied_at_most_once(seed) -> None:
     assert len(applied) == len(set(applied)) > 5
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("seed", range(4))
 def test_random_runs_expose_a_leader_that_reopens_sessions(seed) -> None:
     applied = applied_in_a_random_run(seed, ReopensSessions)

@@ -227,7 +227,6 @@ def test_a_file_that_is_no_log_is_refused(path: Path, damage: Callable[[Path], o
         open_store(path).load()
 
 
-@pytest.mark.extended
 def test_every_damaged_page_is_noticed(path: Path, tmp_path: Path) -> None:
     """Noise anywhere in what is stored is either noticed, or lies where nothing is."""
     original, copy = path.read_bytes(), tmp_path / "copy"
@@ -257,7 +256,6 @@ def damaged(wal: bytes) -> Iterator[bytes]:
         yield wal[:at] + bytes(len(wal) - at)
 
 
-@pytest.mark.extended
 def test_a_damaged_write_ahead_log_is_noticed(crashed: Path) -> None:
     """SQLite itself would read up to the damage, and forget the rest without a word. The damaged log is left there."""
     wal, whole, main = wal_of(crashed), wal_of(crashed).read_bytes(), crashed.read_bytes()
@@ -367,7 +365,6 @@ def test_a_whole_write_ahead_log_is_read(crashed: Path) -> None:
     assert open_store(crashed).load() == STATE
 
 
-@pytest.mark.extended
 def test_two_cannot_share_a_file(path: Path) -> None:
     """Neither two stores of one process nor two processes."""
     store = open_store(path)
@@ -398,7 +395,6 @@ def test_a_full_disk_stops_the_store_and_loses_nothing_synced(path: Path) -> Non
     assert open_store(path).load() == STATE
 
 
-@pytest.mark.extended
 def test_a_limit_of_the_operating_system_is_an_error_too(path: Path) -> None:
     """Files may not grow beyond a size: the write-ahead log hits it within a sync."""
     program = (
@@ -483,7 +479,6 @@ def test_the_memory_store_keeps_written_and_synced_data_apart() -> None:
     assert repr(store) == "MemoryLogStore(2 entries, 2 writes not synced)"
 
 
-@pytest.mark.extended
 def test_a_file_of_which_little_is_used_becomes_small(tmp_path: Path) -> None:
     """After a snapshot has taken the place of many large entries; and it is whole."""
     path = tmp_path / "s1.raft"

@@ -15,8 +15,6 @@ from raftframe import DurableState
 
 from . import writer
 
-pytestmark = pytest.mark.extended
-
 ROOT = Path(__file__).resolve().parents[4]
 
 
@@ -88,8 +86,6 @@ def test_kill_9_while_the_file_is_made(tmp_path: Path) -> None:
         assert found in allowed(lines, {writer.summary(DurableState())})
 
 
-@pytest.mark.long_cases("20-20")
-@pytest.mark.slow
 @pytest.mark.parametrize(("times", "syncs"), [(20, 20), (200, 1000)])
 def test_kill_9_many_times(times: int, syncs: int, tmp_path: Path) -> None:
     """The same for some minutes."""

@@ -9,8 +9,6 @@ import pytest
 
 from .calling import Call
 
-pytestmark = pytest.mark.extended
-
 APPS = '''
 from collections import Counter
 from itertools import count
@@ -120,7 +118,6 @@ def scenario(app: str, steps: str = STEPS) -> None:
     Path(f"{app}.scenario").write_text(header + steps, encoding="utf-8")
 
 
-@pytest.mark.slow_cases("udp")
 @pytest.mark.parametrize("mode", ["sim", "threads", "udp"])
 def test_any_data_is_a_state(call: Call, mode: str) -> None:
     """Also one that changes in place, through snapshots, sessions and restarts."""
@@ -131,7 +128,6 @@ def test_any_data_is_a_state(call: Call, mode: str) -> None:
     assert code == 0, out + errors
 
 
-@pytest.mark.slow_cases("Bag", "Shop", "Words")
 @pytest.mark.parametrize("app", ["Words", "Shop", "Bag"])
 def test_any_data_can_be_searched(call: Call, app: str) -> None:
     """By `check`, and by `explore` with clients whose history must be linearizable."""
@@ -174,7 +170,6 @@ def test_each_mistake_is_a_finding_and_the_other_files_run(call: Call) -> None:
         assert f"{app}.scenario:" in told and text in told
 
 
-@pytest.mark.slow_cases("udp")
 @pytest.mark.parametrize("mode", ["threads", "udp"])
 def test_real_servers_find_them_too(call: Call, mode: str) -> None:
     """A real server ends with the exception of its application."""

@@ -26,7 +26,6 @@ def _files(tmp_path: Path) -> None:
         (tmp_path / f"{name}.scenario").write_text(text, encoding="utf-8")
 
 
-@pytest.mark.slow_cases("cut-3")
 @pytest.mark.parametrize(("name", "code"), [("good", 0), ("wrong", 1), ("broken", 2), ("cut", 3)])
 def test_run_tells_the_verdict_by_its_exit_code(call: Call, name: str, code: int) -> None:
     """0 pass, 1 fail, 2 a bad file, 3 unknown."""
@@ -62,7 +61,6 @@ def test_a_failure_leaves_a_picture(call: Call, tmp_path: Path) -> None:
     assert '<h1 class="broken">' in (tmp_path / "reports" / "wrong.html").read_text(encoding="utf-8")
 
 
-@pytest.mark.extended
 def test_a_broken_invariant_is_written_as_a_shorter_scenario(call: Call, tmp_path: Path) -> None:
     """`--write` gives a file that fails too."""
     lines = ["scenario: two campaigns", "servers: 3", "", "timeout s1", "timeout s2"]
@@ -77,7 +75,6 @@ def test_a_broken_invariant_is_written_as_a_shorter_scenario(call: Call, tmp_pat
     assert call("replay", "found/votes_one_vote_per_term.scenario")[0] == 1
 
 
-@pytest.mark.extended
 def test_check_judges_what_clients_see_of_reads(call: Call) -> None:
     """A server alone that restarts, and answers before it knows again what is committed: found, and written down."""
     limits = [
@@ -110,7 +107,6 @@ def test_tags_select(call: Call) -> None:
     assert call("run", "good.scenario", "-m", "and and")[0] == 2
 
 
-@pytest.mark.slow_cases("words2-write --bound timeouts=2")
 @pytest.mark.parametrize(
     ("words", "hint"),
     [
@@ -171,7 +167,6 @@ def test_check_reports_what_docs_promise(call: Call) -> None:
     assert found["verdict"] == "pass" and found["complete"] and found["violations"] == []
 
 
-@pytest.mark.extended
 def test_check_that_is_cut_is_unknown(call: Call) -> None:
     """Never a pass: the limit is named."""
     code, out, _ = call("check", "--bound", "timeouts=2", "--limit", "states=100", "--json")
@@ -180,7 +175,6 @@ def test_check_that_is_cut_is_unknown(call: Call) -> None:
     assert json.loads(out)["limits_hit"] == ["max_states"]
 
 
-@pytest.mark.extended
 def test_check_finds_writes_and_draws(call: Call, tmp_path: Path) -> None:
     """A planted bug: exit 1, a scenario that replays to the same violation, a page, a trace that can be shown."""
     words = ["check", "--bound", "timeouts=2", "--bound", "crashes=1", "--mutant", "forgets_vote_on_restart"]
@@ -231,7 +225,6 @@ def test_fmt_mends_and_lint_warns(call: Call, tmp_path: Path) -> None:
     assert call("lint", "broken.scenario")[0] == 2
 
 
-@pytest.mark.extended
 def test_doctor_finds_everything_well(call: Call) -> None:
     """Python, packages, engine and language."""
     code, out, errors = call("doctor", "--json")
@@ -258,7 +251,6 @@ def test_two_names_of_one_file_share_its_classes(call: Call) -> None:
     assert code == 1 and "twice" in out
 
 
-@pytest.mark.extended
 def test_the_planted_bug_of_a_file_can_be_taken_out(call: Call) -> None:
     """`replay --mutant none` runs a counterexample on the correct rules: it must pass there."""
     call("check", "--bound", "timeouts=2", "--mutant", "votes_for_everybody", "--write", "x.scenario")

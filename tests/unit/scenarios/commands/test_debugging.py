@@ -121,7 +121,6 @@ def test_the_lines_stand_below_their_step(replay):
     assert "add ann" in lines[[line.strip() for line in lines].index("│ count is 1") - 1]
 
 
-@pytest.mark.slow
 def test_an_adapted_raft_shows_the_step_that_was_taken_and_none_that_was_tried(call):
     call("init", "--for", "raft")
     vote = "        if self.vote in (None, sender) and"
@@ -142,7 +141,6 @@ def test_a_breakpoint_stops_once_and_evaluates_on_the_node(replay):
     assert not Path("count").exists()
 
 
-@pytest.mark.slow
 def test_the_time_at_the_prompt_is_no_hang(replay, monkeypatch):
     class SlowUser(io.StringIO):
         def readline(self):
@@ -326,7 +324,6 @@ raft = RaftAdapter(lambda names: cluster(names, Loud), server=server)
 """
 
 
-@pytest.mark.extended
 def test_the_suite_repeats_only_the_shortest_file_of_a_cause_for_its_output(call):
     Path("loud_raft.py").write_text(LOUD_RAFT)
     files = [f"portable/elections/{name}_loses" for name in ("missing_entry", "shorter_log_of_the_same_term")]
@@ -366,8 +363,6 @@ waits = RaftAdapter(on_asyncio, server=small_raft.server, trial=False)
 """
 
 
-@pytest.mark.long_cases("waits-False")
-@pytest.mark.extended
 @pytest.mark.parametrize(("system", "is_whole"), [("plain", True), ("waits", False)])
 def test_a_long_suite_failure_has_all_output_or_says_which_it_has(call, monkeypatch, system, is_whole):
     monkeypatch.setattr("scenarios.commands.run.MOST_REPEATED_STEPS", 30)
@@ -379,7 +374,6 @@ def test_a_long_suite_failure_has_all_output_or_says_which_it_has(call, monkeypa
     assert ("term 200." in page, "term 1." in page, "only steps 198 to 200" in page) == (True, is_whole, not is_whole)
 
 
-@pytest.mark.extended
 def test_a_page_gets_the_output_of_a_replay_without_making_the_server_for_each_step(call, monkeypatch):
     Path("never_wins.py").write_text(NEVER_WINS)
     header = "scenario: a\nsystem: never_wins.py:waits\n\n"
@@ -394,7 +388,6 @@ def test_a_page_gets_the_output_of_a_replay_without_making_the_server_for_each_s
     assert printed == re.findall(r"term \d+\.", call("replay", "a.scenario")[1])[:40] != []
 
 
-@pytest.mark.slow
 def test_the_page_of_a_scenario_that_fails_under_pytest_has_the_output(replay):
     replay("add ann\nadd ann")
     command = [sys.executable, "-m", "pytest", "-q", "--scenario-pages", "pages", "a.scenario"]
@@ -438,7 +431,6 @@ def test_an_exception_of_a_property_or_of_make_has_its_traceback(headers, caller
     assert caller in "".join(call("run", "a.scenario")[1:])
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("call")
 def test_a_breakpoint_outside_of_a_node_stops_in_the_code_of_the_user():
     Path("stopping.py").write_text(FAULTY)
@@ -458,7 +450,6 @@ REGRESSION_TESTS = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", REGRESSION_TESTS)
 def test_pytest_debugs_a_written_test_like_a_scenario(kind, replay):
     replay("add ann\nstop bob\nfail ann", command="run")
@@ -474,7 +465,6 @@ def test_pytest_debugs_a_written_test_like_a_scenario(kind, replay):
     assert done.stdout.count("ann, step 1: count is 1") == 1
 
 
-@pytest.mark.slow
 def test_pytest_prints_the_lines_and_opens_the_debugger(replay):
     replay("add ann\nfail ann")
     command = [sys.executable, "-m", "pytest", "-q", "--pdb", "-p", "no:cacheprovider", "a.scenario"]
@@ -485,7 +475,6 @@ def test_pytest_prints_the_lines_and_opens_the_debugger(replay):
     assert done.stdout.count("ann, step 1: count is 1") == 1
 
 
-@pytest.mark.slow
 def test_coverage_measures_the_handlers_and_adds_no_warning(replay):
     coverage = pytest.importorskip("coverage")
     replay("add ann")

@@ -76,7 +76,6 @@ def on(system):
     return f"system: {__name__}:{system}\n"
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("system", "lines"),
     [
@@ -105,7 +104,6 @@ def test_a_wait_that_skips_cycles_has_the_failures_of_the_whole_wait(system, lin
     ]
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("system", "line"),
     [
@@ -119,7 +117,6 @@ def test_a_wait_continues_at_states_that_only_look_equal(system, line):
     assert passes(f"serve a\n{line}", header=on(system)).steps > 50
 
 
-@pytest.mark.extended
 def test_a_later_line_counts_the_messages_of_all_cycles():
     result = run("serve a\neventually a.value == 9 within 1s\nexpect count(Ball) > 190", header=on("cyclic"))
 
@@ -144,7 +141,6 @@ def _run_growing(call, *flags, header="", invariants=("early", "late")):
     return result
 
 
-@pytest.mark.extended
 def test_the_command_stops_soon_after_a_violation(call):
     result = _run_growing(call)
 
@@ -153,12 +149,10 @@ def test_the_command_stops_soon_after_a_violation(call):
     assert "the run ends 100 steps later, in line 6" in failure["text"]
 
 
-@pytest.mark.extended
 def test_a_known_bug_may_come_long_after_another_violation(call):
     assert _run_growing(call, header="known-bug: late; it grows\n")["verdict"] == "known-bug"
 
 
-@pytest.mark.extended
 def test_a_known_failure_hides_no_later_one(call):
     _run_growing(call, "--record-failures", "known.json", invariants=["early"])
 
@@ -167,7 +161,6 @@ def test_a_known_failure_hides_no_later_one(call):
     assert (result["verdict"], result["reason"]) == ("fail", "not in known.json: late [returns 'late']")
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("flags", [("--record-failures", "known.json"), ("--to", "6"), ("--update",)])
 def test_a_flag_that_needs_the_whole_run_gets_it(call, flags):
     assert [failure["check"] for failure in _run_growing(call, *flags)["failures"]] == ["early", "late"]
@@ -184,8 +177,6 @@ def cannot_restart():
     return RaftAdapter(partial(small_raft.cluster, program=CannotRestart), server=small_raft.server, trial=False)
 
 
-@pytest.mark.long_cases("crash s1\\nrestart s1")
-@pytest.mark.extended
 @pytest.mark.parametrize("lines", ["crash s1\nrestart s1", "restart s1"])
 def test_the_command_stops_at_a_restart_that_raises(call, lines):
     header = f"scenario: own\nformat: 3\nsystem: {__name__}:cannot_restart\n"

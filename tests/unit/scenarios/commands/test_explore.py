@@ -32,7 +32,6 @@ def test_wrong_options_are_refused(call: Call, words: list[str], message: str) -
     assert message in errors
 
 
-@pytest.mark.extended
 def test_it_serves_until_ctrl_c(tmp_path: Path) -> None:
     (tmp_path / "vote.scenario").write_text("scenario: a vote\nservers: 3\n\ntimeout s1\n")
     program = "import raftframe_entry; raftframe_entry.main()"

@@ -15,8 +15,6 @@ from checker import Bounds, check
 from checker.views.pages import traces_of
 from examples.mutex import mutexes, one_holder
 
-pytestmark = pytest.mark.extended
-
 SCENARIO = "scenario: a title\nformat: 2\n\nelect s1\nexpect s1.term == 5\n"
 TEST = "def test_without_a_run():\n    assert 1 + 1 == 3\n"
 
@@ -97,8 +95,6 @@ def test_check():
 OWN_COMMAND = "def pytest_terminal_summary(terminalreporter):\n    terminalreporter.write_line('::notice::mine')\n"
 
 
-@pytest.mark.long_cases("-vv")
-@pytest.mark.slow
 @pytest.mark.parametrize("flags", ["-vv", "-s a.scenario", "-n1"])
 def test_the_text_of_a_node_is_no_workflow_command(tmp_path: Path, flags: str) -> None:
     (tmp_path / "test_own.py").write_text(LOUD_SYSTEM)

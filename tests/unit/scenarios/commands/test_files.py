@@ -38,8 +38,6 @@ def _on_a_full_disk(folder: Path, *words: str) -> subprocess.CompletedProcess[st
     )
 
 
-@pytest.mark.extended
-@pytest.mark.slow_cases("words1")
 @pytest.mark.parametrize("words", [("fmt",), ("run", "--update")])
 def test_a_full_disk_leaves_the_file_as_it_was(tmp_path: Path, words: tuple[str, ...]) -> None:
     """The command says in one line what is wrong, and nothing stays beside the file."""
@@ -97,8 +95,6 @@ def test_a_folder_is_no_file(tmp_path: Path) -> None:
         write_file(tmp_path, "text")
 
 
-@pytest.mark.extended
-@pytest.mark.slow_cases("words0-files0")
 @pytest.mark.parametrize(
     ("words", "files"),
     [
@@ -210,7 +206,6 @@ def below_roof(nodes):
 """
 
 
-@pytest.mark.extended
 def test_the_written_violation_of_an_explore_keeps_its_bounds(call, tmp_path):
     """A stride of 2 is half a fix: the two saved steps pass, but the search around them may take four."""
     header = "scenario: ride\nformat: 3\nsystem: lift.py:lifts\ninvariant: lift.py:below_roof\n"

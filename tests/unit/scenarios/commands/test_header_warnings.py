@@ -14,8 +14,6 @@ OWN = "checker.raft.adapter.builtin:raft"
 RAFT, APP = f'system = "{OWN}"', 'app = "raftframe:RecordingApp"'
 OLDER, BUILT_IN = "without `format: 3`", f"the built-in Raft runs, and the project's {OWN} is not tested"
 
-pytestmark = pytest.mark.extended
-
 
 @pytest.fixture(autouse=True)
 def in_project(call):
@@ -133,7 +131,6 @@ def test_the_editor_shows_the_warnings():
     assert not older.is_error and not built_in.is_error
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("options", [[], ["-n", "1"]], ids=["alone", "xdist"])
 def test_pytest_warns_once_and_passes_if_warnings_are_errors(options):
     for name in "ab":

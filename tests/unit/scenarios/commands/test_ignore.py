@@ -38,7 +38,6 @@ def test_the_summary_says_that_a_known_bug_is_still_checked(call):
     assert "not checked: linearizable (--ignore), except where `known-bug:`" in output
 
 
-@pytest.mark.extended
 @pytest.mark.usefixtures("source")
 def test_an_ignored_rule_is_neither_reported_nor_blamed(call):
     result = result_of(call, LOSERS[1], "--ignore=election_restriction")

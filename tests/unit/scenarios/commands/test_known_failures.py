@@ -33,7 +33,6 @@ def recorded():
     return json.loads(Path("known.json").read_text(encoding="utf-8"))["failures"]
 
 
-@pytest.mark.extended
 def test_a_recorded_failure_has_its_reason_and_is_accepted():
     first, second = run(FAILING, PASSING, RECORD), run(FAILING, PASSING, KNOWN)
 
@@ -58,7 +57,6 @@ raft = RaftAdapter(cluster, server=small_raft.server, settings={"raises": [False
 """
 
 
-@pytest.mark.extended
 def test_an_exception_that_stops_an_election_can_be_recorded():
     Path("raising_timer.py").write_text(RAISING_TIMER)
     Path("a.scenario").write_text("scenario: elects\nsystem: raft\nsettings: raises=true\n\nelect s1\n")
@@ -68,7 +66,6 @@ def test_an_exception_that_stops_an_election_can_be_recorded():
     assert (first.exit_code, second.exit_code, [*recorded()]) == (0, 0, ["a.scenario"])
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("failures", [{}, {FAILING: {"checks": ["election_restriction"], "why": "only a rule"}}])
 def test_another_file_or_a_further_check_is_a_new_failure(failures):
     write(failures)
@@ -76,7 +73,6 @@ def test_another_file_or_a_further_check_is_a_new_failure(failures):
     assert run(FAILING, KNOWN).exit_code == 1
 
 
-@pytest.mark.extended
 def test_a_mended_failure_is_named_and_then_struck():
     run(FAILING, RECORD)
 
@@ -152,7 +148,6 @@ def run_project(*words, path="tests"):
     return CliRunner().invoke(command, [path, *words], catch_exceptions=False)
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("lines", "bug", "signature"),
     [
@@ -203,7 +198,6 @@ def test_a_known_failure_does_not_excuse_a_search_without_a_verdict():
 CLOSING = "\n  vary deposit a, close a\n  limit deposit 3, close 1\n  always a.balance < 20"
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     "search",
     [
@@ -263,7 +257,6 @@ def test_recording_another_cause_prints_the_reason_that_it_replaces():
     assert "KeyError" in recorded()["tests/a.scenario"]["why"]
 
 
-@pytest.mark.extended
 def test_a_scenario_that_is_no_longer_exercised_fails_until_it_is_recorded():
     lines = "deposit a\npremise a.balance > 0\nexpect a.fees == 0"
     project(lines)
@@ -300,7 +293,6 @@ def test_failures_are_grouped_by_signature():
     assert groups == {"KeyError in Account.close": 2, "KeyError in Account.deposit": 1}
 
 
-@pytest.mark.extended
 def test_pytest_reads_the_baseline_of_the_project():
     project("close a")
     for name, line in ("fixed", "expect a.balance < 0"), ("new", "close a"), ("unexercised", "premise a.balance > 0"):

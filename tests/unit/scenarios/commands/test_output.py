@@ -21,7 +21,6 @@ from scenarios.commands.results.sarif import as_sarif
 from tests.example_counts import examples
 
 
-@pytest.mark.extended
 @settings(max_examples=examples(1_500), derandomize=True, deadline=None)
 @given(st.lists(st.text(":#[ \t\r\na", max_size=5), max_size=6))
 def test_no_pieces_of_text_make_a_workflow_command(pieces: list[str]) -> None:

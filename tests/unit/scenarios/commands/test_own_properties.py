@@ -9,8 +9,6 @@ import pytest
 
 from .calling import Call
 
-pytestmark = pytest.mark.extended
-
 BANK = """
 from raftframe.api.app import Applied
 
@@ -70,7 +68,6 @@ def scenario(steps: str, invariants: str = "rules:never_overdrawn, rules:nothing
     Path("x.scenario").write_text(HEADER.format(invariants) + steps, encoding="utf-8")
 
 
-@pytest.mark.slow_cases("udp")
 @pytest.mark.parametrize("mode", ["sim", "threads", "udp"])
 def test_a_run_checks_them_after_every_step(call: Call, mode: str) -> None:
     """In each mode. What a property does to the states that it gets has no effect."""

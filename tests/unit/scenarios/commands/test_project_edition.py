@@ -17,8 +17,6 @@ from scenarios.runner import run_file
 from scenarios.runner.files import load_to_run
 from scenarios.runner.importing import importing_from
 
-pytestmark = pytest.mark.extended
-
 SYSTEMS = """
 import asyncio, time
 from pathlib import Path

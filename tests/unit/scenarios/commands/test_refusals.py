@@ -11,7 +11,6 @@ asking_at_start = ObjectSystem(["it"], lambda _name, _node: [input()], events={"
 raising = ObjectSystem(["it"], lambda _name, _node: [], events={"go": lambda it: it.pop()})
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(("system", "expected"), [("asking", 2), ("asking_at_start", 2), ("raising", 1)])
 def test_the_exit_code_tells_a_refusal_from_a_bug(call, system, expected):
     Path("go.scenario").write_text(f"scenario: go\nsystem: {__name__}:{system}\n\ngo it\n")

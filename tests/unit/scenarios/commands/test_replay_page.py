@@ -7,7 +7,6 @@ import pytest
 SYSTEM = "--system", "examples.small_raft:raft"
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("source", ["found.json", "found.scenario"])
 def test_the_page_of_a_replay_has_own_fields(call, source):
     invariant = "--invariant", "tests.unit.checker.views.adapted_election:nobody_leads"
@@ -28,7 +27,6 @@ raft = RaftAdapter(lambda names: cluster(names, NeedsPeers), server=server)
 """
 
 
-@pytest.mark.extended
 def test_the_suite_repeats_a_long_run_for_its_output(call):
     Path("needs_peers.py").write_text(NEEDS_PEERS)
 

@@ -5,14 +5,10 @@ import time
 from functools import partial
 from pathlib import Path
 
-import pytest
-
 from checker import RaftAdapter
 from checker.objects.ground.clock import START
 from examples import threaded_raft
 from scenarios.raft.adapter import cluster
-
-pytestmark = pytest.mark.extended
 
 
 class Forgetful(threaded_raft.Server):

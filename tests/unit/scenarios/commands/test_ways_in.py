@@ -158,7 +158,7 @@ def by_machine(call, bug):
 
 
 IN_THIS_PROCESS = (by_run, by_run_to_the_last_line, by_replay, by_show, by_explore, by_check, by_run_file, by_session)
-UNDER_PYTEST = [pytest.param(way, marks=pytest.mark.slow) for way in (by_pytest, by_fixture, by_machine)]
+UNDER_PYTEST = [by_pytest, by_fixture, by_machine]
 
 
 @pytest.mark.parametrize("way", [*IN_THIS_PROCESS, *UNDER_PYTEST])
@@ -178,8 +178,6 @@ def peers(call):
     Path("ping.scenario").write_text("scenario: a ping\n\nping a\nsettle\n")
 
 
-@pytest.mark.extended
-@pytest.mark.long_cases("run own.scenario")
 @pytest.mark.parametrize("words", [["run"], ["run", "own.scenario"], ["replay"], ["show"]], ids=" ".join)
 def test_the_portable_suite_runs_on_the_raft_of_the_table(call, words):
     for name, text in BUGS["any_raft_is_that_of_the_table"].files.items():
@@ -223,7 +221,6 @@ def test_another_function_with_the_name_of_an_invariant_of_the_table_is_refused(
     assert [(code, "two properties" in errors) for code, _, errors in results] == [(2, True)] * 2
 
 
-@pytest.mark.extended
 def test_an_invariant_of_the_table_may_be_named_again_through_another_module(call, peers):
     Path("other.py").write_text("from peers import nothing_arrives\n")
     Path("ping.scenario").write_text("scenario: a ping\ninvariant: other.py:nothing_arrives\n\nping a\nsettle\n")
@@ -253,7 +250,6 @@ def test_the_trace_of_a_search_fails_again_when_it_is_replayed(call, bug, words)
     assert code == 1 and f"({bug.check}: " in output
 
 
-@pytest.mark.extended
 def test_the_trace_of_a_search_without_bounds_is_replayed_with_its_properties(call):
     call("check", "--mutant", "stands_against_its_candidate", "--trace", "found.json")
 

@@ -18,8 +18,6 @@ from scenarios.editor.document import ScenarioDocument
 
 from .client import PATIENCE_S, WHOLE, Editor
 
-pytestmark = pytest.mark.extended
-
 VOTE = "scenario: a vote\nformat: 3\n\ntimeout s1\nsettle\n\ncrash s2\nexpect s1 is leader\n"
 LAMPS = """
 import pathlib
@@ -124,7 +122,6 @@ def test_code_of_the_user_is_imported_only_by_a_run(editor: Editor, tmp_path: Pa
     assert "switch" in words_at(editor, 5, 0)
 
 
-@pytest.mark.slow
 def test_the_server_outlives_code_that_ends_its_process_or_never_ends(editor: Editor, tmp_path: Path) -> None:
     editor.open(tmp_path / "a.scenario", "scenario: a\nsystem: own.py:it\n\nsettle\n")
     (tmp_path / "own.py").write_text("import os; it = os._exit(3)", encoding="utf-8")
@@ -143,7 +140,6 @@ def test_the_server_outlives_code_that_ends_its_process_or_never_ends(editor: Ed
     assert editor.lens("run") == run
 
 
-@pytest.mark.slow
 def test_the_explorer_opens_at_its_lens_and_ends_with_the_file(editor: Editor, tmp_path: Path) -> None:
     editor.open(tmp_path / "a.scenario", VOTE)
     lens, browser = editor.lens("explore from here", 1), build_opener(ProxyHandler({}))
@@ -162,7 +158,6 @@ def test_the_explorer_opens_at_its_lens_and_ends_with_the_file(editor: Editor, t
             browser.open(address).close()
 
 
-@pytest.mark.slow
 def test_the_states_come_as_diagnostics_on_request(tmp_path: Path) -> None:
     with closing(Editor({"states": "diagnostics"})) as editor:
         editor.open(tmp_path / "a.scenario", VOTE)

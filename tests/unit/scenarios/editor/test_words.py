@@ -64,7 +64,6 @@ def test_completion_fits_the_place(text: str, offered: str, not_offered: str) ->
     assert not set(not_offered.split()) & words
 
 
-@pytest.mark.extended
 def test_each_verb_is_completed_explained_and_highlighted() -> None:
     offered = {
         one.word for text in ("\n‸", "\nexplore\n  ‸") for one in completions(*at_cursor(text), SystemWords())[1]
@@ -154,7 +153,6 @@ PIECES = st.sampled_from(
 )
 
 
-@pytest.mark.extended
 @settings(max_examples=examples(500), derandomize=True, deadline=None)
 @given(st.lists(PIECES, max_size=8).map("".join), st.lists(PIECES, max_size=4).map("".join))
 def test_any_half_typed_text_gets_answers_at_its_place(before: str, after: str) -> None:

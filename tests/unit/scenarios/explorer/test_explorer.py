@@ -96,7 +96,6 @@ def test_a_file_is_run_up_to_the_line_that_fails(tmp_path: Path) -> None:
     assert (tree.place_of(None), tree.place_of(4), tree.place_of(99)) == (2, 1, 2)
 
 
-@pytest.mark.extended
 def test_a_position_that_is_not_kept_is_computed_again(tmp_path: Path) -> None:
     file, terms = tmp_path / "long.scenario", "".join(f"set s1.term = {number}\n" for number in range(1, 251))
     file.write_text(f"scenario: long\nservers: 3\n\n{terms}restart s1\n")
@@ -126,9 +125,7 @@ def random_clicks(explorer: Explorer, seed: int, count: int) -> Iterator[tuple[d
         yield choice, {**view, "new": view["broken"][known:]}
 
 
-@pytest.mark.extended
-@pytest.mark.slow_cases("votes_for_everybody-0")
-@pytest.mark.parametrize("seed", [pytest.param(seed, marks=pytest.mark.slow if seed else ()) for seed in range(10)])
+@pytest.mark.parametrize("seed", range(10))
 @pytest.mark.parametrize("state_map", ["votes_for_everybody", "keeps_conflicting_entries"])
 def test_a_violation_is_foretold(tmp_path: Path, state_map: str, seed: int) -> None:
     """A choice is marked if and only if it violates a property."""
@@ -136,14 +133,12 @@ def test_a_violation_is_foretold(tmp_path: Path, state_map: str, seed: int) -> N
         assert choice["is_violation"] == bool(answer["new"]), choice
 
 
-@pytest.mark.long
 def test_each_event_of_a_system_can_happen(tmp_path: Path) -> None:
     clicks = [click for seed in range(8) for click in random_clicks(explore_lock(tmp_path), seed, 50)]
 
     assert len(clicks) > 100
 
 
-@pytest.mark.extended
 def test_a_search_appends_the_lines_that_it_found(tmp_path: Path) -> None:
     explorer = explore(tmp_path, state_map="forgets_vote_on_restart")
 
@@ -213,7 +208,6 @@ def test_a_system_shows_its_fields_and_events(tmp_path: Path) -> None:
     assert [message["deliveries"][0]["line"] for message in server["messages"]] == ["deliver Acquire ann -> server 1"]
 
 
-@pytest.mark.extended
 def test_an_event_that_would_violate_a_property_says_so(tmp_path: Path) -> None:
     explorer = explore_lock(tmp_path)
     answer = search(explorer, bounds={"wishes": 3, "releases": 2, "duplicates": 1})
@@ -236,7 +230,6 @@ def test_a_reason_leaves_out_the_states_that_the_page_shows(tmp_path: Path) -> N
     assert view["broken"] == [{"name": "nobody_waits", "reason": "it returned False"}]
 
 
-@pytest.mark.extended
 def test_a_search_of_a_system_ends_in_a_file(tmp_path: Path) -> None:
     explorer = explore_lock(tmp_path)
 

@@ -32,7 +32,6 @@ def check(file: LoadedFile, line: int, message: str) -> None:
     assert not file.instances
 
 
-@pytest.mark.slow_cases("nested calls")
 @pytest.mark.parametrize(
     ("body", "line", "message"),
     [
@@ -55,7 +54,6 @@ def test_a_body_that_asks_for_too_much(body: str, line: int, message: str) -> No
         check(loaded(body), line, message)
 
 
-@pytest.mark.slow_cases("assumptions", "pairwise")
 @pytest.mark.parametrize(
     ("header", "line", "message"),
     [
@@ -100,7 +98,6 @@ def test_files_that_use_each_other(tmp_path: Path) -> None:
         assert [one.message for one in load(top, text=text.format(9)).errors] == ["more than 50 files are used"]
 
 
-@pytest.mark.slow
 def test_many_short_lines() -> None:
     """Recorded output and comments take a time that grows with the file, not with its square."""
     with limited(LOAD_S):
@@ -160,7 +157,6 @@ def test_clients_are_no_servers() -> None:
     assert loaded("isolate c1\npartition c1 s1 | s2 s3\ncut c1 -> s1\nheal c1 | s1").ok
 
 
-@pytest.mark.slow
 def test_damaged_files() -> None:
     """The short form of `benchmarks/fuzz_scenarios.py`."""
     tally = fuzz(count=60, seed=20)

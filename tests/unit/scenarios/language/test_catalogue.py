@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import pytest
-
 from scenarios.language.loader import load
 from scenarios.raft.catalogue import coverage, entries, exceptions
 from scenarios.raft.vocabulary import BUILT_IN_RAFT
@@ -48,7 +46,6 @@ def covers(path: Path) -> tuple[str, ...]:
     return load(path, text=f"{header}\n").header.covers
 
 
-@pytest.mark.extended
 def test_every_entry_has_a_scenario_or_a_reason() -> None:
     """Of our own list and of etcd's files, whatever needs only what is built; at most ten have a reason instead."""
     written = {identity for path in LIBRARY.rglob("*.scenario") for identity in covers(path)}

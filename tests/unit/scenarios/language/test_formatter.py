@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 
-import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -93,7 +92,6 @@ def _blanks(gap: str, count: int) -> str:
     return gap if gap.strip() else " " * (max(1, count) if gap else count)
 
 
-@pytest.mark.extended
 @given(mutated())
 @settings(max_examples=examples(150), deadline=None)
 def test_formatting_keeps_the_tree_and_is_idempotent(case: tuple[str, str, str]) -> None:

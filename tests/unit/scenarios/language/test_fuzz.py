@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -15,8 +14,6 @@ from scenarios.raft.vocabulary import BUILT_IN_RAFT
 from tests.example_counts import examples
 
 from .support import CORPUS, FILES
-
-pytestmark = pytest.mark.extended
 
 WORDS = sorted(
     {word for file in CORPUS for word in file.read_text(encoding="utf-8").split()}
@@ -80,7 +77,6 @@ def test_real_files_with_a_piece_replaced(text: str, data: st.DataObject) -> Non
     check(text[:start] + data.draw(st.one_of(st.text(max_size=5), st.sampled_from(WORDS))) + text[end:])
 
 
-@pytest.mark.slow
 def test_deep_nesting() -> None:
     """Nesting that would exhaust the stack is an error like any other."""
     check("scenario: deep\nservers: 3\n\nexpect " + "not " * 5000 + "quiet")

@@ -148,8 +148,6 @@ def test_a_line_from_memory_leads_to_one_that_works(line: str, right: str | None
     assert right is None or loaded(BEGINNING + right).ok
 
 
-@pytest.mark.extended
-@pytest.mark.long_cases("system: raft\\nservers: 4")
 @pytest.mark.parametrize("header", ["servers: 3", "system: raft\nservers: 4"])
 def test_each_line_that_is_suggested_for_a_verb_of_another_tool_is_read(header: str) -> None:
     verbs = [words.split()[-1] for table in (WORDS["verb"], SYNONYMS["verb"], OTHER_LINES) for words in table.values()]

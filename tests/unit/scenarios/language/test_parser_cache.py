@@ -38,7 +38,6 @@ def read_files():
     return [repr(load(path).instances) for path in CORPUS], render_all(loaded(WRONG_LINES).diagnostics)
 
 
-@pytest.mark.extended
 def test_a_loaded_parser_reads_and_refuses_what_a_new_one_does(loads):
     built = read_files()
     assert not loads

@@ -80,7 +80,6 @@ def project(tmp_path, monkeypatch):
     return tmp_path
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("system", ["builtin", None])
 @pytest.mark.parametrize(
     "lines",
@@ -98,15 +97,12 @@ def test_a_minimal_adapter_agrees_with_the_built_in_raft(project, system, lines)
     assert (outcome_of(result), [*result.instances[0].warnings]) == ("pass", [])
 
 
-@pytest.mark.extended
 @pytest.mark.usefixtures("project")
 def test_a_read_that_a_follower_discards_is_redirected(run):
     assert run("elect s1; settle; client c1 get x to s3 => redirected s1", None) == "pass"
 
 
-@pytest.mark.long_cases("pytest --scenario-state-map")
 @pytest.mark.parametrize("words", ["pytest --scenario-state-map", "raftframe run --workers=1 --mutant"])
-@pytest.mark.extended
 def test_a_mutant_is_refused_for_the_system_of_a_project(project, words):
     (project / "a.scenario").write_text("scenario: a\nelect s1\n")
     program, *options = words.split()
@@ -150,11 +146,6 @@ def test_get_finds_a_stale_read(run):
     assert run(lines, None, state_map="reads_without_a_quorum").startswith("fail")
 
 
-@pytest.mark.extended
-@pytest.mark.long_cases(
-    "snapshot s1; compact s1; expect s1.snapshot == s1.applied and s1 has a and s1.log contains"
-    " a-checker.raft.adapter.builtin:raft"
-)
 @on_both
 @pytest.mark.parametrize(
     "lines",
@@ -259,8 +250,6 @@ def test_the_scenarios_of_the_tutorial_run_on_the_raft_of_init(tmp_path, raft_of
         assert outcome_of(run_file(tmp_path / name, system=raft_of_init)) == "pass"
 
 
-@pytest.mark.extended
-@pytest.mark.long_cases("False-1 failed")
 @pytest.mark.parametrize(("guard", "summary"), [("count > state.free", "pass: 2 passed"), ("False", "1 failed")])
 def test_the_project_of_the_tutorial_runs_on_the_raft_of_init(tmp_path, raft_of_init, guard, summary):
     CliRunner().invoke(raftframe, ["init"])
@@ -301,8 +290,6 @@ def test_a_request_that_the_raft_cannot_take_is_an_error(run, raft_of_init, line
     assert run(lines, raft_of_init, f"format: 3\nrequires: {feature}").startswith("skip")
 
 
-@pytest.mark.long
-@pytest.mark.extended
 def test_the_built_in_raft_passes_the_conformance_suite_directly():
     paths = [path for path in sorted(FOLDER.glob("*/*.scenario")) if path.parent.name != "lib"]
 
@@ -312,8 +299,7 @@ def test_the_built_in_raft_passes_the_conformance_suite_directly():
     assert outcomes == {"pass", *(f"skip requires {feature}, which this system lacks" for feature in lacking)}
 
 
-@pytest.mark.long_cases("None-pass-udp")
-@pytest.mark.parametrize("mode", ["sim", "threads", pytest.param("udp", marks=pytest.mark.extended)])
+@pytest.mark.parametrize("mode", ["sim", "threads", "udp"])
 @pytest.mark.parametrize(("mutant", "verdict"), [(None, "pass"), ("ignores_candidate_log", "fail")])
 def test_a_file_for_any_raft_runs_in_every_mode(run, mode, mutant, verdict):
     lines = "elect s1; isolate s3; client c1 write to s1 => ok; heal; elect s3 by s2 => refused"
@@ -330,7 +316,6 @@ def test_a_typo_in_a_folder_is_no_skip_on_the_built_in_raft(project):
     assert result.exit_code == 2 and "did you mean `term`" in result.output
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("system", ["builtin", None])
 @pytest.mark.parametrize(
     ("before", "block"),
@@ -349,7 +334,6 @@ def test_a_saved_condition_fails_again_on_the_same_system(project, run, system, 
     assert result.is_bug and ("built-in" in result.system_info.system) == (system == "builtin")
 
 
-@pytest.mark.extended
 def test_a_saved_condition_passes_once_the_bug_is_fixed(project, run):
     lines = "elect s1; isolate s3; client c1 write => ok; settle; heal; explore;   vary timeout s3, deliver"
     run(f'{lines};   never s2.vote == s3;   on violation write "saved/"', "builtin", state_map="ignores_candidate_log")
@@ -359,7 +343,6 @@ def test_a_saved_condition_passes_once_the_bug_is_fixed(project, run):
     assert outcome_of(run_file(path, state_map="none")) == "pass"
 
 
-@pytest.mark.extended
 @on_both
 def test_a_search_finds_a_command_in_a_snapshot(run, system):
     lines = "elect s1; exchange; client c1 write to s1 as w; explore;   vary deliver, compact s1"
@@ -368,7 +351,6 @@ def test_a_search_finds_a_command_in_a_snapshot(run, system):
     assert run(lines, system, "format: 3\nrequires: snapshots") == "pass"
 
 
-@pytest.mark.extended
 @on_both
 def test_a_random_search_reads_commands(run, system):
     lines = "elect s1; client c1 write to s1 as w; explore;   limit runs 5;   never s1 has committed w"
@@ -386,7 +368,6 @@ def test_a_violated_never_shows_its_values(run, lines):
     assert re.search("forbidden condition is true.*s3.term is 1", run(lines, None))
 
 
-@pytest.mark.extended
 @pytest.mark.usefixtures("project")
 def test_check_takes_the_built_in_raft_by_name():
     flags = "--system builtin --mutant votes_for_everybody --runs 50 --trace t.json"

@@ -8,8 +8,6 @@ from checker.views import render_html, render_text
 from raftframe import StandardStateMap
 from scenarios.runner.files import run_file
 
-pytestmark = pytest.mark.extended
-
 
 class OnlyS3Commits:
     def may_commit(self, state, index):

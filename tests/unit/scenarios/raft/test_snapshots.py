@@ -28,7 +28,6 @@ def test_a_line_without_an_effect_is_an_error(lines: str, says: str) -> None:
     fails(lines, "action", says, header=NEEDS)
 
 
-@pytest.mark.extended
 def test_an_exploration_varies_snapshots() -> None:
     """At any moment, at any server, as often as the limit says."""
     passes(

@@ -25,6 +25,11 @@ JOBS = f"system: {SYSTEMS}:dispatcher"
 TWO_JOBS = 'hand out at "to" (to 7)\n' * 2
 
 
+def without_folder(value):
+    """Return an id that is the same in each checkout, because durations are recorded by id."""
+    return value.replace(str(SYSTEMS), SYSTEMS.name) if isinstance(value, str) else None
+
+
 @pytest.fixture
 def run(tmp_path):
     def run(header, steps):
@@ -35,8 +40,6 @@ def run(tmp_path):
     return run
 
 
-@pytest.mark.extended
-@pytest.mark.slow_cases("header0-steps0")
 @pytest.mark.parametrize(
     ("header", "steps"),
     [
@@ -84,6 +87,7 @@ def run(tmp_path):
             'explore\n  vary deliver, "hand out"\n  limit jobs 2\n  sometimes 7.done == [0 1]',
         ),
     ],
+    ids=without_folder,
 )
 def test_a_scenario_passes_and_lint_accepts_it(run, header, steps):
     result = run(header, steps)
@@ -93,7 +97,6 @@ def test_a_scenario_passes_and_lint_accepts_it(run, header, steps):
     assert load(result.path).ok
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("header", "steps", "check", "words"),
     [
@@ -128,6 +131,7 @@ def test_a_scenario_passes_and_lint_accepts_it(run, header, steps):
         ),
         (f"{JOBS}\neventually: {SYSTEMS}:served", "settle", "vacuous", "add an `explore`"),
     ],
+    ids=without_folder,
 )
 def test_a_failure_names_its_cause(run, header, steps, check, words):
     first = run(header, steps).instances[0].failures[0]
@@ -149,6 +153,7 @@ def test_a_failure_names_its_cause(run, header, steps, check, words):
         ("system: pytest:console_main", "settle", "a header calls only your own functions", ""),
         ("system: os:abort", "settle", "a module of Python itself", ""),
     ],
+    ids=without_folder,
 )
 def test_a_mistake_is_an_error_before_anything_runs(run, header, steps, message, hint):
     (error,) = run(header, steps).errors
@@ -187,8 +192,6 @@ def test_the_option_system_replaces_the_header(call, tmp_path):  # noqa: F811
         assert code == (0 if command == "show" else 1)
 
 
-@pytest.mark.extended
-@pytest.mark.long_cases("--eventually-served-jobs=1")
 @pytest.mark.parametrize(
     ("option", "name", "bounds"), [("--invariant", "in_order", "jobs=2"), ("--eventually", "served", "jobs=1")]
 )
@@ -200,7 +203,6 @@ def test_a_counterexample_is_a_scenario_that_fails(call, tmp_path, option, name,
     assert run_file(tmp_path / "out" / "found.scenario").instances[0].failures[0].check == name
 
 
-@pytest.mark.extended
 def test_a_counterexample_passes_with_a_warning_when_its_run_is_impossible(call, tmp_path):  # noqa: F811
     words = ("--system", f"{SYSTEMS}:dispatcher", "--invariant", f"{SYSTEMS}:in_order", "--bound", "jobs=2")
     call("check", *words, "--write", "found.scenario")
@@ -213,7 +215,6 @@ def test_a_counterexample_passes_with_a_warning_when_its_run_is_impossible(call,
     assert "the run diverges from the counterexample here" in result.warnings[0].message
 
 
-@pytest.mark.extended
 def test_a_session_executes_every_line_that_it_offers():
     session = ScenarioSession.of_system(f"{SYSTEMS}:dispatcher")
     session.execute('hand out at "to" (to 10.0.0.1:80)')
@@ -263,7 +264,6 @@ def test_a_system_that_takes_commands_gets_their_text():
     assert session.cluster.servers["ann"] == (("c2", 'move 007 to bob 7 {"a": "b  c"}'),)
 
 
-@pytest.mark.extended
 @settings(max_examples=60, derandomize=True, deadline=None)
 @given(st.lists(st.sampled_from([*'"#$()[{\\ \n,é', "to", " to ", " at ann", "x", "=>"]), max_size=6).map("".join))
 def test_the_recorded_line_of_a_command_sends_the_same_command(text):

@@ -62,7 +62,6 @@ def test_the_users_sentence_needs_only_a_title():
     assert not result.warnings
 
 
-@pytest.mark.extended
 def test_pause_on_runs_until_the_message_waits():
     passes(
         "elect\npause on AppendEntriesResponse to leader\n"
@@ -108,7 +107,6 @@ PIECES = st.sampled_from(
 )
 
 
-@pytest.mark.extended
 @settings(max_examples=60, derandomize=True, deadline=None)
 @given(st.lists(PIECES, max_size=6).map("".join))
 def test_every_text_can_be_written_as_a_command(command):
@@ -123,7 +121,6 @@ def test_variables_and_strings_in_a_command_keep_their_meaning():
     assert sent(passes('elect\nlet n = 7\nclient c1 put key$n "a  b" s1.term', header=ECHO)) == "put key7 a  b 1"
 
 
-@pytest.mark.extended
 def test_conditions_read_the_application():
     steps = "elect\nclient c1 reserve A 1 => ok\neventually all.applied == 2\n"
 

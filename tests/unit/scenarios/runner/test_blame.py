@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import pytest
-
 from checker.traces.trace import StepKind
 from scenarios.runner import InstanceResult
 
@@ -87,7 +85,6 @@ def test_a_wrong_answer_is_marked_where_it_was_given() -> None:
     assert any("c2#" in output for output in result.trace.steps[step - 1].outputs)
 
 
-@pytest.mark.extended
 def test_the_trace_of_a_failed_exploration_is_the_run_that_it_found() -> None:
     """From the first step of the scenario to the one that breaks the property, in one numbering."""
     result = fails(f"timeout s1\ntimeout s2\n{RACE}", "election_safety", header=STALE)
@@ -104,7 +101,6 @@ def test_the_trace_of_a_failed_exploration_is_the_run_that_it_found() -> None:
         assert step.message is None or sent[step.message].target == step.actor
 
 
-@pytest.mark.extended
 def test_a_run_goes_on_after_a_failed_exploration() -> None:
     """Later steps are in the log that `--check-determinism` compares, but not in the trace of the violation."""
     result = run(f"timeout s1\ntimeout s2\n{RACE}\ntimeout s3\nexpect s3.term == 7", header=STALE)

@@ -29,8 +29,6 @@ ENDLESS = {
 }
 
 
-@pytest.mark.extended
-@pytest.mark.slow_cases("timeouts of nothing")
 @pytest.mark.parametrize("name", ENDLESS)
 def test_a_run_has_so_many_steps_and_no_more(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """An action that would take more fails, and says so; scanning all messages after each step is no way around."""
@@ -77,8 +75,6 @@ def test_a_client_that_reaches_nobody_gives_up(before: str) -> None:
     assert result.verdict is Verdict.FAIL
 
 
-@pytest.mark.extended
-@pytest.mark.slow_cases("states 2000")
 @pytest.mark.parametrize("limit", ["time 1s", "states 2000"])
 def test_a_search_of_a_huge_space_is_cut(limit: str) -> None:
     """Five servers, everything may happen, no budget but time or states: unknown, and by what."""
@@ -90,7 +86,6 @@ def test_a_search_of_a_huge_space_is_cut(limit: str) -> None:
     assert result.verdict is Verdict.UNKNOWN and "was cut by max_" in result.reason
 
 
-@pytest.mark.extended
 def test_pictures_of_long_runs_take_time_in_proportion() -> None:
     """Ten times the steps may not take a hundred times as long: this once hid as a run that never ended."""
     seconds = []

@@ -54,11 +54,6 @@ def test_steps_that_do_not_repeat_can_be_tried() -> None:
     passes("try repeat forever\n  timeout s1\n  settle\neventually always s1 is leader\nexpect s1.term == 1")
 
 
-@pytest.mark.extended
-@pytest.mark.long_cases(
-    "settle\\nexplore\\n  vary deliver, timeout\\n  eventually always {}-eventually always some leader\\n",
-    "settle\\nexplore\\n  vary deliver, timeout\\n  whenever no leader eventually {}-eventually some leader\\n",
-)
 @pytest.mark.parametrize(
     ("search", "last_lines"),
     [

@@ -52,7 +52,6 @@ def result_of(tmp_path):
     return result
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("invariant", ["gets_nothing", "never_counts", "sees_nothing"])
 @pytest.mark.parametrize("options", ["vary deliver, restart", "limit runs 100"])
 def test_a_search_restarts_a_crashed_object(result_of, invariant, options):

@@ -100,7 +100,6 @@ def run(tmp_path, monkeypatch):
     return run
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("rewrite", "bounds", "code"),
     [
@@ -118,7 +117,6 @@ def test_a_search_reaches_the_writes_of_a_restart(call, rewrite, bounds, code):
     assert found == code and RESTART_GAP not in out and "no_handler_error violated" not in out, out
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(("rewrite", "warns"), [("in_place", True), ("len", False)])
 def test_without_the_opt_in_a_pass_warns_if_a_restart_writes(call, rewrite, warns):
     code, out = search(call, program(rewrite, is_on=False).replace("os.sync()", ""), "restarts=1 tears=1")
@@ -126,25 +124,10 @@ def test_without_the_opt_in_a_pass_warns_if_a_restart_writes(call, rewrite, warn
     assert (code, RESTART_GAP in out) == (0, warns) and "edition: none" in out
 
 
-@pytest.mark.extended
 def test_a_finding_of_random_simulation_is_saved_and_fails_until_the_fix(call, tmp_path):
     check_round_trip(call, tmp_path, Case(program("in_place"), program("atomically"), (*FLAGS, "--runs=100")))
 
 
-@pytest.mark.long_cases(
-    "atomically-pass-crash-asyncio",
-    "atomically-pass-crash-threads",
-    "atomically-pass-fail-asyncio",
-    "atomically-pass-fail-threads",
-    "atomically-pass-power_failure-asyncio",
-    "atomically-pass-power_failure-threads",
-    "in_place-fail-crash-asyncio",
-    "in_place-fail-crash-threads",
-    "in_place-fail-fail-threads",
-    "in_place-fail-power_failure-asyncio",
-    "in_place-fail-power_failure-threads",
-)
-@pytest.mark.extended
 @pytest.mark.parametrize("runtime", MAKES)
 @pytest.mark.parametrize("fault", ["crash", "power_failure", "fail"])
 @pytest.mark.parametrize(("rewrite", "verdict"), [("in_place", "fail"), ("atomically", "pass")])
@@ -173,7 +156,6 @@ def test_a_sweep_that_would_miss_writes_is_a_mistake(run, is_on, lines, hint):
     assert hint in run(program("atomically", is_on=is_on), lines).cause.violation.reason
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("block", ["crash s2", "crash s2\n  restart s2"])
 @pytest.mark.parametrize(
     ("change", "verdict"), [("file.write_bytes(file.read_bytes())", "fail"), ("os.fsync(os.open(file, 0))", "pass")]
@@ -200,7 +182,6 @@ def test_a_bound_on_disk_faults_names_their_opt_in(call):
     assert code == 2 and "disk_faults=True" in out and "terms" not in out
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("rewrite", "bounds", "warns"),
     [("atomically", "tears=1", True), ("atomically", "save=1", False), ("len", "tears=1", False)],

@@ -39,7 +39,6 @@ def written(files: dict[str, str]) -> None:
         Path(name).write_text(text, encoding="utf-8")
 
 
-@pytest.mark.slow_cases("udp")
 @pytest.mark.parametrize("mode", ["sim", "threads", "udp"])
 def test_each_folder_has_its_own_modules(call: Call, mode: str) -> None:
     """Modules of one name in several folders are not mixed up, nor are those that they import, at once or later."""

@@ -74,7 +74,6 @@ def run(tmp_path, monkeypatch):
     return run
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("is_random", [False, True])
 @pytest.mark.parametrize(
     ("system", "tears", "power_failures", "verdict"),
@@ -91,7 +90,6 @@ def test_a_search_needs_both_faults_to_lose_power_at_a_write(is_random, system, 
     assert any(kind.name in report.happened for kind in POWER_FAILURE_KINDS) == bool(tears and power_failures)
 
 
-@pytest.mark.extended
 def test_a_finding_is_written_as_a_scenario_that_fails_until_the_fix(run):
     names = ["--system", f"{__name__}:hasty", "--invariant", f"{__name__}:has_a_value"]
 
@@ -104,7 +102,6 @@ def test_a_finding_is_written_as_a_scenario_that_fails_until_the_fix(run):
     assert run_file("c.scenario").exit_code == 0
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("line", "system", "notes"),
     [
@@ -123,7 +120,6 @@ def test_a_sweep_tries_each_loss_at_each_write(run, line, system, notes):
     assert result.verdict.value == ("fail" if notes else "pass")
 
 
-@pytest.mark.extended
 def test_a_sweep_goes_on_after_the_last_loss_of_a_write(run):
     result = run('sweep power_failure ann\n  save ann\nrestart ann\nexpect ann.found != "new"', "careful")
 
@@ -140,7 +136,6 @@ def test_an_event_of_the_user_keeps_its_name(run):
     assert run('power_failure after write 1 at ann\nexpect ann.found == "own"', "own_event").verdict.value == "pass"
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("system", "server", "line"),
     [("own_outage", "ann", "save ann"), ("pending", "ann", "write ann"), ("raft", "s1", "elect s1")],
@@ -157,7 +152,6 @@ def test_a_system_with_its_own_power_failure_gets_none_at_a_write():
     assert armed is None and POWER_FAILURE_KINDS.isdisjoint(own_outage.local_kinds)
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("restart", ["restart", "power_failure"])
 @pytest.mark.parametrize("features", [[], ["crash_points"]])
 def test_an_adapter_needs_both_faults_to_lose_power_at_a_write(restart, features):

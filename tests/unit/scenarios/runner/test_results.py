@@ -104,7 +104,6 @@ def test_to_line(tmp_path: Path) -> None:
     assert run_file(file).instances[0].verdict is Verdict.FAIL
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("options", ["network=jitter", "network=steady"])
 def test_the_same_choices_give_the_same_bytes(options: str) -> None:
     """Two runs with the same seed have the same log; another seed has another one."""

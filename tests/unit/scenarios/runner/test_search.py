@@ -16,8 +16,6 @@ from scenarios.runner.setting_up import dialect_of
 
 from .support import fails, passes, run
 
-pytestmark = pytest.mark.extended
-
 DUEL = """timeout s1
 timeout s2
 explore duel

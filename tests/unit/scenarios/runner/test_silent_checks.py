@@ -301,7 +301,6 @@ def test_in_format_1_nothing_happens_in_a_search_without_vary():
     assert result.explorations[0].states == 1 and "add `vary`" in warnings_of(result)
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("header", ["", "format: 2\n"])
 def test_a_search_without_vary_says_how_to_leave_out_the_events_of_its_failure(header):
     fails(RACE, "never (line 5.1)" if not header else "never (line 6.1)", "`limit timeouts 0`", header=header)

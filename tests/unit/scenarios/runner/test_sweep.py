@@ -101,7 +101,7 @@ def sweeps_of(result):
 @pytest.mark.parametrize("found", ["a", "ab", "abc"])
 @pytest.mark.parametrize(
     "system",
-    ["pending", *(pytest.param(name, marks=pytest.mark.extended) for name in ("files", "coroutines", "database"))],
+    ["pending", "files", "coroutines", "database"],
 )
 def test_a_failure_names_its_crash_point(run, system, found):
     result = run(f'sweep crash ann\n  write ann\nrestart ann\nexpect ann.found != "{found}"', system)
@@ -134,14 +134,13 @@ def test_a_known_bug_need_show_at_only_one_point(run):
     assert [run(f'{text}"{found}"', "pending").verdict for found in ("ab", "x")] == ["known-bug", "fail"]
 
 
-@pytest.mark.parametrize("system", ["pending", pytest.param("files", marks=pytest.mark.extended)])
+@pytest.mark.parametrize("system", ["pending", "files"])
 def test_a_failed_write_stores_nothing(run, system):
     result = run('sweep fail ann\n  write ann\nrestart ann\nexpect ann.found != "ac"', system)
 
     assert sweeps_of(result) == ["sweep: write 2 of ann fails"]
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("system", "text"),
     [
@@ -172,7 +171,6 @@ def test_a_malformed_sweep_is_an_error(run, text, message):
     assert run(text, "pending") == message
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(("system", "code"), [("files", 0), ("faulty", 1), ("pending", 1)])
 def test_a_search_crashes_within_a_step_only_with_disk_faults(run, system, code):
     names = ["--system", f"{__name__}:{system}", "--invariant", f"{__name__}:is_never_torn"]
@@ -183,7 +181,6 @@ def test_a_search_crashes_within_a_step_only_with_disk_faults(run, system, code)
     assert code == 0 or run_file("b.scenario").instances[0].cause.check == "is_never_torn"
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("system", ["files", "pending"])
 def test_a_search_continues_from_each_crash_point(run, system):
     search = 'explore\n  vary write, restart\n  limit depth 2\n  never ann.found == "ab"\n  on violation write "found/"'
@@ -199,7 +196,6 @@ def test_disk_faults_need_the_standard_restart():
         ObjectSystem(["ann"], Journal, events={"restart": Journal.write}, disk_faults=True)
 
 
-@pytest.mark.extended
 def test_an_adapter_has_no_new_fault_until_it_opts_in():
     off, on = deployed_rafts.adapt(storage_mutants.Durable), storage_mutants.durable
     budgets = {"tears", "failed_writes", "misdirected"}

@@ -101,7 +101,6 @@ def test_it_works(steps: str) -> None:
     passes(steps)
 
 
-@pytest.mark.extended
 def test_a_lasting_condition_is_watched_for_a_while() -> None:
     """The condition holds now, but no longer than until the next election."""
     fails("eventually always no leader", "eventually", "s1 leads")

@@ -48,10 +48,7 @@ def on_ray(workers: int, **options: Any) -> Report:
     return check(raft_core(3), strategy=Distributed(workers), **options)
 
 
-@pytest.mark.slow_cases("2")
-@pytest.mark.parametrize(
-    "workers", [pytest.param(1, marks=pytest.mark.slow), 2, pytest.param(3, marks=pytest.mark.slow)]
-)
+@pytest.mark.parametrize("workers", [1, 2, 3])
 @pytest.mark.usefixtures("cluster")
 def test_counts(workers: int) -> None:
     """States, transitions and depth are exact for any number of workers, and each holds its share."""
@@ -63,7 +60,6 @@ def test_counts(workers: int) -> None:
     assert len({holding.process for holding in report.worker_stats} | {os.getpid()}) == workers + 1
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ["a violation", "fifo"])
 @pytest.mark.usefixtures("cluster")
 def test_it_is_the_search_in_shares(name: str) -> None:
@@ -73,7 +69,6 @@ def test_it_is_the_search_in_shares(name: str) -> None:
     )
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("cluster")
 def test_a_limit_is_told() -> None:
     """A limit that is hit makes the verdict unknown, and is named."""
@@ -83,7 +78,6 @@ def test_a_limit_is_told() -> None:
     assert report.states == 20_000
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("cluster")
 def test_whoever_asks_for_the_end_is_told_what_was_found() -> None:
     """As Ctrl-C does."""
@@ -95,7 +89,6 @@ def test_whoever_asks_for_the_end_is_told_what_was_found() -> None:
     assert report.states > 1
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("cluster")
 def test_a_worker_that_dies_is_missed(monkeypatch: pytest.MonkeyPatch) -> None:
     """The search ends with a sentence that says who died, what is lost with it, and what to do."""
@@ -118,7 +111,6 @@ def test_a_worker_that_dies_is_missed(monkeypatch: pytest.MonkeyPatch) -> None:
         on_ray(2, **TWO_TIMEOUTS, stop=kill_one)
 
 
-@pytest.mark.extended
 def test_a_worker_that_never_answers_ends_the_search(cluster: RayCluster, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ray_pool, "LONGEST_ANSWER_S", 0.1)
 
@@ -135,7 +127,6 @@ def test_a_worker_that_never_answers_ends_the_search(cluster: RayCluster, monkey
         on_ray(1, **TWO_TIMEOUTS)
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("cluster")
 def test_more_workers_than_processors_are_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     """Else the search would wait for ever."""
@@ -145,7 +136,6 @@ def test_more_workers_than_processors_are_refused(monkeypatch: pytest.MonkeyPatc
         on_ray(PROCESSORS + 1, **TWO_TIMEOUTS)
 
 
-@pytest.mark.slow
 def test_a_local_cluster_has_no_api_server_that_would_query_cloud_metadata(cluster):
     processes = cluster.ray._private.worker._global_node.all_processes
 
@@ -169,7 +159,6 @@ def test_without_ray_there_is_a_sentence(monkeypatch: pytest.MonkeyPatch) -> Non
         on_ray(2, **TWO_TIMEOUTS)
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("cluster")
 def test_raft_by_the_command(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
     """`raftframe check --engine ray` explores the protocol, of which no worker runs a line, and says what each held."""
@@ -186,7 +175,6 @@ def test_raft_by_the_command(monkeypatch: pytest.MonkeyPatch, capsys: pytest.Cap
     assert "2 workers on 1 machine" in out
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("cluster")
 def test_workers_share_the_sampled_runs_of_an_adapted_raft() -> None:
     raft = small_raft.raft
@@ -197,7 +185,6 @@ def test_workers_share_the_sampled_runs_of_an_adapted_raft() -> None:
     assert report.sampling.runs >= 40
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("cluster")
 def test_the_seed_of_a_worker_repeats_its_finding_without_ray() -> None:
     arguments = open_arguments(find_mutant("commits_unverified_entries"), is_planted=True)
@@ -209,7 +196,6 @@ def test_the_seed_of_a_worker_repeats_its_finding_without_ray() -> None:
     assert again.violations[0].property == found.violations[0].property
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux lists sockets in /proc")
 @pytest.mark.usefixtures("cluster")
 def test_a_local_cluster_listens_on_loopback_only() -> None:
@@ -229,7 +215,6 @@ def test_a_local_cluster_listens_on_loopback_only() -> None:
     assert hosts <= {"0100007F", "0000000000000000FFFF00000100007F", "00000000000000000000000001000000"}
 
 
-@pytest.mark.extended
 def test_a_ray_without_tokens_starts_no_cluster(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("RAY_ADDRESS", raising=False)
     monkeypatch.setattr(ray_pool, "load_ray", lambda: SimpleNamespace(__version__="2.51.1", is_initialized=bool))

@@ -31,19 +31,6 @@ CUT: dict[str, dict[str, Any]] = {
 }
 
 
-@pytest.mark.slow_cases(
-    "a goal",
-    "a violation",
-    "all violations",
-    "drops",
-    "ever-sent",
-    "fifo",
-    "heartbeats",
-    "max_depth",
-    "prune",
-    "sometimes",
-    "the whole space",
-)
 @pytest.mark.parametrize("options", OPTIONS.values(), ids=OPTIONS)
 def test_it_finds_what_the_local_engine_finds(options: dict[str, Any], monkeypatch: pytest.MonkeyPatch) -> None:
     """Counts, verdict, marks and lengths are those of the local engine; all else is the same for 1, 2 and 5 owners."""
@@ -56,7 +43,6 @@ def test_it_finds_what_the_local_engine_finds(options: dict[str, Any], monkeypat
     assert everything(one) == everything(two) == everything(five)
 
 
-@pytest.mark.slow_cases("interrupted", "max_memory_bytes", "max_states", "max_time_s")
 @pytest.mark.parametrize("name", CUT)
 def test_limits_are_told(name: str) -> None:
     """A limit that is hit makes the verdict unknown, and is named; what was found is counted, up to the limit."""
@@ -66,7 +52,6 @@ def test_limits_are_told(name: str) -> None:
     assert 1 <= report.states <= 20_000 if name == "max_states" else 33_051
 
 
-@pytest.mark.slow
 def test_where_a_limit_on_states_cuts_does_not_depend_on_owners() -> None:
     """Nor does what is found before it."""
     one, three = (
@@ -77,7 +62,6 @@ def test_where_a_limit_on_states_cuts_does_not_depend_on_owners() -> None:
     assert one.states == 20_000
 
 
-@pytest.mark.slow
 def test_memory_that_does_not_suffice_is_a_limit(monkeypatch: pytest.MonkeyPatch) -> None:
     """An owner whose visited set is full ends the search, and what was found is told."""
     monkeypatch.setattr(Owner, "_claim", full_after(5))
@@ -99,7 +83,6 @@ def full_after(calls: int) -> Callable[[Owner, UInt64s], UInt8s]:
     return claim_or_not
 
 
-@pytest.mark.slow
 def test_raft_itself() -> None:
     """The protocol, with its default properties and their monitors."""
     options: dict[str, Any] = {"properties": RAFT_PROPERTIES, "bounds": Bounds({"timeouts": 1})}
@@ -111,7 +94,6 @@ def test_raft_itself() -> None:
     assert everything(one) == everything(three)
 
 
-@pytest.mark.slow_cases("forgets_term_on_restart", "forgets_vote_on_step_down")
 @pytest.mark.parametrize("name", ["forgets_vote_on_step_down", "forgets_term_on_restart"])
 def test_a_planted_bug(name: str) -> None:
     """The same property falls, after as many events, and by the same run for one owner and for three."""
@@ -127,7 +109,6 @@ def test_a_planted_bug(name: str) -> None:
     assert (one.violations[0].property, len(one.violations[0].schedule)) == (mutant.breaks, mutant.steps)
 
 
-@pytest.mark.slow
 def test_every_owner_has_its_share() -> None:
     """States, and what travels, are nearly equal between owners, and no state belongs to two."""
     report = check_in_shares(raft_core(3), workers=3, **TWO_TIMEOUTS)
@@ -139,7 +120,6 @@ def test_every_owner_has_its_share() -> None:
     assert report.visited_bytes == sum(holding.visited_bytes for holding in report.worker_stats)
 
 
-@pytest.mark.slow
 def test_there_is_a_largest_number_of_workers() -> None:
     """The message says how many there may be."""
     with pytest.raises(UsageError, match="256 at most"):

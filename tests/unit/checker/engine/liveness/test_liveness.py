@@ -88,7 +88,6 @@ def test_an_actor_that_can_act_does_and_messages_arrive(held: Any) -> None:
     assert (report.verdict, report.not_covered) == ("pass", ())
 
 
-@pytest.mark.extended
 def test_a_loop_is_found() -> None:
     """The run is the shortest: one call and its answer, over and over."""
     report = check(Caller(), properties=[EventuallyAlways(is_idle)])

@@ -97,7 +97,6 @@ PAIR = Pair(np.arange(6, dtype=np.int32).reshape(2, 3), np.array([10, 20]), 100)
 LINE = np.array([3, -1, 7])
 
 
-@pytest.mark.extended
 def test_machine_code_does_what_the_function_says() -> None:
     """Arrays of one and two dimensions, numbers and truths go in, also within tuples, and results of each kind come
     back: the same as from the function as it is written."""
@@ -113,7 +112,6 @@ def test_machine_code_does_what_the_function_says() -> None:
     assert total(PAIR._replace(line=np.empty(0, np.int64)), False) == 15 + 100 + STEP
 
 
-@pytest.mark.extended
 def test_a_packed_tuple_shows_the_current_content_of_its_arrays() -> None:
     """Several times, and what is in its arrays by then is what counts."""
     grid = PAIR.grid.copy()
@@ -178,8 +176,6 @@ print(explore(TlaSpace(3, 1, 0, 0, 0), 1).states, "numba" in sys.modules, "check
 """
 
 
-@pytest.mark.long
-@pytest.mark.slow
 def test_a_second_process_loads_the_cached_code(tmp_path: Path) -> None:
     """The first process compiles; the next one finds the same, and does not even load what compiles. Neither loads what
     a search in one process and in memory has no use for."""
@@ -194,7 +190,6 @@ def test_a_second_process_loads_the_cached_code(tmp_path: Path) -> None:
     assert second.stdout.split() == ["148", "False", "False"]
 
 
-@pytest.mark.slow
 def test_kernels_stay_within_their_arrays(tmp_path: Path) -> None:
     """Compiled code reads array[-1] before the array, not at its end. With numba's checks, the first such index ends
     the process.
@@ -288,7 +283,6 @@ def test_a_file_is_private_if_only_the_user_and_root_can_change_it(
     assert is_private(about, sticky=sticky) is private
 
 
-@pytest.mark.extended
 def test_a_full_disk_leaves_no_file_behind(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """A limit on the size of files stands for the disk."""
     monkeypatch.setenv(FOLDER, str(tmp_path))

@@ -51,7 +51,6 @@ def test_the_default_search_reports_a_shortest_run() -> None:
     assert [report.shortest for report in (full, default, asked)] == [True, True, False]
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("options", "refused", "reason"),
     [
@@ -243,7 +242,6 @@ def test_a_loss_is_covered_by_what_never_arrives(network: str) -> None:
     assert (lossy.verdict, lossy.states) == ("pass", lossless.states)
 
 
-@pytest.mark.extended
 def test_subsumption_leaves_a_third_of_the_states() -> None:
     """Of 3,378,034 states a thousand are kept, a third of what is left without this reduction."""
     report = check(

@@ -67,7 +67,6 @@ def test_a_folder_that_is_a_file(tmp_path: Path) -> None:
         explore(tmp_path / "file")
 
 
-@pytest.mark.extended
 def test_a_disk_without_room_to_spare(tmp_path: Path) -> None:
     """The search ends when less would be left free than was asked for, with what was found until then."""
     report = explore(tmp_path, spare_bytes=1 << 60)
@@ -96,8 +95,6 @@ def test_a_disk_that_is_full(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, al
     assert not list(tmp_path.iterdir())
 
 
-@pytest.mark.extended
-@pytest.mark.slow_cases("SIGINT", "SIGKILL")
 @pytest.mark.parametrize("signal", ["SIGKILL", "SIGINT", "SIGTERM"])
 def test_nothing_is_left(tmp_path: Path, signal: str) -> None:
     """However the process ends, the folder is empty."""

@@ -58,7 +58,6 @@ def known(made: SortedFiles, words: set[int]) -> set[int]:
     return set(asked[marks == 1].tolist())
 
 
-@pytest.mark.extended
 @settings(max_examples=examples(200), deadline=None, derandomize=True)
 @given(batches=BATCHES, others=st.sets(WORD, max_size=60))
 def test_runs_are_a_set(tmp_path_factory: pytest.TempPathFactory, batches: list[set[int]], others: set[int]) -> None:
@@ -74,7 +73,6 @@ def test_runs_are_a_set(tmp_path_factory: pytest.TempPathFactory, batches: list[
     made.close()
 
 
-@pytest.mark.extended
 @settings(max_examples=examples(50), deadline=None, derandomize=True)
 @given(batches=st.lists(st.sets(WORD, min_size=1, max_size=30), min_size=FAN_IN, max_size=FAN_IN))
 def test_merging_keeps_each_word_once(tmp_path_factory: pytest.TempPathFactory, batches: list[set[int]]) -> None:
@@ -90,7 +88,6 @@ def test_merging_keeps_each_word_once(tmp_path_factory: pytest.TempPathFactory, 
     made.close()
 
 
-@pytest.mark.slow_cases("3")
 @pytest.mark.parametrize("many", [3, 20_000])
 def test_runs_of_many_pieces(tmp_path: Path, many: int) -> None:
     """With blocks and pieces as large as they are: a few words, and many, in a run of two pieces and a short one."""

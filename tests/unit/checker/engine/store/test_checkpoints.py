@@ -75,8 +75,6 @@ def killed(folder: Path, at: int, *resume: str, seed: str = "1") -> None:
     assert subprocess.run(words, cwd=ROOT, env=environment, check=False).returncode == -9
 
 
-@pytest.mark.slow
-@pytest.mark.long
 def test_killed_twice_it_comes_to_the_same(tmp_path: Path) -> None:
     """Killed at one level, gone on with, killed again, ended: counts, shortest trace and coverage are the same."""
     killed(tmp_path / "kept", 6)
@@ -88,7 +86,6 @@ def test_killed_twice_it_comes_to_the_same(tmp_path: Path) -> None:
     assert report.violations[0].property == "one_leader"
 
 
-@pytest.mark.extended
 def test_the_latest_counts(tmp_path: Path) -> None:
     """One checkpoint is kept, and it is not the beginning."""
     killed(tmp_path / "kept", 9)
@@ -99,7 +96,6 @@ def test_the_latest_counts(tmp_path: Path) -> None:
     assert {"latest.json", "links.bin", "rows-8.npy", "visited-8.npy"} <= set(files)
 
 
-@pytest.mark.slow
 def test_a_limit_may_be_raised(tmp_path: Path) -> None:
     """A search that a limit on depth ended continues with a higher limit."""
     place = Checkpoint(folder=tmp_path / "kept", every_s=0)
@@ -110,7 +106,6 @@ def test_a_limit_may_be_raised(tmp_path: Path) -> None:
     assert without_times(report) == without_times(exploring())
 
 
-@pytest.mark.slow
 def test_a_search_without_a_checkpoint_begins_anew_in_its_folder(tmp_path: Path) -> None:
     """Killed before its first checkpoint, it begins anew in the same folder."""
     killed(tmp_path / "kept", 1)
@@ -210,7 +205,6 @@ def test_a_damaged_checkpoint_is_refused(tmp_path: Path, name: str) -> None:
         exploring(Checkpoint(folder=tmp_path, resume=True))
 
 
-@pytest.mark.slow
 def test_a_full_disk_loses_nothing_that_was_kept(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """A checkpoint that cannot be written is told, and the one before it still counts."""
     exploring(Checkpoint(folder=tmp_path, every_s=0), limits=Limits(depth=2))
@@ -224,7 +218,6 @@ def test_a_full_disk_loses_nothing_that_was_kept(tmp_path: Path, monkeypatch: py
     assert without_times(report) == without_times(exploring())
 
 
-@pytest.mark.slow
 def test_compact_tables_are_kept_too(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """A search that goes on with tables that are no grids any more comes to the same."""
     monkeypatch.setattr(sparse, "DENSE_BYTES", 1 << 14)

@@ -22,7 +22,6 @@ def put(words: Fingerprints, word: int) -> bool:
     return bool(fresh)
 
 
-@pytest.mark.extended
 def test_growing_in_place_loses_nothing() -> None:
     """After any number of growths every word is found, and no other."""
     chance = random.Random(4)

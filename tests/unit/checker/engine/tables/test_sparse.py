@@ -34,7 +34,6 @@ def written(table: Sparse, writes: list[tuple[tuple[int, int], int]]) -> dict[tu
     return dict(writes)
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("bound", [0, 1 << 12, 1 << 26])
 @settings(max_examples=examples(100), deadline=None, derandomize=True)
 @given(writes=WRITES)
@@ -53,7 +52,6 @@ def test_a_table_is_a_dictionary(bound: int, writes: list[tuple[tuple[int, int],
     assert list(zip(known.row.tolist(), known.column.tolist(), strict=True)) == sorted(expected)
 
 
-@pytest.mark.extended
 @settings(max_examples=examples(50), deadline=None, derandomize=True)
 @given(writes=WRITES)
 def test_compiled_code_reads_what_python_wrote(writes: list[tuple[tuple[int, int], int]]) -> None:
@@ -78,7 +76,6 @@ def test_compiled_code_reads_what_python_wrote(writes: list[tuple[tuple[int, int
     assert np.count_nonzero(rows[1] != UNKNOWN) == len(expected)
 
 
-@pytest.mark.extended
 def test_a_table_becomes_compact_when_its_grid_would_be_too_large() -> None:
     """The switch loses nothing, and what is compact takes a small part of what the grid would."""
     table = Sparse()

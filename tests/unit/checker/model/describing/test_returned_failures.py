@@ -219,12 +219,11 @@ SHOPS = ObjectSystem(["ann", "bob"], Shop, events={"lose": Shop.lose, "delay": S
 SERVICE = Service(SHOPS, KeyValue(), start=Shop.start, clients=1)
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("system", "checked", "strategy"),
     [
         (SHOPS, sound, Full()),
-        pytest.param(SHOPS, sound, Unbounded(seed=1, runs=8, workers=1), marks=pytest.mark.extended),
+        (SHOPS, sound, Unbounded(seed=1, runs=8, workers=1)),
         (SHOPS, Invariant("sound", partial(sound)), Full()),
         (SERVICE, Invariant("sound", sound), Full()),
         (SERVICE, StepRule("sound", lambda _actor, _before, _event, step: step.state.problem()), Full()),

@@ -58,7 +58,6 @@ def shape_of(copied: object, original: object) -> list[object]:
     ]
 
 
-@pytest.mark.extended
 @given(plain)
 def test_a_rebuilt_value_is_what_pickle_makes(value: Any) -> None:
     event = Deliver("somebody", value)

@@ -116,7 +116,6 @@ def test_an_attribute_that_is_called_open_is_no_file(load) -> None:
     assert ReachableCode(load("def step(door): return door.open")["step"]).unknown is None
 
 
-@pytest.mark.slow
 def test_raft_has_the_same_hash_in_every_process_and_after_a_search() -> None:
     program = (
         "import sys; from checker import *; from checker.model.determinism.reachable_code import ReachableCode\n"

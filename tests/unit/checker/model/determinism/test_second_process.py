@@ -19,8 +19,6 @@ from checker.search import hash_seeds
 from checker.search.strategy import Unbounded
 from tests.unit.checker.toys import Counters, Hashing, Steps
 
-pytestmark = pytest.mark.extended
-
 BOUNDS = Bounds({"goes": 3})
 
 
@@ -84,7 +82,6 @@ def test_a_system_that_cannot_be_pickled_is_told() -> None:
     assert "cannot be pickled" in str(report.not_compared)
 
 
-@pytest.mark.slow
 def test_one_process_serves_until_the_code_changes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """A module that is imported again is imported there again."""
     monkeypatch.syspath_prepend(tmp_path)
@@ -120,7 +117,6 @@ class Own(Hashing):
 """
 
 
-@pytest.mark.slow_cases('if __name__ == "__main__":-fail None')
 @pytest.mark.parametrize(
     ("guard", "told"), [('if __name__ == "__main__":', "fail None"), ("if True:", "pass it is defined in a script")]
 )

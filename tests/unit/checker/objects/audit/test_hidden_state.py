@@ -135,7 +135,6 @@ class CountsLate(Toy):
             self.number += OUTSIDE.calls
 
 
-@pytest.mark.extended
 def test_the_first_steps_are_all_tested() -> None:
     """Of the steps of immutable values, a search tests a sample from the beginning."""
     (violation,) = check(system_of(CountsLate), bounds=Bounds({"go": 60})).violations
@@ -143,7 +142,6 @@ def test_the_first_steps_are_all_tested() -> None:
     assert (violation.property, len(violation.schedule)) == ("deterministic_step", 53)
 
 
-@pytest.mark.extended
 def test_of_later_steps_a_sample_is_tested(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(explore, "TESTED_HISTORIES", 10)
     system, bounds = system_of(CountsLate), Bounds({"go": 60})
@@ -217,7 +215,6 @@ class SendsFirst(Toy):
         """Ignore it."""
 
 
-@pytest.mark.extended
 def test_the_reason_names_the_part_of_a_message_that_differs() -> None:
     reason = reason_of(SendsFirst)
 

@@ -86,7 +86,6 @@ def box_system(add):
     return ObjectSystem(["a"], lambda _name, node: Box(node), lambda *_: None, events={"add": event})
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     "add",
     [
@@ -100,7 +99,6 @@ def test_a_step_may_keep_what_it_has_defined(add):
     assert (report.verdict, [found.reason for found in report.violations]) == ("pass", [])
 
 
-@pytest.mark.extended
 def test_make_may_define_the_class_of_its_object():
     def make(_name, _node):
         class Counter:

@@ -16,7 +16,6 @@ from checker.model.determinism.second_process import SWITCH
 from checker.search import hash_seeds
 from checker.simulation.search import _UnboundedSearch
 
-pytestmark = pytest.mark.extended
 BOUNDS = Bounds({"go": 2})
 Side = enum.Enum("Side", "LEFT RIGHT")
 
@@ -72,7 +71,6 @@ def test_a_loop_whose_order_does_not_matter_passes_in_a_system_without_a_name():
     assert failed(system_with(lambda peers: dict.fromkeys(peers, 0))) == []
 
 
-@pytest.mark.long_cases("700001", "700002")
 @pytest.mark.parametrize("seed", hash_seeds.SEEDS[:2])
 def test_a_choice_is_found_even_with_the_seed_of_another_process(seed):
     program = "from tests.unit.checker.objects.audit.test_set_order import *; print(*failed(first), *failed(refusing))"
@@ -83,7 +81,6 @@ def test_a_choice_is_found_even_with_the_seed_of_another_process(seed):
     assert output.split() == [b"deterministic_step"] * 2
 
 
-@pytest.mark.long
 def test_a_choice_by_one_bit_of_a_hash_is_found():
     assert failed(hashing) == ["deterministic_step"]
 
@@ -145,7 +142,6 @@ def count_up(own):
 starting = ObjectSystem(["a"], make_with_a_choice, events={"go": count_up})
 
 
-@pytest.mark.long_cases("True-full", "True-random")
 @pytest.mark.parametrize("how", [{}, {"strategy": Unbounded(runs=9, workers=1)}], ids=["full", "random"])
 @pytest.mark.parametrize("is_named", [True, False])
 def test_a_choice_in_make_is_not_blamed_on_an_event(is_named, how):

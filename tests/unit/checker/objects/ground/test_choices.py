@@ -52,7 +52,6 @@ def handed_in_reverse(nodes: Mapping[Any, Any]) -> bool:
     return bool(nodes["a"].handed == ["cy", "bob", "ann"])
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("kind", [Dispatcher, WaitingDispatcher])
 def test_each_option_is_explored_from_the_same_state(kind: type[Dispatcher]) -> None:
     system = dispatchers(kind)
@@ -69,7 +68,6 @@ def test_each_option_is_explored_from_the_same_state(kind: type[Dispatcher]) -> 
 dispatcher = dispatchers(Dispatcher)
 
 
-@pytest.mark.extended
 def test_choices_are_repeated_in_another_process(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv(SWITCH, raising=False)
     report = check(dispatcher, bounds=Bounds({"job": 3}))
@@ -258,7 +256,6 @@ class Crowd:
         self.chosen.append(self.node.choose(range(7)))
 
 
-@pytest.mark.extended
 def test_a_step_of_many_choosing_threads_ends_before_it_has_too_many_outcomes() -> None:
     system = ObjectSystem(["a"], Crowd, events={"ring": lambda crowd: crowd.bell.set()})
 

@@ -86,7 +86,6 @@ def test_only_a_builtin_is_patched_as_one():
         raw_memory.builtin_patch(Path().exists, max)
 
 
-@pytest.mark.extended
 def test_no_other_module_touches_raw_memory():
     files = [file for package in ("checker", "scenarios", "raftframe") for file in (ROOT / package).rglob("*.py")]
     raw = re.compile(r"\b(from_address|memmove|memset|string_at)\(|pythonapi|\bpy_object")

@@ -90,9 +90,7 @@ def test_a_pass_of_timers_and_pools_that_ran_in_one_go_names_the_way_to_threads(
     assert 'interleave="locks"' in report.not_explored
 
 
-@pytest.mark.extended
-@pytest.mark.long_cases("PoolHall")
-@pytest.mark.parametrize("kind", [pytest.param(PoolHall, marks=pytest.mark.slow), TimerHall])
+@pytest.mark.parametrize("kind", [PoolHall, TimerHall])
 def test_with_threads_their_race_is_found(kind):
     assert search(halls(kind, interleave="locks")).verdict == "fail"
 

@@ -200,7 +200,6 @@ def test_a_library_counter_in_a_replayed_node_is_refused_until_it_is_in_control(
     assert check(ObjectSystem(["a"], make, events=events, control=["payments"]), bounds=TWICE).verdict == "pass"
 
 
-@pytest.mark.extended
 def test_the_order_of_a_set_fails_although_a_library_has_changed(payments, fresh_process):
     def add(shop):
         payments.PAID.add(1)
@@ -221,12 +220,10 @@ def test_a_counter_of_a_library_is_named(payments):
     assert "steps have changed payments.NUMBERS" in check(system, bounds=Bounds({"pay": 1})).not_explored
 
 
-@pytest.mark.extended
 def test_a_library_in_control_belongs_to_each_node(payments, fresh_process):
     assert check_shop(payments, control=["payments"]).violations[0].property == "paid_first"
 
 
-@pytest.mark.extended
 def test_objects_that_are_nested_too_deeply_are_refused():
     def add(items):
         for _ in range(5_000):
@@ -325,6 +322,5 @@ def test_a_crash_in_c_code_is_a_finding(fresh_process):
 
 
 @needs_fork
-@pytest.mark.slow
 def test_a_loop_in_c_code_is_a_finding(fresh_process, short_limit):
     assert "is blocked in C code" in reason_of(lambda: any(itertools.repeat(0)))

@@ -3,12 +3,8 @@
 import asyncio
 from xml.etree.ElementTree import Element
 
-import pytest
-
 from checker import Local, ObjectSystem
 from checker.model.forward import FORWARD
-
-pytestmark = pytest.mark.extended
 
 
 class Record(Element):

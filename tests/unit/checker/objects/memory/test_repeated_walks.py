@@ -65,8 +65,6 @@ def search(system: ObjectSystem, **budgets: int) -> None:
     assert report.verdict == "pass", report.violations
 
 
-@pytest.mark.extended
-@pytest.mark.long_cases("2")
 @pytest.mark.parametrize("seed", range(16))
 def test_random_classes(seed: int, walks: Counter[str]) -> None:
     search(random_system(seed), go=3, tell=1)
@@ -81,15 +79,12 @@ def test_objects_with_parts_of_all_kinds(make: Callable[[], ObjectSystem], walks
     assert walks["walked"]
 
 
-@pytest.mark.extended
 def test_a_class_of_sets_and_numbers(walks: Counter[str]) -> None:
     search(mutexes, want=2, free=1)
 
     assert walks["repeated"] > 5 * walks["walked"]
 
 
-@pytest.mark.slow
-@pytest.mark.long
 @pytest.mark.skipif(find_spec("pysyncobj") is None, reason="needs pysyncobj")
 def test_a_library(walks: Counter[str]) -> None:
     from examples.pysyncobj.store import three_stores
@@ -160,7 +155,6 @@ def test_each_change_is_noticed(change: Callable[[Any], object], more: int) -> N
     assert contents_of(after) == contents_of(walked)
 
 
-@pytest.mark.extended
 def test_any_sequence_of_edits_gives_the_key_of_a_full_walk(walks: Counter[str]) -> None:
     values = [0, 1, 2, True, False, 1.0, 0.0, -0.0, "", "a", None, (1,), (True,), Instant(1.0), Instant(2.0), [], int]
     part = Part(**{f"a{number}": 0 for number in range(MANY_ATTRIBUTES)})

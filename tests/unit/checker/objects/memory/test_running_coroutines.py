@@ -10,8 +10,6 @@ from pathlib import Path
 
 import pytest
 
-pytestmark = pytest.mark.extended
-
 ROOT = Path(__file__).parents[5]
 PROGRAM = """
 import asyncio, threading

@@ -14,8 +14,6 @@ from checker import Bounds, Deliver, Local, ObjectSystem, Unbounded, check
 from checker.model.system import as_steps
 from scenarios.runner import run_file
 
-pytestmark = pytest.mark.extended
-
 
 class Worker:
     def __init__(self, code):
@@ -70,7 +68,6 @@ HANDLERS = [
 ]
 
 
-@pytest.mark.long_cases("beside_a_daemon-locks", "in_coroutine-locks", "in_timer-locks", "leave-locks")
 @pytest.mark.parametrize(("stop", "interleave"), HANDLERS)
 def test_an_exit_with_zero_flushes_files_and_leaves_the_node_down_until_a_restart(stop, interleave):
     system = system_of(stop, interleave=interleave)
@@ -87,22 +84,6 @@ def test_a_node_that_is_down_loses_its_messages():
     assert after(system_of(Worker.leave, None), Deliver("a", 1), Deliver("a", 2), "restart").found == "left"
 
 
-@pytest.mark.long_cases(
-    "in_coroutine-awaits-0-False",
-    "in_coroutine-awaits-0-True",
-    "in_coroutine-locks-0-False",
-    "in_coroutine-locks-0-True",
-    "in_task-awaits-0-False",
-    "in_task-awaits-0-True",
-    "in_task-locks-0-False",
-    "in_task-locks-0-True",
-    "in_timer-awaits-0-False",
-    "in_timer-locks-0-False",
-    "leave-awaits-0-False",
-    "leave-awaits-0-True",
-    "leave-locks-0-False",
-    "leave-locks-0-True",
-)
 @pytest.mark.parametrize("is_random", [False, True])
 @pytest.mark.parametrize(
     ("stop", "interleave", "code"),
@@ -139,7 +120,6 @@ def test_an_exit_in_a_thread_ends_only_that_thread(stop, interleave):
     assert system.step("a", after(system, "stop", "timer"), Local("work"))
 
 
-@pytest.mark.long_cases("True-left")
 @pytest.mark.parametrize(("is_daemon", "found"), [(False, "left late"), (True, "left")])
 def test_an_exit_waits_for_a_thread_unless_it_is_a_daemon(is_daemon, found):
     def stop(worker):
@@ -203,7 +183,6 @@ servers = ObjectSystem(["a", "b"], listen, events={"call": call})
 threaded_servers = ObjectSystem(["a", "b"], listen, events={"call": call}, interleave="locks")
 
 
-@pytest.mark.long_cases("servers")
 @pytest.mark.parametrize("name", ["servers", "threaded_servers"])
 def test_an_exit_closes_connections_and_ports_in_a_scenario(name, tmp_path):
     ask, path = 'call a\nsettle\nexpect a.answer == "{}"\n'.format, tmp_path / "a.scenario"

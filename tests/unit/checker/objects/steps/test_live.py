@@ -245,8 +245,6 @@ def memory_after_every_500_runs(kind, changes_a_global):
     return sizes
 
 
-@pytest.mark.long_cases("litter-True")
-@pytest.mark.slow
 @pytest.mark.parametrize(("kind", "changes_a_global"), [("litter", True), ("litter", False), ("wait", False)])
 def test_memory_stays_flat_over_many_runs(kind, changes_a_global):
     # A new process, because `tracemalloc` counts an older table as growth when Python reallocates it. Earlier tests
@@ -274,7 +272,6 @@ def states_kept_by_sampled_runs():
     return len(system.states("it"))
 
 
-@pytest.mark.extended
 def test_sampled_runs_without_live_nodes_forget_their_states(monkeypatch):
     kept = states_kept_by_sampled_runs()
     monkeypatch.setattr(sampler, "MOST_KEPT_MOVES", 1)

@@ -69,7 +69,6 @@ def after(system, *kinds):
     return state
 
 
-@pytest.mark.extended
 def test_a_scenario_handles_each_event_a_few_times_however_long_it_is(monkeypatch):
     handled, handle = [], NodeDriver.handle
     monkeypatch.setattr(NodeDriver, "handle", lambda *given: handled.append(None) or handle(*given))
@@ -93,7 +92,6 @@ def test_an_object_of_a_parked_node_dies_when_it_is_dropped():
     assert after(counter_system(), *["add"] * 10, "hold", "drop").count == 1010
 
 
-@pytest.mark.extended
 def test_the_tasks_of_parked_nodes_never_end_in_the_real_world(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(parked, "MAX_PARKED", 1)
@@ -126,8 +124,7 @@ def walk(seed):
     return found
 
 
-@pytest.mark.extended
-@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 12))])
+@pytest.mark.parametrize("seed", range(12))
 def test_parked_nodes_reach_the_states_that_replays_do(seed, monkeypatch):
     monkeypatch.setattr(runner, "LONG_REPLAY", 0)
     with_parking = walk(seed)

@@ -9,8 +9,6 @@ import pytest
 from checker import Bounds, Full, check
 from tests.unit.checker.objects.scribbler import random_system
 
-pytestmark = pytest.mark.extended
-
 BOUNDS = Bounds({"go": 3, "tell": 1, "restarts": 1})
 
 

@@ -7,8 +7,6 @@ import pytest
 from checker import Bounds, ObjectSystem, Unbounded, check
 from checker.objects.steps import undo
 
-pytestmark = pytest.mark.extended
-
 
 class Store:
     def __init__(self, *_):

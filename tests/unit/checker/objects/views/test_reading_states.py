@@ -140,7 +140,6 @@ def test_dates_and_decimals_are_read_as_they_are() -> None:
     assert report.verdict == "pass", report
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("seed", range(4))
 def test_a_snapshot_shows_the_values_of_the_object(seed: int) -> None:
     system, found = random_system(seed), 0

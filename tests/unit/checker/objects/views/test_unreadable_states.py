@@ -16,8 +16,6 @@ import pytest
 from checker import Bounds, Full, ObjectSystem, Unbounded, UsageError, check
 from checker.objects.world.guard import GUARD
 
-pytestmark = pytest.mark.extended
-
 
 def raises(_self):
     raise OSError("closed")
@@ -92,7 +90,6 @@ def search(kind, write=Store.write, properties=(unwritten,), strategy=None, **op
     return check(system, properties=properties, bounds=Bounds({"write": 1}), strategy=strategy or Full())
 
 
-@pytest.mark.long_cases("in_repr-exits", "in_repr-raises")
 @pytest.mark.parametrize(
     ("place", "trouble"),
     [
@@ -116,8 +113,6 @@ def test_random_simulation_reports_it_too(trouble):
     assert "writes: 0 -> 1" in str(report)
 
 
-@pytest.mark.long_cases("write_with_error-KeyError")
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("write", "words"),
     [(Store.write, "written"), (Store.write_with_assert, "written"), (Store.write_with_error, "KeyError")],

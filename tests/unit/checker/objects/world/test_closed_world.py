@@ -82,7 +82,6 @@ CHANGES = {
 }
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("name", CHANGES)
 def test_a_change_reaches_the_copy_of_the_node_only(name, folder):
     report, _ = run(CHANGES[name], files=["data", "real.db"])
@@ -146,7 +145,6 @@ def test_a_real_database_that_was_open_before_is_refused(folder):
         assert database.execute("SELECT count(*) FROM log").fetchone() == (0,)
 
 
-@pytest.mark.extended
 def test_a_real_socket_that_was_open_before_is_refused():
     one, other = socket.socketpair()
     with one, other:

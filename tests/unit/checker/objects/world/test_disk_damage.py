@@ -22,8 +22,6 @@ from examples import small_raft
 from scenarios.cli import raftframe
 from scenarios.runner import run_file
 
-pytestmark = pytest.mark.extended
-
 
 class Process:
     def __init__(self, start):

@@ -118,7 +118,6 @@ INSERT = "INSERT INTO log VALUES (1);"
 WAL = "PRAGMA journal_mode = WAL;"
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("script", "after_power_failure"),
     [
@@ -200,7 +199,6 @@ def test_equal_rows_are_one_state_however_many_commits_made_them(settings, state
     assert (report.verdict, report.states) == ("pass", states)
 
 
-@pytest.mark.extended
 def test_open_cursors_and_transactions_tell_states_apart():
     def make(_name, _node):
         database = sqlite3.connect("log.db")
@@ -226,8 +224,6 @@ def test_connections_that_nobody_closes_make_no_new_states(settings):
     assert check(system, bounds=Bounds({})).states == 3
 
 
-@pytest.mark.long_cases("PRAGMA synchronous = OFF; PRAGMA wal_autocheckpoint = 2;")
-@pytest.mark.slow
 @pytest.mark.parametrize("settings", ["PRAGMA synchronous = OFF; PRAGMA wal_autocheckpoint = 2;", ""])
 def test_states_with_the_same_files_differ_in_whether_their_log_begins_anew(settings):
     def make(_name, _node):
@@ -300,7 +296,6 @@ def test_a_restart_on_a_copy_of_the_disk_gives_the_same_state_as_a_replay():
     assert restarted == system.initial("a")
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("budget", ["tears", "failed_writes"])
 @pytest.mark.parametrize("syncs_folder", [False, True])
 def test_a_fault_before_the_sync_of_the_folder_causes_no_warning(budget, syncs_folder):
@@ -312,7 +307,6 @@ def test_a_fault_before_the_sync_of_the_folder_causes_no_warning(budget, syncs_f
     assert ("but not its folder" in report.not_explored) != syncs_folder
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("syncs_folder", [False, True])
 def test_a_thread_that_is_held_before_the_sync_of_the_folder_causes_no_warning(syncs_folder):
     def save(_thing):

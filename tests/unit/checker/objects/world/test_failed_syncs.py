@@ -130,7 +130,6 @@ def search(system, crash="power_failures", saves=1):
     return check(system, properties=[keeps_what_was_confirmed], bounds=bounds)
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("crash", ["power_failures", "restarts"])
 @pytest.mark.parametrize("on_error", [syncs_again, syncs_another_descriptor, syncs_everything, writes_the_end_again])
 def test_a_second_sync_does_not_store_the_data(on_error, crash):
@@ -140,7 +139,6 @@ def test_a_second_sync_does_not_store_the_data(on_error, crash):
     assert OFF not in missing_opt_ins(system_of(Log, on_error, failed_sync_loses_data=True))
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("store", "argument"),
     [
@@ -155,7 +153,6 @@ def test_code_that_stops_or_writes_again_passes(store, argument):
     assert "failed sync" not in (report.not_explored or "")
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(("on_error", "warns"), [(syncs_again, True), (stops, False)])
 def test_without_the_opt_in_a_sync_after_a_failed_one_gets_a_warning(on_error, warns):
     report = search(Service(system_of(Log, on_error), None))
@@ -164,14 +161,12 @@ def test_without_the_opt_in_a_sync_after_a_failed_one_gets_a_warning(on_error, w
     assert (SYNC_GAP in (report.not_explored or "")) == warns
 
 
-@pytest.mark.extended
 def test_a_mapped_file_loses_nothing_and_gets_a_warning():
     report = search(system_of(MappedLog, stops, failed_sync_loses_data=True))
 
     assert report.verdict == "pass" and MAP_SYNC_GAP in report.not_explored
 
 
-@pytest.mark.extended
 def test_a_sweep_warns_too(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     lines = "sweep fail store\n  save store\nexpect store.file > 0"

@@ -15,8 +15,6 @@ from checker.objects.world.signals import SIGTERM_GAP
 from checker.runs.run import Run
 from checker.workloads import Service
 
-pytestmark = pytest.mark.extended
-
 START = """
 import asyncio, atexit, os, signal, sys, threading, time
 from signal import SIGTERM

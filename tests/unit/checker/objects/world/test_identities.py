@@ -14,8 +14,6 @@ from checker.model.determinism.second_process import SWITCH
 from checker.model.system import Local
 from checker.objects.world.identities import ID_GAP
 
-pytestmark = pytest.mark.extended
-
 
 class Item:
     def __repr__(self):
@@ -124,9 +122,6 @@ for use in USES:  # Another process finds only the systems that are global varia
 STRATEGIES = pytest.mark.parametrize("how", [{}, {"strategy": Unbounded(runs=60, workers=1)}], ids=["full", "random"])
 
 
-@pytest.mark.long_cases(
-    "as_keys-full", "as_text-full", "in_a_file-full", "in_a_file-random", "in_a_task-full", "in_a_thread-full"
-)
 @STRATEGIES
 @pytest.mark.parametrize("use", USES)
 def test_a_kept_id_still_names_its_object(use, how, monkeypatch):
@@ -182,7 +177,6 @@ def test_an_id_that_is_only_logged_adds_no_states():
     assert ID_GAP in report.not_explored
 
 
-@pytest.mark.long_cases("id-pass-full")
 @STRATEGIES
 @pytest.mark.parametrize(("key", "verdict"), [(id, "pass"), (bool, "fail")])
 def test_locks_that_are_taken_in_the_order_of_their_ids_do_not_deadlock(key, verdict, how):

@@ -32,7 +32,6 @@ class RetryingLog:
                 return
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(("failures", "gap"), [(1, None), (2, SECOND_FAILURE_GAP)])
 def test_a_pass_says_that_a_retry_in_the_same_step_never_fails(failures, gap):
     retrying = ObjectSystem(["a"], RetryingLog, events={"append": RetryingLog.append}, disk_faults=True)
@@ -55,7 +54,6 @@ def test_a_power_failure_that_keeps_unsynced_writes_by_default_warns(choice, war
     assert (result.ok, sum("keeps the unsynced writes" in one.message for one in result.warnings)) == (True, warnings)
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("budget", "records", "gap"),
     [
@@ -75,7 +73,6 @@ def test_a_pass_names_the_writes_that_it_left_out(budget, records, gap):
     assert (report.verdict, report.not_explored) == ("pass", gaps)
 
 
-@pytest.mark.extended
 def test_late_rewrites_of_a_whole_file_count_too():
     def rewrite(_log):
         for _ in range(7):

@@ -19,8 +19,6 @@ from checker.workloads import Service
 from scenarios.runner import run_file
 from tests.unit.checker.objects.runtimes.programs.launching import after, programs, write
 
-pytestmark = pytest.mark.extended
-
 
 @pytest.fixture(autouse=True)
 def _in_empty_folder(tmp_path, monkeypatch):
@@ -89,7 +87,6 @@ def system_of(source, **named):
     return ObjectSystem(["a"], lambda *_: [], events={"go": space["go"]}, disk_faults=True, **named)
 
 
-@pytest.mark.long_cases("handler beside threads-raise")
 @pytest.mark.parametrize("reaction", REACTIONS)
 @pytest.mark.parametrize("place", PLACES)
 def test_a_failed_write_ends_the_process_only_by_an_exit_or_in_the_main_thread(place, reaction):
@@ -100,7 +97,6 @@ def test_a_failed_write_ends_the_process_only_by_an_exit_or_in_the_main_thread(p
     assert fate(system) == ("violation" if reaction in BUGS else "restarts" if is_main or is_exit else "goes on")
 
 
-@pytest.mark.long_cases("def")
 @pytest.mark.parametrize("kind", ["def", "async def"])
 def test_a_handler_in_the_loop_of_a_program_counts_as_its_main_thread(kind):
     write("import asyncio\nasync def main(): await asyncio.Event().wait()\nasyncio.run(main())")
@@ -173,7 +169,6 @@ USES = {
 }
 
 
-@pytest.mark.long_cases("threads-read(asyncio.run(ask()))")
 @pytest.mark.parametrize("use", USES)
 @pytest.mark.parametrize("runtime", ["class", "threads", "program"])
 def test_the_exception_of_a_task_counts_unless_the_caller_of_its_loop_reads_it(runtime, use):
@@ -225,7 +220,6 @@ senders = ObjectSystem(
 )
 
 
-@pytest.mark.long_cases("Unbounded")
 @pytest.mark.parametrize("strategy", [Full(), Reduced(()), Unbounded(runs=400, workers=1)], ids=type)
 def test_messages_that_outlast_a_crash_have_no_hole_and_precede_the_reset(strategy):
     def record(nodes):

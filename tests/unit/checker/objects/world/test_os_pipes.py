@@ -10,8 +10,6 @@ import pytest
 from checker import Bounds, ObjectSystem, Unbounded, check
 from checker.errors import UsageError
 
-pytestmark = pytest.mark.extended
-
 
 class Mailbox:
     def __init__(self, wakes_first):
@@ -40,13 +38,6 @@ def with_loop(box):
     return box
 
 
-@pytest.mark.long_cases(
-    "False-with_loop-False",
-    "False-with_thread-False",
-    "True-with_loop-False",
-    "True-with_loop-True",
-    "True-with_thread-False",
-)
 @pytest.mark.parametrize("is_random", [False, True])
 @pytest.mark.parametrize("start", [with_thread, with_loop])
 @pytest.mark.parametrize("wakes_first", [False, True])

@@ -13,8 +13,6 @@ import pytest
 from checker import Bounds, Local, ObjectSystem, UsageError, check
 from checker.objects.world import packages
 
-pytestmark = pytest.mark.extended
-
 
 class Lease(pydantic.BaseModel):
     since: pydantic.PastDatetime | None = None

@@ -15,7 +15,6 @@ from checker.objects.ground.clock import START, monotonic_start
 from checker.objects.steps.clock_keys import MERGED_TIMES_GAP
 from scenarios import ScenarioSession
 
-pytestmark = pytest.mark.extended
 UPTIME = round(monotonic_start("a")) % 100
 CLOCKS = {  # Each returns the seconds since the start.
     "time": lambda: time.time() % 100,

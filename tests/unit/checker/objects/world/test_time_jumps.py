@@ -188,7 +188,6 @@ async def wait(_thing):
     await asyncio.sleep(3)
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("place", PLACES)
 @pytest.mark.parametrize("sleep", [lambda _thing: time.sleep(3), wait], ids=["sleep", "timer"])
 def test_sleeps_and_timers_let_a_stored_time_age(place, sleep):

@@ -14,8 +14,6 @@ from checker.raft.simulation.adapted import AdapterGuide
 from checker.runs.run import Run
 from examples import small_raft
 
-pytestmark = pytest.mark.extended
-
 
 @pytest.mark.parametrize(("opt_out", "timers"), [((), range(1, 4)), (["brief_timers"], [LEAST_TICKS])])
 def test_a_leader_whose_rpcs_are_all_open_gives_its_heartbeat_up(opt_out, timers, monkeypatch):

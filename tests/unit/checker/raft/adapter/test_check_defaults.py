@@ -79,7 +79,6 @@ def test_an_adapter_without_bounds_is_refused():
         check(new)
 
 
-@pytest.mark.extended
 def test_the_command_can_ignore_a_property_of_an_adapter_with_an_edition():
     words = ["check", f"--system={__name__}:new", "--bound=timeouts=1", "--bound=wipe=1"]
 
@@ -113,8 +112,6 @@ def test_it():
 """
 
 
-@pytest.mark.long_cases("3-0")
-@pytest.mark.extended
 @pytest.mark.parametrize(("runs", "code"), [(3, 0), (0, 4)])
 def test_options_of_pytest_set_the_seed_and_the_runs(runs, code, tmp_path):
     (tmp_path / "test_search.py").write_text(SEARCH)
@@ -125,7 +122,6 @@ def test_options_of_pytest_set_the_seed_and_the_runs(runs, code, tmp_path):
     assert done.returncode == code, done.stdout + done.stderr
 
 
-@pytest.mark.extended
 def test_an_evicted_fresh_process_names_the_way_out(monkeypatch):
     monkeypatch.delenv(fresh.SWITCH, raising=False)
     monkeypatch.setattr(fresh, "_LIVING", deque())

@@ -25,7 +25,6 @@ def handled(monkeypatch):
     return events
 
 
-@pytest.mark.extended
 def test_a_countdown_gives_the_steps_of_looking_ahead():
     system = small_raft.cluster(("s1", "s2", "s3"))
     told, asked = (
@@ -65,7 +64,6 @@ def test_validation_refuses_a_wrong_countdown(ticks_left, error):
         adapt(ticks_left).validate()
 
 
-@pytest.mark.extended
 def test_no_timer_is_tried_while_the_thread_of_the_election_timer_is_held(handled):
     raft = threaded_raft.raft
     assert raft.stepper.election_timer == "Server.stand"

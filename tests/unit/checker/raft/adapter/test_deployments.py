@@ -77,7 +77,6 @@ KILLED = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", KILLED)
 def test_a_file_fails_on_its_bug_and_passes_without_it(result_of, name):
     sound, faulty = (result_of(raft, name) for raft in KILLED[name]())
@@ -86,13 +85,11 @@ def test_a_file_fails_on_its_bug_and_passes_without_it(result_of, name):
     assert faulty.failures[0].check != "setup"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ["calls", "sessions", "leases"])
 def test_a_sound_raft_passes_the_whole_suite(run, name):
     assert failures_of(run(getattr(rafts, name))) == {}
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("pair", "servers", "bounds", "broken"),
     [
@@ -120,7 +117,6 @@ def test_a_complete_search_begins_with_the_outsiders_of_its_setting():
     assert (sound.verdict, faulty.verdict) == ("pass", "fail")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "broken"),
     [

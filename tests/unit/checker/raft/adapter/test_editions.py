@@ -77,8 +77,6 @@ plain, with_edition = pairs(), pairs(edition="0.6")
 service = Service(plain, edition="0.6")
 
 
-@pytest.mark.extended
-@pytest.mark.long_cases("service")
 @pytest.mark.parametrize("name", ["with_edition", "service"])
 def test_a_counterexample_of_an_edition_replays_in_another_process(name, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)

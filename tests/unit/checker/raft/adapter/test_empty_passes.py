@@ -11,8 +11,6 @@ from examples.small_raft import Server, server
 from raftframe import Options
 from tests.unit.checker.raft.adapter import unusual_rafts
 
-pytestmark = pytest.mark.extended
-
 
 def with_events(program, *events, unbounded=(), fields=server, **arguments):
     handlers = {"tick": program.tick, "command": program.propose} | {name: getattr(program, name) for name in events}
@@ -76,7 +74,6 @@ class CompactsWithItsOwnTerm(KeepsCompactedEntries):
         return {**super().fields(), "snapshot": (self.base, self.base_term)}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("program", "verdict"), [(KeepsCompactedEntries, "pass"), (CompactsWithItsOwnTerm, "fail")])
 def test_a_snapshot_with_the_term_of_its_server_fails(result_of, program, verdict):
     raft = with_events(program, "compact", fields=program.fields, features=["snapshots"])
@@ -159,7 +156,6 @@ def with_reads(program):
     return with_events(program, "read", features=["reads"])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("program", "verdict"), [(ReadsInItsLease, "pass"), (ReadsWithoutALease, "fail")])
 def test_the_lease_of_a_leader_that_never_steps_down_runs_out(result_of, program, verdict):
     assert result_of(with_reads(program), "reads/deposed_leader_serves_no_read").verdict == verdict

@@ -5,14 +5,10 @@ import os
 from functools import partial
 from pathlib import Path
 
-import pytest
-
 from checker import RaftAdapter, Unbounded, check
 from checker.model.system import Local, as_steps
 from checker.model.write_faults import NOT_ON_EXT4
 from examples import small_raft
-
-pytestmark = pytest.mark.extended
 
 
 class SendsNegativeIndex(small_raft.Server):

@@ -25,8 +25,6 @@ from examples import small_raft
 from tests.unit.checker.raft.adapter import polling_raft
 from tests.unit.checker.raft.adapter.forward_walks import walk
 
-pytestmark = pytest.mark.extended
-
 
 class AppliesInTicks(small_raft.Server):
     applied = 0

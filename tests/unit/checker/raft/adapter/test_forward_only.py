@@ -122,13 +122,11 @@ def play(tmp_path, system, lines):
     return result
 
 
-@pytest.mark.extended
 def test_live_servers_replay_nothing(monkeypatch):
     assert replays_in_a_walk(adapt(ticks_left=ticks_left), monkeypatch) == 0
     assert replays_in_a_walk(adapt(ticks_left=ticks_left, features=()), monkeypatch) > 0
 
 
-@pytest.mark.extended
 def test_a_poller_that_tells_its_work_replays_less(monkeypatch):
     kinds = ["timeout", "timer", "timer"]
     telling = adapt(PollsItsInbox, has_timer_work=lambda server: bool(server.inbox))
@@ -144,7 +142,6 @@ def test_an_exception_in_has_timer_work_names_the_argument():
         adapt(PollsItsInbox, has_timer_work=lambda server: server.mailbox).validate()
 
 
-@pytest.mark.extended
 def test_only_the_steps_that_a_look_ahead_discards_are_marked_as_ignored():
     run, ignored = Run.of(busy, live=False), set()
     for _ in walk(run):
@@ -200,8 +197,6 @@ UNUSUAL = {
 } | {"CampaignsAfterAWrite": with_a_write}
 
 
-@pytest.mark.extended
-@pytest.mark.long_cases("CampaignsAfterAWrite")
 @pytest.mark.parametrize("system", UNUSUAL.values(), ids=UNUSUAL)
 def test_unusual_timers_give_the_steps_of_looking_ahead(system):
     stepper = RaftAdapter(system, server=small_raft.server, features=["forward_only"]).stepper
@@ -213,7 +208,6 @@ def test_unusual_timers_give_the_steps_of_looking_ahead(system):
         assert stepper.step(name, server, Local(kind)) == stepper.original.step(name, server, Local(kind)) != ()
 
 
-@pytest.mark.extended
 def test_a_refusal_that_open_requests_shows_is_a_step_without_a_heartbeat(tmp_path):
     result = play(tmp_path, "answering", ["elect s1", "event command s1", "try client c2 write to s1"])
     cluster = first_leader(answering.stepper)
@@ -223,7 +217,6 @@ def test_a_refusal_that_open_requests_shows_is_a_step_without_a_heartbeat(tmp_pa
     assert answering.step("s1", cluster.server("s1"), Local("command", 1)).sends == ()
 
 
-@pytest.mark.extended
 def test_saved_states_repeat_the_moves_of_live_servers():
     live, saved = Run.of(busy), Run.of(busy, live=False)
     list(walk(live))
@@ -242,8 +235,6 @@ def test_an_ignored_event_is_a_move_but_no_success():
     assert [move.kind for move in run.moves] == ["timeout"]
 
 
-@pytest.mark.extended
-@pytest.mark.long_cases("event command s1-confirming-True", "event command s1-confirming_with_look_ahead-False")
 @pytest.mark.parametrize(("system", "is_found"), [("confirming", True), ("confirming_with_look_ahead", False)])
 @pytest.mark.parametrize("line", ["event command s1", "client c2 write to s1"])
 def test_a_leader_that_confirms_a_refused_command_violates_linearizability(tmp_path, system, is_found, line):
@@ -252,15 +243,12 @@ def test_a_leader_that_confirms_a_refused_command_violates_linearizability(tmp_p
     assert ("s1 confirmed command 1, which it has not committed" in str(result.failures)) == is_found
 
 
-@pytest.mark.extended
 def test_a_command_that_the_leader_appends_much_later_is_no_violation(tmp_path):
     lines = ["elect s1", "event command s1", "event command s1", "exchange", "expect s1.commit == 2"]
 
     assert play(tmp_path, "queueing", lines).verdict == "pass"
 
 
-@pytest.mark.extended
-@pytest.mark.long_cases("busy_with_look_ahead-fired1")
 @pytest.mark.parametrize(("system", "fired"), [("busy", {"s1"}), ("busy_with_look_ahead", {"s1", "s2", "s3"})])
 def test_the_scheduler_of_a_scenario_fires_only_the_timer_whose_turn_it_is(tmp_path, monkeypatch, system, fired):
     tried, outcomes = set(), AdaptedCluster.outcomes

@@ -15,8 +15,6 @@ from scenarios.raft.adapter.cluster import AdaptedCluster
 from scenarios.runner.cluster.trace_recorder import TraceRecorder
 from tests.unit.checker.raft.adapter import timed_rafts
 
-pytestmark = pytest.mark.extended
-
 
 def adapt(module, program):
     return RaftAdapter(lambda names: module.cluster(names, program), server=module.server)
@@ -117,7 +115,6 @@ def test_the_suite_stops_waiting_for_an_asyncio_raft_that_keeps_raising(result_o
     assert sum("raised" in step.marks for step in result.trace.steps) < 100
 
 
-@pytest.mark.long_cases("200")
 @pytest.mark.parametrize("steps", [18, 200])
 def test_the_suite_pauses_event_loops_only_early_in_a_run(result_of, monkeypatch, steps):
     async def receive(server, sender, message):

@@ -36,7 +36,6 @@ class NeverGivesUp(Forwards):
         pass
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(("program", "demand"), [(Forwards, None), (NeverGivesUp, "command")])
 def test_a_forwarded_transfer_blocks_recovery_only_if_it_never_expires(program, demand):
     events = {name: getattr(program, name) for name in ("tick", "command", "transfer", "expire_transfer")}

@@ -1,13 +1,10 @@
 """Random simulation from a given state, without live nodes."""
 
-import pytest
-
 from checker import Bounds, Unbounded, check
 from checker.model.state_space import StateSpace
 from tests.unit.checker.raft.adapter import piped_raft
 
 
-@pytest.mark.extended
 def test_a_long_simulation_does_not_call_its_start_a_changed_input(monkeypatch):
     monkeypatch.setattr("checker.simulation.sampler.MOST_KEPT_MOVES", 1)
     raft = piped_raft.raft.with_servers(2)

@@ -13,8 +13,6 @@ from checker.runs.run import Run
 from examples import small_raft
 from tests.unit.checker.raft.adapter import socket_rafts
 
-pytestmark = pytest.mark.extended
-
 
 class OneSender(small_raft.Server):
     """One task sends to all peers, and connects without a timeout."""
@@ -75,7 +73,6 @@ def adapt(program):
 CRASH = "timing/crashed_leader_is_replaced"
 
 
-@pytest.mark.long_cases("partitions/leader_in_the_minority")
 @pytest.mark.parametrize("name", [CRASH, "partitions/leader_in_the_minority", "replication/empty_follower_catches_up"])
 def test_the_suite_ends_a_connect_that_blocks_a_server(result_of, name):
     result = result_of(adapt(OneSender), name)

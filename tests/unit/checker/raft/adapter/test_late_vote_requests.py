@@ -5,8 +5,6 @@ import pytest
 from checker import RaftAdapter, Unbounded, check
 from examples import small_raft
 
-pytestmark = pytest.mark.extended
-
 
 class AsksAsFollower(small_raft.Server):
     """A late thread of an earlier campaign asks in the current term."""

@@ -23,8 +23,6 @@ class RetriesAtOnce(Server):
             self.tell(sender, "append", index=0, log_term=0, entries=self.log, commit=self.commit)
 
 
-@pytest.mark.long_cases("features0")
-@pytest.mark.extended
 @pytest.mark.parametrize("features", [[], ["strict_recovery"]])
 def test_a_livelock_fails_the_recovery_check(features):
     raft = RaftAdapter(lambda names: cluster(names, RetriesAtOnce), server=server, features=features, trial=False)

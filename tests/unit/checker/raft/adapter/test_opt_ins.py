@@ -24,7 +24,6 @@ unguarded = partial(RaftAdapter, partial(cluster, program=Unguarded), server=ser
 off, on, denied = unguarded(), unguarded(features=["guarded_commands"]), unguarded(habits=["unguarded_commands"])
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(("name", "exit_code", "notices"), [("off", 0, 1), ("on", 1, 0), ("denied", 0, 0)])
 def test_an_opt_in_check_that_is_off_warns_and_says_how_to_turn_it_on(name, exit_code, notices):
     result = CliRunner().invoke(raftframe, ["run", f"portable/{COMMANDS}", "--system", f"{__name__}:{name}"])

@@ -71,21 +71,6 @@ class ReadsTheClock(Server):
             super().tick()
 
 
-@pytest.mark.long_cases(
-    "AsksAgain-elections/split_vote",
-    "Greeting-elections/first_election",
-    "GreetsFromItsStart-elections/two_servers_need_both_votes",
-    "GreetsUntilAnswered-persistence/whole_cluster_restarts",
-    "HasDeadlines-elections/heartbeat_restarts_the_timer",
-    "HasLongDeadlines-elections/heartbeat_restarts_the_timer",
-    "NamedTupleCommands-persistence/acknowledged_entry_survives",
-    "PacesHeartbeatsByTheClock-elections/first_election",
-    "ReadsTheClock-elections/first_election",
-    "SilentAfterStart-elections/first_election",
-    "TupleCommands-persistence/acknowledged_entry_survives",
-    "WaitsAfterItsStart-persistence/candidate_restarts",
-)
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("program", "file"),
     [
@@ -108,7 +93,6 @@ def test_a_correct_raft_passes(result_of, program, file):
     assert result_of(adapt(program), file).verdict == "pass"
 
 
-@pytest.mark.extended
 def test_a_raft_that_retries_its_calls_passes(result_of):
     raft = calling_rafts.adapt(ordinary_rafts.RetriesCalls)
 
@@ -119,7 +103,6 @@ class KeepsItsDeadline(ordinary_rafts.HasDeadlines):
     receive = Server.receive
 
 
-@pytest.mark.extended
 def test_a_deadline_that_no_heartbeat_moves_still_fails(result_of):
     assert result_of(adapt(KeepsItsDeadline), "elections/heartbeat_restarts_the_timer").verdict == "fail"
 
@@ -130,14 +113,11 @@ class StampsItsTicks(Server):
         super().tick()
 
 
-@pytest.mark.extended
 def test_no_time_passes_for_a_raft_that_counts_its_ticks():
     assert "tick" not in adapt(StampsItsTicks).system.wrappers
     assert "tick" in adapt(ReadsTheClock).system.wrappers
 
 
-@pytest.mark.long_cases("CrashesOnReads-causes2", "RaisesOnReads-causes0")
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("program", "causes"),
     [
@@ -186,14 +166,12 @@ def test_a_tuple_equals_only_the_list_of_the_same_items():
     assert repr(commands[0]) == "(1, (2,))"
 
 
-@pytest.mark.extended
 def test_an_entry_that_a_restart_changes_is_shown_with_both_values(result_of):
     result = result_of(adapt(NumberedKeys), "persistence/acknowledged_entry_survives")
 
     assert "{7: 0} of term 1 before, and {'7': 0} of term 1 afterwards" in result.trace.violation.reason
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("program", "fields", "text"),
     [
@@ -206,7 +184,6 @@ def test_validation_names_the_cause(program, fields, text):
         adapt(program, lambda s: server(s) | fields(s)).validate()
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("is_terminal", [True, False])
 def test_validation_shows_its_progress_only_on_a_terminal(capsys, monkeypatch, is_terminal):
     monkeypatch.setattr(sys.stderr, "isatty", lambda: is_terminal)
@@ -227,7 +204,6 @@ class LogsItsHeartbeats(Server):
         super().tick()
 
 
-@pytest.mark.extended
 def test_an_exchange_ends_although_each_heartbeat_appends_an_entry(result_of):
     assert result_of(adapt(LogsItsHeartbeats), "commit/two_servers_need_both_logs").verdict == "pass"
 
@@ -238,7 +214,6 @@ class Chatty(Server):
         super().tick()
 
 
-@pytest.mark.extended
 def test_measuring_a_raft_prints_nothing(capsys):
     stepper = adapt(Chatty).stepper
 
@@ -259,7 +234,6 @@ class SyncsNoFolder(Server):
         Path("new").replace(self.file)
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("program", [SyncsNoFolder, SavesNothing])
 def test_a_lost_write_is_told_from_a_missing_one(result_of, program):
     events = {"restart": "power_failure"}
@@ -296,12 +270,10 @@ def polling_cluster(names):
     return ObjectSystem(names, make, Server.receive, events={"command": PollsInMilliseconds.propose_and_poll})
 
 
-@pytest.mark.extended
 def test_time_passes_for_a_loop_that_polls_a_deadline_in_milliseconds(result_of):
     assert result_of(RaftAdapter(polling_cluster, server=server), "elections/first_election").verdict == "pass"
 
 
-@pytest.mark.extended
 def test_a_leader_sends_heartbeats_while_its_clients_poll():
     cluster = first_leader(RaftAdapter(polling_cluster, server=server).stepper)
 

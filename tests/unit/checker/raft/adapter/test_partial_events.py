@@ -14,8 +14,6 @@ from examples import small_raft, threaded_raft
 from scenarios.runner import run_file
 from tests.differential.sampling import new_run, open_variant
 
-pytestmark = pytest.mark.extended
-
 
 class GroupCommit(small_raft.Server):
     """Each heartbeat appends one queued command. A client gets its answer when the entry is committed."""
@@ -117,7 +115,6 @@ def take(run, *events):
         run.settle(100)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("program", "violated"), [(RaisesWhenDeposed, "no_handler_error"), (ConfirmsWhenDeposed, "linearizable")]
 )
@@ -125,8 +122,6 @@ def test_random_simulation_deposes_a_leader_with_a_queued_command(program, viola
     assert search(adapt(program), 300).violations[0].property == violated
 
 
-@pytest.mark.long_cases("raft1", "raft2")
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "raft", [adapt(GroupCommit), adapt(KeepsItsQueue, "forward_only"), adapt(CampaignsAfterItsWrite, "forward_only")]
 )
@@ -168,7 +163,6 @@ def test_a_scenario_can_leave_a_command_in_the_queue(tmp_path):
     assert "no attribute 'reject'" in str(run_file(file))
 
 
-@pytest.mark.long_cases("raft0-True")
 @pytest.mark.parametrize(("raft", "is_listed"), [(raising, True), (small_raft.raft, False)])
 def test_an_exhaustive_search_reports_that_it_queues_no_command(raft, is_listed):
     bounds = Bounds({"timeouts": 1, "commands": 1})

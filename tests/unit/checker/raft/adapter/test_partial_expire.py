@@ -12,8 +12,6 @@ from checker.raft.simulation.adapted import AdapterGuide
 from checker.runs.run import Run
 from examples import small_raft
 
-pytestmark = pytest.mark.extended
-
 
 class Sticky(small_raft.Server):
     """It ignores candidates for `lease` ticks after a heartbeat. A leader steps down after a long silence."""

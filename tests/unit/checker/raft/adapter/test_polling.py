@@ -21,8 +21,6 @@ from checker.runs.run import Run
 from checker.simulation import sampler
 from tests.unit.checker.raft.adapter.forward_walks import walk
 
-pytestmark = pytest.mark.extended
-
 PROGRAM = Path(__file__).with_name("polling_raft.py")
 
 

@@ -46,7 +46,6 @@ KILLED = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", KILLED)
 def test_a_file_about_two_features_fails_on_a_mutant(result_of, name):
     mutant = find_mutant(KILLED[name]) if isinstance(KILLED[name], str) else None
@@ -69,7 +68,6 @@ class RaisesUnlessItLeads(small_raft.Server):
         super().propose(command)
 
 
-@pytest.mark.extended
 def test_a_follower_that_never_restarts_its_timer_fails(result_of):
     name = "elections/heartbeat_restarts_the_timer"
 
@@ -79,7 +77,6 @@ def test_a_follower_that_never_restarts_its_timer_fails(result_of):
     assert "the election timer of s2 was not reset" in repr(wrong.failures[0].diagnostic)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("style", timed_rafts.STYLES)
 def test_a_follower_that_never_restarts_its_timer_fails_with_any_kind_of_timer(result_of, style):
     rafts = (timed_rafts.adapt(style, restarts=restarts) for restarts in (True, False))
@@ -90,7 +87,6 @@ def test_a_follower_that_never_restarts_its_timer_fails_with_any_kind_of_timer(r
     assert "the election timer of s2 was not reset" in repr(wrong.failures[0].diagnostic)
 
 
-@pytest.mark.extended
 def test_a_follower_that_stands_with_its_first_tick_fails_if_the_timeout_has_an_event_of_its_own(result_of):
     def time_out(server):
         server.ticks = small_raft.ELECTION_TICKS
@@ -116,7 +112,6 @@ def test_the_file_about_the_timer_is_skipped_if_one_event_is_a_whole_timeout(res
     assert result_of(adapt(), "elections/heartbeat_restarts_the_timer").reason.startswith("requires ticks")
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("program", "habits", "verdict"),
     [
@@ -143,7 +138,6 @@ class SendsNothingBeyondTwo(SendsNothingBeyondItsLimit):
     limit = 2
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("limits", "verdict"), [([100], "pass"), ([100, 2], "fail")])
 def test_a_file_for_each_setting_names_the_value_with_which_it_fails(result_of, limits, verdict):
     programs = {100: SendsNothingBeyondItsLimit, 2: SendsNothingBeyondTwo}

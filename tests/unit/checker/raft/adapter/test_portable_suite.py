@@ -101,8 +101,6 @@ def test_lint_knows_each_event_that_a_run_of_the_named_raft_knows():
     assert NAMED_RAFT.events == AdaptedRaft.vocabulary_of(imported(NAMED_SYSTEMS["raft"][1])).events
 
 
-@pytest.mark.long_cases("default")
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "features"),
     [
@@ -140,7 +138,6 @@ class Unhurried(small_raft.Server):
         return self.log[index : index + 1]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("program", "network"), [(small_raft.Server, "unordered"), (Unhurried, "tcp")])
 def test_a_raft_with_other_habits_passes(run, program, network):
     results = run(
@@ -171,7 +168,6 @@ SKIPPED_FOR_A_HABIT = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", SKIPPED_FOR_A_HABIT)
 def test_an_unusual_raft_passes_all_files_but_those_about_its_habit(run, name):
     results = run(getattr(unusual_rafts, name))
@@ -180,8 +176,6 @@ def test_an_unusual_raft_passes_all_files_but_those_about_its_habit(run, name):
     assert (failures_of(results), skipped) == ({}, SKIPPED_FOR_A_HABIT[name])
 
 
-@pytest.mark.extended
-@pytest.mark.long_cases("asks_before_it_stores-persistence/candidate_restarts")
 @pytest.mark.parametrize(
     ("name", "file"),
     [
@@ -201,13 +195,11 @@ def test_a_file_does_not_rely_on_what_the_paper_leaves_open(run, name, file):
     assert run(getattr(unusual_rafts, name), [FOLDER / f"{file}.scenario"])[file].verdict == "pass"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ["waits_for_all_calls", "calls_in_turn", "holds_its_lock"])
 def test_a_raft_on_blocking_calls_passes(run, name):
     assert failures_of(run(getattr(calling_rafts, name))) == {}
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     "file", ["elections/candidate_concedes", "elections/split_vote", "persistence/leader_crashes_with_an_open_command"]
 )
@@ -215,7 +207,6 @@ def test_a_candidate_gets_past_the_call_to_a_silent_voter(run, file):
     assert run(calling_rafts.calls_in_turn, [FOLDER / f"{file}.scenario"])[file].verdict == "pass"
 
 
-@pytest.mark.extended
 def test_a_command_waits_until_the_calls_of_a_leader_that_holds_its_lock_have_ended(run):
     file = "elections/three_of_four_elect"
 
@@ -232,7 +223,6 @@ class Talkative(small_raft.CarelessServer):
         super().receive(sender, message)
 
 
-@pytest.mark.extended
 def test_neither_the_start_of_a_server_nor_the_search_for_its_lines_shows_its_logs(run, caplog):
     raft = RaftAdapter(lambda names: small_raft.cluster(names, Talkative), server=small_raft.server)
 
@@ -241,7 +231,6 @@ def test_neither_the_start_of_a_server_nor_the_search_for_its_lines_shows_its_lo
     assert (bool(result.origins), caplog.messages) == (True, [])
 
 
-@pytest.mark.extended
 def test_a_second_change_before_the_first_is_committed_fails_its_file(run):
     name = "membership/one_change_at_a_time"
     programs = unusual_rafts.ChangesWhenCommitted, unusual_rafts.ChangesTwiceAtOnce
@@ -251,7 +240,6 @@ def test_a_second_change_before_the_first_is_committed_fails_its_file(run):
     assert (sound[name].verdict, "state_machine_safety" in failures_of(faulty).get(name, ())) == ("pass", True)
 
 
-@pytest.mark.extended
 def test_a_file_about_slow_disks_is_skipped_without_one(run):
     files = [FOLDER / "persistence" / "leader_with_a_slow_disk.scenario"]
 
@@ -275,7 +263,6 @@ def test_the_language_knows_the_opposite_of_each_habit():
     assert {habit.usual for habit in HABITS.values()} == BEHAVIOURS.keys() - SHOWN_BY_THE_SYSTEM - {"late_responses"}
 
 
-@pytest.mark.slow
 def test_the_lost_entry_of_pysyncobj_is_found(run):
     pytest.importorskip("pysyncobj")
     from examples.pysyncobj import adapter
@@ -342,7 +329,6 @@ def test_each_mutant_of_the_core_topics_has_a_killer_or_a_reason():
     assert names == {*KILLERS, *HARMLESS}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", KILLERS)
 def test_a_mutant_is_killed_by_more_than_a_rule_of_figure_2(run, name):
     mutant, files = find_mutant(name), [FOLDER / f"{KILLERS[name]}.scenario"]
@@ -354,7 +340,6 @@ def test_a_mutant_is_killed_by_more_than_a_rule_of_figure_2(run, name):
     assert set(failures_of(mutated)[KILLERS[name]]) - {*RULES, "setup"}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "killer", "check"),
     [
@@ -376,7 +361,6 @@ def test_a_system_of_a_fixed_size_skips_scenarios_of_other_sizes(run):
     assert result.reason == "it needs 4 servers, and the system has 3; give RaftAdapter a function of the names"
 
 
-@pytest.mark.slow
 def test_the_command_prints_a_table_with_the_reason_for_each_skip(tmp_path):
     system = f"{small_raft.__file__}:raft"
 
@@ -390,7 +374,6 @@ def test_the_command_prints_a_table_with_the_reason_for_each_skip(tmp_path):
     assert re.search(rf"^reads +0 +0 +{reads}  needs the feature `reads`$", done.stdout, re.M)
 
 
-@pytest.mark.slow
 def test_pytest_runs_the_suite_by_its_name(tmp_path):
     done = command("pytest", "-q", "portable/clients", f"--scenario-system={small_raft.__file__}:raft", cwd=tmp_path)
 
@@ -399,7 +382,6 @@ def test_pytest_runs_the_suite_by_its_name(tmp_path):
     )
 
 
-@pytest.mark.slow
 def test_a_system_that_is_no_adapter_is_refused_once(tmp_path):
     (tmp_path / "own.py").write_text(Path(small_raft.__file__).read_text() + "system = cluster(('a', 'b'))\n")
 
@@ -426,7 +408,6 @@ raft = RaftAdapter(lambda names: small_raft.cluster(names, Server), server=small
 """
 
 
-@pytest.mark.slow
 def test_a_size_that_cannot_start_fails_only_its_own_scenario(tmp_path, monkeypatch):
     monkeypatch.setenv("PYTHONPATH", str(ROOT))
     (tmp_path / "own.py").write_text(NOISY)
@@ -440,7 +421,6 @@ def test_a_size_that_cannot_start_fails_only_its_own_scenario(tmp_path, monkeypa
     assert "fail: 1 passed, 1 failed" in done.stdout
 
 
-@pytest.mark.slow
 def test_a_failure_has_the_short_name_that_commands_take(tmp_path):
     name, system = "portable/elections/longer_log_of_an_older_term_loses", f"{small_raft.__file__}:careless"
 
@@ -451,7 +431,6 @@ def test_a_failure_has_the_short_name_that_commands_take(tmp_path):
     assert (replayed.returncode, "older log" in replayed.stdout) == (1, True)
 
 
-@pytest.mark.extended
 def test_the_help_of_pytest_lists_the_options_of_the_plugin(tmp_path):
     done = subprocess.run([sys.executable, "-m", "pytest", "--help"], cwd=tmp_path, capture_output=True, text=True)
 

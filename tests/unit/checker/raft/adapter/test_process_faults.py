@@ -12,8 +12,6 @@ from checker.model.system import Disconnected
 from checker.runs.run import Run
 from examples.small_raft import Server, cluster, server
 
-pytestmark = pytest.mark.extended
-
 
 class Connected(Server):
     def __init__(self, *given):

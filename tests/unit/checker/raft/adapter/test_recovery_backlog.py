@@ -7,8 +7,6 @@ from checker.raft.simulation import fair
 from examples import small_raft
 from scenarios.runner import run_file
 
-pytestmark = pytest.mark.extended
-
 
 class QueuesWrites(small_raft.Server):
     """A correct server. After the event `flood`, it ignores its timer and all messages until its writes are done."""
@@ -99,7 +97,6 @@ def recover(tmp_path, monkeypatch):
     return recover
 
 
-@pytest.mark.long_cases("3-elect s1\\nflood s1\\nflood s2\\nflood s3")
 @pytest.mark.parametrize(("servers", "lines"), [(1, "flood s1"), (3, "elect s1\nflood s1\nflood s2\nflood s3")])
 def test_a_cluster_recovers_after_its_backlog(recover, servers, lines):
     assert recover("queues", lines, servers).verdict == "pass"

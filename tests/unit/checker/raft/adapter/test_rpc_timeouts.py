@@ -19,8 +19,6 @@ from checker.raft.simulation.fair import FairScheduler
 from checker.runs.run import Run
 from examples import small_raft
 
-pytestmark = pytest.mark.extended
-
 
 class TaskPerFollower(small_raft.Server):
     """A leader calls each follower in a loop of its own, and drops a response that comes after the RPC's timeout."""
@@ -106,7 +104,6 @@ def elected(raft, *, gone=(), live=False):
     return scheduler.run, scheduler
 
 
-@pytest.mark.long_cases("TaskPerFollower-False-looking_ahead", "ThreadPerFollower-False-looking_ahead")
 @pytest.mark.parametrize("features", [[], ["forward_only"]], ids=["looking_ahead", "forward_only"])
 @pytest.mark.parametrize(
     ("program", "live"), [(TaskPerFollower, False), (TaskPerFollower, True), (ThreadPerFollower, False)]
@@ -123,7 +120,6 @@ def test_each_rpc_of_a_heartbeat_is_still_open_after_it(program, live, features)
     run.nodes.close()
 
 
-@pytest.mark.long_cases("PollsForEachFollower-looking_ahead")
 @pytest.mark.parametrize("features", [[], ["forward_only"]], ids=["looking_ahead", "forward_only"])
 @pytest.mark.parametrize("program", [TaskPerFollower, PollsForEachFollower])
 def test_a_heartbeat_reaches_all_followers_if_no_rpc_times_out_before(program, features):
@@ -180,7 +176,6 @@ class ConnectsForEachRpc(small_raft.Server):
         TaskPerFollower.campaign(self)
 
 
-@pytest.mark.long_cases("precandidate")
 @pytest.mark.parametrize("role", ["precandidate", "follower"])
 def test_a_timeout_ends_when_the_server_connects_for_its_pre_votes(role):
     def cluster(names):
@@ -239,7 +234,6 @@ def probed(stepper):
     return stepper.beats_in_turn, stepper.rpc_timeout_ms, election_timeout_s(stepper)
 
 
-@pytest.mark.long_cases("CallsInTurn-2")
 @pytest.mark.parametrize("servers", [2, 3, 5])
 @pytest.mark.parametrize("program", [TaskPerFollower, ThreadPerFollower, PollsForEachFollower, CallsInTurn])
 def test_shared_probes_on_live_nodes_agree_with_those_on_saved_states(program, servers):

@@ -59,7 +59,6 @@ def test_an_unknown_name_behind_has_is_an_error(run):
     assert error.message == "no client statement is named `frist`"
 
 
-@pytest.mark.slow
 def test_a_search_from_a_scenario_finds_the_damage_and_marks_its_cause(run):
     text = (
         "elect s1\nisolate s1\nclient c1 write to s1\nelect s2\nclient c1 write to s2 => ok\nrestart s1\n"
@@ -113,7 +112,6 @@ def test_a_pattern_for_heartbeats_selects_only_the_raft_s_own_type(run):
     assert instance.verdict == "pass", instance.failures[0]
 
 
-@pytest.mark.extended
 def test_a_client_finds_a_leader_that_only_a_majority_follows(run):
     text = "campaign s3\nelect s1 by s2\nclient c1 write as x => ok"
 

@@ -69,7 +69,6 @@ for line in sys.stdin:
 """
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("counter", "stands"), [("shown", True), ("hidden", False)])
 def test_a_partial_program_gets_further_timeouts_only_while_it_prints_a_change(counter, stands):
     raft = RaftAdapter(PipeSystem([sys.executable, "-c", COUNTING_PROGRAM, counter]))
@@ -92,7 +91,6 @@ def test_a_candidate_that_gives_up_does_so_in_its_next_timeout():
     assert raft.step("s1", candidate, Local("timeout")).state.term == 2
 
 
-@pytest.mark.extended
 def test_elections_and_heartbeats_have_bounds_of_their_own():
     raft = small_raft.raft.with_servers(2)
 
@@ -163,7 +161,6 @@ def test_a_client_that_is_answered_too_early_violates_linearizability():
     assert report.violations[0].reason.endswith("confirmed command 0, which it has not committed")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "violated", "departure"),
     [
@@ -183,7 +180,6 @@ def test_a_counterexample_marks_the_step_that_departs_from_figure_2(name, violat
     assert any(one.differences[0].here.endswith(departure) for one in violation.trace.departures.values())
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "options",
     [Options(), Options(noop=False, batch=1), Options(prevote=True, pipelining=True)],
@@ -239,7 +235,6 @@ def test_a_vote_that_is_not_stored_departs_only_if_its_server_crashes(crashes, i
     assert bool(trace.departures) == is_shown
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("module", ["examples.small_raft", "tests.unit.checker.raft.adapter.piped_raft"])
 def test_another_process_repeats_the_steps_of_an_adapter(monkeypatch, module):
     monkeypatch.setenv("RAFTFRAME_SECOND_PROCESS", "on")
@@ -255,7 +250,6 @@ def search(raft, **budgets):
     return check(raft, properties=raft.properties, bounds=Bounds(budgets))
 
 
-@pytest.mark.extended
 def test_a_feature_that_was_never_exercised_is_a_warning():
     raft = adapt(Options(snapshots=True, transfer=True)).with_servers(2)
 
@@ -265,7 +259,6 @@ def test_a_feature_that_was_never_exercised_is_a_warning():
     assert report.warnings == ("feature snapshots was never exercised; try --bound snapshots=1 --bound commands=1",)
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("name", "given", "advice"),
     [
@@ -287,7 +280,6 @@ def test_an_event_that_the_adapter_leaves_out_is_a_warning(name, given, advice):
     assert [text for text in report.warnings if f"event {name}" in text and advice in text]
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("raft", "unchecked"),
     [
@@ -303,7 +295,6 @@ def test_a_property_that_cannot_fail_is_not_listed_as_checked(raft, unchecked):
     assert {name.split()[1] for name in report.not_exercised if name.startswith("property ")} == unchecked
 
 
-@pytest.mark.extended
 def test_a_candidate_that_asks_before_it_stores_may_vote_again_after_a_crash():
     assert search(unusual_rafts.asks_before_it_stores.with_servers(2), timeouts=2, restarts=1).verdict == "pass"
 

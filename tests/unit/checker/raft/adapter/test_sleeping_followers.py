@@ -15,8 +15,6 @@ from checker.simulation.guide import Inconclusive
 from checker.simulation.recovery import FaultEnding
 from examples import small_raft
 
-pytestmark = pytest.mark.extended
-
 
 class BacksOff(small_raft.Server):
     """After an error, it stores no entry until it has slept."""

@@ -12,12 +12,9 @@ from tests.unit.checker.raft.adapter import socket_rafts
 from tests.unit.checker.raft.adapter.socket_rafts import connects_for_each_message, keeps_connections
 from tests.unit.checker.raft.adapter.suite_failures import failures_of
 
-pytestmark = pytest.mark.extended
-
 ONE_WAY = "elections/leader_yields_to_a_later_leader"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ["sends_datagrams", "connects_for_each_message", "keeps_connections"])
 def test_a_right_raft_fails_no_file(run, name):
     results = run(getattr(socket_rafts, name))
@@ -54,15 +51,12 @@ class LeadsAlone(socket_rafts.KeepsConnections):
         return self.role == "candidate"
 
 
-@pytest.mark.cheapest
-@pytest.mark.slow
 def test_a_violated_property_fails_a_file_that_would_be_skipped(result_of):
     result = result_of(socket_rafts.adapt(LeadsAlone, "tcp", trial=False), ONE_WAY)
 
     assert (result.verdict, result.cause.check) == ("fail", "majority_of_votes")
 
 
-@pytest.mark.slow
 def test_a_file_stops_waiting_for_a_raft_that_has_violated_a_property(result_of):
     result = result_of(socket_rafts.adapt(LeadsAlone, "tcp", trial=False), "elections/everybody_stands")
 

@@ -115,7 +115,6 @@ class NamesItsNextIndex(Server):
         super().on_append_reply(sender, match_index - 1, grant)
 
 
-@pytest.mark.extended
 def test_an_adapter_whose_votes_have_grant_reads_no_further_spelling():
     raft = RaftAdapter(lambda names: cluster(names, NamesItsNextIndex), server=server)
 
@@ -124,8 +123,6 @@ def test_an_adapter_whose_votes_have_grant_reads_no_further_spelling():
     assert raft.read_message({"type": "append_reply", "term": 1, "grant": True, "match_index": 4}).index is None
 
 
-@pytest.mark.long_cases("SendsDataclasses")
-@pytest.mark.extended
 @pytest.mark.parametrize("program", [ordinary_rafts.SendsDataclasses, ordinary_rafts.SendsJson])
 def test_the_rules_see_spelled_fields(result_of, program):
     class VotesForOlderLogs(program):

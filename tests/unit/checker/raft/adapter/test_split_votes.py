@@ -16,8 +16,6 @@ from checker.runs.run import Run
 from checker.simulation.recovery import FaultEnding
 from examples import small_raft
 
-pytestmark = pytest.mark.extended
-
 
 class Counts(small_raft.Server):
     """`spread` returns a small number, by which the next election timeout is longer."""

@@ -10,15 +10,12 @@ from checker.model.system import as_steps
 from examples.threaded_raft import careless, raft
 
 
-@pytest.mark.slow
 def test_sampled_runs_that_hold_threads_find_nothing_in_a_right_raft():
     report = check(raft, properties=raft.properties, network=raft.network, strategy=Unbounded(runs=10, workers=1))
 
     assert not report.violations, str(report)
 
 
-@pytest.mark.cheapest_cases("adapter1-leader")
-@pytest.mark.slow
 @pytest.mark.parametrize(("adapter", "role"), [(raft, "candidate"), (careless, "leader")])
 def test_a_vote_whose_thread_is_held_counts_in_a_later_term_only_at_the_careless_server(adapter, role):
     with PREEMPTION.only_if(False):

@@ -13,8 +13,6 @@ from checker.traces.recorder import MessagesInFlight
 from examples import small_raft
 from tests.unit.checker.raft.adapter import calling_rafts
 
-pytestmark = pytest.mark.extended
-
 
 class Gathers(small_raft.Server):
     """Each RPC has a connection and a timeout. A candidate counts its votes when all its RPCs have ended."""
@@ -163,7 +161,6 @@ def test_the_error_for_a_request_behind_a_connect_names_the_way_out(play):
     assert_passes(play(raft, "timeout s1", "deliver Other s1 -> s2", "deliver Other s2 -> s1", request))
 
 
-@pytest.mark.extended
 def test_a_trace_shows_the_result_of_decode_in_place_of_bytes(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "node.py").write_text(PROGRAM)

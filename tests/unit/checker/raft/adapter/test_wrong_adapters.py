@@ -84,7 +84,6 @@ def test_a_wrong_adapter_is_told_its_mistake(error):
         RaftAdapter(**arguments).validate()
 
 
-@pytest.mark.extended
 def test_a_search_tests_the_adapter_first():
     raft = RaftAdapter(cluster, **servers_with(commit=lambda s: 0))
 
@@ -157,7 +156,6 @@ class NeverCommits(Server):
 under_test = None
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("program", "trial", "file", "reason"),
     [

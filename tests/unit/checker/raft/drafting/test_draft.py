@@ -44,7 +44,6 @@ def draft(call):
     sys.modules.pop("drafted", None)
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("program", "more", "name", "has_message"),
     [
@@ -64,14 +63,12 @@ def test_the_draft_runs_when_it_is_appended(call, draft, program, more, name, ha
     assert call("run", "portable/elections/first_election", "--system", f"whole_{program[-4:]}.py:raft")[0] == 0
 
 
-@pytest.mark.extended
 def test_an_error_shows_how_a_class_was_called(draft):
     code, _, errors = draft("unused", "class Other:\n    def __init__(self, me, peers, net): net()\n", "Other")
 
     assert code == 2 and "start: Other(name, names, node); for other arguments" in errors
 
 
-@pytest.mark.extended
 def test_a_response_without_a_grant_is_missing(draft):
     code, output, errors = draft("Positional", "def decode(m): return unpacked(m) | {'grant': None}\n")
 
@@ -86,7 +83,6 @@ def tick(s): s[0][0].tick()
 """
 
 
-@pytest.mark.extended
 def test_a_raft_without_a_known_role_or_message_gets_a_draft(draft):
     code, _, errors = draft("Positional", HIDDEN, "hidden")
 
@@ -102,14 +98,12 @@ async def with_port(name, names, node):
 """
 
 
-@pytest.mark.extended
 def test_a_server_that_listens_on_a_port_gets_the_network_tcp(draft):
     code, output, errors = draft("Server", WITH_PORT, "with_port")
 
     assert code == 0 and 'network="tcp"' in output and 'edition="0.8"' in output, errors
 
 
-@pytest.mark.extended
 def test_messages_that_are_not_understood_are_shown(draft):
     code, output, errors = draft("Positional")
 
@@ -117,7 +111,6 @@ def test_messages_that_are_not_understood_are_shown(draft):
     assert "[0, 0, ['index', 'log_term'], 1, 'request_vote']" in output
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("program", "more", "name", "text"),
     [
@@ -188,7 +181,6 @@ class Listens:
         writer.close()
 
 
-@pytest.mark.extended
 def test_the_end_of_an_answered_stream_fires_no_timer_of_a_follower():
     system = ObjectSystem(["s1", "s2"], lambda name, _: Listens().start(name), events={"ask": Listens.ask})
     servers = UnknownServers(system)
@@ -199,7 +191,6 @@ def test_the_end_of_an_answered_stream_fires_no_timer_of_a_follower():
     assert (servers.contents, servers.values("s2").get("s.has_timed_out")) == ([b"ping", b"ping"], False)
 
 
-@pytest.mark.extended
 def test_an_address_in_an_attribute_can_be_ignored(draft):
     more = "class Named(Server):\n    def tick(self):\n        super().tick()\n        self.label = str(id(self))\n"
 
@@ -230,7 +221,6 @@ class FromZero(Server):
 """
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(("name", "last"), [("length", "len(self.log)"), ("index", "max(len(self.log) - 1, 0)")])
 def test_a_zero_based_candidate_may_send_the_length_of_its_log(call, draft, name, last):
     _, output, errors = draft("FromZero", FROM_ZERO.replace("LAST", last))
@@ -272,7 +262,6 @@ class Raises(Server):
 HINT = "def command(s, number): s.propose(number)\n"
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(("error", "is_unguarded"), [("KeyError(2)", True), ("ValueError('not leader')", False)])
 def test_a_command_that_crashes_a_follower_is_unguarded(draft, error, is_unguarded):
     code, output, errors = draft("Raises", RAISES.format(error) + HINT)
@@ -293,7 +282,6 @@ class Forgets(Server):
 """
 
 
-@pytest.mark.extended
 def test_a_server_that_syncs_its_state_and_loses_it_is_not_called_volatile(draft):
     code, output, errors = draft("Forgets", FORGETS)
 
@@ -301,28 +289,24 @@ def test_a_server_that_syncs_its_state_and_loses_it_is_not_called_volatile(draft
     assert "opt_out" not in output and '"restart"' not in output
 
 
-@pytest.mark.extended
 def test_a_hinted_commit_index_must_wait_for_a_follower(draft):
     code, _, errors = draft("Server", "def server(s): return dict(commit=len(s.log))\n")
 
     assert code == 1 and "before any follower" in errors
 
 
-@pytest.mark.extended
 def test_a_hint_sets_the_cluster_size(draft):
     _, _, errors = draft("Server", "servers = 4\ndef start(name, names): raise ValueError(names)\n")
 
     assert "ValueError: ('s1', 's2', 's3', 's4')" in errors
 
 
-@pytest.mark.extended
 def test_a_validation_that_a_crash_has_ended_is_no_pass(draft):
     code, _, errors = draft("Forgets", FORGETS.replace('"term", "w"', 'self.file, "w"'))
 
     assert code == 0 and "validation ended early" in errors and "passes validation" not in errors
 
 
-@pytest.mark.extended
 def test_the_search_for_the_client_call_has_a_limit(draft, monkeypatch):
     monkeypatch.setattr("checker.raft.adapter.inference.drafter.CALLS_CPU_S", -1)
 
@@ -349,14 +333,12 @@ ANNOUNCE = """    def broadcast(self, text):
 """
 
 
-@pytest.mark.extended
 def test_a_call_that_a_follower_refuses_is_preferred_to_a_likelier_name(draft):
     code, output, errors = draft("Internal", INTERNAL + ANNOUNCE)
 
     assert code == 0 and '  "command": lambda s, number: s.broadcast(' in output and "    habits=" not in output, errors
 
 
-@pytest.mark.extended
 def test_a_call_that_may_be_internal_stays_a_comment(draft):
     more = "    def submit(self, command): raise KeyError('session')\n"
 
@@ -366,7 +348,6 @@ def test_a_call_that_may_be_internal_stays_a_comment(draft):
     assert "KeyError: 'session'" in output and "may be internal" in output
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("method", "comment"),
     [
@@ -381,7 +362,6 @@ def test_a_call_is_used_only_if_its_command_reaches_the_logs(draft, method, comm
     assert code == 1 and "fill in command" in errors and comment in output, errors + output
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("stage", ["Drafter._commit", "_problem_of"])
 def test_the_draft_is_kept_after_an_interrupt(draft, monkeypatch, stage):
     def interrupt(*_):
@@ -425,14 +405,12 @@ class Late(Positional):
 """
 
 
-@pytest.mark.extended
 def test_a_leader_is_not_called_unelected(draft):
     code, _, errors = draft("Late", LATE_ROLE)
 
     assert code == 1 and "fill in role" in errors, errors
 
 
-@pytest.mark.extended
 def test_an_unread_vote_gets_a_warning(draft):
     assert "the guess vote=None tests less" in draft("unused", NO_VOTE, "no_vote")[2]
 
@@ -452,7 +430,6 @@ class Unheard(Server):
 """
 
 
-@pytest.mark.extended
 def test_a_failed_election_shows_its_messages_with_guessed_names(draft):
     assert "message read as RequestVote" in draft("Unheard", UNHEARD)[2]
 
@@ -470,7 +447,6 @@ class Stalls(Server):
 """
 
 
-@pytest.mark.extended
 def test_a_call_that_is_never_committed_leaves_time_for_the_next_one(draft, monkeypatch):
     steps, observe = [], UnknownServers._observe
     monkeypatch.setattr(UnknownServers, "_observe", lambda *given: steps.append(observe(*given)))

@@ -24,7 +24,6 @@ from checker.raft.adapter.programs import RaftProgram, fill
 from .raft_program import NODE
 
 
-@pytest.mark.extended
 def test_the_draft_of_a_command_line_runs_the_suite(call):
     Path("node.py").write_text(NODE)
 
@@ -35,7 +34,6 @@ def test_the_draft_of_a_command_line_runs_the_suite(call):
     assert "1 passed" in call("run", "portable/elections/bare_majority_of_five", "--system", "of_program.py:raft")[1]
 
 
-@pytest.mark.extended
 def test_a_configuration_file_fixes_the_size_and_a_hint_replaces_one_field(call):
     Path("node.py").write_text(NODE.replace("self.commit", "self.stable"))
     Path("ports.txt").write_text("8001 8002 8003 8004")
@@ -48,7 +46,6 @@ def test_a_configuration_file_fixes_the_size_and_a_hint_replaces_one_field(call)
     assert "**server(s)" in output and '"commit":' not in output
 
 
-@pytest.mark.extended
 def test_a_program_may_sleep_at_its_start_and_poll(call):
     late = NODE.replace("    udp = ", "    import time; time.sleep(2)\n    udp = ")
     Path("node.py").write_text(late.replace("TICKS = 3", "TICKS = 12"))
@@ -61,7 +58,6 @@ def test_a_program_may_sleep_at_its_start_and_poll(call):
     assert '{"81": "s1", "85": "s2", "82": "s3"}[' in inferred
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(("wait", "words"), [("100", "ValueError: ready"), ("'long'", "a number of seconds")])
 def test_a_hint_sets_the_wait_at_the_start(wait, words, call, monkeypatch):
     monkeypatch.setattr(drafter, "BLIND_CPU_S", -1)
@@ -73,7 +69,6 @@ def test_a_hint_sets_the_wait_at_the_start(wait, words, call, monkeypatch):
     assert code == 2 and words in errors, errors
 
 
-@pytest.mark.extended
 def test_an_error_lists_the_guesses(call):
     Path("node.py").write_text(NODE.replace("grant=True)\n\n    def is_up", "grant=1 / 0)\n\n    def is_up"))
 
@@ -83,7 +78,6 @@ def test_an_error_lists_the_guesses(call):
     assert "role: s.server.role, which was follower, candidate" in errors
 
 
-@pytest.mark.extended
 def test_draft_gives_up_on_a_program_without_a_role_or_a_message(call, monkeypatch):
     monkeypatch.setattr(drafter, "BLIND_CPU_S", -1)
     Path("node.py").write_text("import time\nfor count in range(20):\n    time.sleep(1)\nraise ValueError('went on')")
@@ -217,7 +211,6 @@ def command_in_manual(name):
     return "command = lambda s, number: " + re.search(rf"^\| {name} \| `(.*?)`", manual, re.MULTILINE)[1]
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("name", [*PROGRAMS, *CALLS])
 def test_the_log_is_found_and_the_first_call_appends_to_it(name, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
@@ -256,7 +249,6 @@ def call_both():
 time.sleep(9)"""
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(("attempts", "count"), [(1, 1), (2, 2)])
 def test_only_the_first_call_fails_unless_the_program_calls_again(attempts, count, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
@@ -316,14 +308,12 @@ time.sleep(9)
 raise ValueError"""
 
 
-@pytest.mark.extended
 def test_the_cluster_grows_if_a_program_connects_to_further_servers_at_its_start(call):
     Path("node.py").write_text(CONNECTS)
 
     assert "servers: 5" in call("draft", "node.py {index}")[2]
 
 
-@pytest.mark.extended
 def test_draft_gives_up_within_a_start_that_never_ends(call, monkeypatch):
     monkeypatch.setattr(drafter, "START_CPU_S", 0.2)
     Path("node.py").write_text("while True:\n    count = 1\n")
@@ -333,7 +323,6 @@ def test_draft_gives_up_within_a_start_that_never_ends(call, monkeypatch):
     assert code == 2 and "shown no role" in errors and "servers: 3" in errors, errors
 
 
-@pytest.mark.extended
 def test_pickled_classes_of_a_program_are_read(monkeypatch):
     text = """import enum
 class Kind(enum.Enum): APPEND = "append"
@@ -369,7 +358,6 @@ def test_a_length_is_an_index_only_in_a_one_based_log_without_a_placeholder(firs
     assert [fields["index"] for fields in messages.known(contents).values()] == [index, index]
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("option", ["reload=True", "workers=2"])
 def test_an_option_of_uvicorn_that_starts_a_process_is_named(option, call):
     resource_tracker.ensure_running()  # `Process.start` then begins with a write to its real descriptor
@@ -380,7 +368,6 @@ def test_an_option_of_uvicorn_that_starts_a_process_is_named(option, call):
     assert code == 2 and "reload=False" in errors, errors
 
 
-@pytest.mark.extended
 def test_without_a_client_call_the_summary_has_the_printed_log(call):
     Path("node.py").write_text(NODE.replace("def propose(self, command: object", "def propose(self, command: Path"))
 
@@ -390,8 +377,6 @@ def test_without_a_client_call_the_summary_has_the_printed_log(call):
     assert "log: s.server.log\n" in errors, errors
 
 
-@pytest.mark.long_cases("a_commit_of_leaders", "a_log_of_leaders", "no_commit_at_first")
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("edits", "line"),
     [
@@ -420,7 +405,6 @@ def test_the_adapter_reads_each_field_of_its_draft(call, edits, line):
     assert code == 0 and line in output, errors + output
 
 
-@pytest.mark.extended
 def test_the_adapter_reads_votes_for_irregular_names_in_a_cluster_of_a_hinted_size(call):
     names = 'IDS = {"8001": "oak", "8002": "elm", "8003": "fir"}\n'
     names += "Server.id, Server.voted_for = property(lambda s: IDS[s.name]), property(lambda s: IDS.get(s.vote))\n"
@@ -443,7 +427,6 @@ def main():
 main()"""
 
 
-@pytest.mark.extended
 def test_a_live_read_sees_a_reassigned_local_as_a_saved_state_does(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     Path("succession.py").write_text(SUCCESSION)
@@ -484,7 +467,6 @@ def serve():
 threading.Thread(target=serve).start()"""
 
 
-@pytest.mark.extended
 def test_running_objects_remembers_the_frames_of_a_thread_until_it_runs_again(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     Path("handover.py").write_text(HANDOVER)

@@ -49,7 +49,6 @@ def test_only_events_after_the_first_commit_count(marks, counts):
     assert (coverage[LEADER_CHANGES], coverage[LATER_COMMITS], coverage[CRASHES]) == counts
 
 
-@pytest.mark.extended
 def test_a_raft_passes_with_fewer_than_100_runs_and_the_report_says_what_they_reached(monkeypatch):
     report = search_until(70, adapted(), monkeypatch)
 
@@ -120,7 +119,6 @@ def test_an_exhaustive_search_happens_once_although_other_overhead_has_used_up_t
     assert len(taken) == 1
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("verdict", ["pass", "unknown"])
 def test_only_a_pass_waits_for_a_slow_audit_after_the_time_limit(verdict, monkeypatch):
     take_run, repeat_move, runs, repeated, compared = Sampler._take_run, sampler.repeat_move, [], [], []
@@ -150,7 +148,6 @@ def test_a_pass_without_a_second_process_has_an_audit_too(monkeypatch):
     assert (report.verdict, len(audits)) == ("pass", 1)
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("is_last", [False, True], ids=["between runs", "before a worker completes the coverage"])
 def test_a_pass_repeats_an_audit_that_the_time_limit_has_cut(is_last, monkeypatch):
     audit, repeat_move, lengths, repeated = Sampler._audit, sampler.repeat_move, [], []
@@ -194,7 +191,6 @@ def test_a_warning_that_is_too_slow_to_replay_is_reported_without_a_trace(is_slo
     assert any("one_vote" in text and "cleared its vote" in text for text in main_warnings(warnings(report)))
 
 
-@pytest.mark.extended
 def test_a_pass_names_the_timed_experiments_that_have_not_run():
     report = check(adapted(features=small_raft.OPT_INS), strategy=Unbounded(runs=20, workers=1))
 

@@ -11,8 +11,6 @@ from checker.raft.view import view_of
 from examples import small_raft
 from tests.differential.sampling import new_run, open_variant
 
-pytestmark = pytest.mark.extended
-
 
 def take(run, *events):
     for event in events:

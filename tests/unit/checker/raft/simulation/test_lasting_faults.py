@@ -10,7 +10,6 @@ from checker.simulation.recovery import FaultEnding
 from scenarios.runner import run_file
 from tests.unit.checker.raft.adapter import slow_rafts as rafts
 
-pytestmark = pytest.mark.extended
 SEEDS = range(12)
 
 
@@ -57,9 +56,6 @@ def test_a_raft_without_pre_vote_is_timed_and_meets_no_disruptive_server():
     assert problems(correct) == (set(), {"election", "repair", "step_down", "transfer"})
 
 
-@pytest.mark.long_cases(
-    "NeedsEveryFollower-command-False", "NeverGivesUpATransfer-command-False", "NeverStepsDown-step_down-False"
-)
 @pytest.mark.parametrize(
     ("program", "demand", "is_warning"),
     [

@@ -18,7 +18,6 @@ def test_each_scenario_has_a_plan():
     assert {plan.name for plan in conformance_plans()} == files, "run `make plans`"
 
 
-@pytest.mark.extended
 def test_the_plans_are_compiled_from_the_current_suite():
     assert CONFORMANCE_FILE.read_text().splitlines() == compile_suite().splitlines(), "run `make plans`"
 
@@ -27,7 +26,6 @@ def test_the_runner_has_each_verb_of_the_plans():
     assert {step.verb for plan in conformance_plans() for step in plan.steps} <= {*vars(PlanRunner)}
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("line", ["pause s1", "exchange until quiet", "isolate leader", "drop AppendEntries term=1"])
 def test_a_line_that_plans_cannot_express_is_refused(line):
     (instance,) = load(text=f"scenario: x\nsystem: raft\nservers: 3\n\nelect s1\n{line}\n").instances
@@ -36,8 +34,6 @@ def test_a_line_that_plans_cannot_express_is_refused(line):
         compile_plan("x", instance)
 
 
-@pytest.mark.long
-@pytest.mark.extended
 def test_each_plan_ends_with_the_leaders_logs_and_members_of_its_scenario():
     compared, different = differences()
 
@@ -45,7 +41,6 @@ def test_each_plan_ends_with_the_leaders_logs_and_members_of_its_scenario():
     assert compared > 250
 
 
-@pytest.mark.extended
 def test_a_plan_that_skips_a_verb_ends_differently(monkeypatch):
     monkeypatch.setattr(PlanRunner, "restart", lambda *_: None)
 

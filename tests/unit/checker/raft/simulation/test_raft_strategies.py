@@ -25,8 +25,6 @@ from checker.simulation.variants import Variation
 from examples import small_raft
 from tests.differential.sampling import new_run, open_variant
 
-pytestmark = pytest.mark.extended
-
 
 def portfolio(raft, seed=0):
     variant = open_variant(raft)
@@ -172,8 +170,6 @@ class CommitsOlderTerms(small_raft.Server):
                 self.commit = index
 
 
-@pytest.mark.long
-@pytest.mark.slow
 def test_a_broken_rule_is_pursued_until_a_property_fails(monkeypatch):
     monkeypatch.setattr("checker.raft.simulation.portfolio.conformance_plans", tuple)  # one of them shows this bug
     monkeypatch.setattr("checker.raft.simulation.situations.Situations.__bool__", lambda _: False)  # so do aimed runs

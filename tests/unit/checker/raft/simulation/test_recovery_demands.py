@@ -25,8 +25,6 @@ from tests.unit.checker.raft.simulation.recovery_runs import (
     recover_after_faults,
 )
 
-pytestmark = pytest.mark.extended
-
 
 @pytest.mark.parametrize(
     ("program", "opt_in", "seed", "demand", "text"),
@@ -192,11 +190,6 @@ def test_a_misplaced_time_is_an_error(tmp_path, line, error):
     assert error in CliRunner().invoke(raftframe, ["run", str(write_scenario(tmp_path, line))]).output
 
 
-@pytest.mark.long_cases(
-    "-flags0-0-expected at most 3-command1",
-    'deadlines = ["step_down=4"]-flags1-1-the deadline is 4-command1',
-    'deadlines = ["step_down=9"]-flags2-1-the deadline is 2.5-command1',
-)
 @pytest.mark.parametrize("command", [["run", "slow.scenario"], ["check", "--runs", "8", "--workers", "1"]])
 @pytest.mark.parametrize(
     ("table", "flags", "code", "text"),

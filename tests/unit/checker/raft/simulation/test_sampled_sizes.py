@@ -7,8 +7,6 @@ from checker.raft.simulation.cluster import open_cluster
 from examples import small_raft
 from raftframe import RecordingApp, StandardStateMap
 
-pytestmark = pytest.mark.extended
-
 
 def adapted(program=small_raft.Server, servers=None):
     return RaftAdapter(lambda names: small_raft.cluster(names, program), server=small_raft.server, servers=servers)
@@ -31,10 +29,7 @@ def unpacks_three(servers):
     return True
 
 
-@pytest.mark.long_cases(
-    "at_most_three_have_a_term-adapted", "at_most_three_have_a_term-built_in", "unpacks_three-built_in"
-)
-@pytest.mark.parametrize("make", [built_in, pytest.param(adapted, marks=pytest.mark.extended)])
+@pytest.mark.parametrize("make", [built_in, adapted])
 @pytest.mark.parametrize("invariant", [at_most_three_have_a_term, unpacks_three])
 def test_a_user_invariant_that_fails_only_at_a_sampled_size_is_a_warning(make, invariant):
     report = search(make(), invariant)
@@ -68,7 +63,6 @@ class QuorumOfTwo(small_raft.Server):
         return count >= 2
 
 
-@pytest.mark.extended
 def test_a_property_of_raft_fails_at_a_sampled_size_and_names_the_flag():
     raft = adapted(QuorumOfTwo)
 

@@ -3,8 +3,6 @@
 import runpy
 from contextlib import closing
 
-import pytest
-
 from benchmarks.corpus.catalog import PROGRAMS
 from checker.raft.adapter import builtin
 from checker.raft.simulation.cluster import open_cluster
@@ -15,8 +13,6 @@ from examples import small_raft
 from raftframe import Options, StandardStateMap
 from raftframe.api.app import RecordingInParts
 from tests.differential.sampling import new_run, open_variant
-
-pytestmark = pytest.mark.extended
 
 
 def watched_run(variant, known, seed=0, may_read=False):

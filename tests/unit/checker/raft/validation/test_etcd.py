@@ -227,7 +227,6 @@ def test_other_lines_of_the_logger_are_skipped(tmp_path: Path, other: str) -> No
     assert (validation.events, validation.verdict) == (15, "fail")
 
 
-@pytest.mark.extended
 @settings(max_examples=examples(600), derandomize=True, deadline=None)
 @given(st.integers(0, 20), st.sampled_from(FIELDS), JSON)
 def test_any_value_in_any_field_gives_a_verdict_or_names_a_line(number: int, path: str, value: object) -> None:

@@ -71,7 +71,6 @@ def changed(logs: list[Path], folder: Path, where: Callable[[Line], bool], chang
     return found.text
 
 
-@pytest.mark.extended
 def test_a_cluster_with_a_crash_and_snapshots_behaves(logs: list[Path]) -> None:
     """The files may be in any order, and a server may be missing."""
     whole = validate_files(logs)
@@ -259,7 +258,6 @@ def without(logs: list[Path], folder: Path, first: int, count: int = 1) -> list[
     return [file, *logs[1:]]
 
 
-@pytest.mark.extended
 def test_a_lost_line_is_named_and_explained(logs: list[Path], tmp_path: Path) -> None:
     """The events after it are checked, from the states that unseen events lead to."""
     numbers = [json.loads(text)["number"] for text in logs[0].read_text(encoding="utf-8").splitlines()]
@@ -326,7 +324,6 @@ def test_a_state_that_no_server_can_have_is_no_deviation(tmp_path: Path, old: st
         validate_files([tmp_path / "log"])
 
 
-@pytest.mark.extended
 @settings(max_examples=examples(1_000), derandomize=True, deadline=None)
 @given(place=st.integers(0, 210), length=st.integers(0, 12), damage=st.text('{}[]",:1s \n', max_size=4))
 def test_a_damaged_log_is_judged_or_refused_with_a_line(

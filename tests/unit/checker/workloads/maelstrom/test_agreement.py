@@ -12,8 +12,6 @@ from checker.errors import UsageError
 from checker.workloads.maelstrom import MaelstromTest
 from tests.unit.checker.workloads.maelstrom.invoking import _in_empty_folder, invoke  # noqa: F401  # a fixture
 
-pytestmark = pytest.mark.extended
-
 NODE = """{first}
 import json, sys
 {setup}
@@ -125,7 +123,6 @@ def lines(stream, pause_s):
 """
 
 
-@pytest.mark.long_cases("lines(open(0, 'rb', 0), 0.05)-4-expected2", "lines(sys.stdin, 0)-1-expected1")
 @pytest.mark.parametrize(
     ("lines", "concurrency", "expected"),
     [
@@ -142,7 +139,6 @@ def test_a_line_in_the_buffer_of_stdin_is_hidden_from_select(lines, concurrency,
     assert (code, "reads it through a buffer" in output) == expected, output
 
 
-@pytest.mark.long_cases("threading.Timer(1.5, os._exit, [1]).start()-1")
 @pytest.mark.parametrize(("change", "code"), [("", 0), ("threading.Timer(1.5, os._exit, [1]).start()", 1)])
 def test_a_rate_of_zero_lets_time_pass_without_requests(change, code):
     result = run_text("-w lin-kv --rate 0", f"assert kind == 'init'\n{change}", setup="import os, threading")
@@ -167,7 +163,6 @@ def run_process(*words):
     return subprocess.run([*command, "--workers", "1", *words], capture_output=True, text=True, check=False)
 
 
-@pytest.mark.long_cases("1000000-flags1-1", "1000000-flags2-0")
 @pytest.mark.parametrize(("padding", "flags", "code"), [(0, [], 0), (10**6, [], 1), (10**6, ["--control", "ids"], 0)])
 def test_each_node_has_its_own_state_of_an_installed_library(padding, flags, code, monkeypatch):
     package = Path("site-packages/ids").absolute()

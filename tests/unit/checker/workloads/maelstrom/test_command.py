@@ -20,8 +20,6 @@ def run_node(arguments, flags="", runs=100):
     return invoke("maelstrom", "test", "--bin", NODE, *words.split())
 
 
-@pytest.mark.extended
-@pytest.mark.long_cases("echo-")
 @pytest.mark.parametrize(
     ("arguments", "flags"),
     [
@@ -45,22 +43,6 @@ def test_a_correct_node_passes(arguments, flags):
     assert code == 0, output
 
 
-@pytest.mark.extended
-@pytest.mark.long_cases(
-    "g-counter seq-kv rereads--(stale)",
-    "g-counter seq-kv--the acknowledged adds sum to",
-    "g-counter silent--the final read at n0 ends with `unknown timeout`",
-    "g-set floods---node-count 3-messages multiply",
-    "g-set texts--which no call has added",
-    "g-set---nemesis partition-which was acknowledged",
-    "lin-kv collides--no order of the calls",
-    "lin-kv falsy--no order of the calls",
-    "lin-kv idempotent--no order of the calls",
-    "lin-kv lww-kv--no order of the calls",
-    "pn-counter gives_up---latency 20 --latency-dist uniform-the acknowledged adds sum to",
-    "unique-ids counter threads---concurrency 2n-had a thread preempted",
-    "unique-ids msg_id--the same id",
-)
 @pytest.mark.parametrize(
     ("arguments", "flags", "sentence"),
     [
@@ -92,7 +74,6 @@ def test_a_bug_is_found_and_its_scenario_fails_alike(arguments, flags, sentence)
         assert (code, sentence in output) == (1, True), output
 
 
-@pytest.mark.extended
 def test_the_scenario_of_the_example_is_short_and_passes_after_the_fix():
     shutil.copy(EXAMPLE, "node.py")
     flags = "-w broadcast --bin node.py --node-count 3 --nemesis partition --runs 200"
@@ -141,14 +122,12 @@ def test_a_wrong_flag_of_the_search_shows_the_usage_of_this_command(flag):
     assert (result.exit_code, "Usage: raftframe maelstrom" in result.output) == (2, True), result.output
 
 
-@pytest.mark.extended
 def test_a_long_run_finds_a_counter_that_wraps():
     code, output = run_node("unique-ids wraps", "--node-count 1 --shrink-time 1", runs=9)
 
     assert (code, "the same id" in output) == (1, True), output
 
 
-@pytest.mark.extended
 def test_preemption_under_a_lock_fails_no_call_and_the_long_run_has_all_calls():
     flags = "--concurrency 2n --rate 1000 --time-limit 0.03 --availability total --nemesis partition"
 
@@ -157,12 +136,10 @@ def test_preemption_under_a_lock_fails_no_call_and_the_long_run_has_all_calls():
     assert (code, "warning" in output) == (0, False), output
 
 
-@pytest.mark.extended
 def test_a_pass_says_how_many_calls_it_has_not_reached():
     assert "of the 30,000 calls" in run_node("echo", "--rate 1000 --time-limit 30", runs=1)[1]
 
 
-@pytest.mark.extended
 def test_a_pass_says_which_durations_it_has_not_reached():
     _, output = run_node("pn-counter", "--nemesis partition --time-limit 30", runs=1)
 
@@ -170,14 +147,12 @@ def test_a_pass_says_which_durations_it_has_not_reached():
     assert "the longest run lasted 0 of the 30 s" in output
 
 
-@pytest.mark.extended
 def test_an_early_run_has_the_longest_partition():
     code, output = run_node("g-set tires", "--nemesis partition --seed 1", runs=6)
 
     assert (code, "which was acknowledged" in output) == (1, True), output
 
 
-@pytest.mark.long
 def test_a_race_names_its_line_and_its_scenario_fails_until_the_fix():
     source, line = NODE.read_text(), "            number = len(values)\n"
     edits = {
@@ -200,14 +175,12 @@ def test_a_race_names_its_line_and_its_scenario_fails_until_the_fix():
     assert "values.add(number) # a task or thread is here" in source
 
 
-@pytest.mark.extended
 def test_calls_that_circle_and_are_retried_are_a_storm():
     code, output = run_node("g-set floods retries", runs=1)
 
     assert (code, "timeouts are pending" in output) == (1, True), output
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("seed", ["random", "0"])
 def test_nodes_hash_differently_unless_they_inherit_a_seed(seed, monkeypatch):
     monkeypatch.setenv("PYTHONHASHSEED", seed)
@@ -216,7 +189,6 @@ def test_nodes_hash_differently_unless_they_inherit_a_seed(seed, monkeypatch):
     assert ("differs between processes" in run_node("echo", "--bin node.py", runs=1)[1]) == (seed == "random")
 
 
-@pytest.mark.extended
 def test_a_report_shows_the_exception_of_a_thread_before_the_trace():
     _, output = run_node("echo raises silent", "--node-count 1", runs=1)
 
@@ -224,7 +196,6 @@ def test_a_report_shows_the_exception_of_a_thread_before_the_trace():
     assert "json.dumps(values)" in output and "set is not JSON serializable" in output
 
 
-@pytest.mark.extended
 def test_a_flag_without_a_meaning_gets_a_note():
     code, output = run_node("echo", "--log-stderr --key-count 3", runs=1)
 
@@ -248,8 +219,6 @@ while True:
 """
 
 
-@pytest.mark.long
-@pytest.mark.slow
 def test_a_report_shows_the_final_reads_after_many_idle_timers():
     Path("forgetful.py").write_text(FORGETFUL_SET)
 

@@ -126,14 +126,6 @@ def save(call, flags, *, with_pytest=False):
     return write_files(call, Case(Path("program.py").read_text() if with_pytest else "", "", tuple(flags)))
 
 
-@pytest.mark.long_cases(
-    "more lost retries",
-    "more refused retries",
-    "more ticks before a message",
-    "more writes before recovery",
-    "more writes in a call",
-)
-@pytest.mark.extended
 @pytest.mark.parametrize("name", CASES)
 def test_saved_files_survive_a_changed_count(call, tmp_path, name):
     text, flags, saved, edited = CASES[name]
@@ -146,7 +138,6 @@ def test_saved_files_survive_a_changed_count(call, tmp_path, name):
         expect_passes(call)
 
 
-@pytest.mark.extended
 def test_the_search_ends_with_an_ordinary_simulation(call, tmp_path):
     """After the edit, the bug needs its events at the other node, which no saved step names."""
     saved = f"COUNT, IS_FIXED = 3, False\n{LEASE}"
@@ -161,7 +152,6 @@ def test_the_search_ends_with_an_ordinary_simulation(call, tmp_path):
         expect_failures(call, violated)
 
 
-@pytest.mark.extended
 def test_a_scenario_does_not_pass_if_its_search_raises(call, tmp_path, monkeypatch):
     flags = ("--system=program.py:caller", HOLDS, "--bound=timer=1", "--write=found.scenario")
     with in_folder(tmp_path / "saved", f"COUNT, IS_FIXED = 1, False\n{RETRY}"):
@@ -174,8 +164,6 @@ def test_a_scenario_does_not_pass_if_its_search_raises(call, tmp_path, monkeypat
     assert code == 3 and "the search near the saved run has no result" in out
 
 
-@pytest.mark.long_cases("recovery")
-@pytest.mark.extended
 @pytest.mark.parametrize(
     "flags",
     [
@@ -205,7 +193,6 @@ def test_saved_files_warn_if_their_fault_has_moved_out_of_reach(call, tmp_path, 
 SAVED = "scenario: counterexample - a bug\nminimised: 9 steps to 4\n"
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(("is_fixed", "code"), [(False, 1), (True, 0)])
 @pytest.mark.parametrize(
     ("text", "system", "lines"),
@@ -224,7 +211,6 @@ def test_a_file_with_a_final_eventually_survives_a_changed_count(call, text, sys
     assert (found, "near the saved one still fails" in " ".join(out.split())) == (code, not is_fixed), out + errors
 
 
-@pytest.mark.extended
 def test_a_final_eventually_may_count_the_requests_of_its_file(call):
     Path("program.py").write_text(f"COUNT, IS_FIXED = 9, True{LEASE}".replace('"tick"', '"request"'))
     Path("a.scenario").write_text(
@@ -234,7 +220,6 @@ def test_a_final_eventually_may_count_the_requests_of_its_file(call):
     assert call("run", "a.scenario")[0] == 0
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(("mutant", "code"), [("votes_for_everybody", 1), ("none", 0)])
 def test_a_file_with_given_lines_gets_one_more_timeout(call, mutant, code):
     """The leaders have the same term only if s1 times out twice."""
@@ -306,8 +291,6 @@ WAITS = {
 }
 
 
-@pytest.mark.long_cases("five sleeps")
-@pytest.mark.slow
 @pytest.mark.parametrize("name", WAITS)
 def test_a_saved_race_survives_a_new_wait(call, tmp_path, name):
     flags = ("--system=program.py:system", HOLDS, "--bound=order=2", "--reduce=none", "--workers=1")

@@ -138,7 +138,6 @@ def test_output_of_the_steps_is_discarded(call: Call, tmp_path: Path) -> None:
     assert "going" not in "".join(map(str, printed))
 
 
-@pytest.mark.extended
 def test_memory_is_a_limit(call: Call) -> None:
     """A search that would take more than it may is cut, and says by what."""
     code, out, _ = call("check", "--bound", "timeouts=3", "--bound", "commands=2", "--limit", "memory=1")
@@ -147,7 +146,6 @@ def test_memory_is_a_limit(call: Call) -> None:
     assert "cut by max_memory_bytes" in out
 
 
-@pytest.mark.extended
 def test_ctrl_c_ends_with_what_was_found() -> None:
     """A search that would take hours ends at once, with its counts, as unknown."""
     words = ["check", "--bound", "timeouts=6", "--bound", "commands=4", "--bound", "crashes=2"]
@@ -194,7 +192,6 @@ def test_progress_is_one_short_line(expected: int | None, told: str) -> None:
     assert progress_line(progress) == told
 
 
-@pytest.mark.extended
 def test_a_search_goes_on_from_its_checkpoint(call: Call) -> None:
     """Cut, and gone on with, it comes to what it comes to in one go; without a folder it is refused."""
     words = ("check", "--bound", "timeouts=2", "--bound", "terms=1", "--reduce", "none", "--json")
@@ -216,7 +213,6 @@ def ticking_time(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("checker.engine.search_clock.REAL_CLOCK", SearchClock.of(ticking_clock(0.002)))
 
 
-@pytest.mark.extended
 @pytest.mark.usefixtures("ticking_time")
 def test_limits_rise_until_something_is_found(call: Call) -> None:
     """The smallest space that shows a bug is named, and the counterexample is of it."""
@@ -231,7 +227,6 @@ def test_limits_rise_until_something_is_found(call: Call) -> None:
     assert "raftframe check --bound timeouts=2 --mutant" in Path("found.scenario").read_text(encoding="utf-8")
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("ticking_time")
 def test_limits_rise_until_the_time_is_up(call: Call, tmp_path: Path) -> None:
     """The last complete space passes and is named. A round that was cut does not change that."""
@@ -256,7 +251,6 @@ def test_deepen_is_refused_where_bounds_cannot_rise(call: Call) -> None:
     assert "--walks and --deepen are for different searches: leave one of them out" in walking[2]
 
 
-@pytest.mark.slow
 def test_random_walks_find_and_repeat(call: Call) -> None:
     """A planted bug is found by walking, shortened, and the command that finds it again is told."""
     words = ("check", "--bound", "timeouts=3", "--mutant", "counts_stale_votes", "--walks", "20000", "--swarm")
@@ -269,7 +263,6 @@ def test_random_walks_find_and_repeat(call: Call) -> None:
     assert "--walks 20000 --walk-length 100 --walk-seed 0 --swarm" in Path("found.scenario").read_text(encoding="utf-8")
 
 
-@pytest.mark.extended
 def test_the_chance_of_a_collision_is_printed(call: Call, tmp_path: Path) -> None:
     """Two words for any two of the states; with --exact there is nothing to be said but that."""
     (tmp_path / "counters.py").write_text(COUNTERS, encoding="utf-8")
@@ -287,7 +280,6 @@ def test_the_chance_of_a_collision_is_printed(call: Call, tmp_path: Path) -> Non
     assert "whole states were compared" in exact and "fingerprints" not in exact
 
 
-@pytest.mark.extended
 def test_a_search_spills(call: Call, tmp_path: Path) -> None:
     """The report is the same, and says what was on disk; the folder is empty afterwards."""
     (tmp_path / "counters.py").write_text(COUNTERS, encoding="utf-8")

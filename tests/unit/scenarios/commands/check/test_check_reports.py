@@ -48,7 +48,6 @@ def check(call):
     return lambda *flags, orders=2: call(*words, f"--bound=order={orders}", *flags)
 
 
-@pytest.mark.extended
 def test_a_failure_names_its_source_line_and_can_be_replayed(check, call):
     code, output, _ = check()
 
@@ -65,7 +64,6 @@ def test_a_failure_names_its_source_line_and_can_be_replayed(check, call):
     assert call("replay", str(SCENARIO))[0] == 1
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("file", [SCENARIO, PAGE], ids=str)
 def test_only_an_unedited_report_is_replaced(check, file):
     check()
@@ -94,7 +92,6 @@ def test_a_saved_scenario_is_a_test_only_if_its_folder_is_named(check):
     assert (scenarios_in(Path()), scenarios_in(Path("reports"))) == ([], [SCENARIO])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("named", "code"), [(".", pytest.ExitCode.NO_TESTS_COLLECTED), ("reports", 1)])
 def test_pytest_runs_a_saved_scenario_only_if_its_folder_is_named(check, named, code):
     check()
@@ -144,7 +141,6 @@ counter = ObjectSystem(["a"], lambda *_: SimpleNamespace(count=0), events={"coun
 """
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(("limit", "is_unfinished"), [(24, True), (3, False)])
 def test_an_unfinished_shrink_says_so_in_the_text_and_in_the_report_of_the_json(call, limit, is_unfinished):
     Path(file := f"counter_{limit}.py").write_text(COUNTER.replace("LIMIT", str(limit)))

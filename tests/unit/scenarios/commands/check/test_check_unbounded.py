@@ -42,29 +42,19 @@ def in_a_folder(tmp_path, monkeypatch):
     Path("begin.scenario").write_text(BEGINNING)
 
 
-@pytest.mark.extended
-@pytest.mark.slow_cases(
-    "--state-map planted_rules.py:Trusting --lost-disks", "begin.scenario --mutant ignores_candidate_log"
-)
-@pytest.mark.long_cases("--state-map planted_rules.py:Trusting --lost-disks")
 @pytest.mark.parametrize(
     "words",
     [
         "--mutant knows_no_answers --option sessions=on",
         "--state-map planted_rules.py:Trusting --lost-disks",
         "begin.scenario --mutant ignores_candidate_log",
-        *(
-            pytest.param(words, marks=pytest.mark.slow)
-            for words in (
-                "--mutant assumes_followers_are_equal",
-                "--mutant reads_at_any_follower --option linearizable_reads=on",
-                "--mutant applies_what_has_expired --option sessions=on --option most_sessions=1",
-                "--mutant stands_against_its_candidate",
-                "--mutant counts_learners --option membership=on",
-                "--mutant acknowledges_before_it_is_stored --option async_storage=on",
-                "--state-map planted_rules.py:Stuck",
-            )
-        ),
+        "--mutant assumes_followers_are_equal",
+        "--mutant reads_at_any_follower --option linearizable_reads=on",
+        "--mutant applies_what_has_expired --option sessions=on --option most_sessions=1",
+        "--mutant stands_against_its_candidate",
+        "--mutant counts_learners --option membership=on",
+        "--mutant acknowledges_before_it_is_stored --option async_storage=on",
+        "--state-map planted_rules.py:Stuck",
     ],
 )
 def test_the_written_scenario_fails_with_the_bug_and_passes_without(call, words):
@@ -78,7 +68,6 @@ def test_the_written_scenario_fails_with_the_bug_and_passes_without(call, words)
     assert code == 0, output + Path("found.scenario").read_text()
 
 
-@pytest.mark.extended
 def test_a_pass_exits_with_0_and_says_what_was_sampled(call):
     code, output, _ = call("check", "--runs", "5", "--seed", "7", "--format", "json")
 
@@ -120,7 +109,6 @@ def test_a_scenario_that_fails_is_no_beginning(call):
     assert "see `raftframe run begin.scenario`" in errors
 
 
-@pytest.mark.extended
 def test_explore_without_vary_lets_everything_happen(call):
     Path("open.scenario").write_text(BEGINNING + "explore\n  limit time 300s\n  never s3.term == 4\n")
 
@@ -130,7 +118,6 @@ def test_explore_without_vary_lets_everything_happen(call):
     assert "timeout" in output
 
 
-@pytest.mark.extended
 def test_explore_without_vary_keeps_its_limits_and_passes(call):
     Path("open.scenario").write_text(BEGINNING + "explore\n  limit runs 10, timeouts 0\n  never s3.term == 2\n")
 
@@ -152,7 +139,6 @@ def test_a_limit_on_runs_that_cannot_hold_is_refused(call, block, error):
     assert (code, error in out) == (1, True)
 
 
-@pytest.mark.extended
 def test_an_explore_with_too_few_runs_says_so(call):
     Path("open.scenario").write_text(BEGINNING + "explore\n  limit runs 100000, time 1ms\n")
 

@@ -15,8 +15,6 @@ from checker import Bounds, EventKind, Full, Invariant, Reduced, Step, Unbounded
 from scenarios.commands.check import command as check_command
 from scenarios.commands.run import command as run_command
 
-pytestmark = pytest.mark.extended
-
 RECORD, KNOWN = "--record-failures=known.json", "--known-failures=known.json"
 
 ACCOUNT = """
@@ -162,15 +160,11 @@ def stored():
     return json.loads(Path("known.json").read_bytes())
 
 
-def slow(*values):
-    return pytest.param(*values, marks=pytest.mark.slow)
-
-
 def sampled(seed):
     return "--runs=25", "--workers=1", f"--seed={seed}"
 
 
-@pytest.mark.parametrize("flags", [slow(sampled(0)), ("--bound=charge=2", "--bound=refund=1", "--bound=audit=1")])
+@pytest.mark.parametrize("flags", [sampled(0), ("--bound=charge=2", "--bound=refund=1", "--bound=audit=1")])
 @pytest.mark.parametrize(
     ("invariant", "new"),
     [
@@ -242,7 +236,7 @@ def test_each_failure_of_an_invariant_is_found_at_its_own_actor_under_symmetry()
     }
 
 
-@pytest.mark.parametrize("flags", [sampled(0), slow(sampled(1)), ("--bound=calls=3",)])
+@pytest.mark.parametrize("flags", [sampled(0), sampled(1), ("--bound=calls=3",)])
 def test_a_stale_get_is_blamed_on_no_later_operation(flags):
     write(STORE, "stale")
 
@@ -257,7 +251,7 @@ def test_a_stale_get_is_blamed_on_no_later_operation(flags):
         ("stale", "never ready", "recovers [waits for is_ready]"),
         ("put hangs", "get hangs", "recovers [waits for get]"),
         ("get hangs", "put hangs", "recovers [waits for put]"),
-        slow("get hangs", "never ready", "recovers [waits for is_ready]"),
+        ("get hangs", "never ready", "recovers [waits for is_ready]"),
     ],
 )
 def test_a_known_failure_of_a_service_hides_no_other_one(known, bug, new):
@@ -605,7 +599,7 @@ def through_equal_shapes(counts):
     return f"{counts['b']} != 0" if counts["b"] else None
 
 
-@pytest.mark.parametrize("strategy", [Full(), slow(Unbounded(seed=1, runs=20, workers=1))])
+@pytest.mark.parametrize("strategy", [Full(), Unbounded(seed=1, runs=20, workers=1)])
 @pytest.mark.parametrize("invariant", [value for name, value in [*globals().items()] if name.startswith("through_")])
 def test_each_way_to_return_a_failure_is_one_bug_whatever_its_values(invariant, strategy):
     bounds = Bounds({"adds": 3})

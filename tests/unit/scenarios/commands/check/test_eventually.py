@@ -67,7 +67,6 @@ def test_an_event_without_a_budget_has_no_bound(call: Call, tmp_path: Path) -> N
     assert code == 2 and "the system gives this event no budget" in err
 
 
-@pytest.mark.slow
 def test_a_loop_is_written_as_a_test_and_as_a_trace(call: Call) -> None:
     """The test fails while a waits for ever, and the trace can be replayed."""
     code = Path("askers.py")
@@ -85,7 +84,6 @@ def test_a_loop_is_written_as_a_test_and_as_a_trace(call: Call) -> None:
     assert after[0] == 0 and "warning" not in after[1]
 
 
-@pytest.mark.extended
 def test_a_cluster_that_never_has_a_leader_is_shown_with_its_loop(call: Call) -> None:
     """The scenario fails while the loop exists. With the correct rules, the same lines lead to a leader."""
     code, out, _errors = call(

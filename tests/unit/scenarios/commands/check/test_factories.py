@@ -6,8 +6,6 @@ import pytest
 
 from .round_trips import Case, adapted, check_round_trip, in_folder, relay
 
-pytestmark = pytest.mark.extended
-
 COUNTER = """
 from checker import ObjectSystem
 from checker.workloads import Service, UniqueIds
@@ -53,15 +51,13 @@ CASES = {
 }
 
 
-@pytest.mark.long_cases("objects", "pipe", "raft", "service with messages", "service with start")
-@pytest.mark.parametrize("name", [pytest.param(name, marks=[pytest.mark.slow] * (name == "raft")) for name in CASES])
+@pytest.mark.parametrize("name", CASES)
 def test_the_files_of_a_factory_fail_until_the_fix(call, tmp_path, name):
     case = CASES[name]
 
     check_round_trip(call, tmp_path, case._replace(flags=(*case.flags, "--workers=1")))
 
 
-@pytest.mark.long_cases("objects", "raft", "service with messages")
 @pytest.mark.parametrize("name", ["objects", "service with messages", "service with start", "raft"])
 def test_workers_call_a_factory(call, tmp_path, name):
     case = CASES[name]

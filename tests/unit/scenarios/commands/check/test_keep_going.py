@@ -10,8 +10,6 @@ from scenarios.commands.check import command
 from scenarios.runner.files import run_file
 from tests.unit.checker.two_bugs import EXCEPTIONS
 
-pytestmark = pytest.mark.extended
-
 
 @pytest.fixture(autouse=True)
 def folder(tmp_path, monkeypatch):

@@ -50,7 +50,6 @@ def findings():
     return json.loads(Path("known.json").read_bytes())["findings"]
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("search", [BOUND, "--runs=3"])
 def test_a_known_finding_is_accepted_and_is_no_pass(search):
     done = check(search)
@@ -61,7 +60,6 @@ def test_a_known_finding_is_accepted_and_is_no_pass(search):
     assert "pass" not in done.output
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("search", [BOUND, "--runs=3"])
 def test_a_new_finding_after_a_known_one_fails_and_is_written(search):
     done = check(search, "--invariant=counter.py:is_small", "--json", "--trace=found.json")
@@ -85,7 +83,6 @@ def test_a_known_finding_does_not_excuse_an_unfinished_search_or_another_system(
     assert check(BOUND, *flags.split()).exit_code == exit_code
 
 
-@pytest.mark.extended
 def test_a_known_exception_hides_no_other_one():
     check("--system=counter.py:closing", "--bound=close=1", RECORD)
     flags = "--system=counter.py:dividing", "--known-failures=known.json", BOUND, "--bound=divide=1"
@@ -97,14 +94,12 @@ def test_a_known_exception_hides_no_other_one():
     assert "ZeroDivisionError" in masked.output
 
 
-@pytest.mark.extended
 def test_recording_keeps_each_why_and_refuses_a_broken_property():
     done = check(BOUND, RECORD, "--invariant=counter.py:is_small", "--invariant=counter.py:has_typo")
 
     assert (done.exit_code, findings()) == (1, {IS_SMALL: "it returned False", IS_ZERO: "ticket 7"})
 
 
-@pytest.mark.extended
 def test_a_finding_on_an_adapted_raft_names_its_rule_and_is_accepted():
     Path("adapter.py").write_text(
         "from checker.raft.adapter.builtin import adapt\nfrom checker.raft.mutants import find_mutant\n"
@@ -117,7 +112,6 @@ def test_a_finding_on_an_adapted_raft_names_its_rule_and_is_accepted():
     assert "election_safety [after majority_of_votes]" in findings()
 
 
-@pytest.mark.extended
 def test_deepening_goes_past_a_known_finding():
     done = check("--bound=add=1", "--deepen", "--limit=time=600", "--invariant=counter.py:is_small")
 

@@ -44,7 +44,6 @@ def _raft(call):
     Path("case.scenario").write_text(f"{HEADER}settings: checks=false, votes=once\n\nelect s1\n", encoding="utf-8")
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("flags", "sizes", "drawn"),
     [(("--setting", "votes=once"), [3], ["checks"]), (("--servers", "4"), [4], ["checks", "votes"])],
@@ -55,8 +54,6 @@ def test_check_draws_only_what_no_flag_names(call, flags, sizes, drawn):
     assert (sampling["sizes"], sorted(sampling["settings"])) == (sizes, drawn)
 
 
-@pytest.mark.long
-@pytest.mark.slow
 def test_the_files_of_check_have_the_kept_settings_and_the_drawn_ones(call):
     words = "--setting", "checks=false", "--runs", "200", "--write", "found.scenario", "--trace", "found.json"
     assert call(*CHECK, *words)[0] == 1
@@ -67,7 +64,6 @@ def test_the_files_of_check_have_the_kept_settings_and_the_drawn_ones(call):
         assert call(command, file, "--setting", "votes=once")[0] != 1
 
 
-@pytest.mark.slow
 def test_the_written_test_has_the_size_and_the_settings_of_the_flags(call, monkeypatch):
     call(*CHECK, "--servers", "4", "--setting", "checks=false", "--runs", "200", "--write", "test_found.py")
     monkeypatch.setattr(sys, "path", [str(Path.cwd()), *sys.path])
@@ -79,7 +75,6 @@ def test_the_written_test_has_the_size_and_the_settings_of_the_flags(call, monke
         test()
 
 
-@pytest.mark.extended
 def test_a_failing_explore_writes_the_settings_of_the_flag(call):
     block = 'explore\n  vary deliver, timeout s1 s2\n  limit timeouts 2\n  on violation write "found"\n'
     Path("search.scenario").write_text(f"{HEADER}settings: checks=false\n\n{block}", encoding="utf-8")
@@ -156,7 +151,6 @@ def test_a_named_size_of_three_stays_also_in_another_process():
     assert pinned.sizes == pinned.with_settings({}).sizes == pickle.loads(pickle.dumps(pinned)).sizes == ()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("flags", "sizes"),
     [((), [2, 3, 4, 5]), (("--servers", "3"), [3]), (("--invariant", "own.py:anything"), [3, 4, 5])],
@@ -169,7 +163,6 @@ def test_the_built_in_raft_draws_its_size_unless_it_is_named(call, flags, sizes)
     assert (code, json.loads(out)["sampling"]["sizes"]) == (0, sizes)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("flags", "spares"), [((), 0), (("--option", "membership=on"), 2)])
 def test_the_files_of_the_built_in_raft_have_the_size_of_the_failure(call, flags, spares):
     text = f"def last_is_empty(states):\n    return not states.get('s{4 + spares}')\n"

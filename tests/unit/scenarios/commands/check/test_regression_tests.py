@@ -6,8 +6,6 @@ import json
 import re
 from pathlib import Path
 
-import pytest
-
 from tests.unit.scenarios.commands.calling import Call
 
 from .pytest_runs import pytest_on
@@ -39,8 +37,6 @@ def stays_closed(nodes):
 CHECK = ("check", "--system", "code/doors.py:doors", "--invariant", "code/doors.py:stays_closed", "--bound", "knock=1")
 
 
-@pytest.mark.slow
-@pytest.mark.long
 def test_a_written_test_fails_until_the_code_is_mended(call: Call) -> None:
     """The system is in another folder than the test."""
     code = Path("code/doors.py")
@@ -73,7 +69,6 @@ def test_a_trace_of_any_system_is_replayed(call: Call) -> None:
     assert as_json["verdict"] == "fail" and as_json["trace"]["schedule"] == ["knock a", "deliver knock a -> b"]
 
 
-@pytest.mark.extended
 def test_a_trace_of_raft_is_replayed(call: Call) -> None:
     """With other rules too."""
     call("check", "--bound", "timeouts=2", "--mutant", "votes_for_everybody", "--trace", "found.json")

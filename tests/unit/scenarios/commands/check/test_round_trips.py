@@ -45,8 +45,6 @@ from tests.unit.scenarios.commands.check.round_trips import (
     run_test,
 )
 
-pytestmark = pytest.mark.extended
-
 
 @st.composite
 def relays(draw, runtime):
@@ -97,7 +95,6 @@ def drawn(count):
     return settings(max_examples=examples(count), phases=phases, suppress_health_check=list(HealthCheck))
 
 
-@pytest.mark.long
 @drawn(28)
 @example(relay("class", "ever-sent", "result", workload="unique-ids"))
 @example(relay("pipe", "tcp", "invariant", ("disconnect",), workload="counter", search="unshrunk"))
@@ -112,8 +109,6 @@ def test_the_files_of_a_mutant_fail_until_the_fix(call, tmp_path, case):
     check_round_trip(call, tmp_path, case)
 
 
-@pytest.mark.long
-@pytest.mark.slow
 @drawn(7)
 @given(st.builds(adapted, st.sampled_from(list(RAFT_BUGS)), *raft_searches))
 def test_the_files_of_an_adapted_raft_fail_until_the_fix(call, tmp_path, case):

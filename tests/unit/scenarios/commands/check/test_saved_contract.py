@@ -16,8 +16,6 @@ from scenarios.runner.setting_up import own_dialect
 
 from .saved_forms import FORMS, outcome
 
-pytestmark = pytest.mark.extended
-
 SHOP = """
 from checker import EventKind, Step
 
@@ -198,7 +196,6 @@ system = Gossip()
 '''
 
 
-@pytest.mark.long_cases("ever-sent", "fifo", "unordered")
 @pytest.mark.parametrize("network", FAULTS)
 def test_the_lines_of_a_random_run_lead_to_its_state(network):
     Path("contract_gossip.py").write_text(GOSSIP)

@@ -102,7 +102,6 @@ def test_a_pytest_file_fails_after_a_harmless_edit(edit):
         run_test(EDITS[edit], violates="one_holder")
 
 
-@pytest.mark.extended
 def test_a_trace_fails_after_a_harmless_edit_and_passes_after_the_fix(call):
     file = program()
     call("check", f"--system={file}:system", f"--invariant={file}:one_holder", "--bound=gifts=1", "--trace=t.json")
@@ -117,7 +116,6 @@ def test_a_trace_fails_after_a_harmless_edit_and_passes_after_the_fix(call):
     assert "step 2 is impossible now" in fixed["reason"]
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("edit", ["round trip", "later violation"])
 @pytest.mark.parametrize(("fix", "checks"), [((), ["never"]), ((FIX,), [])])
 def test_a_counterexample_of_a_never_line_gets_the_same_search(edit, fix, checks):
@@ -129,7 +127,6 @@ def test_a_counterexample_of_a_never_line_gets_the_same_search(edit, fix, checks
     assert ([failure.check for failure in result.failures], result.ok) == (checks, not checks)
 
 
-@pytest.mark.extended
 def test_a_liveness_trace_fails_after_a_harmless_edit_and_passes_after_the_fix(call):
     file = program(("def one_holder", "from checker import EventuallyAlways\n@EventuallyAlways\ndef one_holder"))
     call("check", f"--system={file}:system", f"--eventually={file}:one_holder", "--bound=gifts=1", "--trace=t.json")
@@ -143,7 +140,6 @@ def test_a_liveness_trace_fails_after_a_harmless_edit_and_passes_after_the_fix(c
     assert "step 2 is impossible now" in fixed["reason"]
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     "bug",
     [
@@ -172,7 +168,6 @@ def test_a_fixed_scenario_passes_silently_if_every_step_applies():
     assert (result.verdict, result.warnings) == (Verdict.PASS, ())
 
 
-@pytest.mark.extended
 def test_a_fixed_scenario_names_its_divergence_and_takes_no_other_kind_of_event():
     """`steal bob` would violate the property."""
     first, second = (scenario_result(EDITS["field"], FIX) for _ in range(2))
@@ -186,7 +181,6 @@ def test_the_search_takes_no_more_faults_than_the_saved_run():
     assert scenario_result(EDITS["second event"], ('"gifts"', '"crashes"')).verdict is Verdict.PASS
 
 
-@pytest.mark.extended
 def test_the_search_ignores_a_violation_of_another_property():
     raises = ("        replies =", "        assert event.message != 'welcome'\n        replies =")
 
@@ -236,7 +230,6 @@ expect leader_completeness
 """
 
 
-@pytest.mark.extended
 def test_the_search_does_not_continue_from_a_state_that_correct_code_never_has():
     """Another server can win the term of the given entries."""
     Path("given.scenario").write_text(GIVEN)

@@ -11,8 +11,6 @@ from tests.unit.scenarios.commands.ignored_failures import IGNORE, SERVICE
 
 from .saved_forms import FORMS, outcome
 
-pytestmark = pytest.mark.extended
-
 STORE = """
 from checker import ObjectSystem
 from checker.workloads import KeyValue, Service

@@ -6,7 +6,6 @@ import subprocess
 import sys
 from pathlib import Path
 
-import pytest
 from coverage import CoverageData
 
 from checker import probe_cache
@@ -55,7 +54,6 @@ def check(folder, *flags, python=()):
     return subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, check=True, timeout=300)
 
 
-@pytest.mark.extended
 def test_a_pass_names_the_largest_code_first_and_writes_the_lines_that_ran(tmp_path):
     done = check(tmp_path, "--workers", "1", "--coverage-file", "out/data")
     data = CoverageData(tmp_path / "out/data")
@@ -65,14 +63,12 @@ def test_a_pass_names_the_largest_code_first_and_writes_the_lines_that_ran(tmp_p
     assert {*data.lines(str(tmp_path.resolve() / "store.py"))} & {*range(12, 21)} == {12, 13, 14, 16, 18}
 
 
-@pytest.mark.extended
 def test_a_line_that_only_a_worker_ran_is_reached(tmp_path):
     report = json.loads(check(tmp_path, "--workers", "2", "--json").stdout)
 
     assert [(code["first_line"], code["kind"]) for code in report["never_ran"]] == [(18, "function"), (15, "branch")]
 
 
-@pytest.mark.extended
 def test_beside_coverage_py_the_answer_is_right_or_missing(tmp_path):
     done = check(tmp_path, "--workers", "1", "--json", python=["-m", "coverage", "run", "--include=store.py"])
     report = json.loads(done.stdout)

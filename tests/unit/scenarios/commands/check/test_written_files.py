@@ -17,8 +17,6 @@ import pytest
 from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
-pytestmark = pytest.mark.extended
-
 PIECES = [*"\"'#$()[]{}\\ \n\t,.:=|*-é\u2028", "  ", " -> ", "=>", '"""', " #2", " (x)", "$x", "x", "y", "007", "1"]
 PIECES += ["to", " to s1", " at ", " as ", "all", "any", "nth 2", "again ", "try", "deliver", "crash", "s1.term", "x=1"]
 texts = st.lists(st.sampled_from(PIECES), min_size=1, max_size=4).map("".join)
@@ -205,10 +203,6 @@ def examples(count):
     return settings(max_examples=count, derandomize=True, deadline=None, suppress_health_check=list(HealthCheck))
 
 
-def slow(*values):
-    return pytest.param(*values, marks=pytest.mark.slow)
-
-
 actors = st.lists(names, min_size=2, max_size=2, unique=True).map(tuple)
 
 
@@ -239,9 +233,7 @@ def test_a_program_behind_a_pipe(call, actors, kind, messages, network):
     assert_both_repeat(call, module, "--bound", "sends=1", "--network", network)
 
 
-@pytest.mark.parametrize(
-    "where", ["request_vote", *(slow(name) for name in ("vote_reply", "append", "command", "restart", "audit"))]
-)
+@pytest.mark.parametrize("where", ["request_vote", "vote_reply", "append", "command", "restart", "audit"])
 @examples(2)
 @given(documents, st.lists(texts, min_size=2, max_size=2, unique=True))
 def test_an_adapted_raft(call, where, message, choices):
@@ -300,23 +292,20 @@ def holds(nodes):
 """
 
 
-@pytest.mark.long_cases(
-    "seen1---bound go=2", "seen3---bound go=1 --bound restarts=1", "seen6---bound go=1 --bound duplicates=1"
-)
 @pytest.mark.parametrize(
     ("seen", "flags"),
     [
         ({"a": "", "b": ""}, "--bound go=1"),
         ({"a": "began turned began turned slept"}, "--bound go=2"),
-        slow({"a": "began began turned turned"}, "--bound go=2"),
+        ({"a": "began began turned turned"}, "--bound go=2"),
         ({"a": "began turned restarted", "b": "two"}, "--bound go=1 --bound restarts=1"),
-        slow({"a": "began restarted", "b": "one"}, "--bound go=1 --bound power_failures=1"),
-        slow({"a": "", "b": "one two"}, "--bound go=1 --bound power_failures=1"),
+        ({"a": "began restarted", "b": "one"}, "--bound go=1 --bound power_failures=1"),
+        ({"a": "", "b": "one two"}, "--bound go=1 --bound power_failures=1"),
         ({"b": "two one two"}, "--bound go=1 --bound duplicates=1"),
-        slow({"b": "two two"}, "--bound go=1 --bound duplicates=1 --bound drops=1 --network fifo"),
-        slow({"b": "two two one one"}, "--bound go=1 --network ever-sent"),
-        slow({"a": "began lost turned", "b": "lost two"}, "--bound go=1 --bound disconnects=1 --network tcp"),
-        slow({"a": "began turned restarted", "b": "one lost"}, "--bound go=1 --bound restarts=1 --network tcp"),
+        ({"b": "two two"}, "--bound go=1 --bound duplicates=1 --bound drops=1 --network fifo"),
+        ({"b": "two two one one"}, "--bound go=1 --network ever-sent"),
+        ({"a": "began lost turned", "b": "lost two"}, "--bound go=1 --bound disconnects=1 --network tcp"),
+        ({"a": "began turned restarted", "b": "one lost"}, "--bound go=1 --bound restarts=1 --network tcp"),
     ],
 )
 def test_a_service_with_faults(call, seen, flags):

@@ -8,8 +8,6 @@ from pathlib import Path
 
 import pytest
 
-pytestmark = pytest.mark.extended
-
 RULES = """
 from raftframe import Command, StandardStateMap
 
@@ -35,14 +33,13 @@ class Rules(StandardStateMap):
 """
 
 
-@pytest.mark.long_cases("StaysJoint-options1-joint")
 @pytest.mark.parametrize(
     ("mixin", "options", "demand"),
     [
         ("NeverCommitsTheNoOp", [], "commit"),
-        pytest.param("StaysJoint", ["--option", "membership=on"], "joint", marks=pytest.mark.slow),
-        pytest.param("AnswersNoRead", ["--option", "linearizable_reads=on"], "read", marks=pytest.mark.slow),
-        pytest.param("RefusesChanges", ["--option", "membership=on"], "change", marks=pytest.mark.slow),
+        ("StaysJoint", ["--option", "membership=on"], "joint"),
+        ("AnswersNoRead", ["--option", "linearizable_reads=on"], "read"),
+        ("RefusesChanges", ["--option", "membership=on"], "change"),
     ],
 )
 def test_the_scenario_fails_until_the_rules_are_mended(call, mixin, options, demand):
@@ -59,7 +56,6 @@ def test_the_scenario_fails_until_the_rules_are_mended(call, mixin, options, dem
     assert code == 0, out
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("flags", "warns"), [((), True), (("--without=changes",), False)])
 def test_another_demand_only_warns_and_only_if_the_search_has_made_it(call, flags, warns):
     for name in ("NeverCommitsTheNoOp", "RefusesChanges"):
@@ -87,7 +83,6 @@ raft = RaftAdapter(lambda names: cluster(names, CommitsInPairs), server=server, 
 """
 
 
-@pytest.mark.slow
 def test_a_test_and_a_trace_fail_until_the_raft_is_mended(call):
     Path("pairs.py").write_text(ADAPTER, encoding="utf-8")
     Path("mended_pairs.py").write_text(ADAPTER.replace("is_mended = False", "is_mended = True"), encoding="utf-8")
@@ -105,13 +100,11 @@ def test_a_test_and_a_trace_fail_until_the_raft_is_mended(call):
     runpy.run_path(str(test))["test_recovers"]()
 
 
-@pytest.mark.long_cases("LosesItsTimerInARestart-flags1")
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("program", "flags"),
     [
         ("AwaitsAnEntryAfterARestart", ()),
-        pytest.param("LosesItsTimerInARestart", (), marks=pytest.mark.smoke),
+        ("LosesItsTimerInARestart", ()),
         ("IgnoresTransfersAfterARestart", ()),
         ("KeepsClientsWaiting", ()),
         ("SendsRareHeartbeats", ()),

@@ -42,8 +42,7 @@ def found(call, name, file):
     return trace
 
 
-@pytest.mark.extended
-@pytest.mark.parametrize("name", ["configured", pytest.param("sized", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("name", ["configured", "sized"])
 def test_the_test_and_the_trace_repeat_the_run(call, monkeypatch, name):
     violated = found(call, name, "test_found.py")["violation"]["property"]
 
@@ -55,7 +54,6 @@ def test_the_test_and_the_trace_repeat_the_run(call, monkeypatch, name):
         runpy.run_path("test_found.py")[f"test_{violated}"]()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ["sized", "configured"])
 def test_the_scenario_repeats_the_run(call, name):
     violated = found(call, name, "found.scenario")["violation"]["property"]
@@ -85,7 +83,6 @@ raft = RaftAdapter(lambda names: cluster(names, Agreeable), server=server, serve
 """
 
 
-@pytest.mark.slow
 def test_a_run_that_is_only_a_warning_is_printed_listed_and_written(call):
     Path("departing_raft.py").write_text(DEPARTING, encoding="utf-8")
     words = "check", "--system", "departing_raft.py:raft", "--workers", "1", "--runs", "40"

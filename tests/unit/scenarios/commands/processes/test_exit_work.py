@@ -5,8 +5,6 @@ import sys
 
 import pytest
 
-pytestmark = pytest.mark.extended
-
 SYSTEM = """
 from checker import EventKind, Step
 
@@ -56,7 +54,6 @@ def run_in_project(folder, code, *words):
     return done
 
 
-@pytest.mark.long_cases("the open file seen.txt")
 @pytest.mark.parametrize("way", ["the exit handler own.save", "the open file seen.txt"])
 def test_a_large_suite_writes_all_that_it_has_seen(way, tmp_path):
     run_in_project(tmp_path, WAYS_TO_WRITE[way], "run", ".")
@@ -74,7 +71,6 @@ def test_each_way_to_write_at_exit_is_found(way, tmp_path):
     assert printed == f"{way}\n"
 
 
-@pytest.mark.long_cases("registered during a run")
 @pytest.mark.parametrize(
     ("code", "flags"),
     [

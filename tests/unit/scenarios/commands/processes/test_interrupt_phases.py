@@ -74,32 +74,31 @@ NO_RESULT = "unknown: interrupted before the search had a result"
 FOUND = "fail: found by random simulation"
 
 
-def case(name, function, call, then, line, code, text, *, is_slow=True):
-    marks = pytest.mark.slow if is_slow else pytest.mark.extended
-    return pytest.param((function, str(call), then, *line.split()), code, text, id=name, marks=marks)
+def case(name, function, call, then, line, code, text):
+    return pytest.param((function, str(call), then, *line.split()), code, text, id=name)
 
 
 CASES = [
-    case("import", POINT, 1, "hangs", "check --system importing.py:it", 3, NO_RESULT, is_slow=False),
-    case("stubborn import", POINT, 1, "swallows", "check --system importing.py:it", 3, NO_RESULT, is_slow=False),
-    case("own handler", POINT, 5, "goes", f"{RUNS} handling.py:Plain", 3, STOPPED, is_slow=False),
+    case("import", POINT, 1, "hangs", "check --system importing.py:it", 3, NO_RESULT),
+    case("stubborn import", POINT, 1, "swallows", "check --system importing.py:it", 3, NO_RESULT),
+    case("own handler", POINT, 5, "goes", f"{RUNS} handling.py:Plain", 3, STOPPED),
     case("validation", VALIDATION, 1, "hangs", f"{SAMPLED} raft.py:raft", 3, NO_RESULT),
     case("compilation", COMPILER, 1, "hangs", PLAIN, 3, "unknown: interrupted"),
-    case("exhaustive step", POINT, 5, "hangs", PLAIN, 3, "cut by interrupted", is_slow=False),
+    case("exhaustive step", POINT, 5, "hangs", PLAIN, 3, "cut by interrupted"),
     case("comparison", COMPARISON, 1, "hangs", f"{PLAIN} --invariant own.py:small", 1, "fail: found after"),
     case("class", STEP, 100, "goes", f"{RUNS} kinds.py:plain", 3, STOPPED),
     case("asyncio", STEP, 100, "hangs", f"{RUNS} kinds.py:aio", 3, STOPPED),
     case("threads", STEP, 100, "hangs", f"{RUNS} threads.py:system", 3, STOPPED),
-    case("program", ASK, 20, "hangs", f"{RUNS} kinds.py:piped", 3, STOPPED, is_slow=False),
+    case("program", ASK, 20, "hangs", f"{RUNS} kinds.py:piped", 3, STOPPED),
     case("two workers", STEP, 100, "hangs", "check --runs 100000 --workers 2 --system kinds.py:plain", 3, STOPPED),
     case("side search", SIDE_SEARCH, 1, "hangs", f"{SAMPLED} kinds.py:plain", 3, STOPPED),
     case("recovery", RECOVERY, 2, "hangs", f"{RUNS} kinds.py:plain", 3, STOPPED),
     case("audit", AUDIT, 7, "hangs", f"{RUNS} kinds.py:plain", 3, "unknown: "),
-    case("shrinking", SHRINKING, 2, "goes", WRONG, 1, "replay found.scenario", is_slow=False),
+    case("shrinking", SHRINKING, 2, "goes", WRONG, 1, "replay found.scenario"),
     case("shrinking a hang", SHRINKING, 2, "goes", f"{RUNS} kinds.py:stuck", 1, FOUND),
     case("stuck shrinking", SHRINKING, 2, "hangs", WRONG, 1, "found linearizable"),
-    case("confirming", CONFIRMING, 1, "hangs", WRONG, 1, "its run was not replayed", is_slow=False),
-    case("writing", WRITING, 1, "hangs", WRONG, 1, "no scenario was written: interrupted", is_slow=False),
+    case("confirming", CONFIRMING, 1, "hangs", WRONG, 1, "its run was not replayed"),
+    case("writing", WRITING, 1, "hangs", WRONG, 1, "no scenario was written: interrupted"),
     case(
         "exit of check",
         f"{DRIVER}:exit_handler",
@@ -110,12 +109,12 @@ CASES = [
         "pass: ",
     ),
     case("run: import", POINT, 1, "hangs", "run portable/elections --system importing.py:it", 130, "interrupted"),
-    case("run", POINT, 3, "hangs", "run . --workers 1", 130, "1 passed, 1 unknown", is_slow=False),
+    case("run", POINT, 3, "hangs", "run . --workers 1", 130, "1 passed, 1 unknown"),
     case("run: stubborn", POINT, 3, "swallows", "run . --workers 1", 130, "interrupted"),
     case("run: two workers", POINT, 1, "hangs", "run . --workers 2", 130, " unknown"),
     case("run: stubborn workers", POINT, 1, "swallows", "run . --workers 2", 130, "did not stop in time"),
-    case("run: summary", "scenarios.commands.run:_print_summary", 1, "goes", "run .", 0, "3 passed", is_slow=False),
-    case("run: end of step", END_OF_STEP, 500, "goes", f"{SUITE} --workers 1", 130, "1 unknown", is_slow=False),
+    case("run: summary", "scenarios.commands.run:_print_summary", 1, "goes", "run .", 0, "3 passed"),
+    case("run: end of step", END_OF_STEP, 500, "goes", f"{SUITE} --workers 1", 130, "1 unknown"),
     case("replay", POINT, 2, "hangs", "replay a.scenario", 130, "unknown: a.scenario (interrupted in line 5)"),
     case("draft", STEP, 5, "hangs", "draft raft.py:cluster", 130, "interrupted"),
     case("linearize", POINT, 1, "hangs", "linearize calls.edn --model own.py:Model", 130, "unknown: interrupted"),
@@ -154,17 +153,6 @@ def processes_left(variable: bytes) -> bool:
     return True
 
 
-@pytest.mark.long_cases(
-    "confirming",
-    "exhaustive step",
-    "own handler",
-    "program",
-    "run: end of step",
-    "run: summary",
-    "shrinking",
-    "stubborn import",
-    "writing",
-)
 @pytest.mark.parametrize(("words", "code", "text"), CASES)
 def test_ctrl_c_ends_a_command_with_its_results(words, code, text, interrupt):
     ended, output, errors = interrupt(*words)
@@ -172,8 +160,6 @@ def test_ctrl_c_ends_a_command_with_its_results(words, code, text, interrupt):
     assert (ended, text in output + errors) == (code, True), output + errors
 
 
-@pytest.mark.long_cases("2-swallows")
-@pytest.mark.extended
 @pytest.mark.parametrize(("number", "then"), [(signal.SIGINT, "swallows"), (signal.SIGTERM, "hangs")])
 def test_check_prints_its_json_without_a_report(number, then, interrupt):
     code, output, _ = interrupt(POINT, "1", then, "check", "--system", "importing.py:it", "--json", number=number)
@@ -182,7 +168,6 @@ def test_check_prints_its_json_without_a_report(number, then, interrupt):
     assert (code, report["verdict"], report["limits_hit"]) == (3, "unknown", ["interrupted"])
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("function", "line", "saved"),
     [
@@ -199,14 +184,12 @@ def test_ctrl_c_waits_for_a_failure_that_is_slow_to_save(function, line, saved, 
     assert (tmp_path / saved).exists()
 
 
-@pytest.mark.extended
 def test_an_open_file_of_the_user_is_written_after_ctrl_c(interrupt, tmp_path):
     code, _, _ = interrupt(POINT, "5", "goes", *f"{RUNS} logging_steps.py:Plain".split())
 
     assert (code, (tmp_path / "steps.log").read_text()) == (3, "kept")
 
 
-@pytest.mark.extended
 def test_a_thread_of_the_user_does_not_keep_the_process_alive(tmp_path):
     thread = "import threading\nthreading.Thread(target=threading.Event().wait, name='poller').start()\n"
     (tmp_path / "own.py").write_text(FILES["own.py"] + thread)
@@ -235,7 +218,6 @@ raftframe_entry.main()
 """
 
 
-@pytest.mark.extended
 def test_ctrl_c_while_python_frees_its_modules_keeps_the_exit_code(tmp_path):
     for name in ("own.py", "a.scenario"):
         (tmp_path / name).write_text(FILES[name])

@@ -129,7 +129,6 @@ with signals.sigterm_as_ctrl_c():
 """
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("line", ["job(0)", "[*workers.run_in_workers(job, [0], 1, lambda *_: 0)]"])
 def test_sigterm_ends_a_command_that_does_not_stop_in_order(line):
     ended = subprocess.run([sys.executable, "-c", f"{STUBBORN}    {line}"], capture_output=True, timeout=120)
@@ -137,7 +136,6 @@ def test_sigterm_ends_a_command_that_does_not_stop_in_order(line):
     assert ended.returncode in (-signal.SIGTERM, -signal.SIGINT)
 
 
-@pytest.mark.extended
 def test_an_interrupted_scenario_is_not_replayed_for_its_page(press, call, tmp_path):
     (tmp_path / "a.scenario").write_text(f"system: examples.small_raft:raft\n{PASSING}exchange\n")
     press("checker.raft.operations.control.RaftControl.beat", 0)
@@ -165,8 +163,6 @@ cli.main(owns_process=True)
 """
 
 
-@pytest.mark.long_cases("check --runs 1 --workers 1")
-@pytest.mark.extended
 @pytest.mark.parametrize("command", ["check --runs 1 --workers 1", "run a.scenario", "replay a.scenario"])
 def test_ctrl_c_after_the_report_keeps_the_exit_code(command, tmp_path):
     (tmp_path / "a.scenario").write_text(PASSING)

@@ -82,7 +82,6 @@ def test_only_a_batch_command_without_a_terminal_prints(command, is_terminal, sw
     assert all(is_over() for is_over in started)
 
 
-@pytest.mark.extended
 def test_check_names_each_stage_and_keeps_its_json_clean():
     done = run("check", "--system", "examples/small_raft.py:careless", "--runs", "400", "--workers", "1", "--json")
 
@@ -91,14 +90,12 @@ def test_check_names_each_stage_and_keeps_its_json_clean():
         assert f"progress after 0 s: {stage}" in done.stderr
 
 
-@pytest.mark.extended
 def test_draft_prints_progress(tmp_path):
     (tmp_path / "adapter.py").write_text("def start(name, names, node):\n    return object()\n")
 
     assert "progress after 0 s: drafting the adapter\n" in run("draft", "adapter.py:start", folder=tmp_path).stderr
 
 
-@pytest.mark.extended
 def test_run_counts_its_files_unless_the_lines_are_off(tmp_path):
     (tmp_path / "a.scenario").write_text("scenario: a\nservers: 3\n\nelect s1\n")
 

@@ -83,8 +83,6 @@ def instances_in(output):
     return [instance for file in json.loads(output)["results"] for instance in file["instances"]]
 
 
-@pytest.mark.extended
-@pytest.mark.long_cases("github", "sarif", "text")
 @pytest.mark.parametrize("form", ["text", "json", "github", "sarif"])
 def test_workers_change_no_report(call, form):
     write_suite("go", "fail", "go", "fail", "go")
@@ -96,7 +94,6 @@ def test_workers_change_no_report(call, form):
     assert {"1.html", "3_no_handler_error.scenario"} <= files.keys()
 
 
-@pytest.mark.extended
 def test_workers_record_the_same_failures_of_a_program(call):
     write_suite("go", "fail", "go", "fail", system=PIPE)
     Path("node.py").write_text(PROGRAM)
@@ -107,8 +104,6 @@ def test_workers_record_the_same_failures_of_a_program(call):
     assert list(json.loads(files["known.json"])["failures"]) == ["1.scenario", "3.scenario"]
 
 
-@pytest.mark.long_cases("class")
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "words",
     [
@@ -127,7 +122,6 @@ def test_workers_change_no_report_of_the_conformance_suite(call, words, monkeypa
     assert "split_vote" in output
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["threads", "udp"])
 def test_workers_run_real_servers(call, mode):
     for name in "ab":
@@ -137,7 +131,6 @@ def test_workers_run_real_servers(call, mode):
     assert "2 passed" in run_both_ways(call, ".", "--mode", mode)[1]
 
 
-@pytest.mark.extended
 def test_a_dead_worker_loses_only_its_file(call):
     write_suite("die", "leave", "go", "go")
 
@@ -149,7 +142,6 @@ def test_a_dead_worker_loses_only_its_file(call):
     assert "exited with code 0" in exited["reason"]
 
 
-@pytest.mark.extended
 def test_ctrl_c_keeps_the_results_so_far(call, monkeypatch):
     monkeypatch.setattr("scenarios.commands.processes.signals.CTRL_C_S", 600)  # no worker is killed for being slow
     write_suite("hang", "go", "interrupt", "go")
@@ -169,7 +161,6 @@ def test_ctrl_c_while_the_files_load_prints_an_empty_report(call):
     assert (code, json.loads(output)["interrupted"], instances_in(output)) == (130, True, [])
 
 
-@pytest.mark.extended
 def test_hanging_workers_end_with_a_killed_parent(call):
     write_suite("hang", "interrupt", system=SYSTEM.replace("SIGINT", "SIGKILL"))
     command = [sys.executable, "-c", "import raftframe_entry; raftframe_entry.main()", "run", ".", "--workers", "2"]
@@ -179,7 +170,6 @@ def test_hanging_workers_end_with_a_killed_parent(call):
     assert done.returncode == -9
 
 
-@pytest.mark.extended
 def test_an_error_ends_the_run_after_the_earlier_files(call, monkeypatch):
     write_suite("go", "go", "hang")
     differences = {"1.scenario": "a difference"}
@@ -205,7 +195,6 @@ def test_an_internal_error_keeps_its_traceback():
         list(run_in_workers(lambda job: [1 / job], [1, 0], 2, pytest.fail))
 
 
-@pytest.mark.extended
 def test_workers_replay_steps_in_the_fresh_process_of_their_parent(monkeypatch):
     monkeypatch.delenv(SWITCH)
     state = ["fresh"]

@@ -57,7 +57,6 @@ def test_the_configured_app_bank_is_a_name_in_every_folder(folder):
     assert invoke("run", folder)[0] == 0
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("subject", SUBJECTS)
 def test_the_scenarios_of_a_new_project_pass_and_are_tidy(subject):
     invoke("init", "--for", subject)
@@ -84,8 +83,6 @@ def test_explore_opens_a_new_project_with_its_properties(subject):
     assert invariants <= {one.name for one in of.call_args.args[0].session.setup.properties}
 
 
-@pytest.mark.long_cases("app-False")
-@pytest.mark.slow
 @pytest.mark.parametrize("has_pyproject", [False, True])
 @pytest.mark.parametrize("subject", SUBJECTS)
 def test_pytest_and_a_search_pass_in_a_new_project(subject, has_pyproject):
@@ -164,7 +161,6 @@ def test_the_usual_gitignore_of_python_hides_no_file_of_the_project():
     assert not folders & {"build", "dist", "downloads", "eggs", "lib", "parts", "sdist", "target", "var", "wheels"}
 
 
-@pytest.mark.slow
 def test_pip_installs_the_copy_and_it_runs_the_project(tmp_path_factory, monkeypatch):
     monkeypatch.setattr(init, "wheel", installation.wheel)
     invoke("init")
@@ -245,8 +241,6 @@ def test_pyproject_overrides_single_keys_of_raftframe_toml():
         settings_of(Path.cwd())
 
 
-@pytest.mark.extended
-@pytest.mark.long_cases("os.fsync(folder)")
 @pytest.mark.parametrize("sync", ["os.fsync(file.fileno())", "os.fsync(folder)"])
 def test_a_new_project_catches_a_missing_fsync(sync):
     invoke("init", "--for", "raft")
@@ -257,7 +251,6 @@ def test_a_new_project_catches_a_missing_fsync(sync):
     assert result.exit_code == 1 and "FAIL" in result.output, (result.output, result.exception)
 
 
-@pytest.mark.extended
 def test_the_properties_of_the_table_are_checked_by_run_and_check():
     invoke("init")
     Path("inventory.py").write_text(Path("inventory.py").read_text().replace(".free >= 0", ".free >= 2"))
@@ -378,7 +371,6 @@ def test_the_hooks_of_pre_commit_skip_only_files_of_other_tools(content):
     assert Path("other.scenario").read_bytes() == content
 
 
-@pytest.mark.extended
 def test_bash_completes_commands_and_flags():
     program = Path(sys.executable).with_name("raftframe")
     script = f"""eval "$({program} completion bash)"
@@ -440,10 +432,6 @@ def nothing_is_lost(nodes):
 """
 
 
-@pytest.mark.extended
-@pytest.mark.slow_cases(
-    'check a.scenario --runs 10-["restarts", "power_failures"]-0', 'run b.scenario-["restarts", "power_failures"]-0'
-)
 @pytest.mark.parametrize(("without", "code"), [('["drops"]', 1), ('["restarts", "power_failures"]', 0)])
 @pytest.mark.parametrize("way", ["check --runs 10", "check a.scenario --runs 10", "run b.scenario"])
 def test_searches_leave_out_the_faults_that_the_table_rules_out(without, code, way, monkeypatch):

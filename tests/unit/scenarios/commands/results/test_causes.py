@@ -10,10 +10,7 @@ import pytest
 
 from tests.unit.scenarios.commands.losing_rafts import LOSERS
 
-pytestmark = pytest.mark.extended
 
-
-@pytest.mark.long_cases("run")
 @pytest.mark.parametrize("command", ["run", "replay"])
 def test_a_file_leads_with_the_earliest_broken_rule(call, source, command):
     headlines = re.findall(r"FAILED (\S+ \w+)", call(command, LOSERS[1])[1])
@@ -61,7 +58,6 @@ def test_verbose_prints_every_failure_of_the_suite(call, source):
     assert call("run", "-v", *LOSERS)[1].count("FAILED invariant election_restriction") == 2
 
 
-@pytest.mark.long_cases("json")
 @pytest.mark.parametrize("form", ["text", "json"])
 def test_the_index_page_links_to_the_page_of_each_failure(call, source, form):
     Path("<b>#1.scenario").write_text("scenario: a\n\nexpect s1 is leader\n")
@@ -146,7 +142,6 @@ def test_a_stuck_line_shows_its_fault_and_its_loop(call, source):
     assert "2 scenarios fail" in suite and suite.count("This repeats:") == 1
 
 
-@pytest.mark.long_cases("recovers")
 @pytest.mark.parametrize(
     "ending", ["heartbeat s3\nexchange\n" * 20 + "expect s1 has x", "recovers"], ids=["expect", "recovers"]
 )

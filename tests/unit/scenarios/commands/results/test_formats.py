@@ -131,7 +131,6 @@ def test_github_shows_a_broken_property_at_the_line_that_breaks_it(call: Call, s
     assert rf"| no\_ball | pong.py:{line} | a, b \| c has it |" in summary.read_text(encoding="utf-8")
 
 
-@pytest.mark.extended
 def test_a_search_that_was_cut_is_a_warning(call: Call) -> None:
     """No property is broken, and none is shown to hold."""
     code, output, _ = call("check", "--bound", "timeouts=2", "--limit", "depth=2", "--format", "github")
@@ -223,8 +222,6 @@ def test_two_formats_are_refused(call: Call) -> None:
     assert code == 2 and "leave out --json or --format github" in errors
 
 
-@pytest.mark.long_cases("check --bound timeouts=2 --bound commands=1-github")
-@pytest.mark.slow
 @pytest.mark.parametrize("form", ["github", "sarif"])
 @pytest.mark.parametrize(
     "command", ["check --bound timeouts=2 --bound commands=1", "run portable/elections/refusals_are_no_votes"]
@@ -240,7 +237,6 @@ def test_a_bug_of_a_raft_is_annotated_at_its_line(call: Call, command: str, form
     assert first_place(output, form) == ("my_raft.py", code.read_text().splitlines().index(write) + 1)
 
 
-@pytest.mark.extended
 def test_an_exception_is_annotated_where_it_is_raised(call: Call) -> None:
     Path("raising.py").write_text(PONG.replace("self.has_ball = True", "self.has_ball = 1 / 0"), encoding="utf-8")
 
@@ -258,7 +254,6 @@ for request in map(json.loads, sys.stdin):
 """
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("files", "function", "place"),
     [

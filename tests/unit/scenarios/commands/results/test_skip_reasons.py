@@ -11,7 +11,6 @@ from scenarios.cli import raftframe
 
 SYSTEM = "examples.small_raft:raft"
 LACKS = "requires membership, which this system lacks"
-pytestmark = pytest.mark.extended
 
 
 @pytest.fixture(autouse=True)
@@ -49,7 +48,6 @@ def test_run_prints_each_reason_once(paths, lines):
     assert (result.exit_code, skips) == (0, lines)
 
 
-@pytest.mark.long_cases("paths0-True")
 @pytest.mark.parametrize(
     ("paths", "is_explained"), [(["portable/elections/first_election"], True), (["plain.scenario"], False)]
 )

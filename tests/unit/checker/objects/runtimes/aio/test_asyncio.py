@@ -58,9 +58,6 @@ def test_tasks_queues_locks_and_events_work() -> None:
     assert log_after(system_of(Workshop), GO, GO, TIMER, TIMER, TIMER, TIMER) == [0, 0]
 
 
-@pytest.mark.extended
-@pytest.mark.slow_cases("FailingAndAwaiting")
-@pytest.mark.long_cases("Tidying")
 @pytest.mark.parametrize("kind", [Workshop, Tidying, Keeping, FailingAndAwaiting, Ticking])
 def test_states_reached_by_replay_and_by_put_back_are_the_same(kind: type[Service]) -> None:
     reports = []
@@ -74,9 +71,6 @@ def test_states_reached_by_replay_and_by_put_back_are_the_same(kind: type[Servic
     assert (reports[0].states, reports[0].transitions) == (reports[1].states, reports[1].transitions)
 
 
-@pytest.mark.extended
-@pytest.mark.slow_cases("0", "2", "3", "5", "6", "7", "8", "9")
-@pytest.mark.long_cases("4")
 @pytest.mark.parametrize("seed", range(10))
 def test_random_services_are_the_same_by_replay_and_by_put_back(seed: int) -> None:
     """Every state that is reached in two ways is compared too, so a part that a snapshot misses is found."""
@@ -124,7 +118,6 @@ def test_a_coroutine_gets_its_answer_or_a_timeout(kind: type[Asking]) -> None:
     assert report.unmet_sometimes == ()
 
 
-@pytest.mark.extended
 def test_a_suspended_task_does_not_run_when_the_search_goes_elsewhere() -> None:
     """`finally` blocks run when their own task ends. Those of other runs change nothing, nor do they after a crash."""
     system = system_of(Tidying)
@@ -288,8 +281,6 @@ def test_finished_tasks_leave_the_registry_of_asyncio():
         assert not [task for task in registry if task not in before]
 
 
-@pytest.mark.long_cases("task")
-@pytest.mark.extended
 @pytest.mark.parametrize("key_of", [lambda task: task, lambda task: (task, 1)], ids=["task", "tuple"])
 def test_a_task_can_be_the_key_of_a_dict(key_of, monkeypatch):
     async def add(tasks):

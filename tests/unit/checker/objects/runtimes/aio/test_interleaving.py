@@ -43,7 +43,6 @@ def test_a_race_is_found_exactly_if_a_real_loop_has_it(wait):
         assert search(lambda kind=kind: kind(wait), is_covered).verdict == asyncio.run(really(kind(wait))), kind
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("wait", ["sleep(0)", "to_thread"])
 def test_a_race_of_three_events_is_found(wait):
     assert search(lambda: Account(wait, balance=2), is_covered, 3).verdict == "fail"
@@ -93,7 +92,6 @@ class Writer:
         await asyncio.gather(*(loop.run_in_executor(self.pool, self.written.append, word) for word in "ab"))
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(("threads", "verdict"), [(1, "pass"), (2, "fail")])
 def test_only_a_pool_with_one_thread_keeps_the_order_of_its_calls(threads, verdict):
     assert search(lambda: Writer(threads), lambda nodes: nodes["it"].written[:1] != ["b"], 1).verdict == verdict
@@ -192,7 +190,6 @@ class StreamClient:
         self.writer.write(b"pay\n")
 
 
-@pytest.mark.extended
 def test_two_connections_race_across_sleep_zero():
     system = ObjectSystem(
         ["it", "ann", "bob"],

@@ -10,8 +10,6 @@ import pytest
 
 from checker import Bounds, Full, Limits, ObjectSystem, check
 
-pytestmark = pytest.mark.extended
-
 
 class Echo(asyncio.BufferedProtocol):
     """Has a buffer of three bytes. It closes after a `.`, and fails at a `!`."""

@@ -20,8 +20,6 @@ from checker.workloads import Service
 from tests.open_files import open_files
 from tests.unit.checker.objects.runtimes.blocking.socket_nodes import SERVER, Client, Server, ask, endings, system_of
 
-pytestmark = pytest.mark.extended
-
 
 class AioServer:
     async def start(self):
@@ -35,7 +33,6 @@ class AioServer:
         writer.close()
 
 
-@pytest.mark.long_cases("threads")
 @pytest.mark.parametrize("server", [Server, lambda: AioServer().start()], ids=["threads", "asyncio"])
 def test_a_timeout_passes_before_or_after_the_server_has_the_request(server):
     found = endings(system_of(lambda: ask(timeout=1), server))
@@ -43,8 +40,6 @@ def test_a_timeout_passes_before_or_after_the_server_has_the_request(server):
     assert found == {(b"1\n", (b"x\n",)), ("TimeoutError", ()), ("TimeoutError", (b"x\n",))}
 
 
-@pytest.mark.slow
-@pytest.mark.long
 def test_an_answer_can_come_after_a_timer_that_is_later_than_the_timeout():
     def ask_while_time_passes():
         start = time.monotonic()
@@ -54,7 +49,6 @@ def test_an_answer_can_come_after_a_timer_that_is_later_than_the_timeout():
     assert (math.nextafter(10, math.inf), (b"x\n",)) in endings(system_of(ask_while_time_passes))
 
 
-@pytest.mark.long_cases("restarts")
 @pytest.mark.parametrize("fault", ["disconnects", "restarts"])
 def test_a_connection_breaks(fault):
     seen = {seen for seen, _ in endings(system_of(ask), **{fault: 1})}
@@ -253,16 +247,6 @@ def connect_for_http():
     http.client.HTTPConnection(*SERVER).connect()
 
 
-@pytest.mark.long_cases(
-    "http-exhaustive",
-    "http-random",
-    "lost asyncio-random",
-    "lost socket-exhaustive",
-    "lost socket-random",
-    "socket-exhaustive",
-    "socket-random",
-)
-@pytest.mark.extended
 @pytest.mark.parametrize("strategy", [{}, {"strategy": Unbounded(runs=100)}], ids=["exhaustive", "random"])
 @pytest.mark.parametrize(
     ("act", "fault"),
@@ -289,7 +273,6 @@ def test_a_search_refuses_a_connect_and_the_server_never_accepts_it(act, fault, 
     assert check(system, properties=[is_never_refused], **given).verdict == "fail"
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("timeout", [None, 5])
 def test_a_fresh_process_can_fail_a_connect_too(timeout, monkeypatch):
     monkeypatch.delenv(SWITCH, raising=False)

@@ -69,8 +69,6 @@ def hosted():
     return ObjectSystem(["a"], Host, events={"end": Host.end}, interleave="none")
 
 
-@pytest.mark.extended
-@pytest.mark.long_cases("local file")
 @pytest.mark.parametrize("name", ENDINGS)
 def test_an_exit_leaves_the_files_that_python_leaves(name):
     write(START + ENDINGS[name])
@@ -91,7 +89,6 @@ def test_an_object_that_survives_a_collection_writes_no_real_file_after_a_crash(
     assert (found, leftovers()) == (("start ", 0), False)
 
 
-@pytest.mark.extended
 def test_an_exit_with_an_open_file_leaves_no_finalizer_for_the_real_process():
     guard = "class Held:\n IS_HELD_AT_EXIT = True\n def __del__(self): pass\n"
     work = "def work(): b = Held(); b.cycle = b; up.set(); threading.Event().wait()\n"
@@ -112,7 +109,6 @@ def test_an_exit_with_an_open_file_leaves_no_finalizer_for_the_real_process():
     assert {*map(gc.is_finalized, held)} == {True}
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("options", [{}, {"strategy": Unbounded(runs=8, workers=1)}])
 def test_an_exit_runs_finalizers_once_and_a_crash_runs_none(options):
     def record(nodes):

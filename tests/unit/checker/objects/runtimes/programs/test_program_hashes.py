@@ -95,7 +95,6 @@ def test_a_property_that_calls_the_program_gets_the_hashes_of_that_node(is_live)
         assert state.data.number() == state.first
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(("function", "verdict"), [("hash", "fail"), ("zlib.crc32", "pass")])
 def test_random_runs_find_nodes_that_disagree_on_a_shard(function, verdict):
     def agree(nodes):

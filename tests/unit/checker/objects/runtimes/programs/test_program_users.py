@@ -11,8 +11,6 @@ from checker import Unbounded, check
 from examples.small_raft import Server
 from scenarios.cli import raftframe
 
-pytestmark = pytest.mark.extended
-
 COUNTER = """
 import socket, sys, threading
 total, lock = 0, threading.Lock()
@@ -83,7 +81,6 @@ def run(*words):
     return result.exit_code, result.output
 
 
-@pytest.mark.long_cases("seen-80-violated0")
 @pytest.mark.parametrize(("value", "runs", "violated"), [("seen", 80, ["linearizable"]), ("total", 15, [])])
 def test_random_runs_find_a_race_in_a_server_behind_another_node(value, runs, violated):
     write_service(value)

@@ -94,7 +94,6 @@ def stores(**named):
 # --- the process ------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("command", ["python3 -u app/__main__.py", "app", "python -m app", "-m app.__main__"])
 def test_a_program_runs_as_main_with_its_arguments_and_environment(command):
     write("import os, sys\nseen = __name__, sys.argv[1:], os.environ['WHO']" + WAIT, "app/__main__.py")
@@ -246,7 +245,6 @@ def test_a_failed_start_names_the_real_file_that_the_program_missed():
         check(programs())
 
 
-@pytest.mark.extended
 def test_an_exit_waits_for_threads_runs_hooks_and_stops_daemons():
     write("""
         import atexit, threading, time
@@ -278,7 +276,6 @@ def test_a_pass_warns_of_a_program_that_ends_at_once():
 # --- states and properties --------------------------------------------------------------------------------------------
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(("ignore", "count"), [([], 6), (["Counter.count"], 2), (["own_store.role"], 3)])
 def test_states_merge_although_each_replay_defines_new_classes(ignore, count):
     system = stores(ignore=ignore)
@@ -294,7 +291,6 @@ def test_a_step_without_an_effect_keeps_the_state_after_a_seed():
     assert after(system, seed, "idle") is after(system, seed)
 
 
-@pytest.mark.extended
 def test_a_fresh_process_agrees_with_the_search(monkeypatch):
     monkeypatch.delenv("RAFTFRAME_SECOND_PROCESS")
 
@@ -310,7 +306,6 @@ def test_a_fresh_process_agrees_with_the_search(monkeypatch):
     assert check(programs(names="a")).verdict == "pass"
 
 
-@pytest.mark.extended
 def test_a_fresh_process_can_watch_a_polling_thread(monkeypatch):
     monkeypatch.delenv("RAFTFRAME_SECOND_PROCESS")
 
@@ -324,7 +319,6 @@ def test_a_fresh_process_can_watch_a_polling_thread(monkeypatch):
     assert check(programs(names="a")).verdict == "pass"
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("is_live", [False, True])
 def test_properties_see_one_class_for_all_nodes_and_their_own_import(is_live, monkeypatch):
     system = stores()
@@ -412,7 +406,6 @@ def test_a_timer_is_no_reading_of_the_clock():
     assert "reads the clock" not in check(programs(names="a")).not_explored
 
 
-@pytest.mark.extended
 def test_finished_runs_leave_no_classes_behind():
     def count_after(runs):
         for _ in range(runs):
@@ -476,8 +469,6 @@ COUNTER = """
 """
 
 
-@pytest.mark.extended
-@pytest.mark.long_cases("seen-fail")
 @pytest.mark.parametrize(("value", "verdict"), [("seen", "fail"), ("total", "pass")])
 def test_a_race_is_found_in_a_server_that_binds_localhost_late(value, verdict):
     def replies_differ(nodes):
@@ -598,8 +589,6 @@ def test_output_arrives_only_when_it_is_flushed(command, lines):
     assert after(piped(command)).lines == lines
 
 
-@pytest.mark.extended
-@pytest.mark.long_cases("without_logs")
 @pytest.mark.parametrize("mute", [nullcontext, without_logs])
 def test_logging_has_the_same_effects_in_every_command(mute):
     write("""

@@ -17,8 +17,6 @@ from tests.differential.network.stubs import services
 from tests.unit.checker.objects.runtimes.rpc.grpc_bank import Bank, Order, Shop, pay, system_of
 from tests.unit.scenarios.runner.support import passes
 
-pytestmark = pytest.mark.extended
-
 
 def endings(system, calls=1, network="unordered", **bounds):
     """Return what the shop can have seen after all of its calls, each with what the bank has booked by then."""
@@ -88,7 +86,6 @@ def test_a_response_can_come_after_a_timer_that_is_later_than_its_deadline():
     assert (("waits",), (5,)) in endings(system_of(pay_while_time_passes))
 
 
-@pytest.mark.slow
 def test_a_late_response_is_never_taken_for_that_of_the_next_call():
     def pay_twice(stub):
         try:
@@ -99,7 +96,6 @@ def test_a_late_response_is_never_taken_for_that_of_the_next_call():
     assert {seen for seen, _ in endings(system_of(pay_twice))} == {(20,), (-10,)}
 
 
-@pytest.mark.slow
 def test_a_response_to_the_process_before_a_restart_is_ignored():
     class Counting(Shop):
         def pay(self, number):
@@ -126,7 +122,6 @@ def test_a_call_can_fail_although_its_handler_has_run(network, fault):
     assert endings(system_of(pay), network=network, **{fault: 1}) == {((20,), (5,)), (lost, ()), (lost, (5,))}
 
 
-@pytest.mark.long_cases("tcp")
 @pytest.mark.parametrize("network", ["fifo", "tcp"])
 def test_a_stream_ends_when_its_server_restarts(network):
     found = endings(system_of(lambda stub: list(stub.List(Order()))), network=network, restarts=1)
@@ -138,7 +133,6 @@ def test_a_duplicate_runs_the_handler_again_and_the_client_gets_one_response():
     assert endings(system_of(pay), duplicates=1) == {((20,), (5,)), ((20,), (5, 5))}
 
 
-@pytest.mark.slow
 def test_a_stream_keeps_its_order_on_a_network_that_has_none():
     def send_three(stub):
         return stub.Sum(Order(amount=amount) for amount in (1, 2, 3)).amount
@@ -253,7 +247,6 @@ def test_an_unmodelled_call_is_refused_with_the_way_out(act, reason):
     assert reason in str(refusal.value)
 
 
-@pytest.mark.slow
 def test_a_channel_from_before_the_search_is_refused():
     """A real channel starts threads, which would stay in this process."""
     code = """
@@ -269,7 +262,6 @@ for act in (lambda _: pay(b"", 1), lambda _: stream(iter([])), lambda _: grpc.ch
     subprocess.run([sys.executable, "-c", code], check=True, timeout=120)
 
 
-@pytest.mark.slow
 def test_grpc_is_imported_only_if_the_users_code_has():
     code = """
 import socket, sys, threading
@@ -281,7 +273,6 @@ assert not {"grpc", "google.protobuf", "flask", "requests"} & {*sys.modules}
     subprocess.run([sys.executable, "-c", code], check=True)
 
 
-@pytest.mark.extended
 def test_a_server_that_nobody_refers_to_stops():
     def forgetful():
         bank = Bank()

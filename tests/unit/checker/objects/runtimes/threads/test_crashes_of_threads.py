@@ -20,8 +20,6 @@ from checker.objects.ground.redirects import original
 from checker.objects.world.guard import GUARD
 from checker.runs.run import Run
 
-pytestmark = pytest.mark.extended
-
 LOCK = threading.Lock()
 
 
@@ -67,9 +65,7 @@ def after(system, states, kind):
     [
         ("restart", False, [set(), {"debit"}, {"debit", "credit"}]),
         ("power_failure", True, [set(), {"debit"}, {"debit", "credit"}]),
-        pytest.param(
-            "power_failure", False, [set(), {"debit"}, {"credit"}, {"debit", "credit"}], marks=pytest.mark.slow
-        ),
+        ("power_failure", False, [set(), {"debit"}, {"credit"}, {"debit", "credit"}]),
     ],
 )
 def test_a_new_process_finds_what_a_held_thread_had_written(crash, syncs, expected):
@@ -93,7 +89,6 @@ def test_a_crash_frees_the_locks_of_a_thread_and_runs_none_of_its_code(crash):
     assert after(system, restarted[:1], "transfer")[0].is_done
 
 
-@pytest.mark.slow
 def test_a_search_finds_the_half_transfer_and_names_the_line():
     bounds = Bounds({"transfer": 1, "restarts": 1})
 

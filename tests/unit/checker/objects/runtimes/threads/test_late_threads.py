@@ -17,8 +17,6 @@ from scenarios.runner.files import check_scenario
 from scenarios.runner.importing import importing_from
 from scenarios.session import ScenarioSession
 
-pytestmark = pytest.mark.extended
-
 TWO = Bounds({"request": 2})
 LIBRARY = """
 import queue, socket, threading
@@ -139,7 +137,6 @@ def command(line):
     return done.returncode, done.stdout + done.stderr
 
 
-@pytest.mark.long_cases("callback-False", "callback-True", "library-False", "task-True")
 @pytest.mark.parametrize("is_fixed", [False, True])
 @pytest.mark.parametrize("way", REQUESTS)
 def test_an_exhaustive_search_tells_a_race_from_its_fix(way, is_fixed):
@@ -169,7 +166,6 @@ def test_each_run_has_its_own_global_worker_of_a_library(sales, verdict):
     assert (app.spawning.worker, app.spawning.jobs.qsize()) == (None, 0)
 
 
-@pytest.mark.slow
 def test_the_second_process_gets_threads_too(monkeypatch):
     monkeypatch.delenv("RAFTFRAME_SECOND_PROCESS", raising=False)
     Path("app.py").write_text(hall())
@@ -217,7 +213,6 @@ def test_bounds_may_name_the_timers_of_such_a_thread():
     assert check(app.system, bounds=Bounds({"request": 1, "naps": 1}), strategy=Full()).events["timer"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("term", "quorum", "verdict"), [(1, 2, "pass"), (4, 2, "pass"), (1, 1, "fail")])
 def test_an_adapted_raft_starts_a_thread_in_any_term(term, quorum, verdict):
     raft = app_of(RAFT.format(term=term, quorum=quorum)).raft
@@ -278,8 +273,6 @@ def test_a_wrapper_that_would_never_resume_a_thread_is_refused():
         check(Wrapper(), properties=[app.seats], bounds=TWO)
 
 
-@pytest.mark.long_cases("library", "task")
-@pytest.mark.slow
 @pytest.mark.parametrize("way", ["library", "task"])
 def test_saved_counterexamples_fail_in_a_fresh_process_until_the_fix(way):
     Path("app.py").write_text(hall(REQUESTS[way]))
@@ -295,7 +288,6 @@ def test_saved_counterexamples_fail_in_a_fresh_process_until_the_fix(way):
         assert code == 0, text
 
 
-@pytest.mark.slow
 def test_a_worker_may_be_the_first_to_start_a_thread():
     text = hall("def request(self): IS_WORKER and spawning.spawn(list)")
     app = app_of(f"{text}\nimport os\nIS_WORKER = os.getpid() != {os.getpid()}")

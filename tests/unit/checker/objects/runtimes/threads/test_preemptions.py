@@ -15,7 +15,6 @@ from checker.model.system import Local
 from checker.simulation.strategy import PREEMPTION_COUNTS
 from checker.workloads import Service, UniqueIds
 
-pytestmark = pytest.mark.extended
 NO_CRASHES = {"restarts": 0, "power_failures": 0, "tears": 0, "failed_writes": 0}
 
 

@@ -127,7 +127,6 @@ def test_a_step_of_another_thread_waits_for_the_running_one(pool):
     assert other.read(futures[0].result().state, list) == [1]
 
 
-@pytest.mark.extended
 def test_checks_in_two_threads_give_the_same_report():
     def count_states(_number):
         return check(workers(lambda log: log.append(time.sleep(1))), bounds=Bounds({"go": 2})).states

@@ -93,14 +93,12 @@ def no_debt(nodes):
     return nodes["bank"].balance >= 0
 
 
-@pytest.mark.extended
 def test_two_handlers_that_wait_for_an_answer_race():
     report = check(banks(False, interleave="none"), properties=[no_debt], bounds=Bounds({"pay": 2}), strategy=Full())
 
     assert [violation.property for violation in report.violations] == ["no_debt"]
 
 
-@pytest.mark.extended
 def test_a_search_ends_although_a_thread_wakes_for_ever_and_says_where_threads_were_switched():
     report = check(banks(True, interleave="none"), properties=[no_debt], bounds=Bounds({"pay": 2}), strategy=Full())
 
@@ -122,7 +120,6 @@ def test_an_address_in_the_name_of_a_thread_gives_way_to_its_number():
     assert system.read(plain_step(system, "it", "go").state, lambda threads: threads[0].name) == "worker-1-1"
 
 
-@pytest.mark.extended
 def test_live_nodes_with_threads_answer_as_steps_do():
     compare(banks(True), length=15)
 
@@ -269,7 +266,6 @@ def ping_pong(log):
     first.put(log)
 
 
-@pytest.mark.extended
 def test_threads_that_keep_waking_each_other_go_on_with_loop_turn():
     system = workers(ping_pong)
 
@@ -304,7 +300,6 @@ class Hall:
 halls = ObjectSystem(["hall"], lambda _name, _node: Hall(), events={"request": Hall.request, "audit": Hall.audit})
 
 
-@pytest.mark.extended
 def test_a_scenario_repeats_the_race_that_a_search_has_found():
     report = check(halls, properties=[lambda nodes: nodes["hall"].free >= 0], bounds=Bounds({"request": 2}))
     schedule = report.violations[0].trace.schedule
@@ -528,7 +523,6 @@ def test_the_variables_behind_a_computed_name_belong_to_the_node(tmp_path, monke
     assert (plain_step(system, "it", "go", "go").state.log, handlers.ITEMS) == ([1, 2], [])
 
 
-@pytest.mark.extended
 def test_another_thread_can_read_between_the_rows_of_executemany():
     def insert():
         with closing(sqlite3.connect("data", isolation_level=None)) as db:

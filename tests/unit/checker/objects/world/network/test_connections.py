@@ -66,8 +66,6 @@ def test_an_object_without_on_disconnect_ignores_it() -> None:
     assert report.verdict == "pass"
 
 
-@pytest.mark.extended
-@pytest.mark.slow_cases("<lambda>")
 @pytest.mark.parametrize("on_disconnect", [None, lambda _node, _peer: None])
 def test_streams_are_told_as_well(on_disconnect: Any) -> None:
     system = ObjectSystem(

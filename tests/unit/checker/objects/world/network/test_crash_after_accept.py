@@ -58,7 +58,7 @@ SEARCHES = pytest.mark.parametrize(
         pytest.param({}, id="one crash"),
         pytest.param({"count": 2, "strategy": Reduced(())}, id="two crashes"),
         pytest.param({"fault": "tears"}, id="crash point"),
-        pytest.param({"strategy": Unbounded(runs=500)}, id="random", marks=pytest.mark.extended),
+        pytest.param({"strategy": Unbounded(runs=500)}, id="random"),
     ],
 )
 

@@ -46,7 +46,6 @@ def test_known_formats_become_fields_and_others_stay_bytes(data, text):
     assert describe_payload(data) == text
 
 
-@pytest.mark.extended
 @settings(max_examples=200, derandomize=True, deadline=None)
 @given(st.sampled_from([b"", b"\x81", b"\xc1", b"\x92", b"GET / HTTP/1.1\r\n\r\n", b'{"a": "']), st.binary(max_size=40))
 def test_any_bytes_give_one_printable_line_or_none(start, rest):

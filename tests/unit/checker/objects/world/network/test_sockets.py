@@ -41,7 +41,6 @@ class Pinger(asyncio.DatagramProtocol):
             self.transport.sendto(b"pong", addr)
 
 
-@pytest.mark.extended
 def test_datagrams_find_nodes_by_port_and_come_back() -> None:
     def is_answered(nodes: Mapping[Any, Any]) -> bool:
         return bool(nodes["a"].got == [(b"pong", ("127.0.0.1", 9002))])
@@ -92,8 +91,6 @@ def stores(*given: Any) -> ObjectSystem:
     return ObjectSystem(("a", "b"), lambda _name, _node: Store(*given).start(), events={"put": Store.put})
 
 
-@pytest.mark.slow
-@pytest.mark.long
 def test_a_stream_carries_requests_and_answers() -> None:
     """Each request sees the value before it, so one of two sees none."""
 
@@ -125,7 +122,6 @@ def test_a_port_on_which_nobody_listens_refuses() -> None:
     assert report.reached is not None
 
 
-@pytest.mark.extended
 def test_a_restart_breaks_connections() -> None:
     def is_broken(nodes: Mapping[Any, Any]) -> bool:
         return bool(nodes["a"].seen == ["ConnectionResetError"])

@@ -16,8 +16,6 @@ from checker.runs.run import Run
 from checker.workloads import KeyValue, Service
 from scenarios.runner import run_file
 
-pytestmark = pytest.mark.extended
-
 A, B = 0, 1
 LARGE = 5 * HIGH_WATER
 

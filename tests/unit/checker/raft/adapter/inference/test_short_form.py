@@ -59,8 +59,6 @@ FROM_ZERO = [
 ]
 
 
-@pytest.mark.long_cases("first index 0", "numbers and a placeholder")
-@pytest.mark.extended
 @pytest.mark.parametrize(
     "changes",
     [
@@ -76,7 +74,6 @@ def test_conventions_are_inferred(run, changes):
     assert code == 0 and "1 passed" in text, text
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("ticks", [2, 3])  # with 3, a server ignores candidates until it campaigns
 def test_voters_may_ignore_candidates_after_their_start(run, ticks):
     guard = f'if kind == "request_vote" and self.role == "follower" and self.ticks < {ticks}: return'
@@ -86,7 +83,6 @@ def test_voters_may_ignore_candidates_after_their_start(run, ticks):
     assert code == 0 and "1 passed" in text, text
 
 
-@pytest.mark.extended
 def test_a_bug_of_the_program_is_found(run):
     careless = "return (log_term, index) >= (self.term_at(len(self.log)), len(self.log))", "return True"
 
@@ -95,10 +91,6 @@ def test_a_bug_of_the_program_is_found(run):
     assert code == 1 and "election_restriction" in text, text
 
 
-@pytest.mark.long_cases(
-    "changes1-appends no entry", "changes5-`commit` is not that of", 'changes8-events={"restart": None}'
-)
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("changes", "words"),
     [
@@ -141,8 +133,6 @@ def test_a_wrong_argument_is_refused_at_once(system, arguments, words):
         RaftAdapter(system, **{"command": print, "server": server, **arguments})
 
 
-@pytest.mark.long_cases("command", "server", "type")
-@pytest.mark.extended
 @pytest.mark.parametrize(
     "changes",
     [
@@ -163,8 +153,6 @@ def test_a_late_error_of_the_adapter_is_no_violation(run, changes):
     assert code == 2 and "the adapter's" in text and "no_handler_error" not in text, text
 
 
-@pytest.mark.long_cases("changes1")
-@pytest.mark.extended
 @pytest.mark.parametrize(
     "changes", [{"servers": "3"}, {"edits": [("    udp = ", "    assert len(ports) < 5\n    udp = ")]}]
 )
@@ -178,8 +166,6 @@ IGNORES = 'if kind == "request_vote" and self.term and self.role == "follower" a
 STICKY = [("if term > self.term:", f"{IGNORES}\n        if term > self.term:")]
 
 
-@pytest.mark.long_cases("edits1-False")
-@pytest.mark.extended
 @pytest.mark.parametrize(("edits", "is_eager"), [([], True), (STICKY, False)])
 def test_time_passes_at_voters_only_if_they_need_it(run, edits, is_eager):
     code, text = run("portable/commit/committed_entry_outlives_its_leader", edits=edits)
@@ -187,7 +173,6 @@ def test_time_passes_at_voters_only_if_they_need_it(run, edits, is_eager):
     assert (code, runpy.run_path("form.py")["raft"].shows(votes_at_once)) == (0, is_eager), text
 
 
-@pytest.mark.extended
 def test_the_suite_takes_few_snapshots_of_a_program(run, monkeypatch):
     skipped, decide = [], ObjectRunner._needs_no_snapshot
     monkeypatch.setattr(
@@ -207,7 +192,6 @@ field.ref = str(id(field))
 main(*sys"""
 
 
-@pytest.mark.extended
 def test_an_address_in_a_schema_of_fastapi_is_no_nondeterminism(run, monkeypatch):
     monkeypatch.setenv("RAFTFRAME_SECOND_PROCESS", "on")
     kind = type("ModelField", (), {"__module__": "fastapi._compat.v2"})
@@ -219,7 +203,6 @@ def test_an_address_in_a_schema_of_fastapi_is_no_nondeterminism(run, monkeypatch
     assert code == 0, text
 
 
-@pytest.mark.extended
 def test_the_advice_about_random_numbers_can_be_followed(run):
     edits = [("            server.tick()", "            __import__('random').random()\n            server.tick()")]
 
@@ -229,14 +212,12 @@ def test_the_advice_about_random_numbers_can_be_followed(run):
     assert followed[0] == 0 and "the same in every step" not in followed[1], followed[1]
 
 
-@pytest.mark.extended
 def test_the_error_for_an_unknown_address_fits_a_command_line(run):
     code, text = run(command="lambda s, n: s.udp.sendto(b'done', ('client', 9))")
 
     assert code == 2 and "client:9" in text and "make=" not in text, text
 
 
-@pytest.mark.extended
 def test_a_skip_says_why_an_adapter_lacks_a_feature_that_nobody_declares(run):
     scenarios = "portable/messages/conceding_keeps_the_vote", "portable/commit/figure_8"
 
@@ -245,7 +226,6 @@ def test_a_skip_says_why_an_adapter_lacks_a_feature_that_nobody_declares(run):
     assert '`reordering` of network="unordered"' in text and "`persistence` of servers that restart" in text, text
 
 
-@pytest.mark.extended
 def test_a_program_gets_no_exhaustive_search_beside_its_runs(run):
     run()
     guide = AdapterGuide(runpy.run_path("form.py")["raft"])
@@ -253,7 +233,6 @@ def test_a_program_gets_no_exhaustive_search_beside_its_runs(run):
     assert (guide.polling_factor, guide.has_exhaustive_part) == (1, False)
 
 
-@pytest.mark.extended
 def test_five_servers_are_not_probed_for_connections_that_three_do_not_open(run, monkeypatch):
     run()
     raft, sizes, find = runpy.run_path("form.py")["raft"], set(), objects.find_opening
@@ -262,7 +241,6 @@ def test_five_servers_are_not_probed_for_connections_that_three_do_not_open(run,
     assert (len(raft.with_servers(5).actors), sizes) == (5, {3})
 
 
-@pytest.mark.extended
 def test_an_error_of_the_adapter_names_the_failed_write_before_it(run):
     run(edits=[("server.tick()\n", "try: server.tick()\n            except OSError: del server.term\n")])
     cluster = Run.of(runpy.run_path("form.py")["raft"], live=True)
@@ -272,7 +250,6 @@ def test_an_error_of_the_adapter_names_the_failed_write_before_it(run):
         cluster.fire(0, "timeout")
 
 
-@pytest.mark.extended
 def test_a_vote_is_read_that_only_a_voter_shows_until_its_first_heartbeat(run):
     omits_its_own = '"candidate", self.term + 1, self.name', '"candidate", self.term + 1, None'
     clears = "commit: int) -> None:\n", "commit: int) -> None:\n        self.vote = None\n"
