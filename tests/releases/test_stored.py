@@ -447,7 +447,7 @@ def test_a_counterexample_fails_although_releases_differ_about_its_steps(release
 
     assert (scenario["cause"], code, trace["reason"].partition(":")[0]) == (violated, 1, violated)
     assert re.search(rf"AssertionError: .*{violated}", test.stdout), test.stdout
-    assert scenario["diverged"] == ((release, name) in [("0.8.0", "clock_ticks"), ("0.7.0", "raising_choice")])
+    assert scenario["diverged"] == (name == "raising_choice")  # its line names no options
 
 
 @pytest.mark.parametrize(("edition", "role"), [("0.7", "candidate"), ("0.8", "follower")])

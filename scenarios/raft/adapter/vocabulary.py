@@ -7,7 +7,7 @@ from typing import Final
 
 from attrs import evolve
 
-from checker.raft.features import PARTIAL_EVENTS
+from checker.raft.features import PARTIAL_EVENTS, TICKS
 from scenarios.language.vocabulary import Vocabulary
 from scenarios.raft import checks, words
 from scenarios.raft.adapter.replacements import SWITCHES, check_features, check_portability, lint_replacements
@@ -60,9 +60,8 @@ def named_raft(servers: int | None) -> Vocabulary:
     """Return the words of `system: raft`, with the events of the reference adapter, which `lint` does not import."""
     retries = (f"retry {back}" for back in range(1, 7))
     transfers = (f"misdirected transfer to s{index + 1}" for index in range(servers or 3))
-    return evolve(
-        ADAPTED_RAFT, events=(*_EVENTS, *retries, "misdirected command", *transfers, "pass time", *PARTIAL_EVENTS)
-    )
+    scripted = ("pass time", *TICKS[1:], *PARTIAL_EVENTS)
+    return evolve(ADAPTED_RAFT, events=(*_EVENTS, *retries, "misdirected command", *transfers, *scripted))
 
 
 NAMED_RAFT: Final = named_raft(None)

@@ -35,7 +35,7 @@ WITHHELD = {
     "only the workload makes commands": {"takes_commands"},
     "only a RaftAdapter asks its own system": {"is_partial", "protocol_version", "visible", "wants_hold", "wrappers"},
     "only a Raft has them, and it has its own clients": {
-        *("APPLICATION_SEARCH", "commands_between", "show_step", "deadlines", "scripted_kinds"),
+        *("APPLICATION_SEARCH", "commands_between", "show_step", "deadlines", "scripted_kinds", "_other_meanings"),
         *("describe_own_message", "describe_own_state", "reader", "_default_properties", "_has_own_application"),
     },
 }
