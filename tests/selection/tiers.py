@@ -11,7 +11,8 @@ from typing import NamedTuple
 import pytest
 
 QUICK, EXTENDED, SLOW = "quick", "extended", "slow"
-QUICK_S = 0.1  # of a quick case
+QUICK_S = 0.05  # of a quick case
+FREE_S = 0.1  # of a case that spends no budget, and so is never slow
 
 
 class Budget(NamedTuple):
@@ -21,7 +22,7 @@ class Budget(NamedTuple):
     cheapest_s: float
 
 
-USUAL, SAMPLE = Budget(total_s=2, cheapest_s=3), Budget(total_s=0.5, cheapest_s=0.5)
+USUAL, SAMPLE = Budget(total_s=1.5, cheapest_s=2), Budget(total_s=0.5, cheapest_s=0.5)
 # The source of these folders gets only fixes, so their expensive tests guard little that changes.
 FROZEN = (
     "tests/unit/checker/engine",
@@ -83,11 +84,12 @@ def _tiers_of_cases(names, recorded, unrecorded):
     guess_s, spent_s, tiers = max(recorded.values(), default=0), 0, {}
     for nodeid in [*sorted(recorded, key=lambda nodeid: (recorded[nodeid], nodeid)), *unrecorded]:
         seconds = recorded.get(nodeid, guess_s)
-        spent_s += seconds if seconds > QUICK_S else 0
+        spent_s += seconds if seconds > FREE_S else 0
         if seconds <= QUICK_S and not names.intersection(NEVER_QUICK):
             tiers[nodeid] = QUICK
         else:
-            tiers[nodeid] = EXTENDED if spent_s <= (budget.total_s if tiers else budget.cheapest_s) else SLOW
+            fits = seconds <= FREE_S or spent_s <= (budget.total_s if tiers else budget.cheapest_s)
+            tiers[nodeid] = EXTENDED if fits else SLOW
     return tiers
 
 
