@@ -15,7 +15,7 @@ from scenarios.deprecated.command_line import with_current_flags
 from .interface import PACKAGES, commands_of, flags_of, keys_of, parameters_of, resolve
 from .support import FILES, ROOT, each_release
 
-pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")
+pytestmark = [pytest.mark.always, pytest.mark.filterwarnings("ignore::DeprecationWarning")]
 
 
 def recorded(release, kind):
@@ -92,7 +92,8 @@ def test_every_flag_is_accepted(release):
 
 @each_release
 def test_every_json_key_is_printed(release):
-    pairs = [line.split(" ", 1) for line in recorded(release, "key")]
+    before_command = rf" (?=(?:{'|'.join(commands_of('raftframe'))})(?: |$))"  # a key may have spaces
+    pairs = [re.split(before_command, line, maxsplit=1) for line in recorded(release, "key")]
 
     assert [(path, command) for path, command in pairs if path not in keys_of(command)] == []
 

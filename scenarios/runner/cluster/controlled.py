@@ -131,9 +131,7 @@ class Cluster:
         self.observers: list[Callable[[], None]] = []
         self._redeliveries: dict[Envelope, Wording | None] = {}  # the line of each copy that `deliver` has made
         self._seeded: dict[str, str] = {}  # by server: its last outcome that was not plain, if the seed has chosen it
-        self._later_turns: Sequence[
-            str
-        ] = ()  # the choices of the turns that complete the outcome of `choose`
+        self._later_turns: Sequence[str] = ()  # the choices of the turns that complete the outcome of `choose`
         self.early_connects: set[Link] = set()  # lost, because their source had not heard of a reset
         self._turn = (0, 0)  # the time and the number of the next local event that the scheduler tries
 
