@@ -73,8 +73,8 @@ test-slow: $(COMPILED) $(WITH_RAY) ## the slow tests, all examples of random tes
 ifdef TESTS
 	$(SLOW) $(TESTS)
 else
-	code=0; for part in $(OWN_WORKERS) "$(OWN_WORKERS:%=--ignore=%)"; do $(SLOW) $$part || code=1; done; \
-	  $(MAKE) --no-print-directory test-newest && exit $$code
+	code=0; for part in $(OWN_WORKERS) "$(OWN_WORKERS:%=--ignore=%)"; do $(SLOW) $$part || code=1; done; exit $$code
+	@$(MAKE) --no-print-directory test-newest
 endif
 
 # A scenario file alone would not load tests/conftest.py.
