@@ -147,5 +147,5 @@ def server(s: Server) -> dict[str, Any]:
 
 
 OPT_OUT = ["any_role", "power_failures", "crash_points", "disk_faults", "split_votes"]
-raft = RaftAdapter(cluster, server=server, edition="0.8", opt_out=OPT_OUT)
-careless = RaftAdapter(lambda names: cluster(names, CarelessServer), server=server, edition="0.8", opt_out=OPT_OUT)
+raft = RaftAdapter(cluster, server=server, edition="0.9", opt_out=OPT_OUT)
+careless = RaftAdapter(lambda names: cluster(names, CarelessServer), server=server, edition="0.9", opt_out=OPT_OUT)

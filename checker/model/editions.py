@@ -23,7 +23,7 @@ from checker.model.properties import as_tuple
 from checker.own_code import PACKAGES, package_of
 from checker.project import project_tables
 
-EDITIONS: Final = ("0.6", "0.7", "0.8")  # the oldest first
+EDITIONS: Final = ("0.6", "0.7", "0.8", "0.9")  # the oldest first
 LATEST: Final = EDITIONS[-1]
 ADD_EDITION: Final = phrase("edition", f'edition="{LATEST}"', name=LATEST)
 SET_EDITION: Final = f'edition = "{LATEST}" in [tool.raftframe]'
@@ -120,6 +120,14 @@ OPT_INS: Final[Mapping[str, OptIn]] = {
         "that node stops reading",
         is_feature=True,
     ),
+    "promises": OptIn("0.9", (RAFT,), "a server keeps what it has acknowledged, and the terms of a log never decrease"),
+    "availability": OptIn(
+        "0.9",
+        (RAFT,),
+        "a live majority elects a leader after a membership change; with pre-vote, a returning follower deposes none",
+    ),
+    "late_requests": OptIn("0.9", (RAFT,), "a Python server can read a request after its retry, on any connection"),
+    "whole_core": OptIn("0.9", (RAFT,), "a random simulation passes only after all core plans have run"),
 }
 # Release 0.8.0 applied this opt-in to edition 0.7 too. So that edition warns instead, and `opt_out` may name it.
 WARNED: Final[Mapping[str, str]] = {"split_votes": "0.7"}

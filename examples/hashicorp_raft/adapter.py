@@ -12,5 +12,5 @@ raft = RaftAdapter(
     features=FEATURES,
     habits=["calls"],
     deadlines=DEADLINES,
-    edition="0.8",
+    edition="0.9",
 )

@@ -55,6 +55,6 @@ raft = RaftAdapter(
     server=server,
     message=message,
     features=["snapshots"],
-    edition="0.8",
+    edition="0.9",
     opt_out=["power_failures", "disk_faults"],
 )

@@ -63,6 +63,6 @@ raft = RaftAdapter(
     cluster,
     server=server,
     message=message,
-    edition="0.8",
+    edition="0.9",
     opt_out=["any_role", "power_failures", "crash_points", "disk_faults"],
 )

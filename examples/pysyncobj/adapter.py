@@ -36,5 +36,5 @@ def system(names: tuple[str, ...]) -> ObjectSystem:
 
 
 raft = RaftAdapter(
-    system, server=server, message=message, features=["snapshots"], edition="0.8", opt_out=OPT_OUT, network="tcp"
+    system, server=server, message=message, features=["snapshots"], edition="0.9", opt_out=OPT_OUT, network="tcp"
 )

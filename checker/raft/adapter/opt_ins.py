@@ -17,6 +17,10 @@ from checker.raft.adapter.faults import APPLY, counts_writes, fault_features
 from checker.raft.features import OPT_INS
 
 _WRITE_FAULTS: Final = ("crash_points", "disk_faults")
+_ALWAYS_POSSIBLE: Final = PROCESS_FAULTS | {
+    *("lasting_faults", "file_faults", "split_votes", "brief_timers"),
+    *("promises", "availability", "late_requests", "whole_core"),
+}
 
 
 def under_edition(system: System, edition: Edition) -> System:
@@ -80,13 +84,7 @@ def missing_faults(
     system: System, events: Mapping[str, str], features: frozenset[str], edition: Edition
 ) -> dict[str, str]:
     """Return the opt-ins that are no features, concern a Raft and are off, each with the thing that it needs."""
-    missing, inner = (
-        dict.fromkeys(
-            sorted(edition.opt_out & {"lasting_faults", "file_faults", "split_votes", "brief_timers", *PROCESS_FAULTS}),
-            "",
-        ),
-        missing_opt_ins(system),
-    )
+    missing, inner = dict.fromkeys(sorted(edition.opt_out & _ALWAYS_POSSIBLE), ""), missing_opt_ins(system)
     if events.get("restart", POWER_FAILURE) != POWER_FAILURE and _can_lose_power(system):
         missing["power_failures"] = "events= without `restart`"
     for name, faults in (("failed_sync_loses_data", ["disk_faults"]), ("faults_in_restarts", _WRITE_FAULTS)):

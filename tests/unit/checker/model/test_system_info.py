@@ -29,7 +29,7 @@ def is_small(nodes):
     return nodes["a"].count < 2
 """
 NAME, RESTARTS = "mine.py:counters", "a restart keeps unsynced writes"
-OFF = 'edition: none (edition = "0.8" in [tool.raftframe] adds checks and faults)'
+OFF = 'edition: none (edition = "0.9" in [tool.raftframe] adds checks and faults)'
 CHECK = "check", "--bound", "restarts=1", "--bound"
 
 

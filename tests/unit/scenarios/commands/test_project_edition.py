@@ -105,9 +105,9 @@ accounts = ObjectSystem(["a", "b"], Account, Account.on_message, events={"pay": 
 floods = ObjectSystem(["a", "b"], lambda *_: Flood().start(), events={"flood": Flood.flood})
 flooded, unsynced, transfer = Service(floods, timers=[]), adapt(), transfers()
 """
-EDITION = 'edition = "0.8"'
+EDITION = 'edition = "0.9"'
 with_and_without = pytest.mark.parametrize(("table", "verdict"), [(EDITION, "fail"), ("", "pass")], ids=["key", "none"])
-raft = RaftAdapter(small_raft.cluster, server=small_raft.server, edition="0.8")
+raft = RaftAdapter(small_raft.cluster, server=small_raft.server, edition="0.9")
 
 
 @pytest.fixture
@@ -241,7 +241,7 @@ def test_a_report_names_an_opt_out_of_the_own_properties(systems):
     assert "own_properties (opted out)" in report.fault_model
 
 
-@pytest.mark.parametrize(("text", "edition"), [("", "0.8"), ("[tool.raftframe]\npaths = ['old']", None)])
+@pytest.mark.parametrize(("text", "edition"), [("", "0.9"), ("[tool.raftframe]\npaths = ['old']", None)])
 def test_init_gives_an_edition_only_to_a_new_project(call, text, edition):
     Path("pyproject.toml").write_text(text)
 

@@ -19,7 +19,7 @@ from scenarios.cli import raftframe
 adapt = partial(RaftAdapter, cluster, server=server, edition="0.6")
 PLAIN = {"guarded_commands", "any_role", "forward_only", "strict_recovery", "clock"}
 DISK = {"crash_points", "disk_faults"}
-NONE = 'edition: none (edition = "0.8" in [tool.raftframe] adds checks and faults)'
+NONE = 'edition: none (edition = "0.9" in [tool.raftframe] adds checks and faults)'
 
 
 @pytest.mark.parametrize(
@@ -147,7 +147,7 @@ def test_a_later_demand_is_no_part_of_an_earlier_edition(monkeypatch):
 @pytest.mark.parametrize(
     ("make", "error"),
     [
-        (lambda: adapt(edition=0.6), 'edition is 0.6; write edition="0.8"'),
+        (lambda: adapt(edition=0.6), 'edition is 0.6; write edition="0.9"'),
         (lambda: adapt(opt_out=["clok"]), "did you mean.*clock"),
         (lambda: adapt(edition=None, opt_out=["clock"]), "add edition="),
         (lambda: adapt(features=["clock"], opt_out=["clock"]), "remove one"),

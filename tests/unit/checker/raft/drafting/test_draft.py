@@ -101,7 +101,7 @@ async def with_port(name, names, node):
 def test_a_server_that_listens_on_a_port_gets_the_network_tcp(draft):
     code, output, errors = draft("Server", WITH_PORT, "with_port")
 
-    assert code == 0 and 'network="tcp"' in output and 'edition="0.8"' in output, errors
+    assert code == 0 and 'network="tcp"' in output and 'edition="0.9"' in output, errors
 
 
 def test_messages_that_are_not_understood_are_shown(draft):
