@@ -48,6 +48,15 @@ class BootstrapsOnlyWithAllServers(CandidateState):
         return super().count_votes(step) if is_unanimous or step.state.log.last_index else step
 
 
+class WaitsForAllAfterARestart(CandidateState):
+    """A candidate that has entries, and has not yet heard of a commit, needs every vote."""
+
+    def count_votes(self, step: PendingStep) -> PendingStep:
+        is_unanimous = len(self.votes(step.state)) == len(step.state.configuration.voters)
+        has_restarted = step.state.log.last_index and not step.state.commit_index
+        return super().count_votes(step) if is_unanimous or not has_restarted else step
+
+
 class AssumesAtMostFiveServers(BaseState):
     """Three votes are a majority, however large the cluster is."""
 
