@@ -17,6 +17,7 @@ from typing import Final, NamedTuple
 from checker.model.describing.description import differences
 from checker.model.describing.source_lines import SURVIVED_ERROR, PythonLine
 from checker.model.write_faults import FAULT_MARKS, WRITE_FAILED
+from checker.traces.signature import FIGURE_2
 from checker.traces.trace import FieldChange, StepKind, Trace, TraceStep, Violation
 
 SHORT_RUN: Final = 40  # steps; a report repeats each step of such a run, to name its lines
@@ -49,7 +50,7 @@ def blamed_step(trace: Trace) -> int:
     """
     violation = trace.violation
     last = len(trace.steps) if violation is None else violation.step
-    if first := next((number for number in trace.departures if number <= last), 0):
+    if not has_unrelated_rule(trace) and (first := next((number for number in trace.departures if number <= last), 0)):
         return first
     if violation is None or not last or is_hang(trace, violation):
         return 0
@@ -58,6 +59,15 @@ def blamed_step(trace: Trace) -> int:
         senders = {sent.number: number for number, earlier in enumerate(trace.steps, 1) for sent in earlier.sent}
         return senders.get(step.message or 0, last)
     return last
+
+
+def has_unrelated_rule(trace: Trace) -> bool:
+    """Check whether a run that does not recover also breaks a rule of Figure 2.
+
+    These rules are about safety, and a hang takes so many steps that shrinking seldom gets rid of a harmless slip.
+    """
+    is_stuck = trace.violation is not None and trace.violation.property == "recovers"
+    return is_stuck and any(departure.reference == FIGURE_2 for departure in trace.departures.values())
 
 
 def is_hang(trace: Trace, violation: Violation) -> bool:

@@ -37,7 +37,15 @@ from checker.model.write_faults import NOT_ON_EXT4
 from checker.traces.fitting import PRINTED_WIDTH, wrap_line
 from checker.traces.hangs import hang_lines, idle_ranges, looping_steps, stretches
 from checker.traces.lines import first_departure, fold_text, loop_text, message_line, messages_of, one_line
-from checker.traces.quotes import SHORT_RUN, blamed_step, is_hang, line_of_change, place_of_step, source_quotes
+from checker.traces.quotes import (
+    SHORT_RUN,
+    blamed_step,
+    has_unrelated_rule,
+    is_hang,
+    line_of_change,
+    place_of_step,
+    source_quotes,
+)
 from checker.traces.signature import FIGURE_2
 from checker.traces.trace import SCRIPT, Departure, FieldChange, SentMessage, StepKind, Trace, TraceStep, Violation
 from checker.views.calls import call_bars
@@ -112,7 +120,7 @@ def _joined(lines: Iterable[_Line], *, has_colour: bool) -> str:
 
 def cause_lines(trace: Trace, width: int | None) -> list[str]:
     """Return the part of a report that names the first broken rule, and quotes source lines."""
-    return [*map(_plain, _cause(trace, width, quotes_rule=True))]
+    return [*map(_plain, (*_cause(trace, width, quotes_rule=True), *_unrelated_rule(trace, width)))]
 
 
 def step_lines(trace: Trace, shown: Collection[int], width: int, remarks: Iterable[str] = ()) -> list[str]:
@@ -142,7 +150,13 @@ def _lines(
     folds = {steps: fold_text(trace, steps, "") for steps in idle} or table.folds()
     steps = [(_Span(""),), *_steps(table, folds)] if trace.steps or table.actors or trace.loop is not None else []
     opening = _opening(trace, blamed or trace, width, is_brief=is_brief)
-    return [*opening, *steps, *_commands(trace, width), *_legend(table)]
+    return [*opening, *steps, *_commands(trace, width), *_legend(table), *_unrelated_rule(blamed or trace, width)]
+
+
+def _unrelated_rule(trace: Trace, width: int | None) -> Iterator[_Line]:
+    if has_unrelated_rule(trace):
+        texts = "note: this run also breaks a rule, which may be another bug", *first_departure(trace)
+        yield from _styled(width, texts, "yellow")
 
 
 def _steps(table: _Table, folds: Mapping[range, str]) -> list[_Line]:
@@ -461,7 +475,8 @@ def _opening(trace: Trace, blamed: Trace, width: int | None, *, is_brief: bool) 
 
 def _cause(trace: Trace, width: int | None, *, quotes_rule: bool = False, names_rule: bool = True) -> Iterator[_Line]:
     styled = partial(_styled, width)
-    yield from styled(cause := first_departure(trace, quotes_rule=quotes_rule, names_rule=names_rule), "yellow")
+    cause = () if has_unrelated_rule(trace) else first_departure(trace, quotes_rule=quotes_rule, names_rule=names_rule)
+    yield from styled(cause, "yellow")
     for quote in source_quotes(trace):
         if not cause or quote.step not in trace.departures:
             yield from styled([f"{quote.heading}:"], "yellow")
