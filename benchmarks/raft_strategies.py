@@ -120,7 +120,7 @@ def measure(bug: str, most_events: int, seed: int) -> list[tuple[list[str], int,
     random = Random(seed)
     with (
         _arguments(bug) as arguments,
-        patch.multiple(portfolio, conformance_plans=tuple, FIRST_RUNS=0),
+        patch.multiple(portfolio, conformance_plans=tuple, core_plans=lambda _: [], FIRST_RUNS=0),
         patch("checker.simulation.sampler._is_audited", return_value=False),
         closing(_sampler(seed, **arguments)) as sampler,
     ):

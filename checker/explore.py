@@ -38,6 +38,7 @@ from checker.model.properties import (
     Monitor,
     Predicate,
     Property,
+    StepRule,
     as_property,
     properties_for,
 )
@@ -269,9 +270,10 @@ def _solve(problem: SearchProblem, strategy: Strategy, *, reuse_steps: bool, tes
             return after_application(problem, strategy, sample)
         from checker.search.exhaustive import explore_bounded
 
-        return explore_bounded(
-            problem, strategy, reductions, lambda: guide_of(problem.space.system).warnings, reuse_steps=reuse_steps
-        )
+        def rules() -> list[StepRule]:
+            return [one for one in guide_of(problem.space.system).warnings if isinstance(one, StepRule)]
+
+        return explore_bounded(problem, strategy, reductions, rules, reuse_steps=reuse_steps)
 
 
 def _explore_reduced(problem: SearchProblem) -> Report:

@@ -26,7 +26,6 @@ class CaveatKind(Enum):
 class Remedy(IntEnum):
     """The action that a warning asks of the user. A brief report shows the first warnings in this order."""
 
-    TRACE = auto()  # A run has shown a fault, and its trace needs a longer search.
     CODE = auto()  # The user's code or test has a hazard.
     SEARCH = auto()  # An argument widens the search.
     OWN_TEST = auto()  # Only another test, or a rewrite for its sake, closes the gap.

@@ -182,6 +182,11 @@ class Edition(NamedTuple):
 NO_EDITION: Final = Edition()
 
 
+def fails_with(opt_in: str) -> str:
+    """Return the end of a warning that *opt_in* would turn into a failure."""
+    return f"; `{opt_in}` of edition {OPT_INS[opt_in].edition} fails this"
+
+
 def edition_in(tables: Mapping[Path, Mapping[str, Any]]) -> str | None:
     """Return the edition that the *tables* of a project name, or None. Raise UsageError if it is unknown."""
     name = None

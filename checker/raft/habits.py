@@ -37,7 +37,7 @@ HABITS: Final[Mapping[str, Habit]] = {
     "several_votes": Habit(
         "a server may vote for several candidates in a term",
         "one_vote_per_term",
-        ("election_safety", "one_vote_per_term", "log_matching", "one_vote", "truncation"),
+        ("election_safety", "one_vote_per_term", "log_matching", "one_vote", "truncation", "promises_kept"),
     ),
     "no_single_server": Habit("a cluster has two voters or more", "single_server"),
     "no_return": Habit("a server that was removed never joins again", "newcomers"),

@@ -128,6 +128,23 @@ class Shortfall(StrEnum):
     NO_SUCCESS = "no success"  # no command of a Raft was ever confirmed
     UNMEASURED_DEADLINE = "unmeasured deadline"
     LOW_AVAILABILITY = "low availability"
+    UNFINISHED_CORE = "unfinished core"
+
+
+@frozen
+class CoreCoverage:
+    """The `plans` with which the search of a Raft begins, of which so many have `ended`.
+
+    untried: the clauses of Figure 2 that no plan could try, each with what it needs.
+    idle_strategies: the other strategies that have had no run.
+    has_adapter: the conformance suite can run on this Raft.
+    """
+
+    plans: int
+    ended: int
+    untried: Mapping[str, str] = field(hash=False)
+    idle_strategies: tuple[str, ...]
+    has_adapter: bool
 
 
 @frozen
@@ -172,6 +189,7 @@ class Sampling:
     messages_per_operation: of a Maelstrom test, for `all` and between `servers`, in the run with the most `operations`.
     availability: of a Maelstrom test, the fraction of the calls of all runs that succeeded.
     constant_inputs: the user's invariants whose inputs changed in no run, with the attributes that they read.
+    core: of a Raft, unless the search begins after a scenario.
     """
 
     seed: int
@@ -202,6 +220,7 @@ class Sampling:
     coverage: Mapping[str, int] = field(factory=dict, hash=False)
     least_coverage: Mapping[str, int] = field(factory=dict, hash=False)
     constant_inputs: Mapping[str, tuple[str, ...]] = field(factory=dict, hash=False)
+    core: CoreCoverage | None = None
 
 
 @frozen

@@ -135,7 +135,8 @@ def summary(report: ReportFacts, bounds: str) -> str:
         count = len(_checked(report))
         properties = f" of {count} properties" if count > 1 else ""
         runs = f"{counted(sampling.runs, 'random run')} with seed {sampling.seed}"
-        return f"no {'new ' if report.known else ''}violation{properties} in {runs}{ending}; {doubt}"
+        warned = f", but {counted(len(report.departures), 'warning')} with a trace" * bool(report.departures)
+        return f"no {'new ' if report.known else ''}violation{properties} in {runs}{warned}{ending}; {doubt}"
     bounds = bounds or "its bounds"
     if report.decided_by is not None:
         how = f"{report.decided_by}, {report.states:,} abstract states"
@@ -173,6 +174,8 @@ def shortfall(sampling: Sampling) -> str:
             return f"the runs reached too little for a pass: {', '.join(lacking)}"
         case Shortfall.FEW_RUNS:
             return f"{counted(sampling.runs, 'run')} ended, and a pass needs {sampling.least_runs}"
+        case Shortfall.UNFINISHED_CORE if sampling.core:
+            return f"only {sampling.core.ended} of the {sampling.core.plans} core plans have run"
         case Shortfall.NO_EVENT:
             return "no event was ever possible"
         case Shortfall.NO_SUCCESS:
@@ -195,6 +198,7 @@ def notes(report: ReportFacts) -> Iterator[str]:
     if report.verdict != "fail":
         for title, names in {"checked": _checked(report), **coverage(report)}.items():
             yield from _wrapped(title, names)
+        yield from _core_lines(report)
         unnamed = [one for one in report.missed if report.sampling is not None or one.sort == "place"]
         yield from _wrapped("left out", _left_out(unnamed))
         if report.sampling is not None:
@@ -228,6 +232,7 @@ def brief_notes(report: ReportFacts, details: str) -> Iterator[str]:
         yield f"checked: {', '.join(checked) if len(checked) <= MOST_NAMES else f'{len(checked)} properties'}"
     if sampling is not None and sampling.coverage:
         yield f"reached: {', '.join(_reached(sampling))}"
+    yield from _core_lines(report)
     if sampling is not None and sampling.complete_within and not report.complete:
         yield f"exhaustive: {_exhaustive_part(sampling)}"
     shown = main_warnings(every := warnings(report))
@@ -238,6 +243,18 @@ def brief_notes(report: ReportFacts, details: str) -> Iterator[str]:
     if report.never_ran:
         yield _largest_unreached(report.never_ran, details)
     yield from _last_notes(report, shown)
+
+
+def _core_lines(report: ReportFacts) -> Iterator[str]:
+    """Yield what the verdict about a Raft rests on."""
+    if report.sampling is None or (core := report.sampling.core) is None:
+        return
+    idle = f"; no run of {', '.join(core.idle_strategies)}" * bool(core.idle_strategies)
+    reference = "FILE.py:NAME" if " " in report.system else report.system  # an adapter may be in no variable
+    suite = f"; the whole suite: raftframe run portable --system {reference}" * core.has_adapter
+    yield f"core: {core.ended} of {core.plans} plans{idle}{suite}"
+    if core.untried:
+        yield f"not tried: {', '.join(f'{clause} (needs {need})' for clause, need in core.untried.items())}"
 
 
 def _constant_inputs(report: ReportFacts) -> Iterator[str]:
@@ -357,6 +374,8 @@ def next_without_bounds(report: ReportFacts, sampling: Sampling, limit: str) -> 
         return "run it again, and let it finish"
     if "max_memory_bytes" in report.limits_hit:
         return "raise --limit memory, or find what the checked code keeps from one run to the next"
+    if sampling.shortfall is Shortfall.UNFINISHED_CORE and not report.limits_hit:
+        return phrase("more_runs", "allow more runs")
     more_time = f"give it more time, with {limit}"
     if sampling.shortfall is Shortfall.UNMEASURED_DEADLINE:
         needs = "each needs a clock and three voters, and step_down the feature check_quorum"

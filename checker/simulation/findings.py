@@ -81,8 +81,8 @@ def counterexample_of(config: SimulationConfig, finding: Finding) -> Counterexam
             found = _stuck_run(evolve(space, monitors=(), step_rules=()), finding)
     else:
         if finding.is_warning and not config.is_user_property(finding.name):
-            rules = tuple(rule for rule in guide_of(space.system).warnings if rule.name == finding.name)
-            space, properties = evolve(space, monitors=(), step_rules=rules), Properties(step_rules=rules)
+            properties = Properties.by_shape(one for one in guide_of(space.system).warnings if one.name == finding.name)
+            space = evolve(space, monitors=properties.monitors, step_rules=properties.step_rules)
         discovery = Discovery(finding.name, 0, None, finding.reason, depth=1)
         with confirming(finding.name):
             found = CounterexampleReplay(space, properties).failure(discovery, finding.actions)

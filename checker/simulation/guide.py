@@ -10,7 +10,7 @@ from typing import Any
 
 from attrs import field, frozen
 
-from checker.model.properties import Property, StepRule
+from checker.model.properties import Monitor, Property, StepRule
 from checker.model.state_space import EventFilter, StateSpace
 from checker.model.step_runner import StepViolation
 from checker.model.system import Event, State, Step, System
@@ -58,7 +58,8 @@ class Guide(Hints):
 
     tests_recovery: `recovery_problem` can tell whether the system recovers.
     measures_times: a recovery check can measure how long it takes, so a report says if none has.
-    warnings: rules whose violation is only a warning. Those in `looking_ahead` need states that stay valid.
+    warnings: rules whose violation is only a warning. Those in `looking_ahead` need states that stay valid. Unlike a
+        step rule, a monitor is no part of the signature of a later failure.
     portfolio: names a subclass of `RunPortfolio` as `module:Class`, if the system has several strategies.
     shrinker: names a subclass of `Shrinker` in the same way, if single moves must not be left out.
     has_exhaustive_part: every order of events is legal, so exhaustive searches take turns with the runs.
@@ -72,7 +73,7 @@ class Guide(Hints):
 
     tests_recovery = shows_earlier_states = False
     measures_times = True
-    warnings: Sequence[StepRule] = ()
+    warnings: Sequence[StepRule | Monitor] = ()
     looking_ahead: Collection[str] = ()
     portfolio = shrinker = ""
     has_exhaustive_part = begins_with_short_runs = True
@@ -100,7 +101,7 @@ class Guide(Hints):
         return None
 
     def warnings_at_risk(self, before: Any, event: Event, step: Step) -> Sequence[str]:
-        """Return at least those `warnings` that *step* breaks, apart from those in `looking_ahead`."""
+        """Return the monitors among the `warnings`, and at least those rules that *step* breaks without look-ahead."""
         return [rule.name for rule in self.warnings if rule.name not in self.looking_ahead]
 
     def expects_progress(self, space: StateSpace) -> bool:

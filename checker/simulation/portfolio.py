@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Mapping
 from pkgutil import resolve_name
 from random import Random
 from typing import Any, Final, NamedTuple
 
 from checker.runs.run import Run
+from checker.search.facts import CoreCoverage
 from checker.simulation.guide import Guide
 from checker.simulation.quorums import QuorumStrategy
 from checker.simulation.strategy import RandomStrategy
@@ -21,6 +22,7 @@ REUSE_RATE: Final = 0.8
 RECENT_VARIANTS: Final = 8
 FIRST_VARIANTS: Final = 64  # none of them is reused, so that a short search sees many
 RANDOM, TIMED, QUORUMS = "random events", "timed", "contested quorums"
+CORE: Final = "core"  # the fixed plans with which the search of a Raft begins
 # These are shares of the events. Timed runs are slow, and seldom the first to find a bug of the corpus. They stay
 # because no other strategy keeps one fault up while all clocks agree.
 SHARES: Final = {RANDOM: 2, QUORUMS: 2, TIMED: 0.5}
@@ -79,8 +81,11 @@ class RunPortfolio:
         self._shares, self._strategies = dict(SHARES), dict(_STRATEGIES)
         self._spent = dict.fromkeys(SHARES if len(config.space.system.actors) > 1 else [RANDOM], 0.0)
 
-    def next(self, number: int, *, is_audited: bool) -> Recipe:
-        """Return the recipe of run *number*. The first run and the audited ones have the system as it was given."""
+    def next(self, number: int, *, is_audited: bool, needs_recovery: bool = False) -> Recipe:
+        """Return the recipe of run *number*. The first run and the audited ones have the system as it was given.
+
+        If the run *needs_recovery*, its strategy must allow a recovery check.
+        """
         name = RANDOM if number < FIRST_RANDOM_RUNS or is_audited else min(self._spent, key=self._spent.__getitem__)
         self._spent[name] += USUAL_EVENTS / self._shares[name]
         if number == 0 or is_audited:
@@ -98,6 +103,12 @@ class RunPortfolio:
         self._variants_made += 1
         self._recent.append(new)
         return new
+
+    def core_coverage(self, sizes: Mapping[str, int], strategies: Collection[str]) -> CoreCoverage | None:
+        """Return how far the `CORE` has come, if there is one. The arguments are about the runs of all workers.
+
+        *sizes* has the number of servers with which each of its plans has run, and *strategies* have had a run.
+        """
 
     def on_broken_rule(self, rule: str, variation: Variation, run: Run, *, is_alone: bool) -> None:
         """Note that the last move of *run* breaks one of the guide's `warnings`, which *is_alone* or follows others."""

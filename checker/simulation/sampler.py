@@ -19,11 +19,12 @@ from checker.model.abilities import abilities_of, inner_system
 from checker.model.caveats import split_caveats
 from checker.model.describing.tracebacks import condition_of
 from checker.model.determinism.second_process import RecordedStep
+from checker.model.editions import edition_of
 from checker.model.environment import seed_kind
 from checker.model.lanes import Lanes, set_urgent
 from checker.model.live import StaleState, TimeIsUp
 from checker.model.network import FAULT_EVENTS
-from checker.model.properties import StepRule
+from checker.model.properties import Monitor, StepRule
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT
 from checker.objects.ground.line_coverage import LineCoverage
 from checker.objects.ground.redirects import original
@@ -33,20 +34,20 @@ from checker.runs.moves import DELIVER
 from checker.runs.replaying import repeat_move
 from checker.runs.run import Found, MoveCounts, Run, RunEnds
 from checker.runs.run_random import RunRandom
+from checker.search.facts import CoreCoverage
 from checker.search.strategy import SHRINK_TIME_S
 from checker.simulation import RECOVERS
 from checker.simulation.costs import audit_factor
 from checker.simulation.guide import FoundAtDemand, Guide, Inconclusive
-from checker.simulation.portfolio import portfolio_of
+from checker.simulation.portfolio import CORE, Recipe, portfolio_of
 from checker.simulation.shrink import SLOT, Finding, PendingFailure, watch_rules
 from checker.simulation.strategy import RandomStrategy
 from checker.simulation.triage import OVERHEAD_SHARE, TimeBudget, Triage
-from checker.simulation.variants import Mode, SimulationConfig, Variants
+from checker.simulation.variants import Mode, SimulationConfig, Variant, Variants
 from checker.traces.signature import Signature
 
 RECOVERY_SHARE: Final = 0.35  # of the moves; a test that never comes to rest would otherwise take all the time
 QUICK_SHARE: Final = 0.25  # the same for the quick checks of a service; its whole ones have TIMED_SHARE
-FULL_RECOVERY_RATE: Final = 0.25  # of brief runs; the others test only the first demands, which take fewer moves
 LOOK_AHEAD_EVERY: Final = 8  # runs, in which rules may look ahead; that takes further steps
 TIMED_SHARE: Final = 0.1  # of the moves, for recovery checks that measure times; each is as long as several runs
 TIMED_MOVES: Final = 600  # are reserved for such a check while it runs, or all concurrent runs would begin one
@@ -99,6 +100,7 @@ class Tally:
     messages: tuple[int, int, int] = (0, 0, 0)  # the `Guide.message_counts` of the run with the most operations
     outcomes: Counter[bool] = Factory(Counter)  # see `Guide.call_outcomes`
     coverage: Counter[str] = Factory(Counter)  # see `Guide.coverage_of`
+    core_sizes: Counter[str] = Factory(Counter)  # the number of servers of each plan of the core that has run
     progressed: int = 0
     pending_failures: int = 0
     recoveries: int = 0
@@ -123,13 +125,16 @@ class Tally:
         sums = {name: getattr(self, name) + getattr(other, name) for name in self.__match_args__}
         for name in "longest", "messages", "most_timed_checks":
             sums[name] = max(getattr(self, name), getattr(other, name))
-        return Tally(**sums | {"reach": self.reach | other.reach, "inputs": self.inputs | other.inputs})
+        for name in "reach", "inputs", "core_sizes":
+            sums[name] = getattr(self, name) | getattr(other, name)
+        return Tally(**sums)
 
 
 class Sampler:
     """A worker of *task*. Its runs depend on its *seed*, and not on any clock. Close it after use.
 
     budget: its time limit. The caller sets the end.
+    needs_whole_core: a search passes only after each plan of the core has run.
     """
 
     def __init__(self, task: Task, seed: int, clock: SearchClock = REAL_CLOCK) -> None:
@@ -139,6 +144,7 @@ class Sampler:
         self._tests_recovery = task.checks_recovery and self.guide.can_recover_in(task.config.space)
         self._portfolio = portfolio_of(task.config, self.guide, seed)
         self.choices = self._portfolio.choices
+        self.needs_whole_core = "whole_core" in edition_of(task.config.space.system).opt_ins
         self._own, self._counts, self._coverage = Tally(), MoveCounts(original(clock.wall)), CoverageCounts()
         self.budget = TimeBudget(clock.wall, clock.cpu, task.shrink_time_s, task.time_s)
         self._triage = Triage(self._variants, self.budget, stop_at_first=task.stop_at_first)
@@ -213,6 +219,10 @@ class Sampler:
     def findings(self) -> list[Finding]:
         """The violations and the warnings so far, and the run to the goal."""
         return [evolve(finding, seed=self._seed) for finding in self._triage.findings()]
+
+    def core_coverage(self, tally: Tally) -> CoreCoverage | None:
+        """Return how far the workers with *tally* have come with the core, if the system has one."""
+        return self._portfolio.core_coverage(tally.core_sizes, tally.strategy_runs)
 
     def observations(self, monitor: str) -> list[Hashable]:
         """Return the first distinct observations of *monitor*."""
@@ -327,7 +337,7 @@ class Sampler:
             return False
         number, own = self._begun, self._own
         self._begun += 1
-        recipe = self._portfolio.next(number, is_audited=_is_audited(number))
+        recipe = self._portfolio.next(number, is_audited=_is_audited(number), needs_recovery=self._owes_timed_check)
         variant, has_failed = self._variants[recipe.variation], False
         mode = Mode.FAST if self._triage.false_alarms < MOST_FALSE_ALARMS else Mode.LIVE
         random = RunRandom(self._seed << 40 | number)
@@ -356,18 +366,8 @@ class Sampler:
             variant.users -= 1
             run.on_step = run.after_step = None  # they refer to the run, which would wait for the garbage collector
             self._note_tolerated(blank, run)
-        own.runs, own.longest = own.runs + 1, max(own.longest, run.step_count)
         self._portfolio.on_end(recipe, run.step_count, has_failed=has_failed or bool(run.checks.violations))
-        own.strategy_runs[recipe.strategy] += 1
-        own.strategy_moves[recipe.strategy] += run.step_count
-        own.reach |= Counter(variant.guide.latest_reach())
-        own.messages = max(own.messages, variant.guide.message_counts(run))
-        own.outcomes += variant.guide.call_outcomes(run)
-        own.coverage += variant.guide.coverage_of(run)
-        own.progressed += variant.guide.has_progress(run)
-        own.succeeded.update(variant.guide.succeeded_operations(run))
-        own.sizes[len(run.states)] += 1
-        own.values.update(self.choices.places(variant.variation))
+        self._count(recipe, variant, run)
         self._note_network(run, has_types=number < TYPES_EVERY or number % TYPES_EVERY == 0)
         self._kept_moves += 0 if variant.is_live else len(run.moves)
         if self._kept_moves >= MOST_KEPT_MOVES:
@@ -377,6 +377,23 @@ class Sampler:
             audited = tuple(run.moves[: min(MOST_AUDITED, FIRST_AUDITED + number)])
             self._audits.append(evolve(blank, moves=audited, mode=Mode.STEPPED, broken_rules=[], is_audit=True))
         return True
+
+    def _count(self, recipe: Recipe, variant: Variant, run: Run) -> None:
+        own = self._own
+        own.runs, own.longest = own.runs + 1, max(own.longest, run.step_count)
+        own.strategy_runs[recipe.strategy] += 1
+        own.strategy_moves[recipe.strategy] += run.step_count
+        own.reach |= Counter(variant.guide.latest_reach())
+        own.messages = max(own.messages, variant.guide.message_counts(run))
+        own.outcomes += variant.guide.call_outcomes(run)
+        if recipe.strategy == CORE:
+            own.core_sizes[recipe.subject] = len(run.states)
+        if recipe.strategy != CORE or not self.needs_whole_core:  # a pass then needs the coverage beside the core
+            own.coverage += variant.guide.coverage_of(run)
+        own.progressed += variant.guide.has_progress(run)
+        own.succeeded.update(variant.guide.succeeded_operations(run))
+        own.sizes[len(run.states)] += 1
+        own.values.update(self.choices.places(variant.variation))
 
     def _note_tolerated(self, blank: PendingFailure, run: Run) -> None:
         for (name, kind), violation in run.checks.violations.items():
@@ -389,14 +406,14 @@ class Sampler:
         fault_phases, strategy.run.replace_kind = strategy.sample_fault_phases(), strategy.guide.forward_kind
         if self.guide.begins_with_short_runs and not strategy.is_brief:  # a scenario tests its point in its last steps
             fault_phases = [min(phases, FIRST_PHASES + self._begun // 2) for phases in fault_phases]
-        if not self._tests_recovery:
+        if not (self._tests_recovery and strategy.checks_recovery):
             strategy.take_phases(sum(fault_phases))
             strategy.finish()
             return
         for number, phases in enumerate(fault_phases, 1):
             strategy.take_phases(phases)
             if strategy.is_brief:
-                is_whole = strategy.chance(FULL_RECOVERY_RATE) or self._owes_timed_check
+                is_whole = strategy.chance(strategy.whole_recovery_rate) or self._owes_timed_check
                 self._test_recovery(blank, strategy, is_last=is_whole)
             elif self._can_afford_recovery() or self._owes_timed_check:
                 before = strategy.run.total_steps
@@ -430,9 +447,10 @@ class Sampler:
     def _watch_warnings(
         self, blank: PendingFailure, run: Run, *, may_look_ahead: bool, is_pursuit: bool = False
     ) -> None:
-        def on_broken(rule: StepRule, reason: str) -> None:
+        def on_broken(rule: StepRule | Monitor, reason: str) -> None:
             variant, moves = blank.variant, tuple(run.moves)
-            if rule.name not in variant.guide.looking_ahead:  # few runs check those, so they would split buckets
+            # Few runs check the rules that look ahead, so they would split buckets.
+            if isinstance(rule, StepRule) and rule.name not in variant.guide.looking_ahead:
                 blank.broken_rules.append(rule.name)
             if is_pursuit:
                 return

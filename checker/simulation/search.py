@@ -551,6 +551,9 @@ class _UnboundedSearch:
         availability = tally.outcomes[True] / tally.outcomes.total() if tally.outcomes else None
         if availability is not None and availability < self._guide.least_availability:
             shortfall = shortfall or Shortfall.LOW_AVAILABILITY
+        core = self._sampler.core_coverage(tally)
+        if core and core.ended < core.plans and self._sampler.needs_whole_core:
+            shortfall = shortfall or Shortfall.UNFINISHED_CORE
         calls, sent, between = tally.messages
         timed, least = sorted({*deadlines, *measured}), self._sampler.least_coverage
         return Sampling(
@@ -587,6 +590,7 @@ class _UnboundedSearch:
             if calls
             else None,
             availability=availability,
+            core=core,
             constant_inputs={
                 name: unchanged_inputs(tally.inputs, name)
                 for name in self._sampler.user_invariants

@@ -20,10 +20,10 @@ from checker.model.describing.tracebacks import condition_of, exception_of, fail
 from checker.model.environment import EXACT_CLOCK, elapse_kind, elapsed_ms
 from checker.model.forward import FORWARD
 from checker.model.live import StaleState, TimeIsUp
-from checker.model.properties import StepRule
+from checker.model.properties import Monitor, StepRule
 from checker.model.state_space import Action
 from checker.model.step_runner import NO_HANDLER_ERROR, StepViolation
-from checker.model.system import Event, Local, State, Step
+from checker.model.system import ActorId, Event, Local, State, Step
 from checker.runs.moves import ENVIRONMENT, LOCAL, Move
 from checker.runs.replaying import repeat_move
 from checker.runs.run import Found, MoveCounts, Run, RunEnds
@@ -80,7 +80,7 @@ class PendingFailure:
     ending: Any = None
     stuck: Stuck | None = None
     check_moves: int = 0  # that the failing recovery check has taken
-    rule: StepRule | None = None
+    rule: StepRule | Monitor | None = None
     mode: Mode = Mode.FAST  # in which it was found
     strategy: str = ""  # that chose the moves
     broken_rules: list[str] = Factory(list)  # in order; the run appends to it
@@ -204,21 +204,39 @@ def _is_other_size(variant: Variant, name: str) -> bool:
 
 
 def watch_rules(
-    variant: Variant, run: Run, on_broken: Callable[[StepRule, str], None], *, may_look_ahead: bool
+    variant: Variant, run: Run, on_broken: Callable[[StepRule | Monitor, str], None], *, may_look_ahead: bool
 ) -> None:
     """Check the guide's rules after each step of *run*, each until the run has broken it."""
     at_risk = variant.guide.warnings_at_risk
-    given = {rule.name for rule in variant.config.properties.step_rules}
+    given = variant.config.properties.names
     rules = {rule.name: rule for rule in variant.guide.warnings if rule.name not in given}
+    checks = {name: _check_of(rule) for name, rule in rules.items()}
     looking_ahead = variant.guide.looking_ahead if may_look_ahead and run.can_fork else ()
 
     def on_step(actor: int, before: State, event: Event, step: Step) -> None:
         names = at_risk(before, event, step)
         for name in (*names, *looking_ahead) if looking_ahead else names:
-            if name in rules and (reason := rules[name].check(run.rules.actors[actor], before, event, step)):
+            if name in rules and (reason := checks[name](run.rules.actors[actor], before, event, step)):
                 on_broken(rules.pop(name), str(reason))
 
     run.on_step = on_step if rules else None
+
+
+def _check_of(rule: StepRule | Monitor) -> Callable[[ActorId, State, Event, Step], object]:
+    """Return the check of *rule* for the steps of one run."""
+    if isinstance(rule, StepRule):
+        return rule.check
+    history = rule.initial
+
+    def check(actor: ActorId, before: State, event: Event, step: Step) -> object:
+        nonlocal history
+        if (seen := rule.observe(actor, before, event, step)) is None:
+            return None
+        move = rule.advance(history, seen)
+        history = move.state
+        return move.broken
+
+    return check
 
 
 class _Candidate(NamedTuple):
@@ -280,12 +298,9 @@ class Shrinker:
         """Check whether the run fails again."""
         return self._attempt(self._best).fails
 
-    def finding(self, limit_s: float = math.inf) -> Finding:
-        """Return the smallest run that is found. If `System.step` does not repeat it, return the run as it was.
-
-        Raise TimeIsUp if that takes longer than *limit_s*.
-        """
-        pending, self._counts.end_s = self.pending, self._counts.wall() + limit_s
+    def finding(self) -> Finding:
+        """Return the smallest run that is found. If `System.step` does not repeat it, return the run as it was."""
+        pending = self.pending
         for is_hasty in (True, False) if pending.stuck else (False,):
             self._is_hasty = is_hasty
             with suppress(TimeIsUp):
@@ -573,11 +588,12 @@ class Shrinker:
         pending, variant = self.pending, self._variant
         run = self._new_run(mode)
 
-        def on_broken(rule: StepRule, reason: str) -> None:
+        def on_broken(rule: StepRule | Monitor, reason: str) -> None:
             if moves is pending.moves and variant is pending.variant:
                 self._broken_rules.add(rule.name)
             # A run that breaks a further rule may fail through another bug, and would hide this one.
-            if rule.name == pending.name or not (pending.is_warning or rule.name in self._broken_rules):
+            is_further = isinstance(rule, StepRule) and rule.name not in self._broken_rules
+            if rule.name == pending.name or (is_further and not pending.is_warning):
                 raise Found(run, StepViolation(rule.name, reason))
 
         if changes is not None:

@@ -83,9 +83,13 @@ class RandomStrategy:
     aim_rate: that a phase aims a crash or a failure at one of the next writes of an actor.
 
     is_brief: the run is short and builds one situation, so a recovery check always follows it.
+    whole_recovery_rate: that the check of such a run makes all demands. The first ones take fewer moves.
+    checks_recovery: if False, the run has no recovery check, and ends with `finish`.
     """
 
     is_brief = False
+    whole_recovery_rate = 0.25
+    checks_recovery = True
     has_own_clock = False  # another strategy moves the clocks of this run
 
     def __init__(self, guide: Hints, run: Run) -> None:

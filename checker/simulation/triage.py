@@ -18,10 +18,7 @@ from attrs import Factory, define, evolve
 
 from checker.activity import ACTIVITY
 from checker.engine.watchdog import never_stop
-from checker.model.caveats import Caveat, Remedy
-from checker.model.live import TimeIsUp
 from checker.model.step_runner import NO_HANDLER_ERROR
-from checker.search.strategy import SHRINK_TIME_S
 from checker.simulation.shrink import Finding, PendingFailure, Shrinker, Symptom
 from checker.simulation.variants import Variants
 from checker.traces.signature import Signature
@@ -87,11 +84,6 @@ class TimeBudget:
         """The time that work beside the runs may take now. It is negative if that work has exceeded its share."""
         return math.inf if self.end_s == math.inf else OVERHEAD_SHARE * self.elapsed_s - self.overhead_s
 
-    @property
-    def warning_s(self) -> float:
-        """The time after which a warning goes without a trace."""
-        return self.finding_s + max(SHRINK_TIME_S, OVERHEAD_SHARE * self.total_s)
-
     @contextmanager
     def overhead(self) -> Iterator[None]:
         """Count the time within this context as overhead."""
@@ -153,7 +145,6 @@ class Triage:
         self._has_crash = False  # an exception that happens again in a replay
         self.notices: dict[Signature, str] = {}
         self._dropped: set[str] = set()  # the properties whose violations on live nodes were not confirmed
-        self._untraced: dict[Symptom, str] = {}  # the warnings that were too slow to replay
         self.is_done = False  # a finding has ended the search
 
     def findings(self) -> Iterator[Finding]:
@@ -170,7 +161,7 @@ class Triage:
             sorted(pending_failures, key=lambda run: (run.is_audit, len(run.moves)))
         ):
             bucket = self._bucket_of(pending)
-            if (pending.is_audit and bucket.count) or (pending.is_warning and pending.symptom in self._untraced):
+            if pending.is_audit and bucket.count:
                 continue
             if not bucket.wants(pending) or self._keep(pending, bucket):
                 bucket.count += 1
@@ -216,7 +207,7 @@ class Triage:
             f"{name} was violated in a random run too, but its replay meets an exception first: fix that one"
             for name in sorted(hidden)
         ]
-        return [*self._untraced.values(), *texts] + [
+        return texts + [
             f"{name} was violated in a random run, but no replay confirmed it: either the nodes share state, as in a "
             "library's global variable, or the property keeps a part of a node that changes later"
             for name in sorted(self._dropped - {symptom.name for symptom in self._buckets})
@@ -281,16 +272,8 @@ class Triage:
                 end_s = min(end_s, budget.now() + max(budget.spare_s, OVERTIME_SHARE * budget.total_s))
         cpu_end_s = budget.cpu_deadline()
         shrinker = self._shrinker(pending, lambda: budget.now() > end_s or budget.cpu() > cpu_end_s or stop())
-        try:
-            with ACTIVITY.task("shrinking a failing run"), budget.overhead() if pending.is_warning else nullcontext():
-                finding = shrinker.finding(budget.warning_s if pending.is_warning else math.inf)
-        except TimeIsUp:
-            if not pending.is_warning:
-                raise
-            text = f"a run violates {pending.name}: {pending.reason}; its trace needs a longer time limit"
-            self._untraced[pending.symptom] = Caveat(text, remedy=Remedy.TRACE)
-            del self._buckets[pending.symptom]
-            return
+        with ACTIVITY.task("shrinking a failing run"), budget.overhead() if pending.is_warning else nullcontext():
+            finding = shrinker.finding()
         budget.note_replay(len(finding.actions), shrinker.confirming_s)
         self._shrinking_moves += shrinker.moves
         del bucket.samples[0]

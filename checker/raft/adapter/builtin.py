@@ -149,7 +149,7 @@ def _reply(reply: fx.Reply) -> dict[str, object] | None:
     return {kind: int(number), "value": reply.outcome.answer}
 
 
-def adapt(options: Options | None = None, *, mixin: type[Any] | None = None) -> RaftAdapter:
+def adapt(options: Options | None = None, *, mixin: type[Any] | None = None, edition: str | None = None) -> RaftAdapter:
     """Return raftframe's Raft with *options*. The methods of *mixin*, such as a mutant, replace its rules."""
     states = StandardStateMap(NumberList(), options or Options(), mixin=mixin)
     features = [feature for feature in PORTABLE_FEATURES if feature in features_with(states.options)]
@@ -164,6 +164,7 @@ def adapt(options: Options | None = None, *, mixin: type[Any] | None = None) -> 
         reply=_reply,
         features=(*features, "guarded_commands", "ticks", "any_role"),
         settings={OUTSIDERS: (0, 1, 2)} if "membership" in features else None,
+        edition=edition,
     )
 
 

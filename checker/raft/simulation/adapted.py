@@ -17,6 +17,7 @@ from checker.model.system import Event, EventKind, State, Step
 from checker.raft.adapter.fault_free import live_leader
 from checker.raft.adapter.faults import MISDIRECTED, counts_writes, write_kinds
 from checker.raft.adapter.live import HOLDING_RATE, Moment, timer_names
+from checker.raft.adapter.promises import PROMISES
 from checker.raft.adapter.rules import rules_at_risk
 from checker.raft.adapter.settings import required_settings
 from checker.raft.adapter.system import RaftAdapter
@@ -39,7 +40,7 @@ from checker.raft.habits import HABITS
 from checker.raft.simulation.guide import RaftGuide
 from checker.raft.simulation.hints import SPLIT_VOTES
 from checker.raft.simulation.leader_terms import freshness
-from checker.raft.simulation.recovery import LEADERLESS
+from checker.raft.simulation.recovery import AVAILABILITY, LEADERLESS
 from checker.raft.simulation.split_votes import may_have_pinned_timeouts
 from checker.raft.simulation.strategy import CHANGES
 from checker.raft.simulation.timing import EXPERIMENTS, TimeCheck, experiment_of, timed_seed
@@ -63,7 +64,9 @@ class AdapterGuide(RaftGuide):
     def __init__(self, raft: RaftAdapter) -> None:
         super().__init__(raft)
         self._raft, self._features, stepper = raft, raft.features, raft.stepper
-        self.background, self.warnings, self.looking_ahead = raft.background_kinds, raft.rules, raft.rules_about_crashes
+        self.background, self.looking_ahead = raft.background_kinds, raft.rules_about_crashes
+        promises = () if PROMISES in edition_of(raft).opt_ins else raft._promises
+        self.warnings, self._warned_promises = (*raft.rules, *promises), [one.name for one in promises]
         self._forgetting, self._giving_up = stepper.expiry(EXPIRE_LEADER), stepper.expiry(EXPIRE_TRANSFER)
         self._has_expire = self._forgetting in stepper.events
         # Without the event, forgetting a leader means looking ahead, which is slow. Only these features need it.
@@ -148,8 +151,8 @@ class AdapterGuide(RaftGuide):
         return (twins.keys(), partial(RaftWatch, self._raft.stepper.reader, twins.keys(), clients)) if twins else None
 
     def warnings_at_risk(self, before: Any, event: Event, step: Step) -> Sequence[str]:
-        """Return the rules of figure 2 that *step* may break."""
-        return rules_at_risk(self._raft.stepper.reader, before, event, step)
+        """Return the rules of figure 2 that *step* may break, and the promises if they only warn."""
+        return rules_at_risk(self._raft.stepper.reader, before, event, step) + self._warned_promises
 
     def meets(self, requires: Collection[str]) -> bool:
         """Also leave out the scenarios that a habit rules out. Newcomers can begin as outsiders instead."""
@@ -277,12 +280,19 @@ class AdapterGuide(RaftGuide):
         return off | ({"time": reason} if (reason := self._why_untimed(space)) else {})
 
     def excuse(self, run: Run, demand: str) -> bool:
-        """Excuse a cluster that has no leader because its servers know different members, and none can win."""
+        """Excuse a cluster that has no leader because its servers know different members, and none can win.
+
+        With the opt-in `availability`, that is an excuse only if some configuration may lack a live majority.
+        """
         if self.has_transfers(run) and self._giving_up is None and self._raft.stepper.timer is None:
             raise Inconclusive  # no event lets a leader give its transfer up
         if "no_return" in self._raft.habits and self._adds_a_removed_server(run):
             raise Inconclusive
-        return demand == LEADERLESS and bool(run.used.get("changes")) and not self._can_elect(run)
+        if demand != LEADERLESS or not run.used.get("changes") or self._can_elect(run):
+            return False
+        gone = [at for at, state in enumerate(run.states) if not self.view(state).is_up or self.has_exited(state)]
+        lacks_majority = not self.can_do_without(run.states, gone) or self.may_need_unseen(run, gone)
+        return lacks_majority or AVAILABILITY not in edition_of(self._raft).opt_ins
 
     def _adds_a_removed_server(self, run: Run) -> bool:
         """Check whether *run* asks for a server as a member after it has asked for its removal."""

@@ -1,36 +1,47 @@
 """The strategies of random simulation on a Raft, and their turns.
 
-Each strategy finds some bugs sooner than the others, so they get equal numbers of events. There are two exceptions. The
-conformance scenarios come first, and leave the others a share because one pass over them can outlast the search of a
-slow Raft. The aimed faults get as much as the random strategies together until each situation has had each fault.
+A slow Raft gets only a few dozen runs, so the order matters:
+
+1. A witness runs as soon as a rule is broken.
+2. The core comes next. It leaves a share to the random strategies, which find other bugs.
+3. Each strategy finds some bugs sooner than the others, so they get equal numbers of events. There are three
+   exceptions. The conformance scenarios get as much as all others until each has run once. The aimed faults get as much
+   as the random strategies together until each situation has had each fault. The `LATE` strategies get less at first.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Mapping
 from functools import partial
 from random import Random
 from typing import Any, Final
 
+from checker.advice import IN_SERVER
 from checker.raft.adapter.settings import OUTSIDERS
+from checker.raft.adapter.system import RaftAdapter
+from checker.raft.simulation.causal_past import CausalWatch
 from checker.raft.simulation.hints import RaftHints
 from checker.raft.simulation.insertions import BurstInserter
 from checker.raft.simulation.plain import OverlapStrategy, PlainStrategy
+from checker.raft.simulation.plans.core import CoreRunner, core_plans, untried_clauses
 from checker.raft.simulation.plans.plan import EACH_SETTING, RunPlan, conformance_plans
 from checker.raft.simulation.plans.runner import PlanRunner
 from checker.raft.simulation.plans.sampling import diverging_plan, perturb, sample_plan
 from checker.raft.simulation.pursuit import Pursuits
 from checker.raft.simulation.situations import AIMED, USUAL_VOTERS, Situations, SituationWatch
 from checker.raft.simulation.timed import TimedRaftStrategy
+from checker.raft.simulation.witnesses import Witnesses
 from checker.runs.run import Run
-from checker.simulation.portfolio import TIMED, Recipe, RunPortfolio
+from checker.search.facts import CoreCoverage
+from checker.simulation.portfolio import CORE, TIMED, Recipe, RunPortfolio
 from checker.simulation.strategy import RandomStrategy
 from checker.simulation.variants import SimulationConfig, Variation
 
 SCENARIOS, TERMS, PLAIN, PLANS, PURSUIT = "scenarios", "leader terms", "plain random", "sampled plans", "pursuit"
 OVERLAPS, FAILOVERS = "overlapping requests", "failovers"  # failovers cut off one leader after another
-FIRST_PASS_WEIGHT: Final = 2  # of the scenarios until each has run once, against all other strategies together
+CORE_WEIGHT: Final = 3  # against all other strategies together
 USUAL_EVENTS: Final = {
+    CORE: 50,
     SCENARIOS: 100,
     TERMS: 400,
     PLAIN: 400,
@@ -42,9 +53,10 @@ USUAL_EVENTS: Final = {
     FAILOVERS: 200,
 }
 """A run is charged so much until it ends. Otherwise all runs that begin together would have the same strategy."""
-FIRST_RUNS: Final = 100
-"""The `LATE` strategies wait for so many runs. Their runs are long, have few faults, or need the counts of others."""
 LATE: Final = (OVERLAPS, TIMED, FAILOVERS, AIMED)
+"""Their runs are long, have few faults, or need the counts of others. In the first runs, they have a lower weight."""
+FIRST_RUNS, LATE_WEIGHT = 100, 0.25
+_RANDOM: Final = (TERMS, PLAIN, PLANS, OVERLAPS, TIMED, FAILOVERS)
 BURST_RATE: Final = 0.5  # of the failovers, in place of inserted reads
 SMALL_CLUSTER_RATE: Final = 0.35  # a size below that is kept, and not sampled a second time
 FEW_VOTERS_RATE: Final = 0.15  # the setting `outsiders` may leave fewer voters than that
@@ -59,61 +71,86 @@ class RaftPortfolio(RunPortfolio):
 
     def __init__(self, config: SimulationConfig, guide: RaftHints, seed: int) -> None:
         super().__init__(config, guide, seed)
-        self._pursuits = Pursuits()
+        self._pursuits, self._witnesses, self._space = Pursuits(), Witnesses(), config.space
         self._size = len(guide.reader.names) - guide.spares
         is_fresh = config.space.start is None  # a scenario assumes a new cluster
         plans = [*filter(self._can_run, conformance_plans())] if is_fresh else []
         self.plans = _one_pass(plans, seed, has_settings=bool(self.choices.settings))
-        self._plans_begun, self._rivals = 0, 1
+        self.core = _rotated([*filter(self._can_run, core_plans(guide.reader.features))], seed) if is_fresh else []
+        self._core_begun = self._plans_begun = self._number = 0
+        self._core_lead = 0.0  # the events by which the core is ahead of its share
         self._situations = Situations(guide)
         self._sampled_sizes: set[int] = set()  # a new size is always kept, or a short search would miss the small ones
-        self._spent = {name: 0.0 for name in USUAL_EVENTS if name != SCENARIOS or self.plans}
+        self._spent = {name: 0.0 for name in USUAL_EVENTS if name != CORE and (name != SCENARIOS or self.plans)}
 
-    def next(self, number: int, *, is_audited: bool) -> Recipe:
+    def next(self, number: int, *, is_audited: bool, needs_recovery: bool = False) -> Recipe:
         """Return the recipe of run *number*."""
-        is_waiting = dict.fromkeys(LATE, number < FIRST_RUNS) | {PURSUIT: not self._pursuits}
-        is_waiting[AIMED] |= not self._situations
-        self._rivals = sum(not is_waiting.get(name) for name in self._spent if name not in (SCENARIOS, PURSUIT, AIMED))
-        strategy = min((name for name in self._spent if not is_waiting.get(name)), key=self._spent.__getitem__)
-        for name in is_waiting:  # a strategy saves no turns while it waits
-            self._spent[name] = max(self._spent[name], self._spent[strategy])
-        recipe = Recipe(TERMS, Variation()) if is_audited else self.recipe(strategy, Random(f"{self.seed} {number}"))
+        is_plain = is_audited or (needs_recovery and (self._witnesses or self._core_begun < len(self.core)))
+        if self._witnesses and not is_plain:
+            return self._witnesses.next()
+        self._number, random = number, Random(f"{self.seed} {number}")
+        recipe = Recipe(TERMS, Variation()) if is_plain else self.recipe(self._next_strategy(), random)
         self._charge(recipe, USUAL_EVENTS[recipe.strategy])
-        if recipe.has_prefix:
-            return recipe
-        may_read = recipe.strategy != SCENARIOS or self._plans_begun > len(self.plans)
+        is_exact = recipe.strategy == CORE or (recipe.strategy == SCENARIOS and self._plans_begun <= len(self.plans))
 
         def make_strategy(guide: RaftHints, run: Run) -> RandomStrategy:
-            SituationWatch(guide, run, self._situations, recipe.variation, may_read=may_read)
+            if (
+                guide.warnings and not recipe.is_pursuit
+            ):  # the built-in Raft has properties about its own fields instead
+                CausalWatch(guide, run, lambda rule: self._witnesses.add(rule, recipe.variation, run.moves))
+            if recipe.strategy == CORE or not recipe.has_prefix:
+                SituationWatch(guide, run, self._situations, recipe.variation, may_read=not is_exact)
             return recipe.make_strategy(guide, run)
 
         return recipe._replace(make_strategy=make_strategy)
 
+    def _next_strategy(self) -> str:
+        has_core = self._core_begun < len(self.core)
+        if has_core and self._core_lead <= 0:
+            return CORE
+        is_waiting = {PURSUIT: not self._pursuits, AIMED: not self._situations, SCENARIOS: has_core}
+        strategy = min((name for name in self._spent if not is_waiting.get(name)), key=self._spent.__getitem__)
+        for name in is_waiting.keys() & self._spent:  # a strategy saves no turns while it waits
+            self._spent[name] = max(self._spent[name], self._spent[strategy])
+        return strategy
+
     def on_broken_rule(self, rule: str, variation: Variation, run: Run, *, is_alone: bool) -> None:
-        """Keep the moves of *run* for a pursuit.
+        """Keep the moves of *run* for a witness, and for a pursuit.
 
         Runs that have broken other rules too are kept apart. They often fail through those, which would end the
         pursuit of this rule before it has shown its own bug.
         """
+        self._witnesses.add(rule, variation, run.moves)
         subject = rule if is_alone else f"{rule} after other rules"
         self._pursuits.add(subject, variation, run.moves, [*map(self.guide.view, run.states)])
 
     def on_end(self, recipe: Recipe, events: int, *, has_failed: bool) -> None:
         """Charge the strategy for its run."""
-        self._charge(recipe, max(1, events) - USUAL_EVENTS[recipe.strategy])
+        if recipe.strategy in USUAL_EVENTS:
+            self._charge(recipe, max(1, events) - USUAL_EVENTS[recipe.strategy])
         if recipe.strategy == PURSUIT and has_failed:
             self._pursuits.on_success(recipe.subject)
 
     def _charge(self, recipe: Recipe, events: int) -> None:
-        weight = self._pursuits.weight(recipe.subject) if recipe.strategy == PURSUIT else 1.0
-        if recipe.strategy == SCENARIOS and self._plans_begun <= len(self.plans):
-            weight = FIRST_PASS_WEIGHT * self._rivals
-        elif recipe.strategy == AIMED:
-            weight = max(1, self._rivals / (1 + self._situations.round))
-        self._spent[recipe.strategy] += events / weight
+        self._core_lead += events / CORE_WEIGHT if recipe.strategy == CORE else -events
+        if recipe.strategy != CORE:
+            self._spent[recipe.strategy] += events / self._weight(recipe.strategy, recipe.subject)
+
+    def _weight(self, strategy: str, subject: str = "") -> float:
+        if strategy in LATE and self._number < FIRST_RUNS:
+            return LATE_WEIGHT
+        if strategy == SCENARIOS and self._plans_begun <= len(self.plans):
+            return sum(map(self._weight, _RANDOM))
+        if strategy == AIMED:
+            return max(1, len(_RANDOM) / (1 + self._situations.round))
+        return self._pursuits.weight(subject) if strategy == PURSUIT else 1
 
     def recipe(self, strategy: str, random: Random) -> Recipe:
         """Return the next recipe of *strategy*."""
+        if strategy == CORE:
+            plan, self._core_begun = self.core[self._core_begun], self._core_begun + 1
+            variation = self._variation(self._size_for(plan), self._needed_settings(plan))
+            return Recipe(CORE, variation, partial(CoreRunner, plan=plan), f"portable/{plan.name}", has_prefix=True)
         if strategy == SCENARIOS:
             return self._next_scenario(random)
         if strategy == PURSUIT:
@@ -158,12 +195,37 @@ class RaftPortfolio(RunPortfolio):
         size = self._size_for(plan)
         return (size <= self._size or size in self.choices.sizes) and self.guide.meets(plan.requires)
 
+    def _needed_settings(self, plan: RunPlan) -> dict[str, Any]:
+        return {OUTSIDERS: plan.outsiders} | self.guide.settings_for(plan.requires, plan.size)
+
+    def core_coverage(self, sizes: Mapping[str, int], strategies: Collection[str]) -> CoreCoverage | None:
+        """Also name the clauses whose plans lack something. That a size cannot be made shows only in its first run."""
+        if not self.core:
+            return None
+        ended = {plan.name: sizes[name] for plan in self.core if (name := f"portable/{plan.name}") in sizes}
+
+        def lack(plan: RunPlan) -> str:
+            if lacking := [need for need in plan.requires if not self.guide.meets([need])]:
+                return f"`{lacking[0]}`"
+            if "persistence" in plan.requires and not self._space.bounds.of("restarts"):
+                return "restarts"
+            return (
+                "" if self._can_run(plan) and ended.get(plan.name, plan.size) >= plan.size else f"{plan.size} servers"
+            )
+
+        untried = dict(untried_clauses(lack))
+        idle = tuple(name for name in self._spent if name not in strategies and name != PURSUIT)
+        raft = self._space.system
+        if isinstance(raft, RaftAdapter) and raft.trial.is_whole and "vote" not in raft.trial.shown:
+            untried["votes that are cleared or lost, but not given again"] = f"`vote` {IN_SERVER}"
+        return CoreCoverage(len(self.core), len(ended), untried, idle, has_adapter=isinstance(raft, RaftAdapter))
+
     def _next_scenario(self, random: Random) -> Recipe:
         """Take each scenario once as the suite does, and then with sampled settings and perturbations."""
         passes, position = divmod(self._plans_begun, len(self.plans))
         self._plans_begun += 1
         plan = self.plans[position]
-        needed = {OUTSIDERS: plan.outsiders} | self.guide.settings_for(plan.requires, plan.size)
+        needed = self._needed_settings(plan)
         variation = self._variation(self._size_for(plan), needed)
         if passes or EACH_SETTING in plan.requires:
             variation = self._with_sampled_settings(variation, needed, random)
@@ -194,14 +256,18 @@ def _without_repetitions(plans: list[RunPlan]) -> list[RunPlan]:
 
 
 def _one_pass(plans: list[RunPlan], seed: int, *, has_settings: bool) -> list[RunPlan]:
-    """Return one pass over *plans*, with their topics mixed, from a start that depends on *seed*.
+    """Return one pass over *plans*, with their topics mixed, from a start that depends on *seed*."""
+    plans = plans + [plan for plan in plans if _has_variants(plan)] * (SAMPLES - 1)
+    Random(0).shuffle(plans)
+    return _rotated(plans if has_settings else _without_repetitions(plans), seed)
+
+
+def _rotated(plans: list[RunPlan], seed: int) -> list[RunPlan]:
+    """Return *plans* from a start that depends on *seed*.
 
     Seeds 0, 1, 2, 3 start at 0, 1/2, 1/4, 3/4 of the list. So workers with consecutive seeds divide it among them,
     and one worker with the same seed still repeats their runs.
     """
-    plans = plans + [plan for plan in plans if _has_variants(plan)] * (SAMPLES - 1)
-    Random(0).shuffle(plans)
-    plans = plans if has_settings else _without_repetitions(plans)
     start = len(plans) * int(f"{seed % 256:08b}"[::-1], 2) // 256
     return plans[start:] + plans[:start]
 

@@ -8,11 +8,13 @@
 5. Every request that a member has accepted gets an answer, which may be an error.
 6. A leadership transfer succeeds.
 7. Every voter can campaign.
+8. With pre-vote, a follower that has missed a command and timed out does not depose the leader.
 
-The last two replace the leader that the faults have left, so a timed check runs an experiment of `timing.py` instead.
-It also leaves out 4, since an experiment needs a server to spare.
-An adapter opts in to applying, 6 and 7 with `strict_recovery`, and to 5 with `answers`. If only a majority heals,
-it gets the demands 1 to 3, and must give up a transfer to a faulty server. These only warn without `lasting_faults`.
+Demands 6 and 7 replace the leader that the faults have left, so a timed check runs an experiment of `timing.py` in
+their place. It also leaves out 4 and 8, since an experiment needs a server to spare.
+An adapter opts in to applying, 6 and 7 with `strict_recovery`, and to 5 with `answers`. Demand 8 only warns without
+`availability`. If only a majority heals, it gets the demands 1 to 3, and must give up a transfer to a faulty server.
+These only warn without `lasting_faults`.
 
 Time passes in the rounds of `fair.py`. A cluster that does not recover in them does not recover by luck
 either.
@@ -30,6 +32,8 @@ from typing import Final, NamedTuple
 
 from attrs import evolve
 
+from checker.model.abilities import abilities_of
+from checker.model.editions import edition_of, fails_with
 from checker.model.lanes import set_urgent
 from checker.model.network import segment_kind
 from checker.model.system import Deliver
@@ -55,6 +59,8 @@ READS: Final = 3  # at the same time; a queue of reads can be wrong about its fi
 LEADERLESS, COMMIT, JOINT, COMMAND = "leader", "commit", "joint", "command"
 LOGS, READ, CHANGE = "logs", "read", "change"
 APPLY, ANSWER, TRANSFER, CAMPAIGN = "apply", "answer", "transfer", "campaign"
+DISRUPTION: Final = "undisturbed leader"
+AVAILABILITY: Final = "availability"  # the opt-in
 ATTEMPTS: Final = 3  # of a transfer or a campaign; an earlier transfer or an open RPC may spoil the first ones
 TRANSFER_ROUNDS: Final = 4  # of heartbeats; a leader may hand over only after the target's next response
 
@@ -162,7 +168,7 @@ class RaftRecoveryCheck(Recovery):
     def probes(self) -> Sequence[Demand]:
         """Return the others."""
         further = self._change_members, self._answer_all, self._transfer, self._time if self._timing else self._campaign
-        return self._serve, self._read, *([self._transfer_in_vain] if self._keeps_faults else further)
+        return self._serve, self._read, *([self._transfer_in_vain] if self._keeps_faults else [*further, self._return])
 
     def restart(self, node: int) -> None:
         """Raise Inconclusive if the server cannot start."""
@@ -551,6 +557,46 @@ class RaftRecoveryCheck(Recovery):
         sent = (self._guide.reader.message(packet.message) for packet in run.sent[known:] if packet.source == server)
         return self._view(server).role != FOLLOWER or any(message.type == PRE_VOTE for message in sent)
 
+    def _return(self) -> None:
+        """Let a follower time out that lacks a committed entry. It can get no pre-votes (dissertation §9.6)."""
+        run, system = self._run, self._run.rules.system
+        edition, [has_prevote, *_] = edition_of(system), abilities_of(system).settings.get("prevote", [True])
+        is_demanded = edition.name and AVAILABILITY not in edition.opt_out and has_prevote is True
+        if not is_demanded or "prevote" not in self._guide.reader.features or self._gone or self._timing:
+            return
+        text = "lacks a committed entry, and deposes a healthy leader when it times out, despite pre-vote"
+        self._end_campaigns()
+        for _ in range(ATTEMPTS):
+            leader = self._settled_leader()
+            if (follower := self._leave_behind(leader)) is None:
+                return
+            term = self._view(leader).term
+            for _ in range(ATTEMPTS):
+                run.fire(follower, "timeout")
+            self._fair.settle()
+            run.schedule(packet for packet in run.flight if packet.target == follower)
+            self._fair.settle()
+            self._fair.beat()
+            if (self._fair.leader(), self._view(leader).term) == (leader, term):
+                return
+            unmet = self._lack_of(follower, DISRUPTION, text)
+        raise NotRecovered(partial(self._stuck, unmet, [len(run.moves)]))
+
+    def _leave_behind(self, leader: int) -> int | None:
+        """Commit a command while the messages to one follower are delayed. Return that one, unless this fails."""
+        guide, run, last = self._guide, self._run, self._view(leader).log.last_index
+        spare = [one for one in self._voters(leader) if one != leader and guide.can_do_without(run.states, [one])]
+        run.replace_kind = None  # an idle poll could fire an election timer
+        run.lose_flight()
+        if not (spare and run.fire(leader, guide.demands[0])):
+            return None
+        others = FairScheduler(guide, run, spare[:1])
+        others.settle()
+        for _ in range(TRANSFER_ROUNDS):
+            if self._view(leader).commit <= last:
+                others.beat()
+        return spare[0] if self._view(leader).commit > last and self._fair.leader() == leader else None
+
     def _time(self) -> None:
         assert self._timing is not None, "the caller has looked"
         if not self._timing.run_experiment(self._fair.members(self._settled_leader())):
@@ -571,11 +617,14 @@ class RaftRecoveryCheck(Recovery):
         if len(rounds) > 1:
             loop = self._loops.loop(first, last, first if self._fair.busy_moves else rounds[-2])
             end = last
+        is_opt_in = AVAILABILITY in edition_of(self._run.rules.system).opt_ins
+        is_excused = self._guide.excuse(self._run, unmet.demand) or (unmet.demand == DISRUPTION and not is_opt_in)
+        remark = fails_with(AVAILABILITY) * (is_excused and not is_opt_in and unmet.demand in (LEADERLESS, DISRUPTION))
         return Stuck(
             unmet.demand,
-            f"even after message loss has stopped{without}, {unmet.text}",
+            f"even after message loss has stopped{without}, {unmet.text}{remark}",
             loop or (end, end),
             {name: text for name, text in about.items() if text},
-            self._guide.excuse(self._run, unmet.demand),
+            is_excused,
             is_endless=loop is not None,
         )

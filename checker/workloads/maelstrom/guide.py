@@ -139,7 +139,7 @@ class ScriptPortfolio(RunPortfolio):
     Each hundredth run is as long as the first of them.
     """
 
-    def next(self, number: int, *, is_audited: bool) -> Recipe:
+    def next(self, number: int, *, is_audited: bool, needs_recovery: bool = False) -> Recipe:
         """Return the recipe of a short or a long run."""
         scale = 1
         while scale * FIRST_LONG_RUN < number:

@@ -80,7 +80,8 @@ def write_files(
 ) -> WrittenFiles:
     """Write the first finding to the files that *options* name. With `--keep-going`, write the others beside them.
 
-    If it *saves_reports* and no file is named, each violation gets a scenario and a page in `REPORTS`.
+    If it *saves_reports* and no file is named, each violation gets a scenario and a page in `REPORTS`. Without
+    a violation, each warning does.
     """
     saves_reports &= not any(getattr(options, key) for key in _FILES_OF_A_FINDING)
     report, info = result.report, result.report.system_info.labelled()
@@ -94,7 +95,7 @@ def write_files(
         if written:
             paths: dict[str, Any] = {key: _beside(options, getattr(options, key), name) for key in _FILES_OF_A_FINDING}
             own = evolve(own, **paths)
-        if saves_reports and len(written) < len(report.violations):
+        if saves_reports and (len(written) < len(report.violations) or not report.violations):
             stem = name if options.keep_going or written else re.sub(r"\W+", "_", found.property)[:LONGEST_NAME]
             written.append(_save_report(own, subject, failure, stem))
         else:

@@ -11,6 +11,7 @@ from checker.model.live import TimeIsUp
 from checker.raft.simulation.adapted import AdapterGuide
 from checker.raft.simulation.hints import CRASHES, LATER_COMMITS, LEADER_CHANGES
 from checker.raft.simulation.plans.runner import PlanRunner
+from checker.raft.simulation.witnesses import Witnesses
 from checker.search.facts import Shortfall
 from checker.search.wording import main_warnings, warnings
 from checker.simulation import sampler
@@ -180,14 +181,14 @@ class ForgetsItsVote(small_raft.Server):
         super().on_append(*given, **named)
 
 
-@pytest.mark.parametrize("is_slow", [False, True])
-def test_a_warning_that_is_too_slow_to_replay_is_reported_without_a_trace(is_slow, monkeypatch):
+def test_a_warning_keeps_its_trace_when_the_time_is_up(monkeypatch):
     raft = RaftAdapter(lambda names: small_raft.cluster(names, ForgetsItsVote), server=small_raft.server, servers=3)
-    monkeypatch.setattr(TimeBudget, "warning_s", -1 if is_slow else math.inf)
+    monkeypatch.setattr(Witnesses, "add", lambda *_: None)
 
     report = search_until(2, raft, monkeypatch)
 
-    assert [run.property for run in report.departures] == ["one_vote"] * (not is_slow)
+    assert [run.property for run in report.departures] == ["one_vote"]
+    assert "but 1 warning with a trace" in str(report)
     assert any("one_vote" in text and "cleared its vote" in text for text in main_warnings(warnings(report)))
 
 

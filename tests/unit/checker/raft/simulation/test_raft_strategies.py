@@ -15,10 +15,11 @@ from checker.raft.simulation.guide import RaftGuide
 from checker.raft.simulation.plain import OverlapStrategy
 from checker.raft.simulation.plans.plan import PlanStep, RunPlan, conformance_plans
 from checker.raft.simulation.plans.runner import PlanRunner
-from checker.raft.simulation.portfolio import FAILOVERS, FIRST_RUNS, OVERLAPS, PLAIN, PLANS, PURSUIT, SCENARIOS, TERMS
+from checker.raft.simulation.portfolio import FAILOVERS, OVERLAPS, PLAIN, PLANS, PURSUIT, SCENARIOS, TERMS
+from checker.raft.simulation.situations import AIMED
 from checker.runs.replaying import repeat_move
 from checker.runs.run import Found
-from checker.simulation.portfolio import TIMED, portfolio_of
+from checker.simulation.portfolio import CORE, TIMED, portfolio_of
 from checker.simulation.recovery import FaultEnding
 from checker.simulation.triage import Triage
 from checker.simulation.variants import Variation
@@ -48,14 +49,24 @@ def adapted(program, **arguments):
     return RaftAdapter(partial(small_raft.cluster, program=program), server=small_raft.server, **arguments)
 
 
-def test_the_scenarios_come_first_and_then_the_strategies_take_turns():
+def test_the_core_comes_first_and_leaves_a_turn_to_each_random_strategy():
     chooser = portfolio(small_raft.raft)
 
-    first = take(chooser, len(chooser.plans) * 5 // 3 + 5)
-    later = take(chooser, 700, first=max(len(first), FIRST_RUNS))
+    first = take(chooser, len(chooser.core) * 4 // 3 + 1)
 
-    assert first[0].strategy == SCENARIOS
-    assert OVERLAPS not in {recipe.strategy for recipe in first[:FIRST_RUNS]}
+    assert [recipe.subject for recipe in first if recipe.strategy == CORE] == [
+        f"portable/{plan.name}" for plan in chooser.core
+    ]
+    assert [recipe.strategy for recipe in first[:2]] == [CORE, TERMS]
+    assert {recipe.strategy for recipe in first} >= {TERMS, PLAIN, PLANS, OVERLAPS, TIMED, FAILOVERS}
+
+
+def test_the_scenarios_come_next_and_then_the_strategies_take_turns():
+    chooser = portfolio(small_raft.raft)
+
+    first = take(chooser, len(chooser.core) * 4 // 3 + 2 * len(chooser.plans) + 20)
+    later = take(chooser, 700, first=len(first))
+
     assert {*scenarios_of(first)} == {f"portable/{plan.name}" for plan in chooser.plans}
     turns = Counter(recipe.strategy for recipe in later)
     assert turns == pytest.approx(
@@ -97,7 +108,9 @@ def test_the_opening_of_a_plan_has_only_heartbeats_with_a_purpose(verbs, heartbe
 
 
 def test_most_runs_have_three_voters_or_more_and_some_have_one():
-    variations = [recipe.variation for recipe in take(portfolio(builtin.raft), 1500) if recipe.strategy != SCENARIOS]
+    variations = [
+        recipe.variation for recipe in take(portfolio(builtin.raft), 1500) if recipe.strategy not in (CORE, SCENARIOS)
+    ]
 
     voters = Counter(max(1, (size or 3) - dict(settings).get("outsiders", 0)) for size, settings in variations)
 
@@ -114,16 +127,16 @@ def test_no_strategy_changes_a_fixed_size_or_setting():
 def test_all_strategies_honour_the_bounds_and_the_number_of_runs():
     raft, bounds = adapted(small_raft.Server, servers=4), Bounds({"crashes": 0, "restarts": 0, "commands": 1})
 
-    report = check(raft, properties=raft.properties, bounds=bounds, strategy=Unbounded(runs=30))
+    report = check(raft, properties=raft.properties, bounds=bounds, strategy=Unbounded(runs=60))
 
     strategies = report.sampling.strategies
     assert (report.verdict, report.sampling.sizes) == ("pass", (4,))
-    assert {*strategies} == {SCENARIOS, TERMS, PLAIN, PLANS}
-    assert sum(counts["runs"] for counts in strategies.values()) == 30
+    assert {*strategies} == {CORE, SCENARIOS, TERMS, PLAIN, PLANS, AIMED, OVERLAPS, TIMED, FAILOVERS}
+    assert sum(counts["runs"] for counts in strategies.values()) == 60
     assert sum(counts["events"] for counts in strategies.values()) == report.sampling.events
     assert not report.events.get("crash")
     assert not report.events.get("restart")
-    assert 0 < report.events["command"] <= 30
+    assert 0 < report.events["command"] <= 60
 
 
 def test_the_cuts_of_a_plan_are_moves_and_recovery_heals_them():
@@ -200,10 +213,16 @@ def test_each_pursuit_of_an_unsaved_vote_shows_a_second_vote(tmp_path):
             chooser.recipe(PURSUIT, Random(seed)).begin(variant.guide, new_run(variant, seed)).take_phases(0)
 
 
+def run_of_one_step():
+    run = new_run(open_variant(small_raft.raft), 0)
+    run.fire(0, "timeout")
+    return run
+
+
 def test_a_pursuit_without_success_gets_ever_fewer_runs():
     chooser = portfolio(small_raft.raft)
     take(chooser, 400)
-    chooser.on_broken_rule("truncation", Variation(), new_run(open_variant(small_raft.raft), 0), is_alone=True)
+    chooser.on_broken_rule("truncation", Variation(), run_of_one_step(), is_alone=True)
 
     early, _, late = ([recipe.strategy for recipe in take(chooser, count)].count(PURSUIT) for count in (200, 2000, 200))
 
@@ -211,7 +230,7 @@ def test_a_pursuit_without_success_gets_ever_fewer_runs():
 
 
 def test_a_failure_through_another_rule_does_not_end_the_pursuit_of_a_rule_alone():
-    chooser, run = portfolio(small_raft.raft), new_run(open_variant(small_raft.raft), 0)
+    chooser, run = portfolio(small_raft.raft), run_of_one_step()
     for is_alone in (False, True):
         chooser.on_broken_rule("truncation", Variation(), run, is_alone=is_alone)
 

@@ -32,7 +32,7 @@ def unpacks_three(servers):
 @pytest.mark.parametrize("make", [built_in, adapted])
 @pytest.mark.parametrize("invariant", [at_most_three_have_a_term, unpacks_three])
 def test_a_user_invariant_that_fails_only_at_a_sampled_size_is_a_warning(make, invariant):
-    report = search(make(), invariant)
+    report = search(make(), invariant, runs=24)
 
     (run,) = report.departures
     (warning,) = (text for text in report.warnings if invariant.__name__ in text)

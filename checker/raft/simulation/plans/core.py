@@ -1,0 +1,126 @@
+"""The core: the short plans with which every search of a Raft begins, chosen by the clauses of the Raft paper.
+
+Each clause has a plan that fails a Raft which breaks it; `tests/quality/test_core.py` shows that. A plan only has to
+reach the step that breaks the clause, because a witness or a promise then convicts it. So only the clauses about
+progress need a recovery check, which takes longer than a plan.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Mapping
+from typing import Final
+
+from checker.raft.simulation.guide import UP_TO_A_COMMAND
+from checker.raft.simulation.hints import RaftHints
+from checker.raft.simulation.plans.plan import RunPlan, conformance_plans
+from checker.raft.simulation.plans.runner import PlanRunner
+from checker.runs.run import Run
+from checker.simulation.recovery import ALL_DEMANDS, FaultEnding
+
+FIGURE_2: Final[Mapping[str, str]] = {
+    "one vote per term": """
+        elections/one_vote_for_two_candidates elections/forgetting_the_leader_keeps_the_vote
+        messages/conceding_keeps_the_vote elections/conceding_with_a_gap_keeps_the_vote""",
+    "a majority of votes": """
+        messages/slow_vote_of_an_earlier_term elections/refusals_are_no_votes calls/failed_call_is_no_vote
+        elections/late_vote_after_a_later_heartbeat elections/two_servers_need_both_votes messages/duplicated_vote""",
+    "persistent votes": """
+        persistence/vote_survives persistence/own_vote_survives persistence/crash_in_a_contested_vote
+        persistence/restarted_voter_refuses_a_rival""",
+    "matchIndex": """
+        commit/old_acknowledgement_covers_no_new_entry calls/failed_call_is_no_acknowledgement
+        calls/late_response_answers_no_later_call messages/duplicated_acknowledgement
+        messages/slow_acknowledgement_of_an_earlier_term commit/second_leadership_starts_afresh""",
+    "commits by a majority": "commit/commit_stops_at_the_majority commit/two_servers_need_both_logs",
+    "commits in the current term": "commit/figure_8_under_each_setting",
+    "the election restriction": """
+        elections/longer_log_of_an_older_term_loses elections/shorter_log_of_the_same_term_loses""",
+    "the consistency check": """
+        commit/stale_tail_commits_nothing replication/no_entry_behind_a_gap replication/same_index_other_term""",
+    "truncation only on a conflict": "messages/late_entries_remove_nothing messages/late_entries_before_the_commit",
+    "the persistent term": "persistence/term_survives",
+    "the persistent log": """
+        persistence/leader_has_stored_what_it_counts persistence/replaced_entries_stay_replaced
+        persistence/crash_in_a_truncation""",
+    "rejecting stale terms": "messages/slow_entries_of_an_earlier_leader replication/stale_leader_is_refused",
+    "removing conflicts": "replication/conflicting_entry_is_replaced",
+    "a follower's commit index": "commit/heartbeat_commits_no_stale_entry commit/next_leader_commits_no_stale_entry",
+    "applying in order": "commit/entries_committed_together",
+    "responses to clients": "clients/replaced_command_is_not_confirmed",
+    "progress with a majority": "commit/majority_commits persistence/majority_restarts_alone",
+    "retrying AppendEntries": "persistence/follower_catches_up_after_a_crash replication/long_conflict_is_removed",
+    "adopting later terms": "elections/leader_yields_to_a_later_response",
+    "conceding to a leader": "elections/candidate_concedes",
+    "repeated elections": "elections/everybody_stands",
+}
+"""The scenarios of the conformance suite for each clause."""
+EXTENSIONS: Final[Mapping[str, str]] = {
+    "snapshots": """
+        snapshots/compacted_voter snapshots/snapshot_has_the_term_of_its_entry snapshots/late_snapshot_below_a_snapshot
+        snapshots/snapshot_overtakes_the_acknowledgements snapshots/entries_behind_a_conflicting_snapshot
+        snapshots/installed_snapshot_survives snapshots/snapshot_replaces_a_conflict""",
+    "membership": """
+        membership/cut_off_leader_cannot_shrink membership/change_waits_for_an_entry_of_the_term
+        membership/removed_server_does_not_count membership/undone_change_elects_nobody
+        membership/leader_restarts_while_it_leaves""",
+    "joint": "joint/new_voters_alone_commit_nothing joint/old_voters_alone_commit_nothing",
+    "learners": "learners/learner_does_not_count",
+    "prevote": """
+        prevote/prevotes_are_no_votes prevote/refusal_brings_a_later_term prevote/returning_server_does_not_disrupt""",
+    "transfer": "transfer/transfer_to_a_lagging_follower",
+    "reads": """
+        reads/new_leader_reads_what_was_confirmed reads/slow_heartbeat_confirms_no_read
+        reads/round_of_one_read_confirms_no_later_one reads/deposed_leader_serves_no_read""",
+    "sessions": "sessions/next_leader_gets_the_command_again",
+}
+"""The same for each feature that an adapter can declare."""
+_WITH_RECOVERY: Final = """
+    commit/next_leader_commits_no_stale_entry clients/replaced_command_is_not_confirmed commit/majority_commits
+    persistence/follower_catches_up_after_a_crash replication/long_conflict_is_removed elections/candidate_concedes
+    elections/leader_yields_to_a_later_response elections/everybody_stands snapshots/snapshot_replaces_a_conflict
+    membership/leader_restarts_while_it_leaves prevote/refusal_brings_a_later_term
+    persistence/majority_restarts_alone"""
+DEMANDS: Final[Mapping[str, int]] = {
+    **dict.fromkeys(_WITH_RECOVERY.split(), UP_TO_A_COMMAND),
+    "prevote/returning_server_does_not_disrupt": ALL_DEMANDS,
+    "transfer/transfer_to_a_lagging_follower": ALL_DEMANDS,
+}
+"""The plans that get a recovery check, with the number of its demands."""
+
+
+class CoreRunner(PlanRunner):
+    """Follows a *plan* of the core."""
+
+    whole_recovery_rate = 0.0  # such a check may measure times, which is slow
+
+    def __init__(self, guide: RaftHints, run: Run, *, plan: RunPlan) -> None:
+        super().__init__(guide, run, plan=plan, is_randomized=False)
+        self.checks_recovery = plan.name in DEMANDS
+
+    def adjust_ending(self, ending: FaultEnding) -> FaultEnding:
+        """Make the same demands with every seed. The old messages are lost, as they are when a scenario heals."""
+        healed = ending._replace(loses_messages=True, gone=None, keeps_faults=False)
+        return super().adjust_ending(healed)._replace(demands=DEMANDS[self._plan.name])
+
+    def finish(self) -> None:
+        """Crash all servers, which shows whether their disks have what they have promised."""
+        for server in self.actors if "restart" in self.run.rules.kinds else ():
+            self.run.fire(server, "crash")
+
+
+def core_plans(features: Collection[str]) -> list[RunPlan]:
+    """Return the core for a Raft with *features*. Three servers come first, since another size is slow to set up."""
+    plans = {plan.name: plan for plan in reversed(conformance_plans())}
+    names = " ".join((*FIGURE_2.values(), *(EXTENSIONS[one] for one in EXTENSIONS if one in features))).split()
+    return sorted((plans[name] for name in names), key=lambda plan: (plan.size != 3, -plan.size))
+
+
+def untried_clauses(lack: Callable[[RunPlan], str]) -> Iterator[tuple[str, str]]:
+    """Yield each clause of Figure 2 that has no plan that can run, with what its first plan needs.
+
+    *lack* returns what a plan needs and does not get, or an empty string.
+    """
+    plans = {plan.name: plan for plan in core_plans(())}
+    for clause, names in FIGURE_2.items():
+        if all(lacking := [lack(plans[name]) for name in names.split()]):
+            yield clause, lacking[0]

@@ -1,0 +1,118 @@
+"""Turns a broken rule into a witness: a run that violates a safety property because of that step.
+
+A witness needs no search. It repeats the causal past of the step, and holds the one election that shows the damage.
+Only the properties judge it, so a legal variation of Raft never has one.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, deque
+from collections.abc import Sequence
+from functools import partial
+from typing import Final
+
+from checker.raft.simulation.causal_past import INFORMED_ELECTION, causal_past, electable
+from checker.raft.simulation.hints import RaftHints
+from checker.raft.simulation.leader_terms import freshness
+from checker.raft.simulation.plans.plan import PlanStep, RunPlan
+from checker.raft.simulation.plans.runner import PlanRunner
+from checker.raft.simulation.pursuit import replay
+from checker.runs.moves import Move
+from checker.runs.run import Run
+from checker.simulation.portfolio import Recipe
+from checker.simulation.variants import Variation
+
+WITNESS: Final = "witness"
+ABOUT_VOTES: Final = (INFORMED_ELECTION, "majority_of_votes", "one_vote", "persistence")
+FIRST_ATTEMPTS: Final = (
+    4  # runs that break a rule; then only the 8th, 16th ... does, since a variation always breaks it
+)
+
+
+class Witnesses:
+    """The attempts that wait for a run. It is true if there are any."""
+
+    def __init__(self) -> None:
+        self._waiting: deque[Recipe] = deque()
+        self._counts: Counter[str] = Counter()
+
+    def __bool__(self) -> bool:
+        return bool(self._waiting)
+
+    def add(self, rule: str, variation: Variation, moves: Sequence[Move]) -> None:
+        """Plan the attempts for *moves*, whose last one breaks *rule*.
+
+        The server may not have heard of the rival log that does the damage, so the whole run gets an attempt too.
+        """
+        self._counts[rule] += 1
+        if self._counts[rule] > FIRST_ATTEMPTS and self._counts[rule].bit_count() > 1:
+            return
+        past = causal_past(moves)
+        attempts = [(_SecondLeader, past)] * (rule in ABOUT_VOTES) + [(_StaleLeader, past), (_StaleLeader, [*moves])]
+        for kind, prefix in attempts:
+            make_strategy = partial(kind, rule=rule, moves=prefix)
+            self._waiting.append(Recipe(WITNESS, variation, make_strategy, rule, has_prefix=True, is_pursuit=True))
+
+    def next(self) -> Recipe:
+        """Remove and return the oldest attempt."""
+        return self._waiting.popleft()
+
+
+class _Witness(PlanRunner):
+    """Repeats *moves*, whose last one breaks *rule*."""
+
+    checks_recovery = False
+
+    def __init__(self, guide: RaftHints, run: Run, *, rule: str, moves: Sequence[Move]) -> None:
+        super().__init__(guide, run, plan=RunPlan("", len(run.states), 0, (), ()), is_randomized=False)
+        self._offender = moves[-1].actor
+        # A vote or an entry that is not stored does no harm without a restart.
+        self._restarts = [PlanStep("restart", [self._offender])] * (rule in guide.looking_ahead)
+        with run.observed_by(self._control.observe):
+            replay(run, moves)
+
+    def _separate(self, voters: Sequence[int]) -> None:
+        """Let *voters* be up and without a leader, and cut them off from the others."""
+        stopped = [voter for voter in voters if not self.view(voter).is_up or self.leads(voter)]
+        self._take([PlanStep("restart", stopped), PlanStep("partition", argument=[voters])])
+
+
+class _SecondLeader(_Witness):
+    """Lets a rival campaign in the term of the offending step."""
+
+    def take_phases(self, count: int) -> None:
+        term = self.view(self._offender).term
+        self.run.take_sent()
+        self._take(self._restarts)
+        behind = [server for server in self.actors if self.view(server).term < term and server != self._offender]
+        if not behind:
+            return
+        rival = max(behind, key=lambda server: freshness(self.view(server)))
+        voters = [server for server in self.actors if server in behind or not self.leads(server)]
+        self._separate(voters)
+        self._take([PlanStep("campaign", [rival], behind)] * (term - 1 - self.view(rival).term))
+        self._take([PlanStep("elect", [rival], voters, argument=True)])
+
+    def finish(self) -> None:
+        """Do nothing: two leaders of one term are a violation at once."""
+
+
+class _StaleLeader(_Witness):
+    """Lets the messages of the offending step take effect, and elects a log that lacks an entry, if one can win.
+
+    That is a committed entry if possible, and else the last one of the offending server.
+    """
+
+    def take_phases(self, count: int) -> None:
+        self._take([PlanStep("hop", argument=2), *self._restarts])
+        views = [*map(self.view, self.actors)]
+        committed, own = max(views, key=lambda view: view.commit), views[self._offender].log
+
+        def shared(winner: tuple[int, list[int]]) -> tuple[int, int]:
+            log = views[winner[0]].log
+            return min(committed.commit, committed.log.common_prefix(log)), own.common_prefix(log)
+
+        if winners := [*electable(self.guide, views)]:
+            rival, voters = min(winners, key=shared)
+            self._separate(voters)
+            self._take([PlanStep("elect", [rival], voters)])
