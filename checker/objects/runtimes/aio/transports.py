@@ -240,6 +240,8 @@ class StreamConnection(StreamEnd, TransportBase):
 
     def read_or_delay(self, *, may_delay: bool) -> None:
         """Let the search decide whether the protocol reads its backlog in this step."""
+        if self.holds_request():
+            return
         node, is_data, is_sure = self.sockets.node, self.backlog[-1].kind == "data", None
         # Whether the reader of a stream takes whatever has arrived shows only when the step has run.
         if not may_delay and is_data and isinstance(self.protocol, asyncio.StreamReaderProtocol):

@@ -212,7 +212,9 @@ class TcpConnection(StreamBuffer, StreamEnd):
     def read_or_delay(self, *, may_delay: bool) -> None:
         """Let the search decide whether the segment that has just arrived reaches the buffer in this step."""
         may_join_later_data = self.backlog[-1].kind == "data" and not self.is_framed and not self.data
-        if not ((may_delay or may_join_later_data) and self.sockets.node.choices.decide(HELD_DATA)):
+        if not (
+            self.sockets.node.choices.decide(HELD_DATA) if may_delay or may_join_later_data else self.holds_request()
+        ):
             self.read_delayed()
 
     def read_delayed(self) -> None:
