@@ -134,6 +134,8 @@ class _Compiler:
                 return [PlanStep("exchange", self._servers(*servers), (), until and self._condition(until))]
             case tree.Deliver(choice=None):
                 return [self._selection("deliver_all" if statement.every else "deliver", statement.pattern)]
+            case tree.Deliver(every=False, choice=str(choice)):
+                return [self._selection("deliver", statement.pattern)._replace(name=choice)]
             case raft.Resend(choice=None):
                 return [self._selection("resend_reversed" if statement.is_reversed else "resend", statement.pattern)]
             case tree.Drop():

@@ -163,9 +163,14 @@ class PlanControl(RaftControl):
     def fire_timer(self, server: int, kind: str, *, flushes: bool = True) -> None:
         self.watch_timer(server, kind, lambda: self.fire(server, kind))
 
-    def deliver(self, packet: Packet) -> None:
-        """Deliver *packet*, for the first time or again. Messages ahead of it in a queue are lost, if they can be."""
+    def deliver(self, packet: Packet, choice: str = "") -> None:
+        """Deliver *packet*, for the first time or again. Messages ahead of it in a queue are lost, if they can be.
+
+        The outcome *choice* leaves work for later, so no background work follows it.
+        """
         self.drop(packet)
+        if choice and self.run.deliver_outcome(packet, choice):
+            return
         has_arrived = self.run.deliver(packet) or self.run.deliver_in_turn(packet)
         if self.has_crashed:
             raise StepAbandoned

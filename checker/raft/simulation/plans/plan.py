@@ -26,7 +26,7 @@ class PlanStep(NamedTuple):
     servers: Servers = ()
     peers: Servers = ()
     argument: Any = None
-    name: str = ""  # of a command or a hold, for later steps
+    name: str = ""  # of a command or a hold, for later steps; or of the outcome of a delivery
 
 
 class RunPlan(NamedTuple):

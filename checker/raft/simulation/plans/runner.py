@@ -221,8 +221,8 @@ class PlanRunner(RaftStrategy):
     # Verbs: single messages
 
     def deliver(self, step: PlanStep) -> None:
-        """Deliver the oldest waiting message that the step selects."""
-        self._deliver_each(self._unheld(step)[:1])
+        """Deliver the oldest waiting message that the step selects. The step's name may be that of an outcome."""
+        self._deliver_each(self._unheld(step)[:1], step.name)
 
     def deliver_all(self, step: PlanStep) -> None:
         """Deliver the waiting messages that the step selects, but not the responses."""
@@ -240,10 +240,10 @@ class PlanRunner(RaftStrategy):
         packets = (packet for packet in (*self.run.arrived, *self.run.flight) if self._control.matches(wanted, packet))
         return sorted(packets, key=lambda packet: packet.cause)
 
-    def _deliver_each(self, packets: Iterable[Packet]) -> None:
+    def _deliver_each(self, packets: Iterable[Packet], choice: str = "") -> None:
         for packet in packets:
             if packet.link not in self.run.cut:
-                self._control.deliver(packet)
+                self._control.deliver(packet, choice)
 
     def drop(self, step: PlanStep) -> None:
         """Lose the waiting messages that the step selects."""
