@@ -25,7 +25,9 @@ from benchmarks.killers.verify import (
 from checker.raft.features import OPT_INS, PORTABLE_FEATURES
 
 NEEDS: Final = Path(__file__).with_name("needs.txt")
-OPTIONAL: Final = frozenset({*PORTABLE_FEATURES, *OPT_INS, "slow_disks", "outsiders", "failing_calls", "forgetting"})
+OPTIONAL: Final = frozenset(
+    {*PORTABLE_FEATURES, *OPT_INS, "slow_disks", "outsiders", "failing_calls", "late_requests", "forgetting"}
+)
 """The words of `requires:` that a textbook Raft does not meet."""
 
 

@@ -56,6 +56,7 @@ FEATURES: Mapping[str, str] = {
     "reports": "the transport tells a leader of an unreachable peer, or of a failed snapshot",
     "forwarding": "a follower forwards commands and read requests to its leader, and answers the clients",
     "failing_calls": "the event `fail_call` ends a pending RPC with an error",
+    "late_requests": "a request on a Python server's TCP connection can stay unread until after its retry",
     "answers": "the adapter reports each server's unanswered requests, in the field `open_requests`",
     "outsiders": "some servers can start outside the cluster; the setting `outsiders` says how many",
     **BEHAVIOURS,

@@ -47,6 +47,12 @@ def _can_lose_power(system: System) -> bool:
     return POWER_FAILURE in effects
 
 
+def has_late_requests(system: System, edition: Edition) -> bool:
+    """Check whether the servers of *system* listen for simulated streams, on which *edition* lets a request wait."""
+    is_on = "late_requests" in edition.opt_ins
+    return is_on and isinstance(system, ObjectSystem) and system.runner.driver.listens_at_start
+
+
 def has_pipe_version_2(system: System) -> bool:
     """Check whether *system* is a program of that protocol, which defines `tick` and the `FEATURE_FIELDS`."""
     return isinstance(system, PipeSystem) and system.protocol_version >= 2

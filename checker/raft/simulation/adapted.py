@@ -85,6 +85,7 @@ class AdapterGuide(RaftGuide):
         self.view, self.has_strict_recovery = _view_of, "strict_recovery" in self._features
         self.has_lasting_faults = "lasting_faults" in edition_of(raft).opt_ins
         self.has_brief_timers = "brief_timers" in edition_of(raft).opt_ins
+        self.has_late_requests = "late_requests" in self._features
         self.write_kinds = () if counts_writes(raft.system, stepper.events) else write_kinds(self.background)
         # Only a timer can have further timers for other followers, and only a write can delay a campaign.
         is_joined = {"command": True, "heartbeat": stepper.timer, "timeout": not stepper.campaigns_at_once}

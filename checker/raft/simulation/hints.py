@@ -45,6 +45,7 @@ class RaftHints(Guide, ABC):
     has_strict_recovery: recovery also demands idle catch-up, a transfer, and that every voter can campaign.
     has_lasting_faults: a majority that makes no progress beside a faulty minority fails, and does not only warn.
     has_brief_timers: a recovery check lets no event look ahead, unless the cluster has stalled.
+    has_late_requests: a server can leave a request unread while it handles one of another connection.
     followers_answer_reads: a follower has been seen to answer a read, so every follower must.
     """
 
@@ -54,7 +55,7 @@ class RaftHints(Guide, ABC):
     demands: Sequence[str] = ("command",)
     turns = 6
     has_strict_recovery = True
-    has_lasting_faults = has_brief_timers = False
+    has_lasting_faults = has_brief_timers = has_late_requests = False
     slow_disks_rate = 0.0  # such a run would hardly elect a leader
     spares = 0
     followers_answer_reads = False
@@ -130,6 +131,7 @@ class RaftHints(Guide, ABC):
     def meets(self, requires: Collection[str]) -> bool:
         """Check whether this Raft has the events of a scenario with the header *requires*."""
         lacking = {event.feature for event in EVENTS.values()} - self.reader.features
+        lacking |= set() if self.has_late_requests else {"late_requests"}
         return lacking.isdisjoint(requires) and ("failing_calls" not in requires or FAIL_CALL in self._kinds)
 
     def settings_for(self, requires: Collection[str], servers: int) -> dict[str, int]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Iterable, Mapping
 from typing import Any, ClassVar, Final
 
+from checker.model.preemption import LOOP_TURN
 from checker.model.properties import Property
 from checker.model.step_runner import Outcomes, StepOutcome, StepViolation
 from checker.model.system import (
@@ -121,6 +122,12 @@ class AdaptedCluster(RaftCluster):
     @property
     def _may_pause(self) -> bool:
         return not self.is_asyncio_in_suite or self.step_count < STEPS_WITH_PAUSES
+
+    def choose(self, name: str, event: Event, choice: str | None) -> StepOutcome:
+        """The seed pauses no loop whose turns are held. The retry of an unread request would stay unread too."""
+        if choice is None and self.is_work_held(name, LOOP_TURN) and "late_requests" in self.system.features:
+            choice = ""
+        return super().choose(name, event, choice)
 
     def _has_several(self, name: str, event: Event) -> bool:
         if self.system.stepper.is_forward_only and type(event) is Local and not self._effective(name, event):
