@@ -37,7 +37,9 @@ FIGURE_2: Final[Mapping[str, str]] = {
         elections/longer_log_of_an_older_term_loses elections/shorter_log_of_the_same_term_loses""",
     "the consistency check": """
         commit/stale_tail_commits_nothing replication/no_entry_behind_a_gap replication/same_index_other_term""",
-    "truncation only on a conflict": "messages/late_entries_remove_nothing messages/late_entries_before_the_commit",
+    "truncation only on a conflict": """
+        messages/late_entries_remove_nothing messages/late_entries_before_the_commit
+        calls/request_is_read_after_its_retry calls/late_request_before_the_commit""",
     "the persistent term": "persistence/term_survives",
     "the persistent log": """
         persistence/leader_has_stored_what_it_counts persistence/replaced_entries_stay_replaced
