@@ -65,8 +65,8 @@ class Recipe(NamedTuple):
         return f"{self.strategy} ({self.subject})" if self.subject else self.strategy
 
     def begin(self, guide: Guide, run: Run) -> RandomStrategy:
-        """Draw the disk faults of *run*, unless it repeats those of another run. Return its strategy."""
-        if not self.has_prefix:
+        """Draw the disk faults of *run*, unless it repeats another run or a plan of the core. Return its strategy."""
+        if not self.has_prefix and self.strategy != CORE:
             WriteFaults(guide, run).begin_run()
         return self.make_strategy(guide, run)
 

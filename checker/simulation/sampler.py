@@ -348,7 +348,7 @@ class Sampler:
         variant.users += 1
         try:
             run.begin()
-            if number % UNSEEDED_EVERY:
+            if number % UNSEEDED_EVERY and not recipe.has_prefix:  # a prefix has its own seed, or needs none
                 run.set_environment(seed_kind(self._seed % 1_000 * 1_000_003 + number))
             self._watch_warnings(
                 blank,

@@ -552,7 +552,7 @@ class _UnboundedSearch:
         if availability is not None and availability < self._guide.least_availability:
             shortfall = shortfall or Shortfall.LOW_AVAILABILITY
         core = self._sampler.core_coverage(tally)
-        if core and core.ended < core.plans and self._sampler.needs_whole_core:
+        if core and core.ended < core.plans and self._sampler.needs_whole_core and not self._rounds.is_whole:
             shortfall = shortfall or Shortfall.UNFINISHED_CORE
         calls, sent, between = tally.messages
         timed, least = sorted({*deadlines, *measured}), self._sampler.least_coverage

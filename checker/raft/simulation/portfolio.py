@@ -11,6 +11,7 @@ A slow Raft gets only a few dozen runs, so the order matters:
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Collection, Mapping
 from functools import partial
 from random import Random
@@ -76,7 +77,8 @@ class RaftPortfolio(RunPortfolio):
         is_fresh = config.space.start is None  # a scenario assumes a new cluster
         plans = [*filter(self._can_run, conformance_plans())] if is_fresh else []
         self.plans = _one_pass(plans, seed, has_settings=bool(self.choices.settings))
-        self.core = _rotated([*filter(self._can_run, core_plans(guide.reader.features))], seed) if is_fresh else []
+        core = core_plans(guide.reader.features) if is_fresh else []
+        self.core = _rotated([plan for plan in core if not self._lack(plan)], seed)
         self._core_begun = self._plans_begun = self._number = 0
         self._core_lead = 0.0  # the events by which the core is ahead of its share
         self._situations = Situations(guide)
@@ -94,11 +96,9 @@ class RaftPortfolio(RunPortfolio):
         is_exact = recipe.strategy == CORE or (recipe.strategy == SCENARIOS and self._plans_begun <= len(self.plans))
 
         def make_strategy(guide: RaftHints, run: Run) -> RandomStrategy:
-            if (
-                guide.warnings and not recipe.is_pursuit
-            ):  # the built-in Raft has properties about its own fields instead
+            if guide.warnings and not recipe.is_pursuit:  # the built-in Raft has properties for its own fields
                 CausalWatch(guide, run, lambda rule: self._witnesses.add(rule, recipe.variation, run.moves))
-            if recipe.strategy == CORE or not recipe.has_prefix:
+            if not recipe.has_prefix:
                 SituationWatch(guide, run, self._situations, recipe.variation, may_read=not is_exact)
             return recipe.make_strategy(guide, run)
 
@@ -150,7 +150,7 @@ class RaftPortfolio(RunPortfolio):
         if strategy == CORE:
             plan, self._core_begun = self.core[self._core_begun], self._core_begun + 1
             variation = self._variation(self._size_for(plan), self._needed_settings(plan))
-            return Recipe(CORE, variation, partial(CoreRunner, plan=plan), f"portable/{plan.name}", has_prefix=True)
+            return Recipe(CORE, variation, partial(CoreRunner, plan=plan), f"portable/{plan.name}")
         if strategy == SCENARIOS:
             return self._next_scenario(random)
         if strategy == PURSUIT:
@@ -198,22 +198,23 @@ class RaftPortfolio(RunPortfolio):
     def _needed_settings(self, plan: RunPlan) -> dict[str, Any]:
         return {OUTSIDERS: plan.outsiders} | self.guide.settings_for(plan.requires, plan.size)
 
+    def _lack(self, plan: RunPlan, servers: float = math.inf) -> str:
+        """Return what *plan* needs and does not get, or an empty string. Its run has had so many *servers*."""
+        if lacking := [need for need in plan.requires if not self.guide.meets([need])]:
+            return f"`{lacking[0]}`"
+        if "persistence" in plan.requires and not self._space.bounds.of("restarts"):
+            return "restarts"
+        if "reordering" in plan.requires and self._space.network_rules.is_ordered:
+            return "`reordering`, or `late_requests` on TCP"
+        return "" if self._can_run(plan) and servers >= plan.size else f"{plan.size} servers"
+
     def core_coverage(self, sizes: Mapping[str, int], strategies: Collection[str]) -> CoreCoverage | None:
         """Also name the clauses whose plans lack something. That a size cannot be made shows only in its first run."""
         if not self.core:
             return None
         ended = {plan.name: sizes[name] for plan in self.core if (name := f"portable/{plan.name}") in sizes}
 
-        def lack(plan: RunPlan) -> str:
-            if lacking := [need for need in plan.requires if not self.guide.meets([need])]:
-                return f"`{lacking[0]}`"
-            if "persistence" in plan.requires and not self._space.bounds.of("restarts"):
-                return "restarts"
-            return (
-                "" if self._can_run(plan) and ended.get(plan.name, plan.size) >= plan.size else f"{plan.size} servers"
-            )
-
-        untried = dict(untried_clauses(lack))
+        untried = dict(untried_clauses(lambda plan: self._lack(plan, ended.get(plan.name, plan.size))))
         idle = tuple(name for name in self._spent if name not in strategies and name != PURSUIT)
         raft = self._space.system
         if isinstance(raft, RaftAdapter) and raft.trial.is_whole and "vote" not in raft.trial.shown:
