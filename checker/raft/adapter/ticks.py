@@ -48,7 +48,8 @@ class Ticker:
         if self.length_s is None:
             return next(iter(as_steps(self.stepper.system.step(actor, state, Local(self.kind)))), None)
         step, taken_s = self.timed(actor, state, self.kind)
-        if step is None or taken_s <= self.length_s:
+        # Clocks round. A tick that stopped just short of a timer would leave it due, and any message would fire it.
+        if step is None or taken_s <= self.length_s + _PRECISION_S:
             return step
         if self.kind != "timer":
             step, again_s = self.timed(actor, state, self.kind, self.length_s - taken_s)

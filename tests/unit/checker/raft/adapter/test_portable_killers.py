@@ -12,7 +12,9 @@ from benchmarks.killers.mutants.membership import RemovedServerDisrupts
 from benchmarks.killers.mutants.reads import PreCandidateReadsLocally
 from benchmarks.killers.mutants.snapshots import IgnoresASnapshotThatOmitsIt
 from checker import ObjectSystem, RaftAdapter
+from checker.model.system import Local
 from checker.raft.adapter.builtin import adapt
+from checker.raft.adapter.ticks import Ticker
 from checker.raft.mutants import find_mutant
 from examples import small_raft
 from raftframe import Options
@@ -85,6 +87,16 @@ def test_a_follower_that_never_restarts_its_timer_fails_with_any_kind_of_timer(r
 
     assert (correct.verdict, wrong.verdict) == ("pass", "fail")
     assert "the election timer of s2 was not reset" in repr(wrong.failures[0].diagnostic)
+
+
+def test_a_tick_fires_a_timer_that_it_misses_only_by_rounding():
+    stepper = timed_rafts.adapt("call_later", restarts=True).stepper
+    state = stepper.initial("s2").state
+    _, timeout_s = Ticker(stepper, "timer").timed("s2", state, "timer")
+
+    step = Ticker(stepper, "timer", timeout_s - 5e-7).step("s2", state, Local("timer"))
+
+    assert stepper.campaigns(state, step)
 
 
 def test_a_follower_that_stands_with_its_first_tick_fails_if_the_timeout_has_an_event_of_its_own(result_of):
