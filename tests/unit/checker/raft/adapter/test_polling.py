@@ -49,6 +49,17 @@ def test_a_raft_whose_sender_threads_poll_passes_validation(style):
     assert adapt(style).stepper.polls_queues == (style != "deque")
 
 
+@pytest.mark.parametrize("style", ["inbox", "deque"])
+def test_a_candidate_polls_the_message_that_makes_it_concede(style):
+    raft = adapt(style)
+    run = Run.of(raft)
+    with closing(run.nodes), PREEMPTION.only_if(False):
+        assert run.fire(0, "timeout") and run.fire(2, "timeout")
+        RunScheduler(run, raft.background_kinds).settle()
+
+        assert sorted((one.role, one.term) for one in run.states) == [("follower", 1), ("follower", 1), ("leader", 1)]
+
+
 @pytest.fixture
 def run():
     adapt("connections").validate()
