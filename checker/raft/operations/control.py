@@ -12,8 +12,8 @@ from functools import partial
 from typing import Any, ClassVar, Final, NamedTuple, TypeAlias
 
 from checker.model.system import Deliver, Disconnected, Event, Local, Step
-from checker.raft.features import FAIL_CALL, TICKS
-from checker.raft.operations.connects import PendingConnects
+from checker.raft.features import ELAPSE, FAIL_CALL, TICKS
+from checker.raft.operations.connects import PendingConnects, UnansweredRequests
 from checker.raft.operations.scheduler import give_up_calls
 from checker.raft.operations.traits import RaftTraits
 from checker.raft.view import (
@@ -21,7 +21,9 @@ from checker.raft.view import (
     FOLLOWER,
     LEADER,
     OTHER,
+    PRE_VOTE,
     REQUEST_VOTE,
+    SNAPSHOT,
     VOTE_TYPES,
     MessageView,
     ServerView,
@@ -37,6 +39,7 @@ PacketTest: TypeAlias = Callable[[Packet], bool]
 PATIENCE: Final = 3
 """The rounds of heartbeats without progress after which RPCs fail, and a server that hears no leader times out."""
 DISK: Final = "held disk"  # the name of that hold, and its subject for a Raft without background work
+_REQUESTS: Final = (PRE_VOTE, REQUEST_VOTE, APPEND, SNAPSHOT)
 
 
 class OperationLimits(NamedTuple):
@@ -64,6 +67,7 @@ class RaftControl(ABC):
 
     idle_rounds: the rounds of heartbeats since a server last changed or sent something new.
     ends_connects: a `connect` that blocks its server is refused. Otherwise `connects` only watches them.
+    unanswered: if it is set, a tick passes at a server that may pause before it connects again.
     expires_voters: voters forget their leader before an election. That is needless if they vote anyway.
     """
 
@@ -82,6 +86,7 @@ class RaftControl(ABC):
         self.ended_waits: dict[tuple[int, int], int] = {}  # by a candidate and its term
         self.connects: PendingConnects | None = None
         self.ends_connects = False
+        self.unanswered: UnansweredRequests | None = None
         self.expires_voters = True
         self._has_blocked = False  # all servers run the same code, so each connect may then block one
         self._refused: set[Link] = set()  # a client, and the peer to which its connect was ended
@@ -208,6 +213,9 @@ class RaftControl(ABC):
             if is_asked or (isinstance(event, Local) and event.kind in TICKS and role != FOLLOWER):
                 self.connects.expect_message(self.names[server])
             self.connects.observe(self.names[server], event, step)
+        if self.unanswered is not None:
+            is_request = isinstance(event, Deliver) and read(event.message).type in _REQUESTS
+            self.unanswered.observe(self.names[server], event, step, is_request=is_request)
 
     def _observe_role(self, server: int, role: str, is_new: bool, answers_leader: bool) -> None:
         if role != LEADER:
@@ -236,7 +244,11 @@ class RaftControl(ABC):
             (min(self.idle_rounds, PATIENCE), self.timeouts % (2 * math.lcm(*range(1, len(self.names) + 1)))),
             (len(self._sent), len(self.asked), sum(self.ended_waits.values()), self._has_blocked),  # these only grow
             tuple(map(frozenset, (self.heard_leader, self.campaigned, self.timer_is_off))),
-            (frozenset(self._refused), self.connects and self.connects.state()),
+            (
+                frozenset(self._refused),
+                self.connects and self.connects.state(),
+                self.unanswered and self.unanswered.state(),
+            ),
         )
 
     # Messages and background work
@@ -263,6 +275,15 @@ class RaftControl(ABC):
                 is_ending = peer in self.run.notices_for(server) and not self.is_unaware(server, peer)
                 if (not self.is_up(peer) or (server, peer) in self.run.cut) and not is_ending:
                     yield partial(self.refuse, server, peer)
+        if self.unanswered is not None:
+            for link in sorted(self.unanswered.links):
+                if (server := self.names.index(link[0])) in group and self.keeps_term(server, ELAPSE):
+                    yield partial(self._await_reconnect, self.unanswered, link)
+
+    def _await_reconnect(self, unanswered: UnansweredRequests, link: tuple[str, str]) -> bool:
+        """Let one tick pass at the server that owes a response on *link*."""
+        unanswered.links.remove(link)
+        return self.fire(self.names.index(link[0]), ELAPSE)
 
     def settle(
         self, group: Collection[int], fits: PacketTest, until: Condition = bool, kinds: Sequence[str] | None = None

@@ -21,7 +21,7 @@ from checker.raft.adapter.tick_lengths import why_untimed
 from checker.raft.adapter.trial import awaits_responses, overlaps_commands, sends_snapshots, writes_in_background
 from checker.raft.features import ELAPSE, EVENTS, LONG_ELAPSE, PARTIAL_EVENTS, PASS_TIME, SHORT_ELAPSE, SIZES, TICKS
 from checker.raft.habits import HABITS
-from checker.raft.operations.connects import PendingConnects
+from checker.raft.operations.connects import PendingConnects, UnansweredRequests
 from scenarios.language import terms, tree
 from scenarios.language.loaded import Header, UnmetRequirement
 from scenarios.language.text import name_in_line
@@ -53,7 +53,7 @@ class AdaptedRaft(RaftDialect):
     handlers: ClassVar[Handlers] = verbs.HANDLERS
     cluster_class = AdaptedCluster
     replayer_class = AdaptedReplayer
-    changing_classes = (*RaftDialect.changing_classes, PendingConnects)
+    changing_classes = (*RaftDialect.changing_classes, PendingConnects, UnansweredRequests)
 
     def __init__(self, system: System, header: Header, needs: Collection[str] = ()) -> None:
         """Choose the settings that meet *needs*, unless the header has chosen others."""
@@ -225,6 +225,7 @@ class AdaptedRaft(RaftDialect):
             cluster.gives_up_after_violation = not run.runs_to_end
             cluster.is_asyncio_in_suite = "loop_turn" in self.kinds and not self.system.has_threads
             cluster.spare_programs()
+            cluster.control.unanswered = UnansweredRequests()
         # Outside the suite, ending a connect would change the steps of existing scenarios.
         cluster.control.watch_connects(ends_them=is_conformance)
 

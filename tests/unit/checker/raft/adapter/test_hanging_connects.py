@@ -56,6 +56,29 @@ class DiesOfARefusal(OneSender):
     handled = TimeoutError
 
 
+class PausesBeforeItReconnects(SenderPerPeer):
+    """After the loss of a connection, its sender waits for the next tick."""
+
+    async def start(self):
+        self.ticked = asyncio.Event()
+        return await super().start()
+
+    def tick(self):
+        self.ticked.set()
+        super().tick()
+
+    async def pump(self, queue):
+        writer = None
+        while True:
+            peer, line = await queue.get()
+            if writer and writer.is_closing():
+                writer = self.ticked.clear()
+                await self.ticked.wait()
+            with suppress(OSError):
+                writer = writer or (await asyncio.open_connection(peer, 7000))[1]
+                writer.write(line)
+
+
 def adapt(program):
     def cluster(names):
         events = {"tick": program.tick, "command": program.propose}
@@ -76,6 +99,12 @@ CRASH = "timing/crashed_leader_is_replaced"
 @pytest.mark.parametrize("name", [CRASH, "partitions/leader_in_the_minority", "replication/empty_follower_catches_up"])
 def test_the_suite_ends_a_connect_that_blocks_a_server(result_of, name):
     result = result_of(adapt(OneSender), name)
+
+    assert result.verdict == "pass", (result.reason, result.failure_texts())
+
+
+def test_the_suite_lets_time_pass_at_a_follower_that_pauses_before_it_reconnects(result_of):
+    result = result_of(adapt(PausesBeforeItReconnects), "replication/lost_acknowledgements")
 
     assert result.verdict == "pass", (result.reason, result.failure_texts())
 
