@@ -59,6 +59,7 @@ class RaftServer:
         if os.path.exists(self.path):
             with open(self.path) as file:
                 self.term, self.voted_for, self.log = json.load(file)
+            self.save()  # the last process may have stopped before its rename was durable
         self.role = "follower"
         self.commit = 0
         self.applied = []
