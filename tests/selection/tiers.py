@@ -38,6 +38,8 @@ NEVER_QUICK = ("tests/browser", "tests/unit/checker/engine/distributed/test_ray.
 NEVER_IN_CI = (
     # A small change of a page should not need new pictures at once.
     "tests/tidy/test_pictures.py::test_pictures_look_like_the_pages_of_today",
+    # Each case takes between half a minute and four minutes.
+    "tests/quality/test_suite_on_corpus.py",
     # The first of these cases to run would have to build a public Raft, which takes minutes.
     *(f"tests/rafts/test_{name}.py" for name in ("known_bugs", "microraft", "noraft", "openraft", "raft_rs")),
 )
