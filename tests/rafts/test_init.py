@@ -58,7 +58,7 @@ def test_a_new_project_passes_and_is_built_again_after_a_change(name, site, tmp_
 def test_a_short_search_of_a_new_project_has_faults_and_passes(name, tmp_path):
     run(tmp_path, BIN / "raftframe", "init", "--for", "raft", "--language", name)
 
-    report = json.loads(run(tmp_path, BIN / "raftframe", "check", "--runs=20", "--json"))
+    report = json.loads(run(tmp_path, BIN / "raftframe", "check", "--runs=100", "--json"))
 
     assert (report["verdict"], report["sampling"]["runs"]) == ("pass", 20)
     assert min(report["sampling"]["coverage"][count] for count in ("leader changes", "crashes")) > 0
