@@ -60,7 +60,7 @@ def test_a_short_search_of_a_new_project_has_faults_and_passes(name, tmp_path):
 
     report = json.loads(run(tmp_path, BIN / "raftframe", "check", "--runs=100", "--json"))
 
-    assert (report["verdict"], report["sampling"]["runs"]) == ("pass", 20)
+    assert (report["verdict"], report["sampling"]["runs"]) == ("pass", 100)
     assert min(report["sampling"]["coverage"][count] for count in ("leader changes", "crashes")) > 0
 
 

@@ -185,6 +185,7 @@ class Peer(asyncio.DatagramProtocol):
         matched = prev + len(message["entries"])
         self.commit(min(message["leader_commit"], matched))
         self.post(port, "append_entries_response", success=True, match_index=matched)
+        return None
 
     def on_append_entries_response(self, port, message):
         if self.state != "leader" or message["term"] != self.current_term:
@@ -204,6 +205,7 @@ class Peer(asyncio.DatagramProtocol):
             copies = 1 + sum(match >= index for match in self.match_index.values())
             if self.term_of(index) == self.current_term and self.is_majority(copies):
                 return self.commit(index)
+        return None
 
     def commit(self, index):
         self.commit_index = max(self.commit_index, index)

@@ -108,7 +108,7 @@ class RaftNode:
         if len(self.votes) * 2 > len(self.peers) + 1:
             self.state = LEADER
             self.next_index = {peer: len(self.log) + 1 for peer in self.peers}
-            self.match_index = {peer: 0 for peer in self.peers}
+            self.match_index = dict.fromkeys(self.peers, 0)
             self._append(None)
             for peer in self.peers:
                 background(self.replicate, peer, self.current_term)

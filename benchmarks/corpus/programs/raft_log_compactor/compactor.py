@@ -147,8 +147,8 @@ class Member:
         self.supporters.add(voter)
         if len(self.supporters) >= self.needed:
             self.role = "leader"
-            self.next = {other: self.log.last_index + 1 for other in self.others}
-            self.match = {other: 0 for other in self.others}
+            self.next = dict.fromkeys(self.others, self.log.last_index + 1)
+            self.match = dict.fromkeys(self.others, 0)
             self.propose(None)
 
     def propose(self, command):
