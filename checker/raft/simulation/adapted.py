@@ -17,7 +17,7 @@ from checker.model.system import Event, EventKind, State, Step
 from checker.raft.adapter.fault_free import live_leader
 from checker.raft.adapter.faults import MISDIRECTED, counts_writes, write_kinds
 from checker.raft.adapter.live import HOLDING_RATE, Moment, timer_names
-from checker.raft.adapter.promises import PROMISES
+from checker.raft.adapter.properties import PROMISES
 from checker.raft.adapter.rules import rules_at_risk
 from checker.raft.adapter.settings import required_settings
 from checker.raft.adapter.system import RaftAdapter

@@ -77,7 +77,8 @@ class RaftPortfolio(RunPortfolio):
         is_fresh = config.space.start is None  # a scenario assumes a new cluster
         plans = [*filter(self._can_run, conformance_plans())] if is_fresh else []
         self.plans = _one_pass(plans, seed, has_settings=bool(self.choices.settings))
-        core = core_plans(guide.reader.features) if is_fresh else []
+        can_elect = is_fresh and config.space.bounds.of("timeouts")
+        core = core_plans(guide.reader.features) if can_elect else []
         self.core = _rotated([plan for plan in core if not self._lack(plan)], seed)
         self._core_begun = self._plans_begun = self._number = 0
         self._core_lead = 0.0  # the events by which the core is ahead of its share
@@ -228,7 +229,7 @@ class RaftPortfolio(RunPortfolio):
         plan = self.plans[position]
         needed = self._needed_settings(plan)
         variation = self._variation(self._size_for(plan), needed)
-        if passes or EACH_SETTING in plan.requires:
+        if passes or EACH_SETTING in plan.requires or plan in self.core:  # the core has had the default settings
             variation = self._with_sampled_settings(variation, needed, random)
         is_perturbed = passes > 0 and random.random() < PERTURB_RATE
         strategy = _perturbed_plan if is_perturbed else partial(PlanRunner, is_randomized=passes > 0)

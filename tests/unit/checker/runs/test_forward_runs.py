@@ -94,7 +94,7 @@ def test_no_server_is_left_out_that_a_property_of_the_user_may_name():
     def s3_is_sane(servers):
         return servers["s3"].term >= 0
 
-    report = check(raft, properties=[*raft.properties, s3_is_sane], strategy=Unbounded(runs=12))
+    report = check(raft, properties=[*raft.properties, s3_is_sane], strategy=Unbounded(runs=40))
 
     assert report.verdict == "pass"
     assert min(report.sampling.sizes) == 3 < max(report.sampling.sizes)
@@ -133,7 +133,7 @@ def test_a_pass_names_the_values_that_no_run_had():
 
 
 def test_a_pass_names_no_value_that_a_run_had():
-    assert search(with_settings().with_settings({"careless": False}), runs=12).sampling.never_drawn == ()
+    assert search(with_settings().with_settings({"careless": False}), runs=40).sampling.never_drawn == ()
 
 
 @pytest.mark.parametrize("seed", range(3))

@@ -336,7 +336,7 @@ class ReusesIdsLater:
 @pytest.mark.parametrize("strategy", [portfolio.RANDOM, portfolio.QUORUMS, portfolio.TIMED, "dueling writes"])
 @pytest.mark.parametrize(("edition", "verdict"), [("0.6", "fail"), (None, "pass")])
 def test_with_an_edition_each_strategy_advances_a_polled_clock(edition, verdict, strategy, monkeypatch):
-    def only(self, number, *, is_audited):
+    def only(self, number, **_):
         return portfolio.Recipe(strategy, portfolio.Variation(), self._strategies[strategy])
 
     monkeypatch.setattr(portfolio.RunPortfolio, "next", only)

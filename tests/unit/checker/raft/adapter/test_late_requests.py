@@ -87,7 +87,9 @@ def test_the_file_fails_only_on_a_follower_that_truncates(result_of, pair, name)
 @each_pair
 @each_file
 def test_the_plan_violates_a_property_only_with_a_follower_that_truncates(pair, name):
-    assert [violation_by_plan(raft, name) for raft in pair] == [None, "commit_on_majority"]
+    violated = "promises_kept" if name.endswith("before_the_commit") else "commit_on_majority"
+
+    assert [violation_by_plan(raft, name) for raft in pair] == [None, violated]
 
 
 @each_file

@@ -7,7 +7,7 @@ import pytest
 
 from checker import RaftAdapter, Unbounded, check
 from checker.model.system import Local
-from checker.raft.adapter.promises import promise_properties
+from checker.raft.adapter.properties import promise_properties
 from checker.raft.simulation.witnesses import Witnesses
 from checker.runs.run import Found
 from examples import small_raft
@@ -142,7 +142,7 @@ def test_an_earlier_edition_only_warns_and_names_the_edition(edition, opt_out, w
     raft = adapted(VoterStoresNoTerm, events={"restart": "restart"}, edition=edition, opt_out=opt_out)
     monkeypatch.setattr(Witnesses, "add", lambda *_: None)
 
-    report = check(raft, strategy=Unbounded(runs=1))
+    report = check(raft, strategy=Unbounded(runs=1, recovery=False))
 
     reasons = [run.reason for run in report.departures if run.property == "promises_kept"]
     assert not report.violations

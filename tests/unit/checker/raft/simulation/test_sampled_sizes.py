@@ -16,7 +16,7 @@ def built_in(servers=None):
     return open_cluster(StandardStateMap(RecordingApp()), servers=servers, operations={"x": "x"})
 
 
-def search(system, *properties, runs=8):
+def search(system, *properties, runs=60):  # the core has three servers at first
     return check(system, properties=properties, strategy=Unbounded(runs=runs, workers=1, recovery=False))
 
 
@@ -32,7 +32,7 @@ def unpacks_three(servers):
 @pytest.mark.parametrize("make", [built_in, adapted])
 @pytest.mark.parametrize("invariant", [at_most_three_have_a_term, unpacks_three])
 def test_a_user_invariant_that_fails_only_at_a_sampled_size_is_a_warning(make, invariant):
-    report = search(make(), invariant, runs=24)
+    report = search(make(), invariant)
 
     (run,) = report.departures
     (warning,) = (text for text in report.warnings if invariant.__name__ in text)
@@ -53,7 +53,7 @@ def test_an_invariant_is_still_checked_at_the_default_size_after_its_warning():
         sizes.add(len(servers))
         return len(servers) == 3 and (sizes == {3} or not any(server.view.term for server in servers.values()))
 
-    report = search(built_in(), fails_later_with_three, runs=20)
+    report = search(built_in(), fails_later_with_three, runs=100)
 
     assert (report.verdict, report.violations[0].sampled_size) == ("fail", None)
 
