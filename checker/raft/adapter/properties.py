@@ -422,26 +422,42 @@ def _follow_sessions(known: _SeenCommands, news: tuple[Any, ...]) -> MonitorMove
 PROMISES: Final = "promises"  # the opt-in
 
 
-class _Promise(NamedTuple):
-    """A server has said yes in `term`. Unless `entry_index` is 0, it has acknowledged an entry of that term there."""
+class _Acknowledgement(NamedTuple):
+    """A server has said yes to the entry of `term` at `position`. If it `is_bare`, the response has named no index."""
 
     term: int = 0
-    entry_index: int = 0
+    position: int = 0
+    is_bare: bool = False
 
 
 class _PromiseNews(NamedTuple):
-    """A step after which `server` has `term`. It has the `log` only if it may have lost entries."""
+    """A step after which `server` has `term`. It has the `log` only if it may have lost entries.
+
+    acknowledged: None without a yes to AppendEntries, and empty if the yes promises nothing.
+    committed: a leader has committed this index on a message from that server.
+    """
 
     server: ActorId
     term: int
-    promise: _Promise
     log: Log | None
-    has_restarted: bool
+    has_restarted: bool = False
+    has_voted: bool = False
+    acknowledged: _Acknowledgement | None = None
+    committed: tuple[ActorId, int] | None = None
 
 
 class _Promises(NamedTuple):
+    """The last term in which each server has voted, and the last entry that it has acknowledged in `newest_term`.
+
+    A bare yes may mean only that the entry has arrived, while an unread field says what is stored. So it binds only
+    once this Raft `relies_on_bare` ones: a leader has committed an entry on the first yes to it, which is `unrepeated`.
+    """
+
     newest_term: int = 0
-    by_server: frozenset[tuple[ActorId, _Promise]] = frozenset()
+    votes: frozenset[tuple[ActorId, int]] = frozenset()
+    entries: frozenset[tuple[ActorId, _Acknowledgement]] = frozenset()
+    unrepeated: frozenset[tuple[ActorId, int]] = frozenset()
+    relies_on_bare: bool = False
 
 
 def _is_half_done(step: Step) -> bool:
@@ -449,59 +465,77 @@ def _is_half_done(step: Step) -> bool:
     return holds_thread(step.choice) or not FAULT_MARKS.isdisjoint(step.marks)
 
 
-def _answered_request(reader: Reader, event: Event, step: Step, target: ActorId) -> MessageView | None:
-    """Return the request that *step* answers to *target*, if that is certain.
+def _answered_type(reader: Reader, event: Event, step: Step, target: ActorId) -> str | None:
+    """Return the type of the request that *step* answers to *target*, if that is certain.
 
     With background writes or a held thread, a response may belong to an earlier request.
     """
     if type(event) is Deliver and event.source == target and not (reader.has_background or step.choice):
-        return reader.message(event.message)
+        return reader.message(event.message).type
     return None
 
 
-def _promises_in(reader: Reader, log_before: Log, event: Event, step: Step) -> Iterator[_Promise]:
-    """Yield the promises of *step*. Only an entry of the current term counts, since the leader is sure to have it."""
-    view = server_of(step.state).view
-    for send in step.sends:
-        if not (response := reader.message(send.message)).grant:
-            continue
-        request = _answered_request(reader, event, step, send.target)
-        asked = None if request is None else request.type
-        if response.type == VOTE and (response.term == view.term or (response.term is None and asked == REQUEST_VOTE)):
-            yield _Promise(view.term)
-        elif response.type == APPENDED and response.term in (None, view.term):
-            index = response.index
-            if index is None and asked == APPEND and view.log != log_before:
-                index = view.log.last_index
-            if index and index in view.log and view.log.has(index, view.term):
-                yield _Promise(view.term, index)
+def _acknowledgement(response: MessageView, now: ServerView, *, has_stored: bool) -> _Acknowledgement:
+    """Return what *response* promises. Only an entry of the current term counts, since the leader surely has it."""
+    index = now.log.last_index if response.index is None and has_stored else response.index
+    if index and response.term in (None, now.term) and index in now.log and now.log.has(index, now.term):
+        return _Acknowledgement(now.term, index, is_bare=response.index is None)
+    return _Acknowledgement()
 
 
 def _promise_news(reader: Reader, actor: ActorId, before: State, event: Event, step: Step) -> _PromiseNews | None:
     then, now = server_of(before).view, server_of(step.state).view
     if is_crash(event, step):
-        return _PromiseNews(actor, now.term, _Promise(), now.log, has_restarted=True)
-    promise = max(_promises_in(reader, then.log, event, step), default=_Promise()) if step.sends else _Promise()
+        return _PromiseNews(actor, now.term, now.log, has_restarted=True)
+    has_voted, acknowledged, committed = False, None, None
+    for send in step.sends:
+        if (response := reader.message(send.message)).grant:
+            answered = _answered_type(reader, event, step, send.target)
+            if response.type == VOTE:
+                has_voted |= response.term == now.term or (response.term is None and answered == REQUEST_VOTE)
+            elif response.type == APPENDED:
+                acknowledged = _acknowledgement(response, now, has_stored=answered == APPEND and now.log != then.log)
+    if now.commit > then.commit and now.role == LEADER and type(event) is Deliver:
+        committed = event.source, now.commit
     has_removed = now.log is not then.log and not now.log.starts_with(then.log) and not _is_half_done(step)
-    if promise.term or has_removed or now.term != then.term:
-        return _PromiseNews(actor, now.term, promise, now.log if has_removed else None, has_restarted=False)
+    if has_voted or acknowledged or committed or has_removed or now.term != then.term:
+        return _PromiseNews(
+            actor, now.term, now.log if has_removed else None, False, has_voted, acknowledged, committed
+        )
+    return None
+
+
+def _broken_promise(known: _Promises, news: _PromiseNews) -> Reason:
+    if news.has_restarted and news.term < (term := dict(known.votes).get(news.server, 0)):
+        return f"restarted in term {news.term}, although it had granted a vote in term {term}"
+    if (log := news.log) is None:
+        return None
+    term, index, is_bare = dict(known.entries).get(news.server, _Acknowledgement())
+    if index > log.base_index and not log.has(index, term) and (known.relies_on_bare or not is_bare):
+        loss = "restarted without" if news.has_restarted else "removed"
+        return f"{loss} the entry at index {index}, which it had acknowledged"
     return None
 
 
 def _check_promises(remark: str, known: _Promises, news: _PromiseNews) -> MonitorMove:
-    promises, newest_term = dict(known.by_server), max(known.newest_term, news.term)
-    term, index = earlier = promises.get(news.server, _Promise())
-    if news.has_restarted and news.term < term:
-        yes = f"acknowledged an entry of term {term}" if index else f"granted a vote in term {term}"
-        return MonitorMove(known, f"{news.server} restarted in term {news.term}, although it had {yes}{remark}")
-    log = news.log
-    if index and term == newest_term and log is not None and index > log.base_index and not log.has(index, term):
-        loss = "restarted without" if news.has_restarted else "removed"
-        return MonitorMove(known, f"{news.server} {loss} the entry at index {index}, which it had acknowledged{remark}")
-    if news.promise <= earlier and newest_term == known.newest_term:
+    server = news.server
+    if news.term > known.newest_term:
+        known = known._replace(newest_term=news.term, entries=frozenset(), unrepeated=frozenset())
+    if reason := _broken_promise(known, news):
+        return MonitorMove(known, f"{server} {reason}{remark}")
+    if news.has_voted:
+        known = known._replace(votes=frozenset({**dict(known.votes), server: news.term}.items()))
+    if news.term < known.newest_term:
         return MonitorMove(known)
-    promises[news.server] = max(earlier, news.promise)
-    return MonitorMove(_Promises(newest_term, frozenset(promises.items())))
+    if news.committed in known.unrepeated:
+        known = known._replace(unrepeated=frozenset(), relies_on_bare=True)
+    if (new := news.acknowledged) is not None:
+        entries, unrepeated = dict(known.entries), {one for one in known.unrepeated if one[0] != server}
+        if new > entries.get(server, _Acknowledgement()):
+            entries[server] = new
+            unrepeated.update([(server, new.position)] * (new.is_bare and not known.relies_on_bare))
+        known = known._replace(entries=frozenset(entries.items()), unrepeated=frozenset(unrepeated))
+    return MonitorMove(known)
 
 
 def _changed_log(actor: ActorId, before: State, event: Event, step: Step) -> tuple[ActorId, Log] | None:

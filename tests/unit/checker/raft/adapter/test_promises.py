@@ -1,6 +1,7 @@
 """A server keeps what it has acknowledged, and the terms of its log never decrease."""
 
 import json
+from contextlib import nullcontext
 from functools import partial
 
 import pytest
@@ -11,6 +12,7 @@ from checker.raft.adapter.properties import promise_properties
 from checker.raft.simulation.witnesses import Witnesses
 from checker.runs.run import Found
 from examples import small_raft
+from scenarios.raft.adapter.vocabulary import ADAPTED_RAFT
 from tests.differential.sampling import new_run, open_variant
 
 
@@ -115,6 +117,52 @@ def test_a_later_leader_may_replace_an_acknowledged_entry():
     assert run.states[1].view.log_end == (1, 2)
 
 
+class SyncsAtItsNextMessage(Durable):
+    """A correct Raft, whose response says how much is stored. Its adapter does not read that number."""
+
+    synced = 0
+
+    def stored(self):
+        return [self.term, self.vote, self.log if self.role == "leader" else self.log[: self.synced]]
+
+    def on_append(self, *given, **named):
+        self.synced = len(self.log)
+        super().on_append(*given, **named)
+
+    def tell(self, peer, kind, **fields):
+        if kind == "append_reply" and fields["grant"]:
+            fields["index"] = min(fields["index"], self.synced)
+        super().tell(peer, kind, **fields)
+
+
+class StoresOnlyItsFirstEntry(Durable):
+    def stored(self):
+        return [self.term, self.vote, self.log if self.role == "leader" else self.log[:1]]
+
+
+def without_index_of_responses(message):
+    types = {"request_vote": "RequestVote", "vote_reply": "RequestVoteResponse", "append": "AppendEntries"}
+    fields = {name: message[name] for name in ("term", "grant") if name in message}
+    return {"type": types.get(message["type"], "AppendEntriesResponse"), **fields}
+
+
+@pytest.mark.parametrize(("program", "fails"), [(SyncsAtItsNextMessage, False), (StoresOnlyItsFirstEntry, True)])
+def test_a_yes_without_an_index_binds_only_if_the_leader_commits_on_it(program, fails):
+    run = run_of(program, message=without_index_of_responses, servers=3)
+    elect(run, 0, [1])
+    run.lose_flight()
+    run.fire(0, "command")
+    deliver(run, 0, 1)
+    deliver(run, 1, 0)
+    run.fire(0, "command")
+    deliver(run, 0, 1)
+
+    with pytest.raises(Found, match="promises_kept") if fails else nullcontext():
+        run.fire(1, "restart")
+
+    assert len(run.states[1].view.log) == 1
+
+
 @pytest.mark.parametrize(
     ("snapshot", "terms", "reason"),
     [
@@ -147,3 +195,7 @@ def test_an_earlier_edition_only_warns_and_names_the_edition(edition, opt_out, w
     reasons = [run.reason for run in report.departures if run.property == "promises_kept"]
     assert not report.violations
     assert [reason.endswith("`promises` of edition 0.9 fails this") for reason in reasons] == [True] * warnings
+
+
+def test_a_scenario_can_expect_each_property_of_an_adapter():
+    assert {one.name for one in adapted(Durable).properties} <= {*ADAPTED_RAFT.invariants}
