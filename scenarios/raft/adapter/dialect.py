@@ -15,7 +15,6 @@ from checker.model.system import Bounds, EventKind, Message, State, System
 from checker.raft.adapter import RaftAdapter
 from checker.raft.adapter.faults import counts_writes, write_kinds
 from checker.raft.adapter.properties import server_of
-from checker.raft.adapter.replicas import replica_properties
 from checker.raft.adapter.settings import OUTSIDERS, required_settings
 from checker.raft.adapter.tick_lengths import why_untimed
 from checker.raft.adapter.trial import awaits_responses, overlaps_commands, sends_snapshots, writes_in_background
@@ -130,7 +129,7 @@ class AdaptedRaft(RaftDialect):
             events=(*events, PASS_TIME, *TICKS[1:], *PARTIAL_EVENTS),  # only the verb `event` selects an outcome
             budgets={**ANY_RAFT.budgets, **own.budgets},
             built=frozenset(built),
-        ).extended(invariants=(one.name for one in replica_properties(system.stepper.system)))
+        ).extended(invariants=(one.name for one in system.properties if one.name not in ADAPTED_RAFT.invariants))
 
     @classmethod
     def vocabulary_for(cls, system: System, path: str) -> Vocabulary:

@@ -12,7 +12,7 @@ from checker.raft.adapter.properties import promise_properties
 from checker.raft.simulation.witnesses import Witnesses
 from checker.runs.run import Found
 from examples import small_raft
-from scenarios.raft.adapter.vocabulary import ADAPTED_RAFT
+from scenarios.raft.adapter.dialect import AdaptedRaft
 from tests.differential.sampling import new_run, open_variant
 
 
@@ -197,5 +197,9 @@ def test_an_earlier_edition_only_warns_and_names_the_edition(edition, opt_out, w
     assert [reason.endswith("`promises` of edition 0.9 fails this") for reason in reasons] == [True] * warnings
 
 
-def test_a_scenario_can_expect_each_property_of_an_adapter():
-    assert {one.name for one in adapted(Durable).properties} <= {*ADAPTED_RAFT.invariants}
+@pytest.mark.parametrize(("edition", "is_known"), [("0.8", False), ("0.9", True)])
+@pytest.mark.parametrize("name", ["promises_kept", "monotonic_log_terms"])
+def test_a_scenario_can_expect_a_promise_only_where_it_is_checked(name, edition, is_known):
+    vocabulary = AdaptedRaft.vocabulary_of(adapted(Durable, edition=edition))
+
+    assert (name in vocabulary.invariants) == is_known
