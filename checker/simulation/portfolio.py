@@ -104,6 +104,9 @@ class RunPortfolio:
         self._recent.append(new)
         return new
 
+    def on_inconclusive_recovery(self) -> None:
+        """Note that the next run is the last one, and that all recovery checks so far have been inconclusive."""
+
     def core_coverage(self, sizes: Mapping[str, int], strategies: Collection[str]) -> CoreCoverage | None:
         """Return how far the `CORE` has come, if there is one. The arguments are about the runs of all workers.
 

@@ -337,6 +337,8 @@ class Sampler:
             return False
         number, own = self._begun, self._own
         self._begun += 1
+        if self._begun == self._most_runs and own.inconclusive and not own.recoveries:
+            self._portfolio.on_inconclusive_recovery()
         recipe = self._portfolio.next(number, is_audited=_is_audited(number), needs_recovery=self._owes_timed_check)
         variant, has_failed = self._variants[recipe.variation], False
         mode = Mode.FAST if self._triage.false_alarms < MOST_FALSE_ALARMS else Mode.LIVE

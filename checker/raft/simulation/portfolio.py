@@ -82,6 +82,7 @@ class RaftPortfolio(RunPortfolio):
         self.core = _rotated([plan for plan in core if not self._lack(plan)], seed)
         self._core_begun = self._plans_begun = self._number = 0
         self._core_lead = 0.0  # the events by which the core is ahead of its share
+        self._wants_scenario = False
         self._situations = Situations(guide)
         self._sampled_sizes: set[int] = set()  # a new size is always kept, or a short search would miss the small ones
         self._spent = {name: 0.0 for name in USUAL_EVENTS if name != CORE and (name != SCENARIOS or self.plans)}
@@ -105,7 +106,13 @@ class RaftPortfolio(RunPortfolio):
 
         return recipe._replace(make_strategy=make_strategy)
 
+    def on_inconclusive_recovery(self) -> None:
+        """Take a scenario. Random runs can crash a majority for good, and most plans of the core have no such check."""
+        self._wants_scenario = bool(self.plans)
+
     def _next_strategy(self) -> str:
+        if self._wants_scenario:
+            return SCENARIOS
         has_core = self._core_begun < len(self.core)
         if has_core and self._core_lead <= 0:
             return CORE
