@@ -56,6 +56,10 @@ class WriteFaults:
     def _draws(self, budget: str | None) -> bool:
         return self._run.may_spend(budget) and self._run.random.random() < SWARM_RATE
 
+    def _counts_writes(self) -> bool:
+        """Check whether the system counts its own writes. Else each one is a background event."""
+        return any(kinds[-1].name in self._run.rules.kinds for kinds in SEARCHED_FAULTS.values())
+
     def _is_late(self) -> bool:
         return self._has_late_writes and self._run.random.random() < LATE_RATE
 
@@ -73,7 +77,7 @@ class WriteFaults:
     def aim(self, actor: int, fault: str, *, restarts: bool = True) -> None:
         """Let *fault* come at one of the next writes of *actor*. With *restarts*, a restart follows a crash at once."""
         run = self._run
-        if any(kinds[-1].name in run.rules.kinds for kinds in SEARCHED_FAULTS.values()):  # the system counts its writes
+        if self._counts_writes():
             kinds, outage = SEARCHED_FAULTS[fault], SEARCHED_FAULTS[POWER_FAILURE][0]
             if fault == CRASH and outage.name in run.rules.kinds and is_searched(run.rules.space, outage):
                 kinds += SEARCHED_FAULTS[POWER_FAILURE]
@@ -82,6 +86,13 @@ class WriteFaults:
             is_late = restarts and self._is_late()  # a plan crashes a server within the next few steps
             distance = int(LONGEST_DISTANCE ** run.random.random()) if is_late else run.random.choice(DISTANCES)
             self._aimed[actor] = fault, distance, restarts
+
+    def fail_next(self, actor: int) -> None:
+        """Let the next write of *actor* fail."""
+        if self._counts_writes():
+            self._run.fire(actor, FAIL_WRITE)
+        else:
+            self._aimed[actor] = FAIL, 1, False
 
     def aim_anywhere(self) -> None:
         """Aim a random fault at a random actor."""

@@ -57,6 +57,19 @@ class IgnoresWriteErrors(Durable):
             super().store(text)
 
 
+class LosesItsTimer(Durable):
+    """An error in a tick ends the loop that ticks, and not the process."""
+
+    is_ticking = True
+
+    def tick(self):
+        try:
+            if self.is_ticking:
+                super().tick()
+        except OSError:
+            self.is_ticking, self.saved = False, None
+
+
 class TruncatesByClearing(Durable):
     def on_append(self, sender, index, log_term, entries, commit):
         if entries and self.log[index : index + 1] not in ([], entries[:1]):
@@ -97,6 +110,7 @@ tears_its_vote = durable, adapt(TearsItsVote)
 sends_before_it_stores = durable, adapt(SendsBeforeItStores)
 rewrites_in_place = durable, adapt(RewritesInPlace)
 ignores_write_errors = durable, adapt(IgnoresWriteErrors)
+loses_its_timer = durable, adapt(LosesItsTimer)
 truncates_by_clearing = durable, adapt(TruncatesByClearing)
 keeps_its_timer_on_a_vote = durable, adapt(KeepsItsTimerOnAVote)
 appends_as_a_candidate = durable, adapt(AppendsAsACandidate)

@@ -10,9 +10,10 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import Final
 
+from checker.model.write_faults import FAIL
 from checker.raft.simulation.guide import UP_TO_A_COMMAND
 from checker.raft.simulation.hints import RaftHints
-from checker.raft.simulation.plans.plan import RunPlan, conformance_plans
+from checker.raft.simulation.plans.plan import PlanStep, RunPlan, conformance_plans
 from checker.raft.simulation.plans.runner import PlanRunner
 from checker.runs.run import Run
 from checker.simulation.recovery import ALL_DEMANDS, FaultEnding
@@ -53,7 +54,7 @@ FIGURE_2: Final[Mapping[str, str]] = {
     "retrying AppendEntries": "persistence/follower_catches_up_after_a_crash replication/long_conflict_is_removed",
     "adopting later terms": "elections/leader_yields_to_a_later_response",
     "conceding to a leader": "elections/candidate_concedes",
-    "repeated elections": "elections/everybody_stands",
+    "repeated elections": "elections/everybody_stands persistence/timer_outlives_a_failed_write",
 }
 """The scenarios of the conformance suite for each clause."""
 EXTENSIONS: Final[Mapping[str, str]] = {
@@ -84,6 +85,7 @@ _WITH_RECOVERY: Final = """
     persistence/majority_restarts_alone"""
 DEMANDS: Final[Mapping[str, int]] = {
     **dict.fromkeys(_WITH_RECOVERY.split(), UP_TO_A_COMMAND),
+    "persistence/timer_outlives_a_failed_write": ALL_DEMANDS,
     "prevote/returning_server_does_not_disrupt": ALL_DEMANDS,
     "transfer/transfer_to_a_lagging_follower": ALL_DEMANDS,
 }
@@ -98,6 +100,13 @@ class CoreRunner(PlanRunner):
     def __init__(self, guide: RaftHints, run: Run, *, plan: RunPlan) -> None:
         super().__init__(guide, run, plan=plan, is_randomized=False)
         self.checks_recovery = plan.name in DEMANDS
+
+    def aim(self, step: PlanStep) -> None:
+        """Let the first write fail. A later one may lie beyond the plan, which runs only once."""
+        if step.argument == FAIL:
+            self.write_faults.fail_next(step.servers[0])
+        else:
+            super().aim(step)
 
     def adjust_ending(self, ending: FaultEnding) -> FaultEnding:
         """Make the same demands with every seed. The old messages are lost, as they are when a scenario heals."""
