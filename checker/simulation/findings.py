@@ -25,8 +25,7 @@ from checker.model.state_space import (
 from checker.model.system import Bounds
 from checker.search.confirm import CounterexampleReplay
 from checker.search.report import Counterexample, Witness
-from checker.simulation import RECOVERS
-from checker.simulation.guide import guide_of
+from checker.simulation.guide import HistoryRule, guide_of
 from checker.simulation.shrink import Finding, Symptom, confirming
 from checker.simulation.variants import SimulationConfig
 from checker.traces.replay import Properties, replay_in_space
@@ -76,12 +75,15 @@ def counterexample_of(config: SimulationConfig, finding: Finding) -> Counterexam
     """Return the counterexample of *finding*. Its space has the variant of the system that the run has drawn."""
     config = config.varied(finding.variation)
     space, properties = _space_of(config.space, finding.actions), config.properties
-    if finding.stuck is not None:
+    is_rule = finding.is_warning and finding.stuck is None and not config.is_user_property(finding.name)
+    named = [one for one in guide_of(space.system).warnings if one.name == finding.name] if is_rule else []
+    rules = [one for one in named if not isinstance(one, HistoryRule)]
+    if finding.stuck is not None or rules != named:
         with confirming(finding.name):
-            found = _stuck_run(evolve(space, monitors=(), step_rules=()), finding)
+            found = _unchecked_run(evolve(space, monitors=(), step_rules=()), finding)
     else:
-        if finding.is_warning and not config.is_user_property(finding.name):
-            properties = Properties.by_shape(one for one in guide_of(space.system).warnings if one.name == finding.name)
+        if is_rule:
+            properties = Properties.by_shape(rules)
             space = evolve(space, monitors=properties.monitors, step_rules=properties.step_rules)
         discovery = Discovery(finding.name, 0, None, finding.reason, depth=1)
         with confirming(finding.name):
@@ -115,16 +117,16 @@ def witness_of(config: SimulationConfig, finding: Finding) -> Witness:
     return replay.witness(Discovery(finding.name, 0, None, None, depth=1), finding.actions)
 
 
-def _stuck_run(space: StateSpace, finding: Finding) -> Counterexample:
-    assert finding.stuck is not None, "the caller has looked"
-    run = replay_in_space(space, Properties(), finding.actions)
-    run = evolve(run, violation=Violation(RECOVERS, finding.reason, len(run.transitions)))
-    about = {"network": space.network, FAULTS_END: str(finding.calm_from), **finding.stuck.about}
+def _unchecked_run(space: StateSpace, finding: Finding) -> Counterexample:
+    """Return the counterexample of a hang or a `HistoryRule`. No property shows those, so the shrinker has judged."""
+    stuck, run = finding.stuck, replay_in_space(space, Properties(), finding.actions)
+    run = evolve(run, violation=Violation(finding.name, finding.reason, len(run.transitions)))
+    about = {"network": space.network, **({FAULTS_END: str(finding.calm_from), **stuck.about} if stuck else {})}
     trace = evolve(
-        run.trace(f"{RECOVERS}: {finding.reason}", about),
-        loop=finding.stuck.loop[0] if finding.stuck.is_endless else None,
+        run.trace(f"{finding.name}: {finding.reason}", about),
+        loop=stuck.loop[0] if stuck and stuck.is_endless else None,
     )
-    return Counterexample(RECOVERS, finding.reason, run.schedule, trace, space, None)
+    return Counterexample(finding.name, finding.reason, run.schedule, trace, space, None)
 
 
 def _space_of(space: StateSpace, actions: Sequence[Action]) -> StateSpace:

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Callable, Collection, Mapping, Sequence
 from pkgutil import resolve_name
 from random import Random
-from typing import Any
+from typing import Any, TypeAlias
 
 from attrs import field, frozen
 
@@ -53,13 +53,27 @@ class FoundAtDemand(Found):
         self.condition = condition
 
 
+@frozen
+class HistoryRule:
+    """A warning that depends on which move has sent each message, so that no property can check it.
+
+    watch: follows a run, and reports the name and the reason of each broken rule. Several rules may share one.
+    """
+
+    name: str
+    watch: Callable[[Run, Callable[[str, str], None]], object]
+
+
+WarningRule: TypeAlias = StepRule | Monitor | HistoryRule
+
+
 class Guide(Hints):
     """Steers the search of a system, and judges its runs.
 
     tests_recovery: `recovery_problem` can tell whether the system recovers.
     measures_times: a recovery check can measure how long it takes, so a report says if none has.
     warnings: rules whose violation is only a warning. Those in `looking_ahead` need states that stay valid. Unlike a
-        step rule, a monitor is no part of the signature of a later failure.
+        step rule, the others are no part of the signature of a later failure.
     portfolio: names a subclass of `RunPortfolio` as `module:Class`, if the system has several strategies.
     shrinker: names a subclass of `Shrinker` in the same way, if single moves must not be left out.
     has_exhaustive_part: every order of events is legal, so exhaustive searches take turns with the runs.
@@ -73,7 +87,7 @@ class Guide(Hints):
 
     tests_recovery = shows_earlier_states = False
     measures_times = True
-    warnings: Sequence[StepRule | Monitor] = ()
+    warnings: Sequence[WarningRule] = ()
     looking_ahead: Collection[str] = ()
     portfolio = shrinker = ""
     has_exhaustive_part = begins_with_short_runs = True

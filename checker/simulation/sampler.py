@@ -24,7 +24,7 @@ from checker.model.environment import seed_kind
 from checker.model.lanes import Lanes, set_urgent
 from checker.model.live import StaleState, TimeIsUp
 from checker.model.network import FAULT_EVENTS
-from checker.model.properties import Monitor, StepRule
+from checker.model.properties import StepRule
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT
 from checker.objects.ground.line_coverage import LineCoverage
 from checker.objects.ground.redirects import original
@@ -38,7 +38,7 @@ from checker.search.facts import CoreCoverage
 from checker.search.strategy import SHRINK_TIME_S
 from checker.simulation import RECOVERS
 from checker.simulation.costs import audit_factor
-from checker.simulation.guide import FoundAtDemand, Guide, Inconclusive
+from checker.simulation.guide import FoundAtDemand, Guide, Inconclusive, WarningRule
 from checker.simulation.portfolio import CORE, Recipe, portfolio_of
 from checker.simulation.shrink import SLOT, Finding, PendingFailure, watch_rules
 from checker.simulation.strategy import RandomStrategy
@@ -449,7 +449,7 @@ class Sampler:
     def _watch_warnings(
         self, blank: PendingFailure, run: Run, *, may_look_ahead: bool, is_pursuit: bool = False
     ) -> None:
-        def on_broken(rule: StepRule | Monitor, reason: str) -> None:
+        def on_broken(rule: WarningRule, reason: str) -> None:
             variant, moves = blank.variant, tuple(run.moves)
             # Few runs check the rules that look ahead, so they would split buckets.
             if isinstance(rule, StepRule) and rule.name not in variant.guide.looking_ahead:
@@ -460,7 +460,7 @@ class Sampler:
             self._portfolio.on_broken_rule(rule.name, variant.variation, run, is_alone=is_alone)
             self._pending.append(evolve(blank, name=rule.name, reason=reason, moves=moves, rule=rule))
 
-        watch_rules(blank.variant, run, on_broken, may_look_ahead=may_look_ahead)
+        watch_rules(blank.variant, run, on_broken, may_look_ahead=may_look_ahead, has_history=not is_pursuit)
 
     def _test_recovery(self, blank: PendingFailure, strategy: RandomStrategy, *, is_last: bool) -> None:
         """End the faults for a while, or for good. Raise RunEnds if the run should not go on after that."""

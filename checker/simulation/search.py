@@ -44,6 +44,7 @@ from checker.search.report import Counterexample, Report, SometimesResult, Verdi
 from checker.search.strategy import Unbounded
 from checker.simulation.alarm import Alarm
 from checker.simulation.findings import Confirmations, labelled, witness_of
+from checker.simulation.guide import HistoryRule
 from checker.simulation.report import SampledReport, Sampling
 from checker.simulation.rounds import Explore, Rounds
 from checker.simulation.sampler import Sampler, Tally, Task
@@ -497,6 +498,8 @@ class _UnboundedSearch:
         if violations and self._problem.stop_at_first:
             return ()
         shown = {name for found in violations for name in (found.property, *found.signature().rules)}
+        if violations:  # they may be the witnesses of these rules, which are no part of a signature
+            shown |= {rule.name for rule in self._guide.warnings if isinstance(rule, HistoryRule)}
         warnings = (finding for finding in tally.findings if finding.is_warning)
         return self._confirmed([finding for finding in warnings if finding.stuck or finding.name not in shown])
 

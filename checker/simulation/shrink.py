@@ -40,7 +40,7 @@ from checker.search.confirm import FOUND_BY_COMPARING
 from checker.search.strategy import SHRINK_TIME_S
 from checker.simulation import RECOVERS
 from checker.simulation.costs import STARTING_COST, STEPPED_FACTOR_ON_THREADS, move_cost
-from checker.simulation.guide import Inconclusive, Stuck
+from checker.simulation.guide import HistoryRule, Inconclusive, Stuck, WarningRule
 from checker.simulation.recovery import FaultEnding
 from checker.simulation.variants import Mode, Variant, Variants, Variation
 from checker.traces.signature import Signature, text_of_rules
@@ -80,7 +80,7 @@ class PendingFailure:
     ending: Any = None
     stuck: Stuck | None = None
     check_moves: int = 0  # that the failing recovery check has taken
-    rule: StepRule | Monitor | None = None
+    rule: WarningRule | None = None
     mode: Mode = Mode.FAST  # in which it was found
     strategy: str = ""  # that chose the moves
     broken_rules: list[str] = Factory(list)  # in order; the run appends to it
@@ -204,12 +204,21 @@ def _is_other_size(variant: Variant, name: str) -> bool:
 
 
 def watch_rules(
-    variant: Variant, run: Run, on_broken: Callable[[StepRule | Monitor, str], None], *, may_look_ahead: bool
+    variant: Variant,
+    run: Run,
+    on_broken: Callable[[WarningRule, str], None],
+    *,
+    may_look_ahead: bool,
+    has_history: bool,
 ) -> None:
-    """Check the guide's rules after each step of *run*, each until the run has broken it."""
+    """Check the guide's rules after each step of *run*, each until the run has broken it.
+
+    A `HistoryRule` slows down every step, so it needs *has_history*.
+    """
     at_risk = variant.guide.warnings_at_risk
     given = variant.config.properties.names
-    rules = {rule.name: rule for rule in variant.guide.warnings if rule.name not in given}
+    warnings = [rule for rule in variant.guide.warnings if rule.name not in given]
+    rules = {rule.name: rule for rule in warnings if not isinstance(rule, HistoryRule)}
     checks = {name: _check_of(rule) for name, rule in rules.items()}
     looking_ahead = variant.guide.looking_ahead if may_look_ahead and run.can_fork else ()
 
@@ -220,6 +229,9 @@ def watch_rules(
                 on_broken(rules.pop(name), str(reason))
 
     run.on_step = on_step if rules else None
+    historic = {rule.name: rule for rule in warnings if has_history and isinstance(rule, HistoryRule)}
+    for watch in dict.fromkeys(rule.watch for rule in historic.values()):
+        watch(run, lambda name, reason: on_broken(historic[name], reason) if name in historic else None)
 
 
 def _check_of(rule: StepRule | Monitor) -> Callable[[ActorId, State, Event, Step], object]:
@@ -588,7 +600,7 @@ class Shrinker:
         pending, variant = self.pending, self._variant
         run = self._new_run(mode)
 
-        def on_broken(rule: StepRule | Monitor, reason: str) -> None:
+        def on_broken(rule: WarningRule, reason: str) -> None:
             if moves is pending.moves and variant is pending.variant:
                 self._broken_rules.add(rule.name)
             # A run that breaks a further rule may fail through another bug, and would hide this one.
@@ -599,7 +611,8 @@ class Shrinker:
         if changes is not None:
             run.on_step = lambda _actor, before, _event, step: changes.append(variant.guide.has_effect(before, step))
         elif mode is pending.mode or pending.rule is not None:
-            watch_rules(variant, run, on_broken, may_look_ahead=pending.name in variant.guide.looking_ahead)
+            looks_ahead, has_history = pending.name in variant.guide.looking_ahead, type(pending.rule) is HistoryRule
+            watch_rules(variant, run, on_broken, may_look_ahead=looks_ahead, has_history=has_history)
         try:
             run.begin()
             for move in moves:

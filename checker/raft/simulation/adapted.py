@@ -37,6 +37,7 @@ from checker.raft.features import (
     PASS_TIME,
 )
 from checker.raft.habits import HABITS
+from checker.raft.simulation.causal_past import causal_rules
 from checker.raft.simulation.guide import RaftGuide
 from checker.raft.simulation.hints import SPLIT_VOTES
 from checker.raft.simulation.leader_terms import freshness
@@ -66,7 +67,8 @@ class AdapterGuide(RaftGuide):
         self._raft, self._features, stepper = raft, raft.features, raft.stepper
         self.background, self.looking_ahead = raft.background_kinds, raft.rules_about_crashes
         promises = () if PROMISES in edition_of(raft).opt_ins else raft._promises
-        self.warnings, self._warned_promises = (*raft.rules, *promises), [one.name for one in promises]
+        self.warnings = *raft.rules, *promises, *causal_rules(self)
+        self._warned_promises = [one.name for one in promises]
         self._forgetting, self._giving_up = stepper.expiry(EXPIRE_LEADER), stepper.expiry(EXPIRE_TRANSFER)
         self._has_expire = self._forgetting in stepper.events
         # Without the event, forgetting a leader means looking ahead, which is slow. Only these features need it.

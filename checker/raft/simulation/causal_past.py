@@ -8,6 +8,7 @@ index. They are no verdicts, because a Raft may have other quorums: `witnesses.p
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
 from typing import Final, NamedTuple
 
 from checker.model.system import Event, State, Step
@@ -17,6 +18,7 @@ from checker.raft.simulation.leader_terms import freshness
 from checker.raft.view import LEADER, ServerView, has_majority
 from checker.runs.moves import DISCONNECT, ENVIRONMENT, Move
 from checker.runs.run import Run
+from checker.simulation.guide import HistoryRule
 from raftframe import Entry
 
 INFORMED_ELECTION: Final = "informed_election"
@@ -25,6 +27,12 @@ INFORMED_COMMIT: Final = "informed_commit"
 """A server that commits an entry first has heard of a majority that stores it."""
 FINAL_COMMIT: Final = "final_commit"
 """No server that lacks a committed entry has a log with which it can win an election (§5.4.2)."""
+
+
+def causal_rules(guide: RaftHints) -> list[HistoryRule]:
+    """Return the three rules, which share one `CausalWatch` in each run."""
+    watch = partial(CausalWatch, guide)
+    return [HistoryRule(name, watch) for name in (INFORMED_ELECTION, INFORMED_COMMIT, FINAL_COMMIT)]
 
 
 def causal_past(moves: Sequence[Move]) -> list[Move]:
@@ -65,10 +73,10 @@ class _Heard(NamedTuple):
 class CausalWatch:
     """Keeps a vector clock for each server of *run*, with a view in each entry. It is the fast twin of `causal_past`.
 
-    *on_broken* gets each rule once, directly after the step that breaks it.
+    *on_broken* gets each rule once, with a reason, directly after the step that breaks it.
     """
 
-    def __init__(self, guide: RaftHints, run: Run, on_broken: Callable[[str], None]) -> None:
+    def __init__(self, guide: RaftHints, run: Run, on_broken: Callable[[str, str], None]) -> None:
         self._guide, self._run, self._on_broken = guide, run, on_broken
         first = tuple(_Heard(0, view, view.commit) for view in map(guide.view, run.states))
         self.clocks = [first] * len(first)
@@ -87,33 +95,39 @@ class CausalWatch:
         now = _Heard(self._run.step_count, view, max(own.commit, view.commit))
         self.clocks[server] = self._sent[move.number] = (*clock[:server], now, *clock[server + 1 :])
         if view is not own.view:
-            for rule in self._broken_rules(server, own.view, max(heard.commit for heard in clock)):
+            for rule, reason in self._broken_rules(server, own.view, max(heard.commit for heard in clock)):
                 if rule not in self._broken:
                     self._broken.add(rule)
-                    self._on_broken(rule)
+                    self._on_broken(rule, reason)
         if self._on_step is not None:
             self._on_step(server, before, event, step)
 
-    def _broken_rules(self, server: int, then: ServerView, known_commit: int) -> Iterator[str]:
+    def _broken_rules(self, server: int, then: ServerView, known_commit: int) -> Iterator[tuple[str, str]]:
         guide, past = self._guide, [heard.view for heard in self.clocks[server]]
-        now = past[server]
+        now, name = past[server], guide.reader.names[server]
         if now.role == LEADER and (then.role, then.term) != (LEADER, now.term):
             reached = (one for one, view in enumerate(past) if view.term >= now.term)
             if not _is_majority(guide, reached, then, now):
-                yield INFORMED_ELECTION
+                yield INFORMED_ELECTION, f"{name} wins term {now.term} before it has heard of a majority in that term"
         if is_first := known_commit < now.commit and now.commit in now.log:
             self._committed = committed = now.commit, now.log.at(now.commit)
             holders = (one for one, view in enumerate(past) if may_hold(view.log, *committed))
             if not _is_majority(guide, holders, then, now):
-                yield INFORMED_COMMIT
-            elif self._can_be_lost(past):
-                yield FINAL_COMMIT
-        if (is_first or now.log is not then.log) and self._can_be_lost([*map(guide.view, self._run.states)]):
-            yield FINAL_COMMIT
+                yield (
+                    INFORMED_COMMIT,
+                    f"{name} commits entry {now.commit} before it knows that a majority stores it",
+                )
+            else:
+                yield from self._losses(past)
+        if is_first or now.log is not then.log:
+            yield from self._losses([*map(guide.view, self._run.states)])
 
-    def _can_be_lost(self, views: Sequence[ServerView]) -> bool:
-        """Check whether a server without the last committed entry can win. That needs equal members everywhere."""
+    def _losses(self, views: Sequence[ServerView]) -> Iterator[tuple[str, str]]:
+        """Break FINAL_COMMIT if a server without the last committed entry can win. That needs equal members."""
         if (committed := self._committed) is None or any(view.members != views[0].members for view in views):
-            return False
+            return
         lacking = {one for one, view in enumerate(views) if not may_hold(view.log, *committed)}
-        return bool(lacking) and any(server in lacking for server, _ in electable(self._guide, views))
+        for server, _ in electable(self._guide, views) if lacking else ():
+            if server in lacking:
+                name = self._guide.reader.names[server]
+                yield FINAL_COMMIT, f"entry {committed[0]} is committed while {name} could win an election without it"

@@ -20,7 +20,6 @@ from typing import Any, Final
 from checker.advice import IN_SERVER
 from checker.raft.adapter.settings import OUTSIDERS
 from checker.raft.adapter.system import RaftAdapter
-from checker.raft.simulation.causal_past import CausalWatch
 from checker.raft.simulation.hints import RaftHints
 from checker.raft.simulation.insertions import BurstInserter
 from checker.raft.simulation.plain import OverlapStrategy, PlainStrategy
@@ -98,8 +97,6 @@ class RaftPortfolio(RunPortfolio):
         is_exact = recipe.strategy == CORE or (recipe.strategy == SCENARIOS and self._plans_begun <= len(self.plans))
 
         def make_strategy(guide: RaftHints, run: Run) -> RandomStrategy:
-            if guide.warnings and not recipe.is_pursuit:  # the built-in Raft has properties for its own fields
-                CausalWatch(guide, run, lambda rule: self._witnesses.add(rule, recipe.variation, run.moves))
             if not recipe.has_prefix:
                 SituationWatch(guide, run, self._situations, recipe.variation, may_read=not is_exact)
             return recipe.make_strategy(guide, run)

@@ -2,13 +2,16 @@
 
 from contextlib import suppress
 from functools import partial
+from unittest.mock import patch
 
 import pytest
 
 from checker import RaftAdapter, Unbounded, check
+from checker.raft.simulation import portfolio
 from checker.raft.simulation.causal_past import CausalWatch, causal_past
 from checker.raft.simulation.leader_terms import LeaderTermStrategy
 from checker.raft.simulation.plans.plan import PlanStep, RunPlan
+from checker.raft.simulation.witnesses import Witnesses
 from checker.runs.replaying import repeat_move
 from checker.runs.run import RunEnds
 from examples import small_raft
@@ -97,6 +100,21 @@ def test_a_legal_variation_has_no_witness():
     assert violations_of(raft, [HEARTBEAT]) == {}
 
 
+def test_a_rule_of_the_causal_past_without_a_witness_is_a_warning_with_a_trace():
+    raft = adapted(CreditsEveryFollower, servers=5)
+
+    with (
+        patch.object(portfolio, "core_plans", lambda _: [COMMAND]),
+        patch.object(Witnesses, "add", lambda *_: None),
+    ):
+        report = check(raft, strategy=Unbounded(runs=1))
+
+    [warning] = [one for one in report.departures if one.property == "informed_commit"]
+    assert report.violations == ()
+    assert warning.reason == "s1 commits entry 1 before it knows that a majority stores it"
+    assert warning.trace.violations[0].step == len(warning.trace.steps) <= 14
+
+
 def test_a_witness_is_shrunk_and_confirmed_like_any_other_run():
     report = check(adapted(ClearsItsVote, servers=3), strategy=Unbounded(runs=10))
 
@@ -110,7 +128,7 @@ def test_a_witness_is_shrunk_and_confirmed_like_any_other_run():
 def test_a_replay_of_the_causal_past_has_the_views_of_the_vector_clock(seed, network):
     variant = open_variant(adapted(small_raft.Server, network=network), network=network)
     run, broken = new_run(variant, seed), []
-    watch = CausalWatch(variant.guide, run, broken.append)
+    watch = CausalWatch(variant.guide, run, lambda rule, _reason: broken.append(rule))
     with suppress(RunEnds):
         LeaderTermStrategy(variant.guide, run).take_phases(4)
     moves = [*run.moves]
