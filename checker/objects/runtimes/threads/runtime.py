@@ -292,8 +292,10 @@ def _is_main_beside_others(scheduler: Scheduler) -> bool:
 
 
 def _sleep(node: Node, seconds: float) -> None:
+    """Do `Node.sleep`. If only jobs have threads, it takes no further step in a handler, as without them."""
     scheduler = node.memory.runtime
-    if type(scheduler) is Scheduler and scheduler.is_threaded and scheduler.current is not None:
+    thread = scheduler.current if type(scheduler) is Scheduler and scheduler.is_threaded else None
+    if thread is not None and (thread.thread is not None or not scheduler.step.has_serial_handlers):
         primitives.sleep(scheduler, max(0.0, seconds))
     else:
         node.advance(seconds)

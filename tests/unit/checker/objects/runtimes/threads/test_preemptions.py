@@ -182,6 +182,30 @@ def test_handlers_stay_serial_when_only_jobs_have_threads():
     assert check(system, properties=[adds_up], bounds=Bounds({"order": 2})).verdict == "pass"
 
 
+@pytest.mark.parametrize("job_threads", [False, True])
+def test_an_event_that_ends_a_lease_takes_one_step_whether_or_not_jobs_have_threads(job_threads):
+    class Lease:
+        def __init__(self, node):
+            self.node, self.end_s = node, node.now + 5
+
+        async def save(self):
+            await asyncio.to_thread(len, "")
+
+    async def make(_name, node):
+        return Lease(node)
+
+    def expire(lease):
+        lease.node.sleep(5)
+        lease.end_s = None
+
+    system = ObjectSystem(["a"], make, events={"expire": expire, "save": Lease.save}, edition="0.8")
+    system = system.with_settings({"job_threads": job_threads})
+
+    step = system.step("a", system.initial("a"), Local("expire"))
+
+    assert step.state.end_s is None
+
+
 @pytest.mark.parametrize("options", [{"edition": "0.7"}, {"opt_out": ["preemptions"]}, {"interleave": "none"}])
 def test_without_the_opt_in_there_is_no_event_and_no_setting(options):
     system = shop(OnPool, **options)
