@@ -7,6 +7,7 @@ from benchmarks.killers.mutants import ALL_MUTANTS
 from checker.raft.adapter.builtin import adapt
 from checker.raft.simulation.plans.core import DEMANDS, EXTENSIONS, FIGURE_2, core_plans
 from raftframe import Options
+from tests.quality import storage_mutants
 from tests.unit.checker.raft.simulation.core_runs import failures_of, violations_of
 
 CLAUSES = {**FIGURE_2, **EXTENSIONS}
@@ -48,6 +49,7 @@ BREAKS = [  # Each row has a clause, a mutant that breaks it, and the options th
     ("repeated elections", "retries_in_the_same_term", {}),
     ("snapshots", "installs_every_snapshot", {"snapshots": True}),
     ("snapshots", "discards_a_longer_log", {"snapshots": True}),
+    ("snapshots", "rejects_entries_below_its_snapshot", {"snapshots": True}),
     ("membership", "changes_without_barrier", {"membership": True}),
     ("membership", "keeps_a_truncated_configuration", {"membership": True}),
     ("membership", "retires_too_early", {"membership": True}),
@@ -81,6 +83,14 @@ def test_the_plans_of_a_clause_fail_a_raft_that_breaks_it(clause, name, options)
     violations = violations_of(adapt(options, mixin=mutant.rules, edition="0.9"), CLAUSES[clause].split())
 
     assert violations.keys() - {"no_handler_error"}
+
+
+def test_the_core_fails_a_raft_whose_timer_ends_at_a_failed_write():
+    plans = ["persistence/timer_outlives_a_failed_write"]
+    correct, faulty = storage_mutants.loses_its_timer
+
+    assert violations_of(correct, plans) == {}
+    assert violations_of(faulty, plans).keys() == {"recovers"}
 
 
 @pytest.mark.parametrize("variant", VARIANTS)

@@ -61,7 +61,8 @@ EXTENSIONS: Final[Mapping[str, str]] = {
     "snapshots": """
         snapshots/compacted_voter snapshots/snapshot_has_the_term_of_its_entry snapshots/late_snapshot_below_a_snapshot
         snapshots/snapshot_overtakes_the_acknowledgements snapshots/entries_behind_a_conflicting_snapshot
-        snapshots/installed_snapshot_survives snapshots/snapshot_replaces_a_conflict""",
+        snapshots/installed_snapshot_survives snapshots/snapshot_replaces_a_conflict
+        snapshots/follower_compacts_unacknowledged_entries""",
     "membership": """
         membership/cut_off_leader_cannot_shrink membership/change_waits_for_an_entry_of_the_term
         membership/removed_server_does_not_count membership/undone_change_elects_nobody
@@ -82,7 +83,7 @@ _WITH_RECOVERY: Final = """
     persistence/follower_catches_up_after_a_crash replication/long_conflict_is_removed elections/candidate_concedes
     elections/leader_yields_to_a_later_response elections/everybody_stands snapshots/snapshot_replaces_a_conflict
     membership/leader_restarts_while_it_leaves prevote/refusal_brings_a_later_term
-    persistence/majority_restarts_alone"""
+    persistence/majority_restarts_alone snapshots/follower_compacts_unacknowledged_entries"""
 DEMANDS: Final[Mapping[str, int]] = {
     **dict.fromkeys(_WITH_RECOVERY.split(), UP_TO_A_COMMAND),
     "persistence/timer_outlives_a_failed_write": ALL_DEMANDS,
