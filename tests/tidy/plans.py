@@ -16,6 +16,7 @@ from checker.raft.deadlines import longest_wait
 from checker.raft.features import PASS_TIME
 from checker.raft.simulation.plans.conditions import FIELDS
 from checker.raft.simulation.plans.plan import CONFORMANCE_FILE, EACH_SETTING, PlanStep, RunPlan
+from checker.raft.view import DOWN
 from scenarios.language import terms, tree
 from scenarios.language.loaded import Instance
 from scenarios.language.loader import load
@@ -237,7 +238,8 @@ class _Compiler:
     def _condition_of_servers(self, condition: terms.Condition) -> list[Any]:
         match condition:
             case terms.RoleIs(servers=[server], role=role):
-                return _negated(["role", *self._servers(server), role], condition.negated)
+                shown = DOWN if role == "crashed" else role
+                return _negated(["role", *self._servers(server), shown], condition.negated)
             case raft.Has(stage="lacking"):
                 return ["not", ["or", *product(["stored"], self._servers(*condition.servers), condition.operations)]]
             case raft.Has(stage=stage):
