@@ -3,8 +3,6 @@
 A run samples its kinds of events with their weights, and its rates of delay and reordering. After each event it
 delivers all messages, or a few. It knows only that commands go to a leader, and that a cluster without one needs a
 timeout. So it reaches states that the other strategies avoid by design.
-
-`OverlapStrategy` is such a simulator with a slow network and busy clients.
 """
 
 from __future__ import annotations
@@ -25,15 +23,10 @@ DUPLICATES_RATE: Final = 1 / 3  # the old messages of a run include duplicates
 NO_CAMPAIGN_RATE: Final = 1 / 3  # a cluster without a leader gets any event, and not a timeout
 AT_LEADER_RATE: Final = 0.25  # an event that any server has is aimed at a leader
 OLD_MESSAGE_RATES: Final = (0.1, 0.5, 1.0)  # an old message arrives with the others
-OVERLAPPING_BUDGETS: Final = (1, 1, 2)  # of a run of overlapping requests, beside the commands
-OVERLAP_AT_LEADER_RATE: Final = 0.75  # in place of AT_LEADER_RATE, since most requests go to the leader
-ARRIVAL_RATES: Final = (0.2, 0.5)  # a message in flight arrives before the next of the overlapping requests
 
 
 class PlainStrategy(RaftStrategy):
     """Chooses the moves of one plain random run."""
-
-    _at_leader_rate = AT_LEADER_RATE
 
     def __init__(self, guide: RaftHints, run: Run) -> None:
         super().__init__(guide, run)
@@ -65,35 +58,7 @@ class PlainStrategy(RaftStrategy):
                 if self.chance(share) and run.deliver(packet):
                     self.work(packet.target)
         elif self.budgets[name]:
-            is_aimed = leaders and (name in AT_LEADERS or self.chance(self._at_leader_rate))
+            is_aimed = leaders and (name in AT_LEADERS or self.chance(AT_LEADER_RATE))
             self.begin_at(random.choice(leaders if is_aimed else self.actors), random.choice(self.budgets[name]))
         else:
             self.disconnect_any()
-
-
-class OverlapStrategy(PlainStrategy):
-    """Lets a few kinds of requests overlap at a stable leader, whose messages arrive in any order.
-
-    The other strategies mostly finish one exchange before the next begins. Here a request meets entries that are only
-    partly replicated, and followers that have not heard of the last commit.
-    """
-
-    _at_leader_rate = OVERLAP_AT_LEADER_RATE
-
-    def __init__(self, guide: RaftHints, run: Run) -> None:
-        super().__init__(guide, run)
-        others = self.random.choices(self.names, k=self.random.choice(OVERLAPPING_BUDGETS)) if self.names else []
-        self._bag = [name for name in ("commands", *others) if name in self.names] or self._bag
-        self._arrival_rate = self.random.choice(ARRIVAL_RATES)
-
-    def sample_fault_phases(self) -> Sequence[int]:
-        """Return the length of the run. It is short, because a backlog soon consists of outdated messages."""
-        return (self.random.choice((8, 16, 32)),)
-
-    def spread(self) -> None:
-        """Deliver some of the messages in flight, or all that it takes to get a leader."""
-        if not self.leaders():
-            self.drain(until=lambda: bool(self.leaders()))
-        for packet in self.shuffled(self.run.flight):
-            if self.chance(self._arrival_rate) and self.run.deliver_in_turn(packet):
-                self.work(packet.target)

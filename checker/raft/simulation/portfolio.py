@@ -22,7 +22,7 @@ from checker.raft.adapter.settings import OUTSIDERS
 from checker.raft.adapter.system import RaftAdapter
 from checker.raft.simulation.hints import RaftHints
 from checker.raft.simulation.insertions import BurstInserter
-from checker.raft.simulation.plain import OverlapStrategy, PlainStrategy
+from checker.raft.simulation.plain import PlainStrategy
 from checker.raft.simulation.plans.core import CoreRunner, core_plans, untried_clauses
 from checker.raft.simulation.plans.plan import EACH_SETTING, RunPlan, conformance_plans
 from checker.raft.simulation.plans.runner import PlanRunner
@@ -38,7 +38,7 @@ from checker.simulation.strategy import RandomStrategy
 from checker.simulation.variants import SimulationConfig, Variation
 
 SCENARIOS, TERMS, PLAIN, PLANS, PURSUIT = "scenarios", "leader terms", "plain random", "sampled plans", "pursuit"
-OVERLAPS, FAILOVERS = "overlapping requests", "failovers"  # failovers cut off one leader after another
+FAILOVERS = "failovers"  # they cut off one leader after another
 CORE_WEIGHT: Final = 3  # against all other strategies together
 USUAL_EVENTS: Final = {
     CORE: 50,
@@ -48,15 +48,14 @@ USUAL_EVENTS: Final = {
     PLANS: 150,
     PURSUIT: 150,
     AIMED: 150,
-    OVERLAPS: 100,
     TIMED: 400,
     FAILOVERS: 200,
 }
 """A run is charged so much until it ends. Otherwise all runs that begin together would have the same strategy."""
-LATE: Final = (OVERLAPS, TIMED, FAILOVERS, AIMED)
+LATE: Final = (TIMED, FAILOVERS, AIMED)
 """Their runs are long, have few faults, or need the counts of others. In the first runs, they have a lower weight."""
 FIRST_RUNS, LATE_WEIGHT = 100, 0.25
-_RANDOM: Final = (TERMS, PLAIN, PLANS, OVERLAPS, TIMED, FAILOVERS)
+_RANDOM: Final = (TERMS, PLAIN, PLANS, TIMED, FAILOVERS)
 BURST_RATE: Final = 0.5  # of the failovers, in place of inserted reads
 SMALL_CLUSTER_RATE: Final = 0.35  # a size below that is kept, and not sampled a second time
 FEW_VOTERS_RATE: Final = 0.15  # the setting `outsiders` may leave fewer voters than that
@@ -300,7 +299,6 @@ def _failovers(guide: RaftHints, run: Run) -> PlanRunner:
 
 _STRATEGIES: Final[dict[str, Callable[[RaftHints, Run], RandomStrategy]]] = {
     PLAIN: PlainStrategy,
-    OVERLAPS: OverlapStrategy,
     PLANS: _sampled_plan,
     TIMED: TimedRaftStrategy,
 }

@@ -8,14 +8,11 @@ from random import Random
 import pytest
 
 from benchmarks.corpus.catalog import PROGRAMS, CorpusProgram
-from benchmarks.planted_bugs import open_arguments
 from checker import Bounds, RaftAdapter, Unbounded, check, find_mutant
 from checker.raft.adapter import builtin
-from checker.raft.simulation.guide import RaftGuide
-from checker.raft.simulation.plain import OverlapStrategy
 from checker.raft.simulation.plans.plan import PlanStep, RunPlan, conformance_plans
 from checker.raft.simulation.plans.runner import PlanRunner
-from checker.raft.simulation.portfolio import FAILOVERS, OVERLAPS, PLAIN, PLANS, PURSUIT, SCENARIOS, TERMS
+from checker.raft.simulation.portfolio import FAILOVERS, PLAIN, PLANS, PURSUIT, SCENARIOS, TERMS
 from checker.raft.simulation.situations import AIMED
 from checker.runs.replaying import repeat_move
 from checker.runs.run import Found
@@ -58,20 +55,18 @@ def test_the_core_comes_first_and_leaves_a_turn_to_each_random_strategy():
         f"portable/{plan.name}" for plan in chooser.core
     ]
     assert [recipe.strategy for recipe in first[:2]] == [CORE, TERMS]
-    assert {recipe.strategy for recipe in first} >= {TERMS, PLAIN, PLANS, OVERLAPS, TIMED, FAILOVERS}
+    assert {recipe.strategy for recipe in first} >= {TERMS, PLAIN, PLANS, TIMED, FAILOVERS}
 
 
 def test_the_scenarios_come_next_and_then_the_strategies_take_turns():
     chooser = portfolio(small_raft.raft)
 
     first = take(chooser, len(chooser.core) * 4 // 3 + 2 * len(chooser.plans) + 20)
-    later = take(chooser, 700, first=len(first))
+    later = take(chooser, 600, first=len(first))
 
     assert {*scenarios_of(first)} == {f"portable/{plan.name}" for plan in chooser.plans}
     turns = Counter(recipe.strategy for recipe in later)
-    assert turns == pytest.approx(
-        dict.fromkeys((SCENARIOS, TERMS, PLAIN, PLANS, OVERLAPS, TIMED, FAILOVERS), 100), abs=3
-    )
+    assert turns == pytest.approx(dict.fromkeys((SCENARIOS, TERMS, PLAIN, PLANS, TIMED, FAILOVERS), 100), abs=3)
 
 
 def test_a_raft_gets_the_scenarios_of_its_features():
@@ -131,7 +126,7 @@ def test_all_strategies_honour_the_bounds_and_the_number_of_runs():
 
     strategies = report.sampling.strategies
     assert (report.verdict, report.sampling.sizes) == ("pass", (4,))
-    assert {*strategies} == {CORE, SCENARIOS, TERMS, PLAIN, PLANS, AIMED, OVERLAPS, TIMED, FAILOVERS}
+    assert {*strategies} == {CORE, SCENARIOS, TERMS, PLAIN, PLANS, AIMED, TIMED, FAILOVERS}
     assert sum(counts["runs"] for counts in strategies.values()) == 60
     assert sum(counts["events"] for counts in strategies.values()) == report.sampling.events
     assert not report.events.get("crash")
@@ -237,16 +232,6 @@ def test_a_failure_through_another_rule_does_not_end_the_pursuit_of_a_rule_alone
     chooser.on_end(chooser.recipe(PURSUIT, Random(0)), 100, has_failed=True)
 
     assert {recipe.subject for recipe in take(chooser, 100) if recipe.strategy == PURSUIT} == {"truncation"}
-
-
-def test_overlapping_requests_let_a_snapshot_meet_entries_that_are_partly_replicated(monkeypatch):
-    monkeypatch.setattr(RaftGuide, "portfolio", "")
-    monkeypatch.setattr(RaftGuide, "strategy", lambda guide, run: OverlapStrategy(guide, run))
-    arguments = open_arguments(find_mutant("discards_a_longer_log"), is_planted=True)
-
-    report = check(**arguments, strategy=Unbounded(runs=200, recovery=False))
-
-    assert report.violations[0].property in ("match_index_is_true", "commit_on_majority")
 
 
 class CommitsWhenElected(small_raft.Server):
