@@ -112,7 +112,9 @@ class CausalWatch:
         if is_first := known_commit < now.commit and now.commit in now.log:
             self._committed = committed = now.commit, now.log.at(now.commit)
             holders = (one for one, view in enumerate(past) if may_hold(view.log, *committed))
-            if not _is_majority(guide, holders, then, now):
+            # A step that appends several changes may commit by members that neither of its views shows.
+            has_hidden_members = now.members is not None and now.commit > then.log.last_index + 1
+            if not (has_hidden_members or _is_majority(guide, holders, then, now)):
                 yield (
                     INFORMED_COMMIT,
                     f"{name} commits entry {now.commit} before it knows that a majority stores it",

@@ -5,6 +5,7 @@ from functools import partial
 from unittest.mock import patch
 
 import pytest
+from attrs import evolve
 
 from checker import RaftAdapter, Unbounded, check
 from checker.raft.simulation import portfolio
@@ -15,6 +16,7 @@ from checker.raft.simulation.witnesses import Witnesses
 from checker.runs.replaying import repeat_move
 from checker.runs.run import RunEnds
 from examples import small_raft
+from raftframe import Entry, Log
 from tests.differential.sampling import new_run, open_variant
 
 from .core_runs import failures_of, violations_of
@@ -113,6 +115,18 @@ def test_a_rule_of_the_causal_past_without_a_witness_is_a_warning_with_a_trace()
     assert report.violations == ()
     assert warning.reason == "s1 commits entry 1 before it knows that a majority stores it"
     assert warning.trace.violations[0].step == len(warning.trace.steps) <= 14
+
+
+@pytest.mark.parametrize(("appended", "is_broken"), [(1, True), (2, False)])
+def test_a_step_with_several_membership_changes_may_commit_by_members_that_no_view_shows(appended, is_broken):
+    variant = open_variant(adapted(small_raft.Server, servers=3))
+    watch = CausalWatch(variant.guide, new_run(variant, 0), lambda *_: None)
+    heard, *others = watch.clocks[0]
+    then = evolve(heard.view, role="leader", term=1, members=("s1", "s2"))
+    now = evolve(then, log=Log([Entry(1, "change")] * appended), commit=appended, members=("s1", "s3"))
+    watch.clocks[0] = (heard._replace(view=now), *others)
+
+    assert ("informed_commit" in dict(watch._broken_rules(0, then, 0))) == is_broken
 
 
 def test_a_witness_is_shrunk_and_confirmed_like_any_other_run():
