@@ -56,12 +56,20 @@ def reader_of(kind: type) -> Callable[[Any], Contents] | None:
     return None
 
 
+def coroutine_of(task: Any) -> Any:
+    """Return the coroutine of *task*, or None if it is a plain future or was never initialised.
+
+    On such a task, `get_coro` of Python 3.11 follows a null pointer, which kills the process.
+    """
+    return getattr(task, "_coro", None)
+
+
 def frames_of_task(task: Any) -> Iterator[tuple[Any, types.FrameType, Any]]:
     """Yield each coroutine in which *task* waits, the outermost first, with its frame and what it waits for.
 
     Of a task that runs, yield only the outermost one. Of a plain future, yield nothing.
     """
-    thing = task.get_coro() if hasattr(task, "get_coro") else None
+    thing = coroutine_of(task)
     while thing is not None:
         inner = gc.get_referents(thing)[0] if type(thing).__name__ in _WRAPPERS else None
         if (prefix := _SUSPENDED.get(type(thing))) and (frame := getattr(thing, f"{prefix}_frame")):
@@ -113,7 +121,7 @@ def _read_task(task: Any) -> Contents:
         return state
     context = [one for one in gc.get_referents(task) if type(one) is contextvars.Context]
     waits = task._must_cancel, task.cancelling(), task._fut_waiter
-    return Contents((*state.parts, task.get_name(), task.get_coro(), *waits, *context[:1]))
+    return Contents((*state.parts, task.get_name(), coroutine_of(task), *waits, *context[:1]))
 
 
 def _read_context(context: contextvars.Context) -> Contents:

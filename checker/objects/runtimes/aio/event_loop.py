@@ -26,6 +26,7 @@ from checker.objects.ground.choices import Unfinished, option_texts
 from checker.objects.ground.clock import NEVER_S, Instant
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.ground.redirects import RUNNING
+from checker.objects.memory.awaitables import coroutine_of
 from checker.objects.runtimes.aio.executors import AWAIT_GAP, Threads
 from checker.objects.runtimes.aio.failed_tasks import can_be_awaited
 from checker.objects.runtimes.aio.loop_network import LoopNetwork
@@ -85,11 +86,12 @@ class NumberedTask(asyncio.Task[Any]):
 
     def __init__(self, loop: VirtualLoop, coroutine: Any, **named: Any) -> None:
         self._number, self._title = next(loop.node.numbers), str(getattr(coroutine, "__qualname__", "task"))
-        loop.tasks.add(self)  # first: an eager task begins to run in the next line
         try:
+            loop.tasks.add(self)  # first: an eager task begins to run in the next line
             super().__init__(coroutine, loop=loop, **named)
-        except (TypeError, RuntimeError):  # it is no coroutine, or the loop is closed
-            loop.tasks.discard(self)
+        except BaseException as error:  # The loop is closed, it is no coroutine, or a time limit ends the step here.
+            if isinstance(error, RuntimeError) or (coroutine_of(self) is None and not self.done()):
+                loop.tasks.discard(self)
             raise
 
     def __hash__(self) -> int:
@@ -352,7 +354,7 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
                     asyncio.tasks._unregister_task(task)
                     task._log_destroy_pending = False
                     with GUARD.unwinding():
-                        _close(task.get_coro())
+                        _close(coroutine_of(task))
 
     @contextmanager
     def _running(self) -> Iterator[None]:

@@ -16,6 +16,7 @@ from functools import lru_cache
 from typing import Any, Final
 
 from checker.objects.ground.libraries import is_service_module
+from checker.objects.memory.awaitables import coroutine_of
 from checker.objects.memory.paths import attributes, identity
 from checker.own_code import top_level
 
@@ -37,7 +38,7 @@ def can_be_awaited(failed: asyncio.Task[Any], running: Iterable[asyncio.Task[Any
     It can do so through its variables, through collections and iterators, through `gather` and the like, and through an
     attribute that its code awaits.
     """
-    found: list[Any] = [part for task in running for part in (task.get_coro(), task._callbacks)]
+    found: list[Any] = [part for task in running for part in (coroutine_of(task), task._callbacks)]
     if _leads_to(failed, found, set()):
         return True
     names = {name for thing in found if type(thing) is types.CoroutineType for name in _awaited_names(thing.cr_code)}

@@ -47,9 +47,34 @@ exec('''
     {}
 ''')
 thing, answers = work(1, 2, 3), []
-task = types.SimpleNamespace(get_coro=lambda: thing)
+task = types.SimpleNamespace(_coro=thing)
 (thing.asend(None) if hasattr(thing, "asend") else thing).send(None)
 print(set(answers), [frame.f_code.co_name for _, frame, _ in frames_of_task(task)])
+"""
+INTERRUPTED = """
+import asyncio, sys
+from checker import ObjectSystem
+from checker.model.live import TimeIsUp
+from checker.model.system import Local
+from checker.objects.runtimes.aio.event_loop import VirtualLoop
+def get_debug(loop):
+    if sys._getframe(1).f_code.co_qualname == "NumberedTask.__init__" and len(loop.tasks) > 1:
+        raise TimeIsUp
+    return False
+VirtualLoop.get_debug = get_debug
+class Node:
+    async def work(self):
+        try:
+            asyncio.create_task(asyncio.sleep(1))
+        except TimeIsUp:
+            print(len(asyncio.get_running_loop().tasks))
+system = ObjectSystem(["a"], lambda name, node: Node(), events={"work": Node.work})
+system.step("a", system.initial("a"), Local("work"))
+"""
+EMPTY = """
+import asyncio
+from checker.objects.memory.awaitables import frames_of_task
+print(list(frames_of_task(asyncio.Task.__new__(asyncio.Task))))
 """
 
 
@@ -72,3 +97,11 @@ def test_the_main_coroutine_of_a_program_starts_threads(tmp_path):
 )
 def test_only_a_suspended_frame_awaits_another(words):
     assert output_of(READ.format(*words)) == "{None} ['work', 'pause']"
+
+
+def test_a_loop_forgets_a_task_whose_creation_is_interrupted():
+    assert set(output_of(INTERRUPTED).split()) == {"1"}
+
+
+def test_a_task_without_a_coroutine_has_no_frames():
+    assert output_of(EMPTY) == "[]"
