@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import _thread
+import math
 import os
 import stat
 import sys
@@ -19,6 +20,7 @@ from checker.errors import UsageError
 ASSUMED_MEMORY: Final = 4 << 30  # bytes, if the system does not say
 FULL: Final = 0.8  # of a container's memory; the visited set can grow by the rest in one step
 LOOK_EVERY_S: Final = 0.05
+_TICKS_PER_S: Final = 100  # the unit of times in /proc
 
 
 def require_unix(feature: str) -> None:
@@ -133,6 +135,31 @@ def lock_file(file: IO[bytes]) -> None:
         import fcntl
 
         fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+
+
+class Stopwatch:
+    """Counts the `seconds` in which the process *pid*, or one *thread* of it, computes or is blocked.
+
+    A wait for a processor or a disk does not count, so the load of the machine makes no hang. Without the /proc of
+    Linux, all time counts.
+    """
+
+    def __init__(self, pid: int, thread: int | str = "*") -> None:
+        self.seconds = 0.0
+        self._threads, self._pattern = Path(f"/proc/{pid}/task"), f"{thread}/stat"
+        self._used_s = math.inf
+
+    def add(self, passed_s: float) -> float:
+        """Count a part of the *passed_s* since the last call, by the present state. Return the `seconds`."""
+        try:
+            rows = [file.read_bytes().rpartition(b")")[2].split() for file in self._threads.glob(self._pattern)]
+        except OSError:  # A thread has just ended, so the process is at work.
+            return self.seconds
+        if any(row[0] in b"RD" for row in rows):
+            before_s, self._used_s = self._used_s, sum(int(row[11]) + int(row[12]) for row in rows) / _TICKS_PER_S
+            passed_s = min(passed_s, max(0, self._used_s - before_s))
+        self.seconds += passed_s
+        return self.seconds
 
 
 def end_with_parent(parent: int) -> None:

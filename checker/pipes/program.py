@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Final
 
 from checker.errors import CannotCheckError, ProgramInterrupt
-from checker.machine import require_unix
+from checker.machine import Stopwatch, require_unix
 from checker.model.describing.source_lines import PythonLine
 from checker.model.describing.tracebacks import MOST_FRAMES, with_details, with_exception
 from checker.pipes.stacks import exception_in, exception_in_log
@@ -125,7 +125,7 @@ class Program:
             try:
                 unsent = unsent[os.write(self._input, unsent) :]
             except BlockingIOError:
-                if not _wait(self._can_write, self.timeout_s) and not _has_debugger(self.pid):
+                if not _wait(self._can_write, self.timeout_s, self.pid) and not _has_debugger(self.pid):
                     raise ProgramTimeoutError(f"the program has not read its input for {self.timeout_s:g} s") from None
             except BrokenPipeError:
                 raise self._ended() from None
@@ -142,7 +142,7 @@ class Program:
         data, chunk = bytearray(), b""
         while b"\n" not in chunk:
             left_s = deadline - time.monotonic()
-            if not _wait(self._can_read, left_s) or (left_s < -timeout_s and not data):
+            if not _wait(self._can_read, left_s, self.pid) or (left_s < -timeout_s and not data):
                 if _has_debugger(self.pid):
                     deadline = time.monotonic() + timeout_s
                     continue
@@ -244,11 +244,15 @@ def with_own_line(text: str, stack: str) -> str:
     return failure_text(text, "\n".join(lines[own:]))
 
 
-def _wait(ready: select.poll, timeout_s: float) -> bool:
-    """Check whether a pipe gets *ready* within *timeout_s*. Raise ProgramInterrupt if the user wants to stop."""
-    while not ready.poll(max(0.0, min(timeout_s, STOP_S)) * 1000):
-        timeout_s -= STOP_S
-        if timeout_s <= 0:
+def _wait(ready: select.poll, timeout_s: float, pid: int) -> bool:
+    """Check whether a pipe gets *ready* before the process *pid* has computed or been blocked for *timeout_s*.
+
+    Raise ProgramInterrupt if the user wants to stop.
+    """
+    part_s, watch = max(0.0, min(timeout_s, STOP_S)), None
+    while not ready.poll(part_s * 1000):
+        watch = watch or Stopwatch(pid)  # Most answers come sooner than it is made.
+        if watch.add(part_s) >= timeout_s:
             return False
         if Stopping.is_wanted:
             raise ProgramInterrupt

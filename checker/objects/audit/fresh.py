@@ -23,10 +23,11 @@ from collections.abc import Callable, Hashable
 from contextlib import suppress
 from typing import Any, BinaryIO, Final, NoReturn
 
+from checker.machine import Stopwatch
 from checker.model.determinism.second_process import SWITCH
 from checker.model.introspection import is_main_thread
 from checker.objects.ground.redirects import outside
-from checker.objects.world.guard import GUARD, BlockingCallError
+from checker.objects.world.guard import GUARD, MAX_TICK_S, BlockingCallError
 
 FIRST_STEPS: Final = 24  # all are judged; later the first, second, fourth, eighth ... of each kind
 SPARE_S: Final = 20.0  # to fork and to import libraries, beyond the time of a step
@@ -240,9 +241,15 @@ def _in_child(packed: bytes, answer: Callable[[Any], Any]) -> tuple[int, bytes]:
         finally:
             os._exit(0)
     os.close(target)
+    ready, watch = select.poll(), Stopwatch(pid)
+    ready.register(source, select.POLLIN)
+    while not ready.poll(MAX_TICK_S * 1000):
+        watch.add(MAX_TICK_S)
     with os.fdopen(source, "rb") as pipe:
         data = pipe.read()
-    return os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]), data
+    code = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
+    # The alarm counts real time, of which a busy machine may have given the child too little.
+    return (0, b"") if code == -signal.SIGALRM and watch.seconds < GUARD.limit_s else (code, data)
 
 
 @outside()  # A step can pause its guard from within the node, where these calls would be refused.

@@ -15,7 +15,7 @@ import types
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
-from threading import get_ident
+from threading import get_ident, get_native_id
 from typing import Any, Final, NamedTuple, NoReturn, cast
 
 from checker.engine.garbage import FREEZER
@@ -142,6 +142,7 @@ def _copy_of(function: Any) -> Function:
 
 # Return the identity of the calling thread. Within a step, `get_ident` may give that of one of the node's threads.
 real_thread: Final[Callable[[], int]] = get_ident if MISMATCH else _copy_of(get_ident)
+native_thread: Final[Callable[[], int]] = get_native_id if MISMATCH else _copy_of(get_native_id)
 
 
 def _in_place(function: Any, switch: Function) -> Redirection:

@@ -1,8 +1,8 @@
 """Ends a step that must not go on: one that makes a refused call, or does not return within `GUARD.limit_s`.
 
-A watchdog thread counts the time. It interrupts the main thread with a signal, which also ends a wait for a lock, and
-any other thread with an exception. A timer of processor time sends the same signal, because a regular expression keeps
-the watchdog from running. SIGALRM is left to others, such as pytest-timeout.
+A watchdog thread counts the time in which the step computes or is blocked. It interrupts the main thread with a signal,
+which also ends a wait for a lock, and any other thread with an exception. A timer of processor time sends the same
+signal, because a regular expression keeps the watchdog from running. SIGALRM is left to others, such as pytest-timeout.
 
 The step cannot catch its interruption: from then on, each line of the user's code raises it again.
 """
@@ -25,13 +25,14 @@ from pathlib import Path
 from typing import Any, Final, NoReturn
 
 from checker.errors import CannotCheckError, CheckerError
+from checker.machine import Stopwatch
 from checker.model.describing.unreadable import Interruption, TimeLimit
 from checker.model.exclusive import owns_process
 from checker.model.introspection import is_main_thread
 from checker.model.step_runner import NOT_USER_CODE
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.raw_memory import raise_in_thread, set_handled_exception
-from checker.objects.ground.redirects import RUNNING, original, outside, real_thread
+from checker.objects.ground.redirects import RUNNING, native_thread, original, outside, real_thread
 from checker.objects.memory.paths import attributes
 from checker.own_code import package_of
 
@@ -113,7 +114,7 @@ class StepGuard:
         self.on_pause: Callable[[bool], None] | None = None
         self.caller: types.FrameType | None = None  # of `begin`; the frames of the step are below it
         self._thread: int | None = None  # in which a step runs
-        self._steps = 0
+        self._steps = self._native_thread = 0
         self._place = ""  # of the interruption
         self._handled: BaseException | None = None  # by the code that has begun the step
         self._overdue_step = -1
@@ -126,7 +127,7 @@ class StepGuard:
         """Watch the step that begins now."""
         self._steps += 1
         self.interruption, self.caller, self.overdue_advice = None, sys._getframe(1), ""
-        self._thread, self._handled = real_thread(), sys.exception()
+        self._native_thread, self._thread, self._handled = native_thread(), real_thread(), sys.exception()
         if self._watchdog is None or not self._has_timer:
             self._start()
 
@@ -253,7 +254,7 @@ class StepGuard:
 
     def _watch(self, token: object) -> None:
         """Interrupt steps that take too long. Return when there are no more steps."""
-        ticks = _Ticks()
+        ticks, watch = _Ticks(), None
         while self._watchdog is token:
             time.sleep(self._tick_s)
             step, thread = self._steps, self._thread
@@ -262,13 +263,15 @@ class StepGuard:
                 self._watchdog = None
                 if self._thread is not None and self._watchdog is None:  # a step has begun in the meantime
                     self._watchdog = token
-            elif thread is not None and not self.is_paused and count * self._tick_s >= self.limit_s:
-                self._interrupt(thread, step, count)
+            elif not count or watch is None:
+                watch = Stopwatch(os.getpid(), self._native_thread)
+            elif thread is not None and not self.is_paused and watch.add(self._tick_s) >= self.limit_s:
+                self._interrupt(thread, step, watch.seconds)
 
-    def _interrupt(self, thread: int, step: int, count: int) -> None:
+    def _interrupt(self, thread: int, step: int, spent_s: float) -> None:
         frame = sys._current_frames().get(thread)
         text = self._text_of(frame)
-        if count * self._tick_s >= self.limit_s + LAST_TICK * MAX_TICK_S:
+        if spent_s >= self.limit_s + LAST_TICK * MAX_TICK_S:
             os.write(2, f"raftframe: a step {text}; it waits in C code that cannot be interrupted\n".encode())
             os._exit(2)
         self.overdue_text, self._overdue_step = text, step

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import inspect
+import os
 import queue
+import signal
 import socket
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
@@ -134,6 +137,29 @@ def test_a_handler_that_never_returns_is_stopped(kind: type[Toy], lines: list[st
 
     assert "has not returned for 0.1 seconds: it is stuck in test_errors.py:" in reason
     assert any(line in reason for line in lines)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="needs /proc")
+def test_a_step_that_waits_for_a_processor_is_no_hang() -> None:
+    program = """if True:
+        import os, signal, time
+        from checker.objects.world.guard import GUARD
+        GUARD.limit_s = 0.2
+        GUARD.begin()
+        for _ in range(12):
+            os.kill(os.getpid(), signal.SIGSTOP)
+            end_s = time.process_time() + 0.007
+            while time.process_time() < end_s:
+                pass
+        GUARD.end()
+    """
+
+    with subprocess.Popen([sys.executable, "-c", program], cwd=ROOT) as child:
+        while os.WIFSTOPPED(status := os.waitpid(child.pid, os.WUNTRACED)[1]):
+            time.sleep(0.06)
+            os.kill(child.pid, signal.SIGCONT)
+
+    assert status == 0
 
 
 def test_a_process_that_takes_its_time_to_end_is_not_killed() -> None:
