@@ -3,9 +3,11 @@
 A stale result must never change a verdict. Three rules see to that:
 
 1. The file's name is a hash of the adapter's name, the folder, the environment and the version of Python.
-2. The file lists each source file and library that was loaded. If one has changed, all results are dropped.
-3. A program may depend on more, such as a data file. So `confirm_probes` repeats the probes before a failure is
-   reported. A pass needs leader changes and commits, which the runs read with the cached results.
+2. The file lists each source file and library that was loaded, and each file that was read while the adapter was
+   loaded. If one has changed, all results are dropped.
+3. A program may depend on more, such as the listing of a folder. So `confirm_probes` repeats the probes before a
+   failure is reported. A pass needs leader changes and commits, which the runs read with the cached results, and a
+   probe that is itself a check is never cached.
    Results that this command has measured are not repeated, so the command after a stale result always gets a verdict.
 
 Only the command line turns the cache on. A test in Python may patch a class, which none of the first two rules sees.
@@ -40,6 +42,7 @@ Imports: TypeAlias = Callable[[], AbstractContextManager[object]]
 IMPORTS: Final[list[Imports]] = [nullcontext]
 """The last item makes the user's present modules importable again. A scenario unloads them when it ends, and a probe
 without them could not even pickle a message."""
+DATA_FILES: Final = set[str]()  # that were read while the user's code was loaded
 _UNCONFIRMED: Final[dict[tuple[ProbeCache, Hashable], tuple[Callable[[], object], Imports]]] = {}
 
 
@@ -80,8 +83,9 @@ class ProbeCache:
 
     def _save(self) -> None:
         modules = (vars(module).get("__file__") for module in [*sys.modules.values()] if type(module) is type(sys))
-        stamps = self._stamps
-        stamps |= {path: _stamp(path) for path in {*filter(None, modules), *self._sources()} - stamps.keys()}
+        stamps, changing = self._stamps, ("/dev/", "/proc/", "/sys/", *(f"{one}{os.sep}" for one in cache_folders()))
+        data = (path for path in DATA_FILES if not path.startswith(changing) and not path.endswith(".pyc"))
+        stamps |= {path: _stamp(path) for path in {*filter(None, modules), *self._sources(), *data} - stamps.keys()}
         is_edited = any(changed_ns > _STARTED_NS for changed_ns, _ in stamps.values())  # since it was loaded, perhaps
         packed = pickle.dumps((stamps, {} if is_edited else self._results))
         if folder := write_cached(cache_folders(), self._file, packed):

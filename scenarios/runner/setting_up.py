@@ -46,6 +46,7 @@ from scenarios.runner.user_code import (
     folders_of_files,
     load_name,
     load_system,
+    load_system_name,
     located,
     module_of,
     reported_name,
@@ -159,7 +160,7 @@ def _load_system(header: Header, path: str) -> System:
             f"{header.system} would get the module `{name}` from beside the scenario, and not its own: rename one of "
             "the two, or move the scenario to the system"
         )
-    named = load_name(reference, "a system")
+    named = load_system_name(reference)
     is_maker = callable(named) and not all(hasattr(named, member) for member in ("initial", "step"))
     file = str(getattr(inspect.getmodule(named), "__file__", "<"))
     if (
@@ -185,7 +186,7 @@ def _shadowed_imports(reference: str, folders: Folders, _searched: Folders) -> l
     if not _is_here(reference) or folders[0] in folders_of_files([reference]):
         return []
     unloaded = common_modules(folders) - sys.modules.keys()
-    load_name(reference, "a system")
+    load_system_name(reference)
     return imported_from(folders[0], unloaded)
 
 

@@ -18,7 +18,7 @@ import os
 import signal
 import sys
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from pathlib import Path
 from typing import Any
 
@@ -30,6 +30,7 @@ from checker.model.factories import record_factory
 from checker.model.state_space import initial_state, validate_system
 from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, System
+from checker.probe_cache import DATA_FILES, PROBE_CACHE
 from checker.traces.pytest_file import ImportableName
 from raftframe.name_clashes import explain_name_clash
 from scenarios.runner.importing import Folders
@@ -50,6 +51,21 @@ def load_name(reference: str, expected: str) -> Any:  # a user's object of any k
         names = [key for key in vars(module) if not key.startswith("_")]
         raise UsageError(f"{module_path} has no {name!r}; {did_you_mean(name, names)}")
     return getattr(module, name)
+
+
+def load_system_name(reference: str, expected: str = "a system") -> Any:
+    """Do `load_name` for a system or its factory, whose cached probes may depend on the files that the import reads."""
+    with _noting_data_files():
+        return load_name(reference, expected)
+
+
+def _noting_data_files() -> AbstractContextManager[None]:
+    """Return a context in which the cache of probes learns which files the user's code reads."""
+    if os.environ.get(PROBE_CACHE) != "on":
+        return nullcontext()
+    from checker.objects.world.refusals import recording_reads  # slow to import
+
+    return recording_reads(DATA_FILES)
 
 
 @contextmanager
@@ -121,7 +137,7 @@ def load_system(reference: str, servers: int | None) -> System:
 
     With *servers*, sampled runs draw no other number.
     """
-    named = load_name(reference, "a system")
+    named = load_system_name(reference)
     try:
         system = _system(reference, named, servers)
         return fix_size() if servers is not None and (fix_size := abilities_of(system).with_fixed_size) else system
@@ -138,7 +154,8 @@ def _system(reference: str, found: Any, servers: int | None) -> System:
         if servers is not None and "servers" not in inspect.signature(found).parameters:
             raise UsageError(f"{reference} takes no `servers`: leave --servers out")
         arguments = {"servers": servers} if servers is not None else {}
-        found = found(**arguments)
+        with _noting_data_files():
+            found = found(**arguments)
         record_factory(found, *module_and_name(reference), arguments)
     elif servers is not None and (with_servers := abilities_of(found).with_servers):
         # If only this size cannot start, that fails the runs of this size, and no others.

@@ -24,7 +24,7 @@ from checker import RaftAdapter
 
 
 def raft():
-    shift = int(Path("shift.txt").read_text())
+    shift = Path("shifted").exists() + len(Path("shift.txt").read_text())
     return RaftAdapter(
         "python node.py 800{number} {all:800{number} }",
         command=lambda s, n: s.server.propose(n),
@@ -38,7 +38,7 @@ def raft():
 @pytest.fixture
 def probes(call, tmp_path, monkeypatch):
     """Write a Raft, and return the list of the probes that run from now on."""
-    for name, text in {"node.py": NODE, "form.py": FORM, "shift.txt": "0", "settings.ini": ""}.items():
+    for name, text in {"node.py": NODE, "form.py": FORM, "shift.txt": "", "settings.ini": ""}.items():
         Path(name).write_text(text)
     monkeypatch.setenv("RAFTFRAME_PROBE_CACHE", "on")
     monkeypatch.setenv("RAFTFRAME_CACHE", str(tmp_path / "cache"))
@@ -83,6 +83,27 @@ def test_a_change_repeats_the_smoke_test(call, probes, monkeypatch, changed):
     assert (run(call)[0], probes.count("run_trial")) == (0, 2)
 
 
+def test_a_change_of_a_file_that_the_adapter_reads_repeats_the_probes(call, probes):
+    run(call)
+    Path("shift.txt").write_text("1")
+
+    _, output = run(call)
+
+    assert probes.count("watch") >= 2 and "so run this one again" not in output
+
+
+def test_a_probe_that_is_a_verdict_is_not_cached(probes):
+    make, verdicts = runpy.run_path("form.py")["raft"], [False, True]
+
+    def is_broken(_stepper):
+        return verdicts.pop(0)
+
+    cold, warm = make(), make()
+    vars(cold)["_probe_cache"] = vars(warm)["_probe_cache"] = probe_cache.ProbeCache("raft", list)
+
+    assert [raft.shows(is_broken, is_verdict=True) for raft in (cold, warm)] == [False, True]
+
+
 def test_probes_are_not_kept_if_a_file_changed_during_the_command(call, probes, monkeypatch):
     monkeypatch.setattr(probe_cache, "_STARTED_NS", 0)
     run(call)
@@ -93,7 +114,7 @@ def test_probes_are_not_kept_if_a_file_changed_during_the_command(call, probes, 
 
 def test_a_failure_from_a_stale_probe_is_not_reported(call, probes):
     command(call, "check", "--runs", "1")
-    Path("shift.txt").write_text("1")
+    Path("shifted").touch()
 
     (code, _, stale), (_, _, fresh) = (command(call, "check", "--runs", "3") for _ in range(2))
 
