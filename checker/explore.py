@@ -267,7 +267,8 @@ def _solve(problem: SearchProblem, strategy: Strategy, *, reuse_steps: bool, tes
     with relaxed_gc():  # else each pause between two searches ends in a collection
         if isinstance(strategy, Unbounded):
             sample = partial(explore_unbounded, problem, strategy, _explore_reduced, tests_every_step=test_every_step)
-            return after_application(problem, strategy, sample)
+            report = after_application(problem, strategy, sample)
+            return evolve(report, not_reused="a random simulation stores none") if reuse_steps else report
         from checker.search.exhaustive import explore_bounded
 
         def rules() -> list[StepRule]:

@@ -55,7 +55,7 @@ def explore_bounded(
     reuse_steps: bool,
 ) -> Report:
     """Return the report of any *strategy* but `Unbounded`. The *rules* tell the violations of one property apart."""
-    explore = _explore_with_cache if reuse_steps and _may_reuse_steps(problem, strategy) else _explore_and_compare
+    explore = _explore_with_cache if reuse_steps else _explore_and_compare
     try:
         report = explore(problem, strategy, reductions)
         if problem.stop_at_first or not report.violations:
@@ -73,6 +73,7 @@ def explore_by_default(problem: SearchProblem) -> Report:
 def _explore_with_cache(problem: SearchProblem, strategy: Strategy, reductions: ReductionChoice) -> Report:
     """Return the report of an earlier run if its certificate holds. Else search, beginning with the known steps."""
     try:
+        _require_reusable_steps(problem, strategy)
         digest = digest_of_system(problem.space)
     except NoDigestError as why:
         return evolve(_explore_and_compare(problem, strategy, reductions), not_reused=str(why))
@@ -105,16 +106,17 @@ def _explore_and_compare(problem: SearchProblem, strategy: Strategy, reductions:
     return report
 
 
-def _may_reuse_steps(problem: SearchProblem, strategy: Strategy) -> bool:
-    """Check whether the steps of a search can be kept, and be taken from an earlier one.
-
-    Programs and objects depend on more than their source. A state constraint hides what the system returned. Some
-    strategies have tables in other processes, or from a checkpoint.
-    """
-    is_local = isinstance(strategy, Reduced) or strategy == Full(workers=strategy.workers or 1)
+def _require_reusable_steps(problem: SearchProblem, strategy: Strategy) -> None:
+    """Raise NoDigestError unless the steps of a search can be kept, and be taken from an earlier one."""
     abilities = abilities_of(problem.space.system)
-    is_plain = abilities.states_per_step is None and not abilities.read
-    return is_local and is_plain and problem.space.state_constraint is None and not problem.sample.every
+    if abilities.states_per_step is not None or abilities.read:
+        raise NoDigestError("objects and programs depend on more than their source")
+    if not isinstance(strategy, Reduced) and strategy != Full(workers=strategy.workers or 1):
+        raise NoDigestError("this kind of search cannot store them")
+    if problem.space.state_constraint is not None:
+        raise NoDigestError("a state constraint hides the results of some steps")
+    if problem.sample.every:
+        raise NoDigestError("every step is tested")
 
 
 def _explore(problem: SearchProblem, strategy: Strategy, reductions: ReductionChoice) -> Report:

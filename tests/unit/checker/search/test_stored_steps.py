@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 from attrs import evolve
 
+from checker import ObjectSystem, Unbounded
 from checker.explore import Report, check
 from checker.model.determinism.second_process import SWITCH, RecordedStep
 from checker.model.system import Bounds
@@ -216,3 +217,18 @@ def test_the_oldest_files_are_deleted(folder: Path, monkeypatch: pytest.MonkeyPa
 
     oldest = min(sizes, key=lambda path: path.stat().st_mtime_ns if path.exists() else 0)
     assert (len(sizes), len(list(folder.iterdir())), oldest.exists()) == (3, 2, False)
+
+
+@pytest.mark.parametrize(
+    ("arguments", "reason"),
+    [
+        ({}, "depend on more than their source"),
+        ({"bounds": None, "strategy": Unbounded(runs=1, workers=1)}, "random simulation"),
+    ],
+)
+def test_the_report_says_why_objects_reuse_no_steps(arguments: dict[str, Any], reason: str) -> None:
+    system = ObjectSystem(["a"], lambda *_: RecordingApp(), events={"look": lambda _: None})
+
+    report = check(system, reuse_steps=True, **{"bounds": Bounds({"look": 1}), **arguments})
+
+    assert reason in str(report.not_reused)
