@@ -270,6 +270,8 @@ def _table() -> dict[str, Verb]:
     table["event"] = evolve(table["event"], example="event timeout s1")
     table["disconnect"] = evolve(table["disconnect"], example="disconnect s1 s2")
     table["crash"] = evolve(table["crash"], syntax="crash n [losing unsynced]", rule="crash")
+    reboots = "; in a Raft, a running server crashes first, also in `restart all`"
+    table["restart"] = evolve(table["restart"], help=table["restart"].help + reboots)
     return table
 
 
