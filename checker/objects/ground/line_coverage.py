@@ -96,7 +96,9 @@ class LineRecorder:
         """Watch the code that is about to run, or to become a function. The audit hook calls this, also in steps."""
         if event in _TRACER_EVENTS:
             # If one of our trace functions raises, Python removes it, and the user's frame seems to be the caller.
-            caller, tracer = sys._getframe(1).f_back, sys.gettrace()
+            # A thread that ends while it is preempted does so after its step, when only the frame has that function.
+            caller = sys._getframe(1).f_back
+            tracer = sys.gettrace() or (caller and caller.f_trace)
             modules = caller and module_of_frame(caller), getattr(tracer, "__module__", None)
             if "checker" not in map(package_of, modules):
                 self._obstacle = _OTHER_TRACER

@@ -176,7 +176,7 @@ def _print_engine(report: Report, options: CheckOptions) -> None:
     if not report.shortest and (report.violations or report.reached is not None):
         click.echo("  a shorter run may exist")
     _print_samples(report)
-    _print_fingerprints(report)
+    _print_fingerprints(report, is_random=options.seed is not None)
     _print_reductions(report)
 
 
@@ -253,7 +253,7 @@ def _print_memory(report: Report) -> None:
     )
 
 
-def _print_fingerprints(report: Report) -> None:
+def _print_fingerprints(report: Report, *, is_random: bool) -> None:
     """Print the odds that two states shared a fingerprint."""
     if report.collision_probability:
         odds = max(1, int(1 / report.collision_probability))
@@ -261,7 +261,7 @@ def _print_fingerprints(report: Report) -> None:
             "  states were compared by 64-bit fingerprints: the chance that a state was missed is less than "
             f"1 in {_rounded(odds):,}"
         )
-    elif not report.reduced_by and report.decided_by is None:
+    elif not is_random and not report.reduced_by and report.decided_by is None:
         click.echo("  whole states were compared, so none was missed")
 
 

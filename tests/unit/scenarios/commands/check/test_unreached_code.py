@@ -44,10 +44,29 @@ def in_worker():
 
 system = make_system()
 """
+THREADS = """\
+import threading
+from checker import ObjectSystem
+
+class Counter:
+    count = 0
+
+    def add(self):
+        threading.Thread(target=self.work).start()
+
+    def work(self):
+        count = self.count
+        self.count = (count + 1) % 3
+
+    def unused(self):
+        return self.count * 2
+
+system = ObjectSystem(["a"], lambda name, node: Counter(), events={"add": Counter.add}, edition="0.8")
+"""
 
 
-def check(folder, *flags, python=()):
-    (folder / "store.py").write_text(STORE)
+def check(folder, *flags, python=(), source=STORE):
+    (folder / "store.py").write_text(source)
     script = Path(sys.executable).with_name("raftframe")
     command = [sys.executable, *python, script, "check", "--system", "store.py:system", "--runs", "2", *flags]
     environment = os.environ | {"RAFTFRAME_SECOND_PROCESS": "off"}
@@ -121,3 +140,13 @@ if __name__ == "__main__":
     found = unreached_in("a.py", source, {1, 3, 4, 5, 10})
 
     assert [(code.function, code.first_line, code.last_line) for code in found] == [("work", 8, 9)]
+
+
+def test_the_end_of_a_preempted_thread_hides_no_lines(tmp_path):
+    done = check(tmp_path, "--workers", "1", "--runs", "60", "-v", source=THREADS)
+
+    assert "never ran: unused" in done.stdout
+
+
+def test_a_random_simulation_does_not_claim_that_it_missed_no_state(tmp_path):
+    assert "none was missed" not in check(tmp_path, "--workers", "1", "-v").stdout
