@@ -1,17 +1,34 @@
-"""Finds the tables `[tool.raftframe]` of a project. `scenarios/language/settings.py` validates their keys."""
+"""Finds the tables `[tool.raftframe]` of a project. `scenarios/language/settings.py` validates their values."""
 
 from __future__ import annotations
 
 import os
-from functools import lru_cache
+import warnings
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from functools import cache, lru_cache
 from pathlib import Path
 from typing import Any, Final
 
-from checker.errors import UsageError
+from checker.errors import UsageError, did_you_mean
 
 MOST_BYTES: Final = 16 << 20
 FILES: Final = ("raftframe.toml", "pyproject.toml")
 """The files that can have the table. If both have a key, the last one wins."""
+KEYS: Final[Mapping[str, tuple[type, str]]] = {
+    "edition": (str, '"0.9"'),
+    "app": (str, '"shop.py:Shop"'),
+    "system": (str, '"lock.py:workers"'),
+    "invariants": (list, '["shop.py:ships_once"]'),
+    "options": (list, '["prevote=on"]'),
+    "network": (str, '"fifo"'),
+    "without": (list, '["drops", "power_failures"]'),
+    "deadlines": (list, '["repair=5"]'),
+    "commands": (list, '["ship book"]'),
+    "paths": (list, '["tests"]'),
+    "known_failures": (str, '"known_failures.json"'),
+}
+"""The type of each key, and an example. Lists contain text."""
 
 
 def project_tables(folder: Path, key: str = "") -> dict[Path, dict[str, Any]]:
@@ -20,9 +37,43 @@ def project_tables(folder: Path, key: str = "") -> dict[Path, dict[str, Any]]:
     for root in (folder, *folder.parents):
         files = [root / name for name in FILES if os.path.isfile(root / name)]  # noqa: PTH113  # It never raises.
         tables = {file: table for file in files if (table := read_table(file, key)) is not None}
+        if (own := root / FILES[0]) in files and own not in tables:
+            warn_once(f"{own} has no table [tool.raftframe], so it has no effect; write that line above its keys")
         if tables or root / "pyproject.toml" in files:
             break
+    for file, table in tables.items() if key else ():  # Any other caller refuses these.
+        for name in sorted(table.keys() - KEYS):
+            warn_once(f"{file}: [tool.raftframe]: {unknown_key(name)}")
     return tables
+
+
+def unknown_key(key: str) -> str:
+    """Return the complaint about a *key* that is not in `KEYS`."""
+    return f"unknown key {key!r}; {did_you_mean(key, KEYS)}"
+
+
+@cache
+def warn_once(text: str) -> None:
+    """Warn of a mistake in a project's settings. Each system and each scenario reads them."""
+    warnings.warn_explicit(text, UserWarning, "raftframe", 0)
+
+
+def naming_project(modules: Sequence[Mapping[str, Any]]) -> Path | None:
+    """Return the project whose key `system` names one of these *modules*, which are namespaces, or None.
+
+    The project is a folder above one of the modules, or the current folder, or one above that.
+    """
+    places = {str(module.get(key)) for module in modules for key in ("__name__", "__file__")}
+    files = [Path(place).resolve() for place in sorted(places) if place.endswith(".py")]
+    starts = [*files, Path.cwd() / FILES[0]] if modules else []
+    for root in dict.fromkeys(folder for file in starts for folder in file.parents):
+        for name in FILES:
+            with suppress(UsageError):  # Another project's mistake must not stop this one.
+                table = read_table(root / name, "system") if os.path.isfile(root / name) else None  # noqa: PTH113
+                place = str((table or {}).get("system", "")).rpartition(":")[0]
+                if (root / place).resolve() in files if place.endswith(".py") else place in places:
+                    return root
+    return None
 
 
 def read_table(file: Path, key: str = "") -> dict[str, Any] | None:

@@ -1,8 +1,8 @@
 """Editions: one name for all opt-in checks and faults of a release.
 
 A system turns on each opt-in of its edition that it can support. The edition is the argument `edition=`, or else that
-of the project whose file creates the system. The current folder does not matter, so each process and each saved
-counterexample that loads the system has the same edition.
+of the project whose file creates the system, or else that of the project which names it as `system`. Only that last
+project can be found through the current folder.
 
 To add a demand, add a row to `OPT_INS` with the next release. A Raft then has the name in `RaftAdapter.features`, and
 any other system in `edition_of(system).opt_ins`. If not every Raft can support the demand, add its condition to
@@ -11,17 +11,25 @@ any other system in `edition_of(system).opt_ins`. If not every Raft can support 
 
 from __future__ import annotations
 
+import json
+import os
 import sys
 from collections.abc import Iterable, Mapping
+from itertools import dropwhile
 from pathlib import Path
+from types import FrameType
 from typing import Any, Final, NamedTuple
 
 from checker.advice import phrase
 from checker.errors import UsageError, did_you_mean
 from checker.model.abilities import abilities_of
+from checker.model.introspection import frames_from
+from checker.model.network import SHORT_READ, SIGTERM
+from checker.model.preemption import PREEMPT
 from checker.model.properties import as_tuple
+from checker.model.write_faults import DISK_MODES, MEDIA_FAULTS, REPEAT_START
 from checker.own_code import PACKAGES, package_of
-from checker.project import project_tables
+from checker.project import naming_project, project_tables, warn_once
 
 EDITIONS: Final = ("0.6", "0.7", "0.8", "0.9")  # the oldest first
 LATEST: Final = EDITIONS[-1]
@@ -136,6 +144,7 @@ PROCESS_FAULTS: Final = frozenset({"graceful_stops", "stream_ends", "silent_peer
 # a setting such as `opt_out=backpressure+stream_ends`. As a setting, that reaches workers and saved counterexamples.
 FAULTS_WITHOUT_BUDGET: Final = frozenset({"backpressure", "stream_ends", "silent_peers", "late_writes"})
 OPT_OUT: Final = "opt_out"
+_IMPORTED: Final = "_RAFTFRAME_EDITIONS"  # environment variable: the edition of each file that a named module imports
 
 
 class Edition(NamedTuple):
@@ -187,6 +196,15 @@ def fails_with(opt_in: str) -> str:
     return f"; `{opt_in}` of edition {OPT_INS[opt_in].edition} fails this"
 
 
+def event_hint(text: str) -> str:
+    """Return the opt-in that a system needs for the budget *text*, or for the event with which it begins, or ""."""
+    for kind in (*DISK_MODES, REPEAT_START, *MEDIA_FAULTS, SIGTERM, SHORT_READ, PREEMPT):
+        if text == kind.budget or f"{text} ".startswith(f"{kind.name} "):
+            opt_in = "media_faults" if kind in MEDIA_FAULTS else str(kind.budget)
+            return f"it needs `{opt_in}` of edition {OPT_INS[opt_in].edition}, and a system that supports this opt-in"
+    return ""
+
+
 def edition_in(tables: Mapping[Path, Mapping[str, Any]]) -> str | None:
     """Return the edition that the *tables* of a project name, or None. Raise UsageError if it is unknown."""
     name = None
@@ -206,9 +224,7 @@ def module_edition(namespace: Mapping[str, Any]) -> str | None:
 
     raftframe's own modules have none, even if they are installed in a folder of the project.
     """
-    if package_of(namespace.get("__name__")) in PACKAGES:
-        return None
-    return project_edition(Path(namespace.get("__file__") or "").parent)
+    return None if _is_ours(namespace) else project_edition(Path(namespace.get("__file__") or "").parent)
 
 
 def creator_edition(system: object) -> str | None:
@@ -218,7 +234,35 @@ def creator_edition(system: object) -> str | None:
     while (frame.f_globals is globals() or frame.f_code in constructors) and frame.f_back:
         frame = frame.f_back
     # A command can call a user's subclass as a factory.
-    return module_edition(frame.f_globals) or class_edition(system)
+    own = module_edition(frame.f_globals) or class_edition(system)
+    named = _named_edition(system, [] if _is_ours(frame.f_globals) else [*frames_from(frame)])
+    if own and named and own != named:
+        warn_once(
+            f"the project names edition {named} for its system, but the project of {frame.f_code.co_filename} has "
+            f"edition {own}, which applies; make the keys equal, or pass edition="
+        )
+    return own or named
+
+
+def _named_edition(system: object, frames: list[FrameType]) -> str | None:
+    """Return the edition of the project that names the module of one of the *frames*, or of the class of *system*.
+
+    A worker imports the module that has created the system, and not the named one. So it inherits `_IMPORTED`.
+    """
+    imported: dict[str, str] = json.loads(os.environ.get(_IMPORTED, "{}"))
+    importing = [*dropwhile(lambda frame: frame.f_code.co_name != "<module>", frames)]
+    file = importing[0].f_code.co_filename if importing else ""
+    modules = [getattr(sys.modules.get(type(system).__module__), "__dict__", {}), *(one.f_globals for one in frames)]
+    project = naming_project([module for module in modules if not _is_ours(module)])
+    if project is None or not (name := project_edition(project)):
+        return imported.get(file)
+    if naming_project([frame.f_globals for frame in importing[1:]]) == project:
+        os.environ[_IMPORTED] = json.dumps(imported | {file: name})
+    return name
+
+
+def _is_ours(namespace: Mapping[str, Any]) -> bool:
+    return package_of(namespace.get("__name__")) in PACKAGES
 
 
 def class_edition(system: object) -> str | None:

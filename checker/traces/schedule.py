@@ -27,6 +27,7 @@ from checker.errors import UsageError, did_you_mean
 from checker.model.channels import place_of
 from checker.model.describing.description import describe_as_message
 from checker.model.describing.message_text import describe_message, kind_of
+from checker.model.editions import event_hint
 from checker.model.late_threads import request_if_named
 from checker.model.scripted_events import replayable_kinds
 from checker.model.state_space import (
@@ -270,7 +271,7 @@ class Schedule:
                 request_if_named(system, re.findall(r"\w+", line)[:2])
                 raise UsageError(
                     f"the schedule no longer fits the code: step {number} is {line!r}, and the system has no such "
-                    f"event; {did_you_mean(line, _local_lines(system))}"
+                    f"event; {event_hint(line) or did_you_mean(line, _local_lines(system))}"
                 )
         return schedule
 

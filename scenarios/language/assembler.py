@@ -21,6 +21,7 @@ from typing import cast
 
 from attrs import evolve, field, frozen
 
+from checker.model.editions import event_hint
 from checker.model.environment import is_environment
 from checker.model.write_faults import armed_by
 from scenarios.language import tree
@@ -311,7 +312,7 @@ class Assembler:
         else:
             words, kind = self._vocabulary, "option" if scope.options else "verb"
             hint = suggest(word, words.option_verbs) if scope.options else suggest_verb(word, words)
-            hint = hint or "`raftframe help` lists all verbs"
+            hint = event_hint(reader.line.text[start:]) or hint or "`raftframe help` lists all verbs"
             reader.error(f"unknown {kind} `{word}`", span, hint)
 
 

@@ -18,6 +18,7 @@ from typing import Any, ClassVar, cast
 from attrs import evolve, frozen
 from lark import Token, Tree
 
+from checker.model.editions import event_hint
 from checker.model.environment import is_environment
 from checker.model.write_faults import armed_by
 from scenarios.language.bounds import Diagnostics
@@ -219,7 +220,7 @@ class LineReader:
         """
         word = unquoted(str(token))
         if choices is not None and word not in choices:
-            hint = suggest_word(kind, word, choices, self.vocabulary)
+            hint = event_hint(word) or suggest_word(kind, word, choices, self.vocabulary)
             notes = (other_way,) if other_way and not isinstance(hint, Suggestion) else ()
             self.error(f"unknown {kind} `{word}`", self._at(token), hint, notes)
         return word

@@ -11,29 +11,14 @@ from typing import Any, Final
 from attrs import evolve, frozen
 
 from checker.errors import UsageError, did_you_mean
-from checker.model.editions import LATEST, edition_in, project_edition
+from checker.model.editions import edition_in, project_edition
 from checker.own_code import ROOT
-from checker.project import project_tables
+from checker.project import KEYS, project_tables, unknown_key
 from checker.traces.system_names import is_same_place, place_of
 from scenarios.dialects import CHOOSING_A_SYSTEM, NAMED_SYSTEMS, STANDARD_NAME, STANDARD_SYSTEM
 from scenarios.language.formats import FORMAT_OF_EDITIONS
 from scenarios.language.header import NETWORKS
 from scenarios.language.loaded import Header
-
-KEYS: Final[Mapping[str, tuple[type, str]]] = {
-    "edition": (str, f'"{LATEST}"'),
-    "app": (str, '"shop.py:Shop"'),
-    "system": (str, '"lock.py:workers"'),
-    "invariants": (list, '["shop.py:ships_once"]'),
-    "options": (list, '["prevote=on"]'),
-    "network": (str, '"fifo"'),
-    "without": (list, '["drops", "power_failures"]'),
-    "deadlines": (list, '["repair=5"]'),
-    "commands": (list, '["ship book"]'),
-    "paths": (list, '["tests"]'),
-    "known_failures": (str, '"known_failures.json"'),
-}
-"""The type of each key, and an example. Lists contain text."""
 
 _FORMS: Final = {"invariants": r".+:\w+", "system": r".+:\w+", "options": r"\w+=.+", "deadlines": r"\w+=.+"}
 _PACKAGE: Final = ROOT / "scenarios"
@@ -99,7 +84,7 @@ def settings_of(folder: Path) -> Settings | None:
 def _problem_with(table: Mapping[str, Any]) -> str | None:
     for key, value in table.items():
         if key not in KEYS:
-            return f"unknown key {key!r}; {did_you_mean(key, KEYS)}"
+            return unknown_key(key)
         kind, example = KEYS[key]
         texts = value if isinstance(value, list) else [value]
         form = _FORMS.get(key, r"(?s).+")

@@ -23,7 +23,7 @@ from checker.explore import (
     conclusive_round,
 )
 from checker.model.describing.description import assignments
-from checker.model.editions import FAULTS_WITHOUT_BUDGET, Edition, edition_of
+from checker.model.editions import FAULTS_WITHOUT_BUDGET, Edition, edition_of, event_hint
 from checker.model.late_threads import request_if_named
 from checker.model.properties import ExactProperties, Predicate, as_predicate
 from checker.model.state_space import FAULTS
@@ -209,7 +209,7 @@ def _numbers(
         if name not in names:
             if name in other_names:
                 raise UsageError(f"{name} is a {other_option}, not a {option}: write --{other_option} {name}={text}")
-            if option == "bound" and (hint := disk_budget_hint(name)):
+            if option == "bound" and (hint := disk_budget_hint(name) or event_hint(name)):
                 raise UsageError(f"no event of this system spends the bound {name!r}; {hint}")
             raise UsageError(f"there is no {option} {name!r}; {did_you_mean(name, (*names, *other_names))}")
         if not text.isdecimal():

@@ -7,6 +7,7 @@ from itertools import product, starmap
 from typing import Final
 
 from checker.errors import did_you_mean
+from checker.model.editions import event_hint
 from checker.model.environment import elapse_kind
 from checker.model.system import ClientCommand
 from checker.model.write_faults import POWER_FAILURE, armed_by, arming_kind
@@ -34,7 +35,8 @@ def event(run: AnyRun, statement: tree.Event) -> None:
     if (fault := armed_by(kind)) and run.setup.write_fault_class is ArmedFault:
         run.setup.add_kind(arming_kind(*fault))
     if run.setup.kind(kind) is None:
-        raise ActionError(f"this system has no event {kind!r}; {did_you_mean(kind, list(run.setup.kinds))}")
+        hint = event_hint(kind) or did_you_mean(kind, list(run.setup.kinds))
+        raise ActionError(f"this system has no event {kind!r}; {hint}")
 
     def objection(name: str) -> str | None:
         if name in cluster.pauses.paused or (name in cluster.down and "crash" not in run.setup.kinds):

@@ -1,8 +1,11 @@
 """The key `edition` applies to every system and scenario of its project, and `--without` names each of its faults."""
 
 import importlib
+import os
 import pickle
 import runpy
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -10,9 +13,11 @@ import pytest
 from checker import Bounds, RaftAdapter, Unbounded, UsageError, check
 from checker.model.editions import FAULTS_WITHOUT_BUDGET, SET_EDITION, edition_of, project_edition
 from checker.model.system_info import describe_edition
+from checker.own_code import ROOT
 from examples import small_raft
 from scenarios import ClusterMachine, ScenarioSession
 from scenarios.language.project import LIBRARY
+from scenarios.language.settings import settings_of
 from scenarios.runner import run_file
 from scenarios.runner.files import load_to_run
 from scenarios.runner.importing import importing_from
@@ -227,9 +232,97 @@ def test_a_wrong_edition_is_refused(project):
         load_to_run(scenario(project, ""))
 
 
-@pytest.mark.parametrize("table", ["unknown = 1", "no TOML"])
+@pytest.mark.parametrize("table", ["no TOML"])
 def test_a_system_ignores_other_mistakes_in_the_table(systems):
     assert not edition_of(systems["lease"]).name
+
+
+@pytest.mark.parametrize("table", ['editon = "0.9"'])
+def test_a_system_warns_of_a_misspelt_key(project):
+    with pytest.warns(UserWarning, match="unknown key 'editon'; did you mean 'edition'"):
+        assert not edition_of(runpy.run_path(project / "edited.py")["lease"]).name
+
+
+@pytest.mark.parametrize("read", [project_edition, settings_of])
+def test_a_file_of_settings_without_its_table_causes_a_warning(tmp_path, read):
+    (tmp_path / "raftframe.toml").write_text(EDITION)
+
+    with pytest.warns(UserWarning, match=r"raftframe\.toml has no table \[tool\.raftframe\]"):
+        read(tmp_path)
+
+
+def member_of(project, system, table=""):
+    """Name *system* in the project, and return the file with the systems of a member of its workspace."""
+    (project / "pyproject.toml").write_text(f'[tool.raftframe]\n{EDITION}\nsystem = "{system}"\n')
+    (project / "member").mkdir()
+    (project / "member/pyproject.toml").write_text(table)
+    return (project / "edited.py").rename(project / "member/edited.py")
+
+
+@pytest.mark.parametrize(("system", "edition"), [("member/edited.py:lease", "0.9"), ("other.py:lease", "")])
+def test_the_edition_reaches_the_named_system_in_a_member(project, system, edition):
+    assert edition_of(runpy.run_path(member_of(project, system))["lease"]).name == edition
+
+
+def test_a_member_keeps_its_own_edition_and_names_the_conflict(project):
+    file = member_of(project, "member/edited.py:lease", '[tool.raftframe]\nedition = "0.7"')
+
+    with pytest.warns(UserWarning, match=r"names edition 0\.9 .* has edition 0\.7"):
+        assert edition_of(runpy.run_path(file)["lease"]).name == "0.7"
+
+
+def test_a_named_factory_gives_its_caller_no_edition(project):
+    (project / "caller").mkdir()
+    file = member_of(project, "member/edited.py:transfers")
+    code = f"import runpy; first = runpy.run_path({str(file)!r})['transfers']()\n{SYSTEMS}"
+    (project / "caller/pyproject.toml").touch()
+    (project / "caller/main.py").write_text(code)
+
+    made = runpy.run_path(project / "caller/main.py")
+
+    assert [edition_of(made[name]).name for name in ("first", "lease")] == ["0.9", ""]
+
+
+@pytest.mark.parametrize("named", ["edited:lease", "glue.py:lease", "glue.py:built"])
+def test_the_edition_reaches_an_installed_system_and_its_workers(tmp_path, named):
+    for name, text in {
+        "installed/edited.py": SYSTEMS,
+        "own/glue.py": "from edited import lease, transfers\nbuilt = transfers()",
+        "own/pyproject.toml": f'[tool.raftframe]\n{EDITION}\nsystem = "{named}"',
+    }.items():
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text(text)
+    module, name = named.replace(".py", "").split(":")
+    worker = "import edited; print(edited.lease._edition.name)"
+    code = f"import {module}, subprocess, sys; print({module}.{name}._edition.name)\n"
+    code += f"subprocess.run([sys.executable, '-c', {worker!r}])"
+    paths = {"PYTHONPATH": os.pathsep.join([str(tmp_path / "installed"), str(ROOT)])}
+
+    output = subprocess.check_output([sys.executable, "-c", code], cwd=tmp_path / "own", env=os.environ | paths)
+
+    assert output.split() == [b"0.9", b"0.9"]
+
+
+@pytest.mark.parametrize("table", ['edition = "0.7"'])
+@pytest.mark.parametrize(
+    ("line", "opt_in"),
+    [
+        ("sigterm a", "graceful_stops"),
+        ("try wipe disk a", "media_faults"),
+        ('event "tear writes" a', "torn_writes"),
+        ("explore\n  vary preempt", "preemptions"),
+    ],
+)
+def test_an_event_of_a_later_edition_names_it(call, project, line, opt_in):
+    code, output, errors = call("run", str(scenario(project, "system: edited.py:transfer", line)))
+
+    assert code == 2 and f"`{opt_in}` of edition 0.8" in output + errors
+
+
+@pytest.mark.parametrize("table", [""])
+def test_a_budget_of_a_later_edition_names_it(systems):
+    with pytest.raises(UsageError, match=r"`graceful_stops` of edition 0\.8"):
+        check(systems["transfer"], bounds=Bounds({"graceful_stops": 1}))
 
 
 def test_a_report_names_an_opt_out_of_the_own_properties(systems):
