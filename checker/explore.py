@@ -13,24 +13,25 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 from functools import partial
 from importlib import import_module
 from itertools import cycle
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from attrs import evolve, fields, frozen
 
 from checker.engine.garbage import relaxed_gc
 from checker.engine.search_clock import SearchClock
 from checker.engine.watchdog import Limits, ProgressCallback, Watchdog, never_stop
-from checker.errors import UsageError, expect, expect_at_most
+from checker.errors import CannotCheckError, UsageError, expect, expect_at_most
 from checker.model.abilities import abilities_of
-from checker.model.caveats import join_caveats, untried
+from checker.model.caveats import join_caveats, split_caveats, untried
 from checker.model.editions import SET_EDITION, edition_of
 from checker.model.exclusive import exclusive
 from checker.model.late_threads import restarts_for_threads
+from checker.model.preemption import JOB_THREADS, PREEMPTIONS
 from checker.model.properties import (
     AnyPredicate,
     AnyProperty,
@@ -70,8 +71,10 @@ from checker.search.strategy import (
     Unbounded,
 )
 from checker.simulation.application import after_application
+from checker.simulation.findings import with_settings_label
 from checker.simulation.guide import guide_of
-from checker.simulation.search import explore_unbounded, report_if_too_slow, without_bounds
+from checker.simulation.search import JOB_GAPS, explore_unbounded, report_if_too_slow, without_bounds
+from checker.simulation.variants import SimulationConfig, Variation
 from checker.traces.baseline import Baseline
 from checker.traces.replay import Properties
 from checker.traces.system_names import names_object
@@ -86,6 +89,7 @@ MOST_WORKERS = 1_024  # on one machine
 NO_LIMITS = Limits()
 ALL_REDUCTIONS = Reduced()
 TESTED_HISTORIES = 1_000  # steps that are repeated from another history before a sample is enough
+_THREADED: Final = Variation(settings=((JOB_THREADS, True),))
 
 
 @restarts_for_threads
@@ -274,7 +278,32 @@ def _solve(problem: SearchProblem, strategy: Strategy, *, reuse_steps: bool, tes
         def rules() -> list[StepRule]:
             return [one for one in guide_of(problem.space.system).warnings if isinstance(one, StepRule)]
 
-        return explore_bounded(problem, strategy, reductions, rules, reuse_steps=reuse_steps)
+        report = explore_bounded(problem, strategy, reductions, rules, reuse_steps=reuse_steps)
+        if report.verdict != "pass" or (threaded := _with_job_threads(problem, strategy, report)) is None:
+            return report
+        with suppress(CannotCheckError):  # The first report warns that the jobs were atomic.
+            report = explore_bounded(threaded, strategy, reductions, rules, reuse_steps=reuse_steps)
+        return evolve(report, violations=tuple(with_settings_label(found, _THREADED) for found in report.violations))
+
+
+def _with_job_threads(problem: SearchProblem, strategy: Strategy, report: Report) -> SearchProblem | None:
+    """Return *problem* with threads for the jobs that the search of *report* has run atomically, or None.
+
+    That search comes first, because it has far fewer states. A checkpoint can belong to only one of the two.
+    """
+    from checker.engine.store.checkpoints import Checkpoint  # slow to import: the engine
+
+    space = problem.space
+    is_offered = len(abilities_of(space.system).settings.get(JOB_THREADS, ())) > 1 and space.start is None
+    is_wanted = space.bounds.budgets.get(PREEMPTIONS) != 0 and problem.predicates.goal is None
+    has_checkpoint = isinstance(strategy, Full) and isinstance(strategy.storage, Checkpoint)
+    if has_checkpoint or not (is_offered and is_wanted and JOB_GAPS & {*split_caveats(report.not_explored)}):
+        return None
+    config = SimulationConfig(space=space, properties=problem.properties, predicates=problem.predicates).varied(
+        _THREADED
+    )
+    watch = evolve(problem.watch, level_sizes=[])
+    return evolve(problem, space=config.space, properties=config.properties, watch=watch, tables=[], reports=[])
 
 
 def _explore_reduced(problem: SearchProblem) -> Report:

@@ -27,7 +27,7 @@ from checker.search.confirm import CounterexampleReplay
 from checker.search.report import Counterexample, Witness
 from checker.simulation.guide import HistoryRule, guide_of
 from checker.simulation.shrink import Finding, Symptom, confirming
-from checker.simulation.variants import SimulationConfig
+from checker.simulation.variants import SimulationConfig, Variation
 from checker.traces.replay import Properties, replay_in_space
 from checker.traces.trace import FAILING_RUNS, FAULTS_END, SCRIPT, STRATEGY, Violation
 
@@ -88,9 +88,8 @@ def counterexample_of(config: SimulationConfig, finding: Finding) -> Counterexam
         discovery = Discovery(finding.name, 0, None, finding.reason, depth=1)
         with confirming(finding.name):
             found = CounterexampleReplay(space, properties).failure(discovery, finding.actions)
-    settings = assignments(finding.variation.settings)
     return evolve(
-        _with_labels(found, {SCRIPT: "; ".join(finding.script), "settings": settings}),
+        with_settings_label(_with_labels(found, {SCRIPT: "; ".join(finding.script)}), finding.variation),
         sampled_size=finding.variation.servers,
         seed=finding.seed,
         found_by=finding.strategy,
@@ -103,6 +102,11 @@ def labelled(found: Counterexample, runs: int) -> Counterexample:
     """Return *found* with a trace that says how it differs from the other findings of so many *runs*."""
     count = f"{found.count:,} of {max(runs, found.count):,}" if found.count else ""
     return _with_labels(found, {"signature": str(found.signature()), FAILING_RUNS: count, STRATEGY: found.found_by})
+
+
+def with_settings_label(found: Counterexample, variation: Variation) -> Counterexample:
+    """Return *found* with a trace that names the settings of its *variation*."""
+    return _with_labels(found, {"settings": assignments(variation.settings)})
 
 
 def _with_labels(found: Counterexample, labels: dict[str, str]) -> Counterexample:

@@ -64,6 +64,7 @@ TURN_S: Final = 0.1
 MOST_WRITING_SHARE: Final = 0.3  # of the time limit
 MEMORY_SLACK_BYTES: Final = 64 << 20  # beyond the limit on memory, for modules that are loaded on the way
 
+JOB_GAPS: Final = frozenset({SUBMIT_GAP, TIMER_GAP, THREAD_GAP})  # The setting `job_threads` closes these.
 _CLOSED_GAPS: Final = {"late_writes": (LATE_CRASH_GAP, LATE_FAILURE_GAP), "listing_order": (ORDER_GAP, SORTED_RUNS_GAP)}
 """The warnings that an opt-in makes needless in random runs."""
 
@@ -418,7 +419,7 @@ class _UnboundedSearch:
         if tally.events[PREEMPT.name] and PREEMPT in self._system.local_kinds:
             closed += LOCK_GAP, ADAPTER_GAP
             if tally.values[JOB_THREADS, 1]:
-                closed += SUBMIT_GAP, TIMER_GAP, THREAD_GAP
+                closed += JOB_GAPS
         if "clock" in named and "clock" in opt_ins and tally.runs:
             closed.append(CLOCK_GAP)
         lines = [line for line in lines if line not in closed]

@@ -176,6 +176,43 @@ def test_a_preempted_handler_in_a_loop_may_return_false_after_another_event():
     assert search(system).verdict == "pass"
 
 
+class Accounts:
+    def __init__(self):
+        self.locks, self.pool, self.is_paid = (threading.Lock(), threading.Lock()), ThreadPoolExecutor(2), False
+
+    def transfer(self, source, target):
+        with self.locks[source], self.locks[target]:
+            self.is_paid = True
+
+    def cross(self):
+        self.pool.submit(self.transfer, 0, 1)
+        self.pool.submit(self.transfer, 1, 0)
+
+    def repeat(self):
+        self.pool.submit(self.transfer, 0, 1)
+        self.pool.submit(self.transfer, 0, 1)
+
+
+accounts = ObjectSystem(
+    ["a"], lambda *_: Accounts(), events={"cross": Accounts.cross, "again": Accounts.repeat}, edition="0.8"
+)
+
+
+def test_an_exhaustive_search_finds_the_deadlock_of_two_jobs_and_saves_it(tmp_path):
+    (failure,) = check(accounts, bounds=Bounds({"cross": 1})).violations
+    failure.write(tmp_path / "test_saved.py")
+
+    assert "DeadlockError" in failure.reason
+    assert "with_settings({'job_threads': True})" in (tmp_path / "test_saved.py").read_text()
+
+
+@pytest.mark.parametrize(("bounds", "is_atomic"), [({"again": 1}, False), ({"cross": 1, "preemptions": 0}, True)])
+def test_an_exhaustive_pass_warns_only_if_its_jobs_were_atomic(bounds, is_atomic):
+    report = check(accounts, bounds=Bounds(bounds))
+
+    assert (report.verdict, "atomically" in report.not_explored) == ("pass", is_atomic)
+
+
 def test_handlers_stay_serial_when_only_jobs_have_threads():
     system = shop(AwaitingPool).with_settings({"job_threads": True})
 
