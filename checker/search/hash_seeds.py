@@ -5,8 +5,9 @@ code needs any of the others.
 
 The first process starts when the first check begins, and imports the user's code while the search runs. It serves all
 checks of this process. If a file that it may have imported changes, it is replaced. A difference can have other causes:
-a test that patched the code, a global variable, or a cache that an object fills when it is read. So a difference counts
-only if new processes, which have done the same work, also disagree with each other.
+a test that patched the code, a global variable, a cache that an object fills when it is read, or a set in a library,
+which has the same order in all other processes. So a difference counts only if new processes, which have done the same
+work, also disagree with each other.
 """
 
 from __future__ import annotations
@@ -61,7 +62,7 @@ def find_difference(system: System, steps: Sequence[RecordedStep], time_s: float
     if os.environ.get(SWITCH) == "off":
         raise CannotCompare(SWITCHED_OFF)
     try:
-        return _find_in_new_processes(system, pack(system, steps), max(TIMEOUT_S, time_s or 0))
+        return _find_in_new_processes(system, steps, max(TIMEOUT_S, time_s or 0))
     except OSError as error:
         raise CannotCompare("no other process could be started") from error
     except CannotCompare as error:
@@ -72,21 +73,29 @@ def find_difference(system: System, steps: Sequence[RecordedStep], time_s: float
         raise
 
 
-def _find_in_new_processes(system: System, packed: bytes, patience_s: float) -> Difference | None:
+def _find_in_new_processes(system: System, steps: Sequence[RecordedStep], patience_s: float) -> Difference | None:
+    packs, has_differed = [pack(system, steps)], False
     with _LOCK:
         for count, seed in enumerate(SEEDS, 1):
-            if found := _shared(seed, system).compare([packed], patience_s):
-                return found[_confirm(system, [one.packed for one in found], patience_s)]
+            if found := _shared(seed, system).compare(packs, patience_s):
+                if (place := _confirm(system, [one.packed for one in found], patience_s)) is not None:
+                    return found[place]
+                # These differences must not hide others, so the later processes are compared with this one.
+                packs, has_differed = [pack(system, [step]) for step in steps], True
+                for one in _shared(seed, system).compare(packs, patience_s, len(steps)):
+                    packs[one.place] = one.packed
             if count == _SHARED[SEEDS[0]].needed:
                 break
+    if has_differed:
+        raise CannotCompare(
+            "steps give different results in any other process: they iterate over a set in a library, "
+            "depend on a global, or were patched"
+        )
     return None
 
 
-def _confirm(system: System, packs: list[bytes], patience_s: float) -> int:
-    """Return the index of a step on which new processes with different seeds disagree.
-
-    Raise CannotCompare if there is none.
-    """
+def _confirm(system: System, packs: list[bytes], patience_s: float) -> int | None:
+    """Return the index of a step on which new processes with different seeds disagree, or None."""
     for number, seed in enumerate(SEEDS):
         other = SecondProcess(seed, __name__)
         try:
@@ -98,7 +107,7 @@ def _confirm(system: System, packs: list[bytes], patience_s: float) -> int:
             return disagreeing[0].place
         for one in disagreeing:  # the others are compared with the first
             packs[one.place] = one.packed
-    raise CannotCompare("steps give different results in any other process: they depend on a global, or were patched")
+    return None
 
 
 @atexit.register
@@ -111,6 +120,5 @@ def serve() -> None:
     """Answer requests. This runs in the other processes."""
     from checker.objects.audit.forced_order import ORDER
 
-    if (seed := os.environ["PYTHONHASHSEED"]) in SEEDS[:2]:
-        ORDER.install(is_descending=seed == SEEDS[1])
+    ORDER.install(is_descending={SEEDS[0]: False, SEEDS[1]: True}.get(os.environ["PYTHONHASHSEED"]))
     second_process.serve(lambda: int(ORDER.use))

@@ -89,10 +89,10 @@ class SecondProcess(ChildProcess):
         with suppress(OSError):
             self.send((sys.path, type(system).__module__, _main_module()))
 
-    def compare(self, packs: Sequence[bytes], patience_s: float) -> list[Difference]:
-        """Return the first steps in *packs* that have another result there. Raise CannotCompare without an answer."""
+    def compare(self, packs: Sequence[bytes], patience_s: float, most: int = MAX_DIFFERENCES) -> list[Difference]:
+        """Return at *most* so many steps in *packs* that differ there. Raise CannotCompare without an answer."""
         try:
-            answer, self.needed = self.ask([packs, are_logs_muted()], patience_s)
+            answer, self.needed = self.ask([packs, are_logs_muted(), most], patience_s)
         except Exception as error:
             self.end()
             if isinstance(error, TimeoutError):
@@ -171,13 +171,13 @@ def serve(count_needed: Callable[[], int] = lambda: 1) -> None:
                 with suppress(Exception, SystemExit):  # it shows when a system is unpickled
                     _import_main(main) if module == "__main__" else __import__(module)
                 continue
-            packs, is_muted = request
+            packs, is_muted, most = request
             with without_logs() if is_muted else nullcontext():  # a node's log file is part of its state
-                pickle.dump((_answer(packs, main), count_needed()), answers, pickle.HIGHEST_PROTOCOL)
+                pickle.dump((_answer(packs, main, most), count_needed()), answers, pickle.HIGHEST_PROTOCOL)
             answers.flush()
 
 
-def _answer(packs: Sequence[bytes], main: dict[str, str] | None) -> list[Difference] | str:
+def _answer(packs: Sequence[bytes], main: dict[str, str] | None, most: int) -> list[Difference] | str:
     """Return the steps that have a different result here, or a sentence if they cannot be run."""
     try:
         if any(b"_main__" in packed for packed in packs):  # Here its module is `__mp_main__`.
@@ -185,10 +185,12 @@ def _answer(packs: Sequence[bytes], main: dict[str, str] | None) -> list[Differe
         steps = [step for packed in packs for step in pickle.loads(packed)]
     except USER_ERRORS as error:
         return f"its code cannot be imported in another process: {describe_error(error)}"
-    return repeat_steps(steps, pickle.dumps)
+    return repeat_steps(steps, pickle.dumps, most)
 
 
-def repeat_steps(steps: Sequence[tuple[System, RecordedStep]], dumps: Callable[[Any], bytes]) -> list[Difference]:
+def repeat_steps(
+    steps: Sequence[tuple[System, RecordedStep]], dumps: Callable[[Any], bytes], most: int = MAX_DIFFERENCES
+) -> list[Difference]:
     """Return the first of *steps* that have another result here."""
     found = []
     for place, (system, (actor, state, event, expected)) in enumerate(steps):
@@ -198,7 +200,7 @@ def repeat_steps(steps: Sequence[tuple[System, RecordedStep]], dumps: Callable[[
         if not _is_same(there, expected):
             packed = dumps([(system, (actor, state, event, there))])
             found.append(Difference(place, packed, describe_result(system, there)))
-            if len(found) == MAX_DIFFERENCES:
+            if len(found) == most:
                 break
     return found
 

@@ -2,6 +2,8 @@
 
 A set of two strings has the same order under every second hash seed, so another seed alone would miss half of the steps
 that depend on it. The change lasts, so it is only for a process that repeats steps.
+
+An installed library always gets the ascending order. It may send a set as a list, and the user cannot sort that.
 """
 
 from __future__ import annotations
@@ -40,11 +42,12 @@ class ForcedOrder:
     """The order of sets in this process. `use` is the highest one so far."""
 
     def __init__(self) -> None:
-        self.use, self._is_descending = SeedUse.NONE, False
+        self.use = SeedUse.NONE
+        self._is_descending: bool | None = False
         self._hashed: list[Any] | None = None  # the arguments of `hash` within a member's `__hash__`
 
-    def install(self, *, is_descending: bool) -> None:
-        """Change `set`, `frozenset` and `hash`."""
+    def install(self, *, is_descending: bool | None) -> None:
+        """Change `set`, `frozenset` and `hash`. With None, the user's own code keeps the order of the hash seed."""
         if MISMATCH:
             self.use = SeedUse.OTHER
             return
@@ -75,8 +78,11 @@ class ForcedOrder:
         texts = [(self._text_of(member), member) for member in _ITERATORS[isinstance(members, set)](members)]
         if len(texts) < 2 or not any("'" in text for text, _ in texts):  # Numbers have one order in all processes.
             return None
+        is_descending = is_user_file(frame.f_code.co_filename) and self._is_descending
+        if is_descending is None:
+            return None
         self.use = max(self.use, SeedUse.FORCED_ORDER)
-        return [member for _, member in sorted(texts, key=lambda pair: pair[0], reverse=self._is_descending)]
+        return [member for _, member in sorted(texts, key=lambda pair: pair[0], reverse=is_descending)]
 
     def _text_of(self, member: Any) -> str:
         """Return the values that decide the hash of *member*. Only a string adds a quote."""

@@ -152,3 +152,41 @@ def test_a_choice_in_make_is_not_blamed_on_an_event(is_named, how):
     assert (failure.property, failure.schedule) == ("deterministic_step", ())
     assert failure.reason.startswith("a begins differently")
     assert "first" in failure.reason
+
+
+WITH_LIBRARY = """
+from checker import ObjectSystem
+import greetings
+
+def greet(node):
+    node.sent.append(greetings.encode({"get", "put"}))
+
+def choose(node):
+    node.sent = [*node.sent, next(iter({"p", "q"}))] if len(node.sent) > 6 else node.sent
+
+class Greeter:
+    def __init__(self, *_):
+        self.sent = []
+
+system = ObjectSystem(["a"], Greeter, events={"greet": greet, "choose": choose})
+"""
+
+
+@pytest.mark.parametrize(("choices", "verdict"), [(0, "pass"), (1, "fail")])
+def test_the_order_of_a_library_fails_no_step_and_hides_no_choice(tmp_path, choices, verdict):
+    (library := tmp_path / "site-packages").mkdir()
+    (library / "greetings.py").write_text("def encode(names):\n    return [name for name in names]\n")
+    (tmp_path / "greeter.py").write_text(WITH_LIBRARY)
+    # This process always has the descending order.
+    program = f"""if True:
+        import greeter, greetings, checker
+        greetings.encode = lambda names: sorted(names, reverse=True)
+        report = checker.check(greeter.system, bounds=checker.Bounds({{"greet": 7, "choose": {choices}}}))
+        print(report.verdict, report.not_compared)
+    """
+    paths = {"PYTHONPATH": os.pathsep.join(map(str, (library, tmp_path, Path(__file__).parents[5])))}
+
+    output = subprocess.check_output([sys.executable, "-c", program], env=os.environ | paths, text=True)
+
+    assert output.split()[0] == verdict
+    assert ("set in a library" in output) == (verdict == "pass")
