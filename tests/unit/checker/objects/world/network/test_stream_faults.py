@@ -320,3 +320,4 @@ def test_a_service_must_not_wait_for_a_reader_that_it_can_do_without(tmp_path, n
     failures = run_file(path).instances[0].failures
 
     assert ["while b reads nothing" in str(failure) for failure in failures] == [True] * (name == "blocked")
+    assert all("frozen_readers" in str(failure) for failure in failures)
