@@ -21,7 +21,9 @@ from checker.runs.moves import DROP, Move
 from checker.runs.run import Run
 from checker.workloads.clients import OK, WAITING, ClientReply, OperationRequest
 from checker.workloads.history import CallHistory
+from checker.workloads.operations import Operation
 from checker.workloads.service import Service
+from checker.workloads.workloads import Workload
 
 
 class WaitingCall(NamedTuple):
@@ -64,7 +66,7 @@ def overdue_calls(service: Service, run: Run, history: CallHistory) -> Iterator[
     # Two calls that wait for a free lock must not excuse each other, as if one of them had taken it.
     records, workload = tuple(one for one in history.records if one.request not in waiting), service.keeper.workload
     calls = service.keeper.calls(history._replace(records=records))
-    if workload._has_preconditions and any(workload._may_be_impossible(calls, [one.operation]) for one in waiting):
+    if workload._has_preconditions and any(_may_wait(workload, calls, one.operation) for one in waiting):
         return
     served = [move for move in moves if type(move.message) is ClientReply and move.message.outcome == OK]
     for request, call in waiting.items():
@@ -73,6 +75,14 @@ def overdue_calls(service: Service, run: Run, history: CallHistory) -> Iterator[
         is_demanded = workload._probes_all or any(probe[0] == request.name for probe in workload.probes)
         if is_awaited(run, request) and is_demanded and (is_overtaken or len(service.servers) == 1):
             yield call
+
+
+def _may_wait(workload: Workload, calls: Sequence[Any], operation: Operation) -> bool:
+    """Check whether the model may refuse *operation*. That is doubtful if such a call has succeeded with None."""
+    may_wait = workload._may_be_impossible(calls, [operation])
+    if may_wait and any(one.operation[0] == operation[0] and one.returned and one.answer is None for one in calls):
+        workload._warn_if_vague(calls, [operation])
+    return may_wait
 
 
 def _has_fault(service: Service, run: Run, moves: Sequence[Move]) -> bool:

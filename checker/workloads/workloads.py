@@ -15,6 +15,7 @@ from checker.linearizability.calls import ClientCall
 from checker.linearizability.judge import judge
 from checker.linearizability.models import SequentialModel, as_plain, model_of_class
 from checker.linearizability.search import NO_LIMITS, SearchLimits
+from checker.model.caveats import Remedy, join_caveats, split_caveats, untried
 from checker.model.describing.description import show
 from checker.model.describing.tracebacks import with_condition
 from checker.model.editions import Edition
@@ -83,9 +84,23 @@ class Workload:
                 others.setdefault(str(template[0]), []).append(template)
         return others
 
-    def _may_be_impossible(self, calls: Sequence[ClientCall], operations: Sequence[Operation]) -> bool:
-        """Check whether a correct service may be able to run none of *operations* after *calls*, as when sold out."""
+    def _may_be_impossible(
+        self, calls: Sequence[ClientCall], operations: Sequence[Operation], refusals: Sequence[object] = (None, False)
+    ) -> bool:
+        """Check whether a correct service may be able to run none of *operations* after *calls*, as when sold out.
+
+        A model refuses a call if it raises, or if it changes nothing and returns one of the *refusals*.
+        """
         return False
+
+    def _warn_if_vague(self, calls: Sequence[ClientCall], operations: Sequence[Operation]) -> None:
+        """Warn if only a result of None makes *operations* impossible, since that may as well be their success."""
+        text = (
+            f"a hang was excused, because the model's `{operations[0][0]}` returns None and changes nothing, which "
+            "counts as a refusal: return True if the call succeeds, or False if it may wait"
+        )
+        if text not in split_caveats(self._warning) and not self._may_be_impossible(calls, operations, [False]):
+            self._warning = join_caveats([self._warning, untried(text, Remedy.CODE)])
 
     def check_operation(self, operation: Operation) -> None:
         """Raise UsageError unless a scenario may call *operation*."""
@@ -171,7 +186,9 @@ class _Sequential(Workload):
         part = [call for call in calls if self.key_of(call.operation) == key]
         return None if self._may_be_linearizable(part, model) else _UNEXPLAINED
 
-    def _may_be_impossible(self, calls: Sequence[ClientCall], operations: Sequence[Operation]) -> bool:
+    def _may_be_impossible(
+        self, calls: Sequence[ClientCall], operations: Sequence[Operation], refusals: Sequence[object] = (None, False)
+    ) -> bool:
         """Check whether some order of *calls* leaves a model that refuses all *operations*, which have one key."""
         calls = [call for call in calls if self.key_of(cast(Operation, call.operation)) == self.key_of(operations[0])]
         now = max((call.returned or call.called for call in calls), default=0) + 1
@@ -180,17 +197,17 @@ class _Sequential(Workload):
         def apply(state: Any, called: Any) -> tuple[Any, Any]:
             if called != question.operation:
                 return self.apply(state, called)
-            return state, all(self._refuses(state, operation) for operation in operations)
+            return state, all(self._refuses(state, operation, refusals) for operation in operations)
 
         model = evolve(self._model(), apply=apply)
         return self._may_be_linearizable([*calls, question], model, is_question=True)
 
-    def _refuses(self, state: Any, operation: Operation) -> bool:
+    def _refuses(self, state: Any, operation: Operation, refusals: Sequence[object]) -> bool:
         try:
             after, answer = self.apply(state, operation)
         except Exception:
             return True
-        return after == state and (answer is None or answer is False)
+        return after == state and any(answer is refusal for refusal in refusals)
 
     def _may_be_linearizable(
         self, calls: Sequence[ClientCall], model: SequentialModel, *, is_question: bool = False

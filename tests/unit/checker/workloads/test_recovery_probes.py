@@ -270,3 +270,33 @@ def test_a_service_may_refuse_all_operations_if_the_model_does(operations):
 
 def test_a_result_that_came_too_late_for_its_client_does_not_spoil_the_excuse_of_a_probe():
     assert unmet_demand(SlowStock, Linearizable(StockModel, ["take", "visit"], probes=["take", "take"])) is None
+
+
+class Echo:
+    """Answers the first *answers* calls at once, unless the argument is a multiple of *gap*."""
+
+    def __init__(self, answers=1_000, gap=1_000, result=True):
+        self.answers, self.gap, self.result = answers, gap, result
+
+    def echo(self, _number):
+        return self.result
+
+    def start(self, request):
+        if self.answers > 0 and request.args[0] % self.gap:
+            self.answers -= 1
+            request.ok(self.result)
+
+
+def warnings_of(runs, **arguments):
+    workload = Linearizable(lambda: Echo(**arguments), ["echo {new}"])
+    system = ObjectSystem(["a"], lambda *_: Echo(**arguments))
+    service = Service(system, workload, start=serve, faults_at=[], recovery_rounds=8, edition="0.8")
+    report = check(service, strategy=Unbounded(runs=runs, workers=1))
+    return report.verdict, report.not_explored or ""
+
+
+@pytest.mark.parametrize("answers", [1, 1_000])
+def test_a_hang_that_a_model_without_a_result_excuses_causes_a_warning(answers):
+    verdict, warnings = warnings_of(4, answers=answers, result=None)
+
+    assert (verdict, "`echo` returns None" in warnings) == ("pass", answers == 1)
