@@ -146,6 +146,14 @@ class Guide(Hints):
         """Return the names of the operations of a workload that have succeeded in *run*."""
         return ()
 
+    def argument_outcomes(self, run: Run) -> Counter[tuple[Any, bool | None]]:
+        """Count the outcomes of the calls of *run*, for `futile_calls`."""
+        return Counter()
+
+    def futile_calls(self, outcomes: Counter[tuple[Any, bool | None]]) -> Sequence[str]:
+        """Return the warnings about arguments with which an operation never succeeds."""
+        return ()
+
     def operations_without_success(self, events: Mapping[str, int], succeeded: Collection[str]) -> Mapping[str, int]:
         """Return the calls of each operation that is frequent among the *events*, but has never *succeeded*."""
         return {}

@@ -8,7 +8,7 @@ from collections.abc import Callable, Hashable, Iterator, Mapping
 from contextlib import contextmanager, nullcontext, suppress
 from functools import cached_property
 from random import Random
-from typing import Final
+from typing import Any, Final
 
 from attrs import Factory, define, evolve, frozen
 
@@ -110,6 +110,7 @@ class Tally:
     delivered: Counter[str] = Factory(Counter)
     matches: Counter[str] = Factory(Counter)
     succeeded: Counter[str] = Factory(Counter)  # the runs in which each operation of a workload has succeeded
+    arguments: Counter[tuple[Any, bool | None]] = Factory(Counter)  # see `Guide.argument_outcomes`
     times: Counter[tuple[str, float]] = Factory(Counter)
     sizes: Counter[int] = Factory(Counter)
     values: Counter[tuple[str, int]] = Factory(Counter)  # of settings, each by its place among those to draw from
@@ -394,6 +395,7 @@ class Sampler:
             own.coverage += variant.guide.coverage_of(run)
         own.progressed += variant.guide.has_progress(run)
         own.succeeded.update(variant.guide.succeeded_operations(run))
+        own.arguments.update(variant.guide.argument_outcomes(run))
         own.sizes[len(run.states)] += 1
         own.values.update(self.choices.places(variant.variation))
 

@@ -425,6 +425,7 @@ class _UnboundedSearch:
         lines = [line for line in lines if line not in closed]
         if not tally.findings:
             lines += self._guide.unreached(tally.reach)
+            lines += self._guide.futile_calls(tally.arguments)
         if tally.recoveries or tally.inconclusive:
             narrower = untried(CLOCK_GAP.replace("but", "but outside of recovery checks", 1))
             lines = [narrower if line == CLOCK_GAP else line for line in lines]

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from itertools import pairwise
 from random import Random
 from typing import Any, Final
 
-from checker.model.caveats import split_caveats
+from checker.model.caveats import Remedy, split_caveats, untried
 from checker.model.properties import Property
 from checker.model.state_space import StateSpace
 from checker.model.system import EventKind
@@ -18,9 +19,9 @@ from checker.simulation.guide import Guide, Stuck
 from checker.simulation.recovery import FaultEnding
 from checker.simulation.strategy import RandomStrategy
 from checker.workloads.clients import FAILED, WAITING, ClientReply, OperationRequest
-from checker.workloads.history import CallHistory
-from checker.workloads.operations import OLD, Operation
-from checker.workloads.recovery import ServiceRecovery
+from checker.workloads.history import CallHistory, HistoryKeeper
+from checker.workloads.operations import OLD, Operation, operation_text
+from checker.workloads.recovery import ServiceRecovery, history_of
 from checker.workloads.service import CALLS, RETRIES, RETRY, Service
 from checker.workloads.waiting import due_ticks
 
@@ -32,6 +33,7 @@ IMPATIENCE_RATE: Final = 0.1  # of the calls: any client makes them, and not one
 PATIENT_RUN_RATE: Final = 0.75  # of the runs: see `is_patient`
 CALL_RATE: Final = 0.7  # of the requests of other strategies; the rest are any events, by their weights
 LEAST_FUTILE_CALLS: Final = 20  # of one operation, before a search without any success is `unknown`
+FUTILE_CHANCE: Final = 1e-4  # A warning names a call if bad luck explains its failures with less than this chance.
 
 
 class ServiceGuide(Guide):
@@ -43,6 +45,7 @@ class ServiceGuide(Guide):
     def __init__(self, service: Service) -> None:
         super().__init__(service)
         self.service = service
+        self._excused = set[Operation]()  # These have succeeded or may be refused, so the model need not be asked.
         self.tests_recovery = service.workload is not None or service.recovered is not None
         self.background, self.deadline_kinds = service.background, service._deadline_kinds
         self.ticks, self.tick_period_ms = service._ticks, service.tick_period_ms
@@ -67,6 +70,54 @@ class ServiceGuide(Guide):
         if history is None or history.problems:
             return {str(operation[0]) for operation, _ in self.service.client_events.values()}
         return {record.request.name for record in history.records if record.returned is not None}
+
+    def argument_outcomes(self, run: Run) -> Counter[tuple[Any, bool | None]]:
+        """Count each operation with its arguments by whether it has succeeded directly after another call did.
+
+        Few such calls meet a fault. None stands for any other success, and for a call that the model may refuse.
+        """
+        history, keeper = history_of(run), self.service.keeper
+        outcomes = Counter[tuple[Any, bool | None]]()
+        if keeper is None or history.problems:
+            return outcomes
+        served = {record.request for record in history.records if record.returned is not None}
+        requests: Any = dict.fromkeys(move.message for move in run.moves if type(move.message) is OperationRequest)
+        for earlier, request in pairwise([None, *requests]):
+            operation, follows_success = request.operation, earlier in served
+            if request in served:
+                self._excused.add(operation)
+                outcomes[operation, follows_success or None] += 1
+            elif follows_success:
+                if operation not in self._excused and self._may_refuse(keeper, history, operation):
+                    self._excused.add(operation)
+                outcomes[operation, False] += 1
+                outcomes[operation, None] += operation in self._excused
+        return outcomes
+
+    def _may_refuse(self, keeper: HistoryKeeper, history: CallHistory, operation: Operation) -> bool:
+        workload = keeper.workload
+        if workload._has_preconditions and workload._has_model:
+            return workload._may_be_impossible(keeper.calls(history), [operation], [False])
+        return workload._may_refuse and all(probe[0] != operation[0] for probe in workload.probes)
+
+    def futile_calls(self, outcomes: Counter[tuple[Any, bool | None]]) -> Sequence[str]:
+        """Return a warning about the calls that never succeed, although the same operation does with other arguments.
+
+        The recovery check cannot see them, because each of its attempts has new arguments.
+        """
+        totals = Counter[tuple[Any, bool | None]]()
+        for (operation, outcome), count in outcomes.items():
+            totals[operation[0], outcome] += count
+        calls = []
+        for (operation, outcome), count in outcomes.most_common():
+            if outcome is False and not outcomes[operation, True] + outcomes[operation, None]:
+                failures = totals[operation[0], False] - count + 1  # of the other calls, and one to be safe
+                if (failures / (failures + totals[operation[0], True])) ** count < FUTILE_CHANCE:
+                    calls.append(f"`{operation_text(operation)}`")
+        text = (
+            f"{', '.join(calls[:3])} never succeeded, even directly after another call did; other arguments hide that"
+        )
+        return [untried(f"{text} from the recovery check", Remedy.CODE)] if calls else []
 
     def operations_without_success(self, events: Mapping[str, int], succeeded: Collection[str]) -> Mapping[str, int]:
         """Return the calls of each operation that is frequent among the *events*, but has never *succeeded*."""

@@ -300,3 +300,13 @@ def test_a_hang_that_a_model_without_a_result_excuses_causes_a_warning(answers):
     verdict, warnings = warnings_of(4, answers=answers, result=None)
 
     assert (verdict, "`echo` returns None" in warnings) == ("pass", answers == 1)
+
+
+@pytest.mark.parametrize("gap", [3, 1_000])
+def test_a_call_that_never_succeeds_is_named_although_the_next_one_does(gap):
+    workload = Linearizable(Echo, ["echo {new}"])
+    service = Service(ObjectSystem(["a"], lambda *_: Echo(gap=gap)), workload, start=serve, faults_at=[])
+
+    report = check(service, strategy=Unbounded(runs=100, workers=1))
+
+    assert (report.verdict, "never succeeded" in (report.not_explored or "")) == ("pass", gap == 3)
