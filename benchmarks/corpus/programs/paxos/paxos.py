@@ -15,6 +15,7 @@ class Member:
         self.state = storage.load("paxos.json", {"round": 0, "slots": {}, "chosen": {}})
         self.wish = self.slot = self.ballot = self.value = self.timer = None
         self.promises, self.acceptors = {}, set()
+        self.lock = threading.Lock()  # the timer has a thread of its own
 
     def save(self):
         storage.save("paxos.json", self.state)
@@ -25,12 +26,18 @@ class Member:
 
     def propose(self, value):
         """Offer the value for the first slot whose outcome this member does not know."""
-        if self.wish is not None:
-            return False
-        self.wish = value
-        self.slot = next(str(n) for n in range(len(self.state["chosen"]) + 1) if str(n) not in self.state["chosen"])
-        self.start_ballot()
-        return True
+        with self.lock:
+            if self.wish is not None:
+                return False
+            self.wish = value
+            self.slot = next(str(n) for n in range(len(self.state["chosen"]) + 1) if str(n) not in self.state["chosen"])
+            self.start_ballot()
+            return True
+
+    def retry(self, ballot):
+        with self.lock:
+            if ballot == self.ballot:  # `cancel` does not stop a timer that already waits for the lock
+                self.start_ballot()
 
     def start_ballot(self):
         self.state["round"] += 1
@@ -38,7 +45,7 @@ class Member:
         self.ballot, self.value = [self.state["round"], self.name], None
         self.promises, self.acceptors = {}, set()
         self.broadcast({"type": "prepare", "slot": self.slot, "ballot": self.ballot})
-        self.timer = threading.Timer(random.uniform(1, 2), self.start_ballot)
+        self.timer = threading.Timer(random.uniform(1, 2), self.retry, [self.ballot])
         self.timer.start()
 
     def acceptor_state(self, slot):
@@ -87,4 +94,5 @@ class Member:
             self.wish = self.slot = self.ballot = None
 
     def on_message(self, sender, message):
-        getattr(self, "on_" + message["type"])(sender, message)
+        with self.lock:
+            getattr(self, "on_" + message["type"])(sender, message)
