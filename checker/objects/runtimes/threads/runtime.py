@@ -171,6 +171,10 @@ class ThreadRuntime:
         elif main_loop is not None:
             if loop.call_handler(scheduler, main_loop, act) is False:
                 return False
+        elif not scheduler.may_run():
+            if name != "on_message":
+                return False
+            scheduler.queue_behind(self._add_handler(scheduler, act), sender)
         else:
             handler = self._add_handler(scheduler, act)
             if not scheduler.queue_behind(handler, sender):
@@ -241,7 +245,7 @@ class ThreadRuntime:
         work = [
             Unfinished(thread.title(thread.own_frames()) + CONTINUES, partial(scheduler.switch_to, thread))
             for thread in scheduler.threads
-            if thread.is_held
+            if thread.is_held and scheduler.may_run(thread)
         ]
         work += scheduler.node.memory.sockets.unfinished()
         scheduler.step.skips_library = False

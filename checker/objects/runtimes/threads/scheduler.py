@@ -1,7 +1,8 @@
 """The threads of one process. They take turns in the order of their numbers, each until it waits.
 
 An event runs on a thread too, so its handler can wait for what a later event brings. That is the main thread, or a
-further one while an earlier handler has not returned.
+further one while an earlier handler has not returned. If a program has only its main thread, the real process would
+run each event on that one. There, nothing else runs while a handler or the main thread is preempted.
 """
 
 from __future__ import annotations
@@ -96,7 +97,7 @@ class Scheduler:
 
     next_hash = 0  # see `hashes.py`
     failed_tasks: tuple[Any, ...] = ()  # of loops that have stopped; a thread may still read their exceptions
-    has_started_thread = False  # only noted for a `line_chooser`, since it tells states apart
+    has_started_thread = False  # only noted for a program or a `line_chooser`, since it tells states apart
     is_armed = False  # by the event `preempt`
 
     def __init__(self, node: Node, step: SchedulerStep) -> None:
@@ -147,7 +148,7 @@ class Scheduler:
         """Return a new thread, which is ready."""
         if thread is not None:
             self.become_threaded()
-            if self.node.line_chooser is not None:
+            if self.node.line_chooser is not None or self.node.memory.process is not None:
                 self.has_started_thread = True
         new = NodeThread(function, self.free_number(0 if thread is None else 1), thread)
         if not new.number:
@@ -175,6 +176,17 @@ class Scheduler:
     def has_held(self) -> bool:
         """Check whether any thread is held."""
         return True in [thread.is_held for thread in self.threads]
+
+    @property
+    def has_one_thread(self) -> bool:
+        """True if the node runs a program that has never started a thread. A real gRPC has threads of its own."""
+        return self.node.memory.process is not None and not (self.has_started_thread or self.sockets.has_grpc)
+
+    def may_run(self, thread: NodeThread | None = None) -> bool:
+        """Check whether *thread*, or else a new event, would not run inside other code of a program's only thread."""
+        if not self.has_one_thread or self.node.interleave in ("lines", "locks"):  # these ask for overlapping handlers
+            return True
+        return not any(one.is_preempted and one.is_ready is always for one in self.threads if one is not thread)
 
     def _handlers(self) -> list[NodeThread]:
         return [] if self.main_loop else [one for one in self.threads if one.thread is None and not one.is_main]
@@ -218,7 +230,7 @@ class Scheduler:
             for thread in self.threads[:]:
                 if step.is_stopped:
                     return
-                if (thread.is_due or thread.is_ready()) and not (thread.is_held or thread.awaits_handler):
+                if not thread.is_held and thread.can_run() and self.may_run(thread):
                     has_run = True
                     if not self._holds_at_wake(thread):
                         self.switch_to(thread)
@@ -250,7 +262,7 @@ class Scheduler:
         if not self.node.choices.holds(text_of, is_allowed, is_extra=is_extra, is_armed=self.is_armed):
             return False
         vars(self).pop("is_armed", None)
-        thread.is_held, self.step.may_hold = True, False
+        thread.is_held, thread.is_preempted, self.step.may_hold = True, innermost is not None, False
         self.step.is_stopped = self.step.maker is None or self.step.maker.stack.dead
         return True
 
@@ -284,7 +296,7 @@ class Scheduler:
 
     def switch_to(self, thread: NodeThread) -> None:
         """Run *thread* until it waits or ends."""
-        thread.is_held = thread.is_at_line = False
+        thread.is_held = thread.is_at_line = thread.is_preempted = False
         if self.step.watches_shown and self.step.may_hold:
             self.step.whole, self.step.was_whole = self._shown(), True
         if self.step.traces_lines:  # also after the preemption, or `LINES` would miss the rest of the step
@@ -535,7 +547,7 @@ class Scheduler:
         """End the step here in all outcomes, if the running thread may be held."""
         thread, step = self.current, self.step
         if thread and not (thread.inner_locks or step.maker or step.shown) and self.node.interleave != "none":
-            thread.is_held = step.is_stopped = True
+            thread.is_held = thread.is_preempted = step.is_stopped = True
             self.suspend()
 
     def is_held_at_extra(self, words: str, site: types.FrameType, *, is_direct: bool = False) -> bool:

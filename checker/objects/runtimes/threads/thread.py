@@ -49,6 +49,7 @@ class NodeThread:
     """
 
     is_at_line = False  # the event `preempt` holds it there
+    is_preempted = False  # it is held in the middle of its work, and not where it has waited
     is_main = False  # of a program
     awaits_handler = False  # it stands still while the handler of SIGTERM runs
     pending_exit: BaseException | None = None  # it raises this when it wakes

@@ -1,0 +1,71 @@
+"""Events and the main thread of a program take turns as the threads of the real process do."""
+
+import pytest
+
+from checker import Bounds, Invariant, ObjectSystem, check
+
+from .launching import programs, write
+
+COUNTER = """
+    import socket, sys, threading
+    count = finished = 0
+    def add():
+        global count, finished
+        seen = count
+        with open("count", "w") as file:
+            file.write(str(seen))
+        count, finished = seen + 1, finished + 1
+    udp = socket.socket(type=socket.SOCK_DGRAM)
+    udp.bind(("", 7000))
+    {start}
+    while True:
+        udp.recv(1)
+        add()
+"""
+HELPER = "threading.Thread(target=int).start()"
+EVENTS = {"add": lambda s: s.add(), "send": lambda s: s.udp.sendto(b"x", ("a", 7000))}
+NO_LOST_UPDATE = Invariant(
+    "no_lost_update", lambda nodes, _: None if nodes["a"].count == nodes["a"].finished else "lost"
+)
+
+
+@pytest.fixture(autouse=True)
+def _in_empty_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("RAFTFRAME_SECOND_PROCESS", "off")
+
+
+def search(start, bounds, goal=None, **named):
+    write(COUNTER.format(start=start))
+    system = programs(names="a", events=EVENTS, **named)
+    return check(system, properties=[NO_LOST_UPDATE], bounds=Bounds(bounds), goal=goal)
+
+
+@pytest.mark.parametrize("bounds", [{"add": 1, "send": 1}, {"add": 2}], ids=["with main", "with an event"])
+def test_no_event_overlaps_other_code_of_a_program_with_one_thread(bounds):
+    assert search("", bounds).verdict == "pass"
+
+
+def test_events_of_a_program_with_one_thread_all_run():
+    assert search("", {"add": 1, "send": 1}, goal=lambda nodes: nodes["a"].count == 2).reached
+
+
+@pytest.mark.parametrize(("start", "interleave"), [(HELPER, "awaits"), ("", "lines")])
+def test_an_event_is_a_thread_if_the_program_or_the_test_asks_for_threads(start, interleave):
+    assert search(start, {"add": 1, "send": 1}, interleave=interleave).verdict == "fail"
+
+
+def test_a_message_waits_for_the_only_thread():
+    write(COUNTER.format(start=""))
+    events = {**EVENTS, "tell": lambda s: s.node.send("a", "add")}
+
+    def make(_name, node):
+        program = node.run_program("main.py")
+        program.node = node
+        return program
+
+    system = ObjectSystem(["a"], make, on_message=lambda s, _sender, _message: s.add(), events=events)
+    bounds = Bounds({"tell": 1, "send": 1})
+
+    assert check(system, properties=[NO_LOST_UPDATE], bounds=bounds).verdict == "pass"
+    assert check(system, bounds=bounds, goal=lambda nodes: nodes["a"].count == 2).reached
