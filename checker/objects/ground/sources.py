@@ -25,6 +25,7 @@ from checker.own_code import top_level
 
 _BY_NAME: Final[dict[int, SourceFile]] = {}
 _ENDING_CALLS: Final = ("print", "exit", "sys.exit", "SystemExit")
+SPIN: Final = "<spin>"  # the name of a built-in function, which no program can use for anything else
 _identity: Final = object.__hash__
 
 
@@ -34,7 +35,9 @@ class SourceFile:
     IS_ENVIRONMENT = True  # a snapshot leaves it as it is
 
     def __init__(self, name: str, path: str, text: bytes) -> None:
-        self.text, self.code = text, compile(text, path, "exec", dont_inherit=True)
+        tree = ast.parse(text, path)
+        _announce_empty_loops(tree)
+        self.text, self.code = text, compile(tree, path, "exec", dont_inherit=True)
         self._interned = sys.intern(name)  # so that Python never hands out `self.name` in its place
         self.name, self.path = name.swapcase().swapcase(), path  # a new string, even for a single letter
         codes = list(codes_in(self.code))
@@ -48,7 +51,7 @@ class SourceFile:
         }
         self.packages = sorted({top_level(name) for name in self.imports})
         self.definitions = Counter(code.co_qualname for code in codes)
-        ends = _last_calls(ast.parse(text, path).body) if name == "__main__" else set()
+        ends = _last_calls(tree.body) if name == "__main__" else set()
         self.last_call_offsets = {2 * at for at, place in enumerate(self.code.co_positions()) if place[1::2] in ends}
         self.first_copies: dict[str, type] = {}  # by qualified name
         self.enums: dict[str, type] = {}  # that all processes share
@@ -58,6 +61,15 @@ class SourceFile:
     def real_class(self, qualified_name: str) -> type | None:
         """Return the class of this name that the user's test has imported."""
         return _class_in(self.real_module, qualified_name)
+
+
+def _announce_empty_loops(tree: ast.Module) -> None:
+    """Let each loop such as `while True: pass` call SPIN(is_endless). Otherwise no other thread would run again."""
+    for loop in ast.walk(tree):
+        match loop:
+            case ast.While(test, [ast.Pass() | ast.Continue() | ast.Expr(ast.Constant()) as body]):
+                call = ast.Call(ast.Name(SPIN, ast.Load()), [ast.Constant(isinstance(test, ast.Constant))], [])
+                loop.body = [ast.fix_missing_locations(ast.copy_location(ast.Expr(call), body))]
 
 
 def _last_calls(block: list[ast.stmt]) -> set[tuple[int | None, int | None]]:
@@ -153,7 +165,7 @@ class RealModules:
 
     def __init__(self) -> None:
         self._seen: dict[str, Any] = {}
-        self._by_file: dict[object, types.ModuleType] = {}
+        self.by_file: dict[object, types.ModuleType] = {}
 
     def refresh(self) -> None:
         """Look at the modules that are new. No program may have its own in `sys.modules`."""
@@ -161,14 +173,14 @@ class RealModules:
         if len(self._seen) != len(sys.modules) or self._seen.get(newest) is not sys.modules[newest]:
             self._seen = sys.modules.copy()
             modules = [module for module in self._seen.values() if type(module) is types.ModuleType]
-            self._by_file = {vars(module).get("__file__"): module for module in modules}
+            self.by_file = {vars(module).get("__file__"): module for module in modules}
             for source in _BY_NAME.values():
-                source.real_module = self._by_file.get(source.path)
+                source.real_module = self.by_file.get(source.path)
 
     def read(self, name: str, path: str) -> SourceFile:
         """Return the real file or folder at *path* as the module *name*. The same text is compiled once."""
         source = compile_source(name, path, b"" if Path(path).is_dir() else Path(path).read_bytes())
-        source.real_module = self._by_file.get(path)
+        source.real_module = self.by_file.get(path)
         return source
 
 

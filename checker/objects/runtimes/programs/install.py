@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import atexit
+import builtins
 import errno
 import fcntl
 import inspect
@@ -29,6 +30,7 @@ from checker.objects.ground.redirects import (
     rehash_tables,
     replacement_of,
 )
+from checker.objects.ground.sources import SPIN
 from checker.objects.runtimes.aio.event_loop import VirtualLoop
 from checker.objects.runtimes.blocking.waiting import need_scheduler
 from checker.objects.runtimes.programs import settings
@@ -37,6 +39,7 @@ from checker.objects.runtimes.programs.finalizing import call_pending_finalizers
 from checker.objects.runtimes.programs.running import RunningProgram
 from checker.objects.runtimes.programs.streams import InputPipe, PipeTransport, open_pipe
 from checker.objects.runtimes.threads.loop import ThreadLoop
+from checker.objects.runtimes.threads.scheduler import running_scheduler
 from checker.objects.runtimes.threads.stacks import passes_on
 from checker.objects.runtimes.threads.thread import never
 from checker.objects.world.boundary import LIBRARY_HOOKS
@@ -52,6 +55,7 @@ _PIPE_STATUS: Final = os.stat_result((0o10600, 0, 0, 1, 0, 0, 0, 0, 0, 0))
 def install() -> None:
     """Redirect these functions."""
     redirect(NEW_ENUM, new_enum)
+    setattr(builtins, SPIN, _spin)
     _in_programs(input, _input)
     _in_programs(atexit.register, _register)
     _in_programs(atexit.unregister, _unregister)
@@ -150,6 +154,15 @@ def _pause(_program: RunningProgram) -> None:
     """Wait for SIGTERM, which comes at most once."""
     node = RUNNING.node
     need_scheduler().wait(never if node.memory.is_stopping else lambda: node.memory.is_stopping)
+
+
+def _spin(is_endless: bool) -> None:
+    """Let an empty loop wait, if the main thread only keeps other threads alive with it. Elsewhere it is a hang."""
+    scheduler = running_scheduler() if RUNNING.is_here else None
+    if scheduler is None or scheduler.has_one_thread or asyncio._get_running_loop():
+        return
+    if scheduler.current is not None and scheduler.current.is_main:
+        scheduler.wait(never) if is_endless else scheduler.give_way()
 
 
 def _set_signal_handler(_program: RunningProgram, number: int, handler: object) -> object:

@@ -2,9 +2,10 @@
 
 import pytest
 
-from checker import Bounds, Invariant, ObjectSystem, check
+from checker import Bounds, Invariant, Local, ObjectSystem, check
+from checker.objects.world.guard import GUARD, BlockingCallError
 
-from .launching import programs, write
+from .launching import after, programs, write
 
 COUNTER = """
     import socket, sys, threading
@@ -69,3 +70,30 @@ def test_a_message_waits_for_the_only_thread():
 
     assert check(system, properties=[NO_LOST_UPDATE], bounds=bounds).verdict == "pass"
     assert check(system, bounds=bounds, goal=lambda nodes: nodes["a"].count == 2).reached
+
+
+@pytest.mark.parametrize("loop", ["while True: pass", "while 1: continue", "while is_running:\n    ..."])
+def test_an_empty_loop_of_the_main_thread_waits(loop):
+    write(f"import threading\nis_running = True\n{HELPER}\n{loop}\nhas_ended = True")
+    system = programs(events={"stop": lambda s: setattr(s, "is_running", False)})
+
+    assert not hasattr(after(system), "has_ended")
+    assert hasattr(after(system, "stop"), "has_ended") == ("is_running" in loop)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "def spin():\n    while True: pass\ntime.sleep(1)\nspin()",
+        "def spin():\n    time.sleep(1)\n    while True: pass\nthreading.Thread(target=spin).start()",
+        f"async def spin():\n    await asyncio.sleep(1)\n    while True: pass\n{HELPER}\nasyncio.run(spin())",
+    ],
+    ids=["only thread", "other thread", "event loop"],
+)
+def test_an_empty_loop_that_keeps_work_from_being_done_is_a_hang(text, monkeypatch):
+    monkeypatch.setattr(GUARD, "limit_s", 0.1)
+    write(f"import asyncio, threading, time\n{text}")
+    system = programs(names="a")
+
+    with pytest.raises(BlockingCallError, match="has not returned"):
+        system.step("a", system.initial("a"), Local("timer"))
