@@ -68,6 +68,7 @@ class NodeProcess:
         self._builtins: dict[str, Any] = {}  # that the program has added
         self._real_builtins = 0  # their number; the added ones follow them
         self._real_modules: dict[str, Any] = {}
+        self._earlier_modules: dict[str, Any] = {}  # a copy of `sys.modules`, once the program may put stubs there
         self._places: list[tuple[dict[Any, Any], Any]] = [*_VARIABLES]
         self._zone = env.get("TZ")  # None stands for the real one
         self.has_main_ended = False
@@ -117,9 +118,19 @@ class NodeProcess:
             _set_zone(self._zone)
         self._exchange()
         self._real_modules = {name: _put_module(name, module) for name, module in self.modules.items()}
+        if self._earlier_modules:
+            self._earlier_modules = sys.modules.copy()
+
+    def expect_stubs(self) -> None:
+        """From now on, keep the stubs that the program puts into `sys.modules` to this process."""
+        self._earlier_modules = self._earlier_modules or sys.modules.copy()
 
     def leave(self) -> None:
         """Bring back the real process."""
+        if (earlier := self._earlier_modules) and earlier != sys.modules:
+            for name, module in sys.modules.items():
+                if module is not earlier.get(name) and is_stub(name):
+                    self._real_modules.setdefault(name, earlier.get(name, HIDDEN))
         self._builtins = self._added_builtins()
         for name in self._builtins:
             delattr(builtins, name)
@@ -152,6 +163,11 @@ class NodeProcess:
             space[name], others[place] = others[place], space.get(name, _ABSENT)
             if space[name] is _ABSENT:
                 del space[name]
+
+
+def is_stub(name: str) -> bool:
+    """Check whether the entry *name* of `sys.modules` was assigned, and not imported."""
+    return getattr(getattr(sys.modules[name], "__spec__", None), "name", None) != name
 
 
 def _set_zone(zone: str | None) -> None:

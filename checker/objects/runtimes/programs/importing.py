@@ -12,14 +12,17 @@ import sys
 import types
 from collections.abc import Callable, Iterable
 from functools import cache
-from importlib.machinery import ModuleSpec, SourceFileLoader
+from importlib.machinery import EXTENSION_SUFFIXES, ModuleSpec, SourceFileLoader
+from importlib.util import module_from_spec, spec_from_file_location
+from itertools import filterfalse
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from checker.errors import CannotCheckError
+from checker.model.caveats import Caveat, Remedy
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.libraries import is_service_module
-from checker.objects.ground.redirects import note_run_gap, outside
+from checker.objects.ground.redirects import RUNNING, note_run_gap, outside
 from checker.objects.ground.sources import REAL_MODULES, SourceFile
 from checker.objects.memory.survey import HARMLESS_PACKAGES
 from checker.objects.runtimes.programs.hashing import ProcessHash
@@ -27,10 +30,12 @@ from checker.objects.runtimes.programs.sharing import shared_changes
 from checker.objects.runtimes.threads.stacks import passes_on
 from checker.objects.runtimes.threads.usage import ThreadUsage
 from checker.objects.world.guard import GUARD
-from checker.objects.world.process import HIDDEN, REAL_HASH, NodeProcess
+from checker.objects.world.process import HIDDEN, REAL_HASH, NodeProcess, is_stub
 from checker.own_code import PACKAGES, top_level
 
 _BOOTSTRAP: Final[Any] = vars(importlib)["_bootstrap"]
+_EXTENSIONS: Final = tuple(EXTENSION_SUFFIXES)
+_EXTENSION_GAP: Final = "all nodes share the C extension {}, and a restart does not reset its global variables"
 _MOST_COPIED_BYTES: Final = 200_000  # of a library's source, since each node executes it again in each run
 
 
@@ -113,7 +118,7 @@ def _locate(name: str, path: list[str], *, is_top_level: bool) -> ModuleLocation
     own, sys.path = sys.path, path if is_top_level else sys.path
     try:
         spec = _BOOTSTRAP._find_spec(name, None if is_top_level else path)
-        if spec is None or (spec.origin is not None and not spec.origin.endswith(".py")):
+        if spec is None or (spec.origin is not None and not spec.origin.endswith((".py", *_EXTENSIONS))):
             return None
         folders = spec.submodule_search_locations
         return (
@@ -132,6 +137,16 @@ def _is_small_library(name: str, location: ModuleLocation) -> bool:
         files = [file for folder in location.folders or () for file in Path(folder).rglob("*")] or [Path(location.path)]
         size = sum(file.stat().st_size for file in files if file.suffix == ".py")
     return size <= _MOST_COPIED_BYTES and not any(file.suffix == ".so" for file in files)
+
+
+@cache
+def _load_extension(name: str, file: str) -> types.ModuleType:
+    """Load a C extension for all processes. The modules that it imports are those of the running one."""
+    with GUARD.paused():
+        spec: Any = spec_from_file_location(name, file)
+        module = sys.modules[name] = module_from_spec(spec)
+        spec.loader.exec_module(module)
+    return module
 
 
 class Importer:
@@ -167,8 +182,13 @@ class Importer:
             return sys.modules[name]
         if location is None:
             raise ModuleNotFoundError(f"No module named {name!r}", name=name)
-        source = self._files.source(name, location.path)
-        if name.endswith("_pb2") and source in self._files.generated:
+        if location.path.endswith(_EXTENSIONS):
+            self._process.set_module(name, HIDDEN)  # The first load must not stay in the real `sys.modules`.
+            self._process.set_module(
+                name, REAL_MODULES.by_file.get(location.path) or _load_extension(name, location.path)
+            )
+            RUNNING.node.gaps.add(Caveat(_EXTENSION_GAP.format(name), remedy=Remedy.NONE))
+        elif (source := self._files.source(name, location.path)) in self._files.generated:
             self._process.set_module(name, self._files.generated[source])
         else:
             self._execute_new(source, location)
@@ -230,17 +250,19 @@ class Importer:
             note_run_gap(gap)
         if source.may_call_hash and builtins.hash is REAL_HASH:  # a salt makes the state after each restart a new one
             builtins.hash = ProcessHash(self._process.hash_seed)
+        if "modules" in source.names:
+            self._process.expect_stubs()
         for top in source.packages:  # an `import` statement takes what `sys.modules` has, and asks nobody
             if top in sys.modules and (self.is_own(top) or _is_of_user(sys.modules[top])):
                 self._hide(top)
         _run(source.code, module)
 
     def _hide(self, top: str) -> None:
-        """Hide a package of the real process."""
+        """Hide a package of the real process, apart from its stubs."""
         if top not in self._process.modules and top in sys.modules:
             is_package, start = hasattr(sys.modules[top], "__path__"), f"{top}."
             inner = [name for name in list(sys.modules) if name.startswith(start)] if is_package else []
-            for name in (top, *inner):
+            for name in filterfalse(is_stub, (top, *inner)):
                 self._process.set_module(name, HIDDEN)
 
 

@@ -1,0 +1,61 @@
+"""A program can import stubs and C extensions."""
+
+import _bisect
+import shutil
+import sys
+import types
+from pathlib import Path
+
+import pytest
+
+from checker import Bounds, check
+
+from .launching import WAIT, after, programs, write
+
+REAL = "raise RuntimeError('the real module was imported')"
+
+
+@pytest.fixture(autouse=True)
+def _in_empty_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("RAFTFRAME_SECOND_PROCESS", "off")
+
+
+@pytest.mark.parametrize("name", ["heavy", "parts.heavy", "absent", "wave"])
+@pytest.mark.parametrize("stub", ["types.ModuleType(NAME)", "types.SimpleNamespace()"])
+def test_each_process_has_its_own_stub(name, stub):
+    for file in "heavy.py", "parts/heavy.py":
+        write(REAL, file)
+    write(f"def owner():\n    from {name} import owner\n    return owner", "user.py")
+    start = f"import sys, types\nNAME = {name!r}\nsys.modules[NAME] = {stub}\nsys.modules[NAME].owner = sys.argv[1]"
+    write(f"{start}\nimport user\nseen = None{WAIT}")
+    system, real = programs(events={"look": lambda s: setattr(s, "seen", s.user.owner())}), sys.modules.get(name)
+
+    report = check(
+        system, bounds=Bounds({"look": 2}), goal=lambda nodes: (nodes["a"].seen, nodes["b"].seen) == (*"ab",)
+    )
+
+    assert report.reached and not report.violations
+    assert sys.modules.get(name) is real
+
+
+@pytest.mark.parametrize("name", ["heavy", "parts.heavy"])
+def test_a_stub_of_the_test_reaches_the_program(name, monkeypatch):
+    for file in "heavy.py", "parts/heavy.py":
+        write(REAL, file)
+    monkeypatch.setitem(sys.modules, name, types.SimpleNamespace(value=7))
+    write(f"from {name} import value{WAIT}")
+
+    assert after(programs()).value == 7
+
+
+@pytest.mark.skipif(not hasattr(_bisect, "__file__"), reason="this Python has _bisect built in")
+def test_a_c_extension_loads_from_a_folder_of_the_project():
+    write("calls = []", "library/__init__.py")
+    shutil.copy(_bisect.__file__, Path("library"))
+    write(f"import sys, library._bisect\nlibrary._bisect.insort_left(library.calls, sys.argv[1]){WAIT}")
+    system = programs()
+
+    assert [[*after(system, name=name).library.calls] for name in "ab"] == [["a"], ["b"]]
+    assert "library._bisect" not in sys.modules
+    assert "share the C extension library._bisect" in system.not_explored()
