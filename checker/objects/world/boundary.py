@@ -7,6 +7,7 @@ and refusals have modules of their own.
 from __future__ import annotations
 
 import importlib
+import ipaddress
 import logging
 import os
 import runpy
@@ -62,6 +63,7 @@ SUBMIT_GAP: Final = (
 )
 _SHUTDOWN_GAP: Final = "logging.shutdown flushed and closed no handler: call the methods of the handler itself"
 _LOG_FILE_GAP: Final = "the files of `logging` stayed empty: if a program reads one back, write it with open()"
+_IP_ADVICE: Final = "a simulated node has a name and no IP address: give each node its own port on 127.0.0.1"
 _SUBMIT_ADVICE: Final = '; the function of a pool ran at once: the argument interleave="locks" gives it a thread'
 
 
@@ -98,6 +100,19 @@ def _install_process() -> None:
     redirect(vars(runpy)["_run_module_code"], _run_module_code)
     redirect(ThreadPoolExecutor.submit, _submit)
     redirect(socket.setdefaulttimeout, _set_default_timeout)
+    for parse in (socket.inet_aton, socket.inet_pton, ipaddress.ip_address, ipaddress.IPv4Address.__init__):
+        redirect(parse, partial(_parse_ip_address, parse))
+
+
+def _parse_ip_address(parse: Function, *given: Any, **named: Any) -> Any:
+    """Add the way out to the error for a node's name. A warning would also reach all who only test for an address."""
+    try:
+        return original(parse)(*given, **named)
+    except (OSError, ValueError) as error:
+        sockets = RUNNING.node.memory.sockets
+        if sockets is not None and any(map(sockets.is_node, given)):
+            error.args = (f"{error}; {_IP_ADVICE}",)
+        raise
 
 
 def _watch_environment(*_given: object) -> None:

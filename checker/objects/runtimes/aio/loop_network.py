@@ -41,13 +41,22 @@ class LoopNetwork:
     ) -> StreamServer:
         """Listen for connections."""
         sock = named.get("sock")
-        server = StreamServer(self.sockets, protocol_factory, *((host, port) if sock is None else _address_of(sock)))
+        server = self._new_server(protocol_factory, sock, (host, port))
         server.extra = self._tls_info(named.get("ssl"))
         if named.get("start_serving", True):
             server.start()
         server.take_over(sock)
         await pause()
         return server
+
+    async def create_unix_server(self, protocol_factory: Any, path: Any = None, **_named: Any) -> StreamServer:
+        """Return a server that stays idle, since `create_unix_connection` is refused."""
+        return await self.create_server(protocol_factory, sock=VirtualSocket(socket.AF_UNIX).at(path, None))
+
+    def _new_server(self, factory: Any, sock: Any, address: Any = None) -> StreamServer:
+        if sock is not None and _virtual(sock).is_unix:
+            return StreamServer(self.sockets.for_unix_listener(sock.local), factory, "", 0)
+        return StreamServer(self.sockets, factory, *(address if sock is None else sock.getsockname()[:2]))
 
     async def create_connection(self, protocol_factory: Any, host: Any = None, port: Any = None, **named: Any) -> Any:
         """Connect to a node. Raise ConnectionRefusedError if it does not listen on *port*."""
@@ -98,7 +107,7 @@ class LoopNetwork:
     async def sock_accept(self, sock: Any) -> tuple[VirtualSocket, Any]:
         """Return the socket and the address of the next client."""
         if _virtual(sock).server is None:
-            sock.server = StreamServer(self.sockets, None, *_address_of(sock))
+            sock.server = self._new_server(None, sock)
             sock.server.start()
             sock.server.take_over(sock)
         await sock.server.wait_until(sock.server.accepted.__len__)
@@ -129,6 +138,8 @@ class LoopNetwork:
 
     async def _connect(self, host: Any, port: Any, own_port: int) -> StreamConnection:
         connection = self.sockets.connect(partial(StreamConnection, self.sockets), host, port, own_port)
+        if self.sockets.is_unreachable(connection.peer):
+            asyncio.get_running_loop().call_soon(connection.fail, "refuse")
         try:
             await connection.established
         except asyncio.CancelledError:
@@ -153,10 +164,6 @@ def _virtual(sock: Any) -> VirtualSocket:
         raise UsageError("the event loop got a real socket, which was opened before the search: open it in make=")
     sock.hand_over()
     return sock
-
-
-def _address_of(sock: Any) -> Any:
-    return _virtual(sock).getsockname()[:2]
 
 
 def _connection_of(sock: Any) -> StreamConnection:

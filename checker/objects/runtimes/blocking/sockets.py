@@ -45,6 +45,7 @@ _PLAIN_OPTIONS: Final = {  # any other one may ask for ancillary data
     (socket.SOL_SOCKET, option) for option in (socket.SO_REUSEADDR, socket.SO_RCVBUF, socket.SO_SNDBUF)
 }
 _KERNEL_TIMEOUTS: Final = {(socket.SOL_SOCKET, socket.SO_RCVTIMEO)}
+_NO_UNIX: Final = "calls a Unix socket or opens a raw one, which is not modelled: use TCP or UDP during the test"
 _CLOSE_GAP: Final = "close() woke the thread that waited for the socket, which Linux does not do: call shutdown() first"
 
 
@@ -212,6 +213,10 @@ class BlockingSocket(StandIn, VirtualSocket):
     def bind(self, address: Any) -> None:
         """Take a port. Raise OSError if it is in use."""
         io_point(BEFORE_IO)
+        if self.is_unix and type(self._buffer) is Buffer:
+            self._become(Port(self._sockets.for_unix_listener(address), "", 0))
+            self.local = address
+            return
         (host, port), buffer = _checked_address(address), self._buffer
         if self.local is not None:
             raise os_error(errno.EINVAL)
@@ -248,6 +253,8 @@ class BlockingSocket(StandIn, VirtualSocket):
     def connect(self, address: Any) -> None:
         """Connect to a node. No answer can come while `make` runs, so there a refusal shows at the next call."""
         io_point(BEFORE_IO)
+        if self.is_unix:
+            refuse(_NO_UNIX)
         address, buffer = _checked_address(address), self._buffer
         if isinstance(buffer, Mailbox):
             self.remote = buffer.remote = address
@@ -267,6 +274,8 @@ class BlockingSocket(StandIn, VirtualSocket):
         )
         self._become(connection)
         self._note_addresses()
+        if self._sockets.is_unreachable(connection.peer):
+            connection.fail("refuse")
         current = need_scheduler().current
         if self._sockets.node.memory.is_in_make and current is not None and current.thread is None:
             connection.is_hasty = True
@@ -286,7 +295,7 @@ class BlockingSocket(StandIn, VirtualSocket):
         if isinstance(buffer, TcpConnection) and buffer.error == errno.ECONNREFUSED:
             self._become(Buffer())
             self.local = self.remote = None
-            raise os_error(errno.ECONNREFUSED)
+            raise buffer.refusal("Connection refused")
         raise os_error(errno.EALREADY if isinstance(buffer, TcpConnection) and buffer.is_pending else errno.EISCONN)
 
     def connect_ex(self, address: Any) -> int:
@@ -300,7 +309,7 @@ class BlockingSocket(StandIn, VirtualSocket):
     def getsockname(self) -> Any:
         """Return the local address."""
         self._expect_open()
-        return "" if self.family == socket.AF_UNIX else super().getsockname()
+        return self.local or "" if self.is_unix else super().getsockname()
 
     def getpeername(self) -> Any:
         """Return the remote address. Raise OSError if there is no connection."""
@@ -308,7 +317,7 @@ class BlockingSocket(StandIn, VirtualSocket):
         buffer = self._file and self._file.buffer
         if isinstance(buffer, TcpConnection) and not buffer.is_connected:
             raise os_error(errno.ENOTCONN)
-        return "" if self.family == socket.AF_UNIX else super().getpeername()
+        return "" if self.is_unix else super().getpeername()
 
     # --- data ---------------------------------------------------------------------------------------------------------
 
@@ -549,14 +558,15 @@ read_only_attributes(BlockingSocket, "contents")
 
 
 def new_socket(sockets: Sockets, family: int, type: int, proto: int, number: int | None) -> BlockingSocket:
-    """Do what `socket.socket` does. Refuse all but TCP and UDP."""
+    """Do what `socket.socket` does. Refuse all but TCP, UDP, and Unix streams, which can only listen."""
     if number is not None and number not in sockets.files:
         if not isinstance(number, int) or not 0 <= number < FILE_NUMBER:
             _socket.socket(fileno=number)  # it raises
         refuse(f"creates a socket from the real file descriptor {number}: open the socket in make= or in the program")
     kind = socket.SOCK_STREAM if type == -1 else type & 0xF
-    if family not in (-1, socket.AF_INET, socket.AF_INET6) or kind not in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
-        refuse("opens a Unix socket or a raw one, which is not modelled: use TCP or UDP during the test")
+    is_internet = family in (-1, socket.AF_INET, socket.AF_INET6) and kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM)
+    if not is_internet and (family, kind) != (socket.AF_UNIX, socket.SOCK_STREAM):
+        refuse(_NO_UNIX)
     made = BlockingSocket(sockets, family, type, proto, number)
     if type != -1 and type & getattr(socket, "SOCK_NONBLOCK", 0):
         made.timeout = 0.0

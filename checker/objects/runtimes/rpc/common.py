@@ -148,6 +148,8 @@ class ChannelBase:
             call.post(metadata=checked(metadata), port=self.address[1], timeout_s=call.time_remaining())
         except ValueError:
             call.end(CallStatus("INTERNAL", "Invalid metadata"))
+        if not wait_for_ready and self.sockets.is_unreachable(call.peer):
+            call.refuse()
         if not call.is_over():
             self.open.append(call)
             call.on_end.append(self._note_end)

@@ -1,7 +1,8 @@
 """Maps the addresses that the user's code knows to nodes.
 
 A host that is the name of a node means this node, whatever the port. If all nodes run on one host, as on a developer's
-machine, the port decides: it means the node that had bound it when all nodes had started.
+machine, the port decides: it means the node that had bound it when all nodes had started. Any other
+host is unreachable.
 """
 
 from __future__ import annotations
@@ -11,6 +12,7 @@ from typing import Any, Final, TypeAlias
 
 from checker.errors import UsageError
 from checker.model.system import ActorId
+from checker.objects.ground.redirects import note_run_gap
 
 Address: TypeAlias = tuple[str, int]
 
@@ -35,7 +37,7 @@ class AddressBook:
     def __init__(self, actors: Iterable[ActorId]) -> None:
         self.is_complete = False
         self.has_streams = False  # a node listens for them from its start
-        self._names: dict[str, ActorId] = {str(actor): actor for actor in actors}
+        self.names: dict[str, ActorId] = {str(actor): actor for actor in actors}
         self._bound: dict[Address, list[ActorId]] = {}
         self._called: set[Address] = set()  # before they had an owner
 
@@ -71,18 +73,18 @@ class AddressBook:
         A caller of the loopback interface comes from there. All nodes share that, but each counts its own ports from
         FIRST_OWN_PORT. So such a port gets a number that no other node has, and `behind` translates it back.
         """
-        if not is_this_host(host) or host in self._names:
+        if not is_this_host(host) or host in self.names:
             return local
         port = local[1]
         if not keeps_port:
-            port = _FIRST_SHARED_PORT + (port - FIRST_OWN_PORT) * len(self._names) + [*self._names].index(str(actor))
+            port = _FIRST_SHARED_PORT + (port - FIRST_OWN_PORT) * len(self.names) + [*self.names].index(str(actor))
         return "::1" if host == "::1" else "127.0.0.1", port
 
     def behind(self, address: Any) -> Any:
         """Return the node's name and its own port for a result of `source_of`, and any other *address* as it is."""
-        number, place = divmod(address[1] - _FIRST_SHARED_PORT, len(self._names))
+        number, place = divmod(address[1] - _FIRST_SHARED_PORT, len(self.names))
         if FIRST_OWN_PORT + number in OWN_PORTS and is_this_host(address[0]) and not self.knows(address[1]):
-            return [*self._names][place], FIRST_OWN_PORT + number
+            return [*self.names][place], FIRST_OWN_PORT + number
         return address
 
     def on_loopback(self, port: Any) -> list[ActorId]:
@@ -91,12 +93,12 @@ class AddressBook:
         return list(dict.fromkeys(actor for actors in aliases for actor in actors))
 
     def find(self, own: ActorId, host: Any, port: Any) -> ActorId | None:
-        """Return the node at an address, as *own* sees it. Return None if it may still start.
+        """Return the node at an address, as *own* sees it. Return None if there is none, or if it may still start.
 
-        Raise UsageError for an address that belongs to no node, or to several.
+        Raise UsageError for an address of several nodes, and for an unknown local port: a node may bind that later.
         """
-        if str(host) in self._names:
-            return self._names[str(host)]
+        if str(host) in self.names:
+            return self.names[str(host)]
         found = self._owners(str(host), port)
         if own in found:
             return own
@@ -105,12 +107,11 @@ class AddressBook:
         if not self.is_complete:
             self._called.add((str(host), port))
             return None
-        names = ", ".join(self._names)
+        advice = f"use the name of a node as host ({', '.join(self.names)})"
         if found:
-            raise UsageError(
-                f"{host}:{port} may be {' or '.join(map(str, found))}: use the name of a node as host ({names})"
-            )
-        raise UsageError(
-            f"{own} uses the address {host}:{port}, which no node had bound at its start: use the name of "
-            f"a node as host ({names}), or let a node bind it when it starts"
-        )
+            raise UsageError(f"{host}:{port} may be {' or '.join(map(str, found))}: {advice}")
+        unknown = f"the address {host}:{port}, which no node had bound at its start"
+        if is_this_host(host):
+            raise UsageError(f"{own} uses {unknown}: {advice}, or let a node bind it when it starts")
+        note_run_gap(f"nothing could reach {unknown}: if that is a node, {advice}")
+        return None

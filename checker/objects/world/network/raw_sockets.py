@@ -38,7 +38,7 @@ class VirtualSocket:
         self.options: dict[tuple[int, int], Any] = {}
 
     def __repr__(self) -> str:
-        return "socket" if self.local is None else f"socket of port {self.local[1]}"
+        return "socket" if self.local is None or self.is_unix else f"socket of port {self.local[1]}"
 
     def at(self, local: Any, remote: Any) -> VirtualSocket:
         """Give this socket of a transport its addresses, and return it."""
@@ -47,6 +47,11 @@ class VirtualSocket:
 
     def hand_over(self) -> None:
         """Do nothing: only an event loop can use this socket."""
+
+    @property
+    def is_unix(self) -> bool:
+        """True if the address of this socket is a path."""
+        return self.family not in (socket.AF_INET, socket.AF_INET6)
 
     @property
     def chosen_port(self) -> int:

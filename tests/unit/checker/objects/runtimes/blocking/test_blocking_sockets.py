@@ -162,12 +162,12 @@ class OwnSocket(socket.socket):
     [
         (lambda: ssl.create_default_context().wrap_socket(socket.socket()), "use plain connections"),
         (lambda: requests.get("https://server:7000"), "use plain connections"),
-        (lambda: socket.socket(socket.AF_UNIX), "use TCP or UDP"),
+        (lambda: socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM), "use TCP or UDP"),
         (lambda: OwnSocket(), "let it hold a socket"),
         (lambda: socket.socket(fileno=1), "open the socket in make="),
         (lambda: select.select([0], [], []), "wait for sockets only"),
-        (lambda: socket.create_connection(("elsewhere", 80)), "use the name of a node as host"),
-        (lambda: socket.socket(type=socket.SOCK_DGRAM).sendto(b"", ("elsewhere", 9)), "use the name of a node as host"),
+        (lambda: socket.create_connection(("localhost", 80)), "use the name of a node as host"),
+        (lambda: socket.socket(type=socket.SOCK_DGRAM).sendto(b"", ("localhost", 9)), "use the name of a node as host"),
         (lambda: socket.socketpair()[0].recv(1, socket.MSG_OOB), "leave them out"),
     ],
 )

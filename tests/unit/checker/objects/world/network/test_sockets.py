@@ -134,14 +134,14 @@ def test_a_restart_breaks_connections() -> None:
 @pytest.mark.parametrize(
     ("host", "reason"),
     [
-        ("db", "a uses the address db:7000, which no node had bound"),
+        ("db", "the address db:7000, which no node had bound"),
         ("0.0.0.1", "use the name of a node as host (a, b)"),
     ],
 )
 def test_an_unknown_address_is_named(host: str, reason: str) -> None:
     report = check(stores(host), bounds=Bounds({"put": 1}), network="fifo")
 
-    assert reason in report.violations[0].reason
+    assert reason in report.not_explored
 
 
 @pytest.mark.parametrize(("network", "faults"), [("unordered", {}), ("fifo", {"drops": 1})])
