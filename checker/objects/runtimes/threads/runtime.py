@@ -171,7 +171,7 @@ class ThreadRuntime:
         elif main_loop is not None:
             if loop.call_handler(scheduler, main_loop, act) is False:
                 return False
-        elif not scheduler.may_run():
+        elif self.is_busy(scheduler.node):
             if name != "on_message":
                 return False
             scheduler.queue_behind(self._add_handler(scheduler, act), sender)
@@ -188,6 +188,10 @@ class ThreadRuntime:
         scheduler.overtakers += overtakes
         scheduler.run()
         return None
+
+    def is_busy(self, node: Node) -> bool:
+        """Check whether the user's events must wait for the only thread of a program. An event loop queues them."""
+        return not node.memory.runtime.may_run() and node.memory.process.loop_for(is_coroutine=False) is None
 
     def _add_handler(self, scheduler: Scheduler, act: Action) -> NodeThread:
         handler = scheduler.add(partial(_call_handler, scheduler, act))

@@ -1,5 +1,8 @@
 """Events and the main thread of a program take turns as the threads of the real process do."""
 
+import logging
+from contextlib import closing
+
 import pytest
 
 from checker import Bounds, Invariant, Local, ObjectSystem, check
@@ -54,6 +57,33 @@ def test_events_of_a_program_with_one_thread_all_run():
 @pytest.mark.parametrize(("start", "interleave"), [(HELPER, "awaits"), ("", "lines")])
 def test_an_event_is_a_thread_if_the_program_or_the_test_asks_for_threads(start, interleave):
     assert search(start, {"add": 1, "send": 1}, interleave=interleave).verdict == "fail"
+
+
+def preempted_steps(system):
+    return [step for step in system.step("a", system.initial("a"), Local("add")) if "I/O" in step.choice]
+
+
+def test_a_search_knows_that_events_are_impossible_while_the_only_thread_is_preempted():
+    write(COUNTER.format(start=""))
+    system = programs(names="a", events=EVENTS)
+
+    assert {"add" in system.idle_kinds(step.state) for step in preempted_steps(system)} == {True}
+    assert "add" not in system.idle_kinds(system.initial("a"))
+
+
+@pytest.mark.parametrize("is_held", [True, False])
+def test_a_copy_of_the_disk_stands_for_a_crash_unless_a_thread_is_held(is_held, monkeypatch):
+    """Such a crash excuses unsynced folders, and the copy has no threads."""
+    monkeypatch.setattr(logging.root, "handlers", [])  # A node that has removed those of pytest is never copied.
+    monkeypatch.setattr(logging.root, "level", logging.WARNING)
+    write(COUNTER.format(start=""))
+    system = programs(names="a", events=EVENTS)
+    choice = preempted_steps(system)[0].choice if is_held else ""
+
+    with closing(system.live()) as nodes:
+        nodes.step(0, "a", nodes.begin(0)["a"], Local("add"), choice)
+
+        assert (system.runner.driver.copy_for_crash(nodes.node_of(0, "a").node) is None) == is_held
 
 
 def test_a_message_waits_for_the_only_thread():
