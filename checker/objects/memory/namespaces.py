@@ -103,7 +103,7 @@ class Namespace:
         # A module is slow to word the error for a missing name, and an adapter reads the locals of `main` in each step.
         value = getattr(owner, name, _ABSENT) if program is None else vars(owner).get(name, _ABSENT)
         if value is _ABSENT and program is not None:
-            value = program.known_locals().get(name, _ABSENT)
+            value = program.locals_with(name).get(name, _ABSENT)
         if value is _ABSENT:
             value = self.__further_names().get(name, _ABSENT)
         if value is _ABSENT:

@@ -13,7 +13,7 @@ import warnings
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from itertools import islice
-from typing import Any, Final, Self
+from typing import Any, Final
 
 from checker.model.exclusive import LOG_MUTE
 from checker.objects.ground.redirects import outside
@@ -74,13 +74,13 @@ class NodeProcess:
         self.has_main_ended = False
         self.lookups: dict[object, dict[str, Any]] | None = None  # while a reader looks at the waiting process
 
-    def look_up(self, search: Callable[[Self], dict[str, Any]]) -> dict[str, Any]:
-        """Return search(self). No thread runs during one read, so all its fields share one search of the stacks."""
+    def look_up(self, search: Callable[..., dict[str, Any]], *given: str) -> dict[str, Any]:
+        """Return search(self, *given). No thread runs during one read, so its fields share one search of the stacks."""
         if self.lookups is None:
-            return search(self)
-        if search not in self.lookups:
-            self.lookups[search] = search(self)
-        return self.lookups[search].copy()
+            return search(self, *given)
+        if (key := (search, given)) not in self.lookups:
+            self.lookups[key] = search(self, *given)
+        return self.lookups[key].copy()
 
     def make_private(self, table: dict[Any, Any], key: Any, other: Any = _ABSENT) -> None:
         """Exchange an entry of *table* around each step. *other* is the value that the next exchange puts there."""

@@ -13,9 +13,9 @@ import tempfile
 import traceback
 import types
 import weakref
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
-from itertools import islice
+from itertools import chain, islice
 from typing import Any, Final
 
 from checker.errors import CannotCheckError
@@ -125,13 +125,27 @@ class RunningProgram(NodeProcess):
         """Return the locals of the main functions, and the project's modules."""
         return self.look_up(RunningProgram._find_names)
 
-    def known_locals(self) -> dict[str, Any]:
-        """Return those of the further names that need no search: the locals of the main functions that are known."""
-        return self.look_up(RunningProgram._read_known_frames)
+    def locals_with(self, name: str) -> dict[str, Any]:
+        """Return the variables of the first main function that has *name*, or none. `_further_names` is the slow twin.
 
-    def _read_known_frames(self) -> dict[str, Any]:
+        Only frames that are kept anyway are remembered. Any other one would keep its variables alive when it ends.
+        """
+        return self.look_up(RunningProgram._find_locals, name)
+
+    def _find_locals(self, name: str) -> dict[str, Any]:
         coroutine = self._main_coroutine and self.main_thread.running_loop and self._main_coroutine()
-        return _merged_locals(filter(None, (*self._kept_frames, getattr(coroutine, "cr_frame", None))))
+        known = getattr(coroutine, "cr_frame", None), self._running_last_call()
+        for frame in chain(self._kept_frames, known, self._main_frames()):
+            if frame is not None and name in (variables := locals_of(frame)):
+                return variables
+        return {}
+
+    def _running_last_call(self) -> types.FrameType | None:
+        """Return the frame of the function that ends the script, if the script itself is still calling it."""
+        caller, source = self._last_call and self._last_call.f_back, source_of(self._main)
+        if caller is None or source is None or caller.f_globals is not vars(self._main):
+            return None
+        return self._last_call if caller.f_lasti in source.last_call_offsets else None
 
     def _find_names(self) -> dict[str, Any]:
         modules = {name: module for name, module in sorted(self.modules.items()) if module and "." not in name}
@@ -139,7 +153,7 @@ class RunningProgram(NodeProcess):
 
     def advice_for_missing(self, name: str) -> str:
         """Return the end of the error for a variable that the main thread may assign after its present wait."""
-        frames = [*reversed(self._main_frames()), *self.main_thread.own_frames()]
+        frames = [*reversed([*self._main_frames()]), *self.main_thread.own_frames()]
         codes = [frame.f_code for frame in frames]
         if self.has_exited or not any(name in (*code.co_names, *code.co_varnames, *code.co_cellvars) for code in codes):
             return ""
@@ -148,28 +162,32 @@ class RunningProgram(NodeProcess):
             "its start with time.sleep(SECONDS) after run_program"
         )
 
-    def _main_frames(self) -> list[types.FrameType]:
-        thread = self.main_thread
-        innermost = sys._getframe() if thread.stack and thread.stack.gr_frame is None else thread.stack.gr_frame
-        frames: list[types.FrameType] = []
-        for frame in reversed(list(frames_from(innermost))):
+    def _main_frames(self) -> Iterator[types.FrameType]:
+        """Return the frames of the main functions, the outermost first. Each is found only when it is needed."""
+        return islice(self._own_frames(), _MAIN_FUNCTIONS)
+
+    def _own_frames(self) -> Iterator[types.FrameType]:
+        stack, is_outermost = self.main_thread.stack, True
+        for frame in reversed([*frames_from(stack.gr_frame or (sys._getframe(1) if stack else None))]):
             name = frame.f_code.co_qualname if frame.f_globals is _OF_LOOP else ""
             if name == "ThreadLoop.run_until_complete":
                 for coroutine, awaited, _ in frames_of_task(locals_of(frame).get("task")):
-                    if _is_own_function(awaited) and not any(map(_is_own_function, frames)):
-                        self._main_coroutine = weakref.ref(coroutine)
-                    frames.append(awaited)
+                    if _is_own_function(awaited):
+                        if is_outermost:
+                            self._main_coroutine, is_outermost = weakref.ref(coroutine), False
+                        yield awaited
             elif name == "ThreadLoop.run_forever":
-                break
-            frames.append(frame)
-        return list(islice(filter(_is_own_function, frames), _MAIN_FUNCTIONS))
+                return
+            elif _is_own_function(frame):
+                is_outermost = False
+                yield frame
 
     def keep_main_locals(self) -> None:
         """Keep the variables of the main functions, which may return while their threads and tasks go on."""
         self._main_coroutine = None  # the loop may get another one
         if self._scheduler.current is self.main_thread and (self._scheduler.step.maker or not self._kept_frames):
             known = [frame.f_code for frame in self._kept_frames]
-            self._kept_frames += [frame for frame in self._main_frames()[:1] if frame.f_code not in known]
+            self._kept_frames += [frame for frame in islice(self._main_frames(), 1) if frame.f_code not in known]
 
     def keep_last_call(self) -> None:
         """Keep the frame of the function that ends the script. An earlier one must free its locals when it returns."""
@@ -177,7 +195,7 @@ class RunningProgram(NodeProcess):
         if self._last_call is None and source is not None and source.last_call_offsets:
             for frame in frames_from(sys._getframe()):
                 if frame.f_code is source.code and frame.f_lasti in source.last_call_offsets:
-                    self._last_call = next(iter(self._main_frames()), None)
+                    self._last_call = next(self._main_frames(), None)
 
     def loop_for(self, *, is_coroutine: bool) -> Any:
         """Return the event loop in which a handler of the system runs, or None if it needs a thread."""

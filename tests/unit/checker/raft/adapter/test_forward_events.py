@@ -198,7 +198,7 @@ def test_the_variables_of_a_main_coroutine_are_searched_only_once(on_asyncio, mo
     on_asyncio.validate()
     searches = spy(monkeypatch, RunningProgram, "_find_names")
     remembered, count = views(), len(searches)
-    monkeypatch.setattr(RunningProgram, "known_locals", lambda _: {})
+    monkeypatch.setattr(RunningProgram, "locals_with", lambda *_: {})
 
     assert views() == remembered
     assert count == 0 < len(searches)
