@@ -626,15 +626,15 @@ class _Trial(FaultFreeRun):
             self.forgets = cluster.take(name, kind) and cluster.server(name) != before
 
     def check_restart(self) -> None:
-        name = self.names[-1]
-        before = self.view(name)
-        self.expect(self.take(name, "restart"), f"the event {self.stepper.events['restart']!r} is impossible at {name}")
-        first = self.stepper.initial(name).view
+        for name in reversed(self.names):  # One server may not have stored yet. The search finds out if that matters.
+            before, first, event = self.view(name), self.stepper.initial(name).view, self.stepper.events["restart"]
+            self.expect(self.take(name, "restart"), f"the event {event!r} is impossible at {name}")
+            if (self.view(name).term, self.view(name).log) != (first.term, first.log):
+                return
         syncing = (
             " and sync them (or opt out of power_failures)" if "power_failure" in self.stepper.events.values() else ""
         )
-        self.expect(
-            (self.view(name).term, self.view(name).log) != (first.term, first.log),
+        raise self.wrong(
             f"{name} has lost its term and its whole log in a restart: it had term {before.term} and last index "
             f"{before.log.last_index}, and has {first.term} and {first.log.last_index}. "
             f"Let it store them in files{syncing}, or if this Raft "

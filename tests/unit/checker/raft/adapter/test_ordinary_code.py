@@ -279,3 +279,26 @@ def test_a_leader_sends_heartbeats_while_its_clients_poll():
 
     with FORWARD:
         assert all(cluster.take("s1", event) for event in ("command", "command", "heartbeat"))
+
+
+class SavesAtItsTick(Server):
+    def save(self):
+        if self.role != "follower":
+            self.store()
+
+    def store(self):
+        Server.save(self)
+
+    def expire(self):
+        self.ticks = 9
+        self.tick()
+
+
+def test_the_smoke_test_accepts_a_follower_that_stores_only_at_its_tick():
+    kind = SavesAtItsTick
+    events = {"timeout": kind.expire, "heartbeat": kind.replicate, "command": kind.propose, "tick": kind.store}
+
+    def servers(names):
+        return ObjectSystem(names, lambda name, node: kind(name, names, node.send), kind.receive, events=events)
+
+    assert RaftAdapter(servers, server=server, servers=3).trial.is_whole
