@@ -498,6 +498,8 @@ def _brief_title(missed: Missed) -> str:
         return missed.name.rstrip("0123456789 ")
     if missed.sort == "event" and missed.name == "time_jump":  # Its own name reads as if no time had passed.
         return "clock jumps"
+    if missed.name == f"property {missed.title}":
+        return f"{missed.title} ({missed.advice})"
     return _title(missed)
 
 

@@ -1,8 +1,8 @@
 """Finds the source lines that a report quotes.
 
-Each quote is a fact about the run: the line met a fault, raised, wrote a field in the step that failed, or sent the
-wrong result. No line is called a cause. The faulty line of a protocol usually runs in an earlier step, and in the
-passing runs too, so neither slicing nor a comparison of runs finds it.
+Each quote is a fact about the run: the line met a fault, raised, wrote a field in the step that failed, sent the
+wrong result, or ended the last step of a stuck server. No line is called a cause. The faulty line of a protocol usually
+runs in an earlier step, and in the passing runs too, so neither slicing nor a comparison of runs finds it.
 
 `TraceStep.source` repeats a step, so these functions need the system that made the trace. Call them once before a trace
 is pickled, and the copy gives the same answers. A trace from a file has no source lines.
@@ -16,12 +16,18 @@ from typing import Final, NamedTuple
 
 from checker.model.describing.description import differences
 from checker.model.describing.source_lines import SURVIVED_ERROR, PythonLine
+from checker.model.environment import is_environment
 from checker.model.write_faults import FAULT_MARKS, WRITE_FAILED
+from checker.traces.departures import without_rules
+from checker.traces.lines import messages_of
 from checker.traces.signature import FIGURE_2
 from checker.traces.trace import FieldChange, StepKind, Trace, TraceStep, Violation
 
 SHORT_RUN: Final = 40  # steps; a report repeats each step of such a run, to name its lines
 _MOST_QUOTED: Final = 3  # faults of a run, and writes of a step
+_ABOUT_ELECTIONS: Final = ("election_safety", "one_vote_per_term")
+_ABOUT_LOGS: Final = ("log_matching", "leader_completeness", "state_machine_safety", "commit_on_majority")
+_RULES_OF_LOGS: Final = {"election_restriction", "consistency_check", "truncation", "follower_commit", "leader_commit"}
 _FIELD_OF_RULE: Final = {
     **dict.fromkeys(("current_term", "consistency_check", "persistence"), ""),  # A message breaks these, not a write.
     "one_vote": "voted_for",
@@ -45,12 +51,12 @@ class SourceQuote(NamedTuple):
 def blamed_step(trace: Trace) -> int:
     """Return the number of the step to look at first, or 0 if there is none.
 
-    That is the first step that breaks a rule, or else the one that violates the property. If a client has only received
-    a wrong result there, it is the step that sent the result. In a hang, no step violates the property.
+    That is the first step that breaks a related rule, or else the one that violates the property. If a client has only
+    received a wrong result there, it is the step that sent the result. In a hang, no step violates the property.
     """
     violation = trace.violation
     last = len(trace.steps) if violation is None else violation.step
-    if not has_unrelated_rule(trace) and (first := next((number for number in trace.departures if number <= last), 0)):
+    if first := next((number for number in related_part(trace).departures if number <= last), 0):
         return first
     if violation is None or not last or is_hang(trace, violation):
         return 0
@@ -61,13 +67,31 @@ def blamed_step(trace: Trace) -> int:
     return last
 
 
-def has_unrelated_rule(trace: Trace) -> bool:
-    """Check whether a run that does not recover also breaks a rule of Figure 2.
+def broken_rules(trace: Trace) -> set[str]:
+    """Return the rules of Figure 2 that *trace* breaks."""
+    return {rule.name for one in trace.departures.values() if one.reference == FIGURE_2 for rule in one.differences}
 
-    These rules are about safety, and a hang takes so many steps that shrinking seldom gets rid of a harmless slip.
+
+def unrelated_rules(trace: Trace) -> set[str]:
+    """Return the broken rules that do not lead to the violation. Shrinking cannot remove a slip that every run has.
+
+    The rules are about safety, so none explains a hang. A log affects who can win a term only through a membership
+    change. A second vote affects the logs only through a second leader of its term.
     """
-    is_stuck = trace.violation is not None and trace.violation.property == "recovers"
-    return is_stuck and any(departure.reference == FIGURE_2 for departure in trace.departures.values())
+    broken, violated = broken_rules(trace), trace.violation and trace.violation.property
+    if violated == "recovers":
+        return broken
+    if violated in _ABOUT_ELECTIONS:
+        has_changed = any(change.name == "config" for step in trace.steps for change in step.changes)
+        return set() if has_changed else broken & _RULES_OF_LOGS
+    states = (pair for after in (trace.before, *(step.after for step in trace.steps)) for pair in after.items())
+    leaders = {(state.get("term"), actor) for actor, state in states if state.get("role") == "leader"}
+    return broken & {"one_vote"} if violated in _ABOUT_LOGS and len(leaders) == len(dict(leaders)) else set()
+
+
+def related_part(trace: Trace) -> Trace:
+    """Return *trace* without the departures from its `unrelated_rules`."""
+    return without_rules(trace, unrelated_rules(trace))
 
 
 def is_hang(trace: Trace, violation: Violation) -> bool:
@@ -82,6 +106,7 @@ def quoted_steps(trace: Trace) -> list[int]:
 
 def source_quotes(trace: Trace) -> list[SourceQuote]:
     """Return the source lines of a report, in the order of the run."""
+    trace = related_part(trace)
     blamed, violation = blamed_step(trace), trace.violation
     if blamed in trace.departures:
         return _quote_writes(trace, blamed)
@@ -91,6 +116,8 @@ def source_quotes(trace: Trace) -> list[SourceQuote]:
     quotes = [quote for number in faults[-_MOST_QUOTED:] for quote in _quote_fault(trace, number)]
     if blamed:
         quotes += _quote_writes(trace, blamed) if blamed == violation.step else _quote_result(trace, blamed)
+    elif trace.logs:
+        quotes += [quote for name in trace.about.get("waiting", "").split() for quote in _quote_last_step(trace, name)]
     return sorted(quotes, key=lambda quote: quote.step)
 
 
@@ -122,6 +149,20 @@ def _quote_result(trace: Trace, number: int) -> list[SourceQuote]:
     senders = [line for line in trace.steps[number - 1].source().effects if line.sends]
     lines = [*senders[0].callers()[:1], *senders] if len(senders) == 1 else []
     return _quote(trace, number, "sent the result that fails the check", lines)
+
+
+def _quote_last_step(trace: Trace, server: str) -> list[SourceQuote]:
+    """Quote the end of the last step of a stuck *server*. A message shows more than the idle timers after it."""
+    own = {number: step for number, step in enumerate(trace.steps, 1) if step.actor == server}
+    data = {number for number, sent in messages_of(trace).items() if not sent.is_connection_event}
+    handled = [number for number, step in own.items() if step.message in data and number > (trace.faults_end or 0)]
+    for number in (handled or [number for number, step in own.items() if not is_environment(step.name)])[-1:]:
+        source = own[number].source()
+        senders = [line for line in source.effects if line.sends]
+        lines = [*reversed(senders[-1].callers()), senders[-1]] if senders else source.executed[-_MOST_QUOTED:]
+        action = "handled its last message" if handled else "took its last step"
+        return _quote(trace, number, f"{action} and stayed stuck", lines)
+    return []
 
 
 def _quote_writes(trace: Trace, number: int) -> list[SourceQuote]:

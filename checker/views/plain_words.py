@@ -31,7 +31,7 @@ from checker.model.write_faults import (
     faulty_write,
 )
 from checker.traces.lines import event_line, one_line
-from checker.traces.trace import FieldChange, SentMessage, StepKind, TraceStep
+from checker.traces.trace import FieldChange, SentMessage, StepKind, Trace, TraceStep
 
 _LONGEST_CHANGE: Final = 80  # characters of one side; a line of 120 then has room for it, the indent and the field
 _TOKEN: Final = re.compile(r"""'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"|.""", re.DOTALL)  # a string, or one character
@@ -51,6 +51,7 @@ _EVENTS: Final = {
     "flip byte": "a bit flips on the disk of {}",
     "flip log byte": "a bit flips in a log of {}",
 }
+_SEGMENTS: Final = {"accept": "connection accepted", "refuse": "connection refused", "end": "end of stream"}
 _DISK_FAULTS: Final = {CRASH: "crash after", POWER_FAILURE: "lose power after", FAIL: "get an I/O error at"}
 _MARKS: Final = {
     CRASHED_IN_WRITE: "crashed after {}, and restarted",
@@ -82,6 +83,17 @@ def plain_event(step: TraceStep, messages: Mapping[int, SentMessage], *, is_raft
     elif kind.isidentifier() and not is_raft:
         text = f"{kind} at {actor}"  # `book agent` would read as an order
     return one_line(text + bracket + choice)
+
+
+def with_plain_segments(trace: Trace) -> Trace:
+    """Return *trace* with words for the segments that open and close a Raft's connections. Files call them `Other`."""
+
+    def worded(sent: SentMessage) -> SentMessage:
+        kind = sent.text.partition(" ")[2]
+        return evolve(sent, text=f"TCP {_SEGMENTS.get(kind, kind)}") if sent.is_connection_event else sent
+
+    steps = (evolve(step, sent=tuple(map(worded, step.sent))) for step in trace.steps)
+    return evolve(trace, steps=tuple(steps)) if trace.logs else trace
 
 
 def plain_environment(kind: str) -> str:

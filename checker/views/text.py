@@ -34,17 +34,20 @@ from checker.model.describing.tracebacks import details_of
 from checker.model.environment import is_environment
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.write_faults import NOT_ON_EXT4
+from checker.traces.departures import without_rules
 from checker.traces.fitting import PRINTED_WIDTH, wrap_line
 from checker.traces.hangs import hang_lines, idle_ranges, looping_steps, stretches
 from checker.traces.lines import first_departure, fold_text, loop_text, message_line, messages_of, one_line
 from checker.traces.quotes import (
     SHORT_RUN,
     blamed_step,
-    has_unrelated_rule,
+    broken_rules,
     is_hang,
     line_of_change,
     place_of_step,
+    related_part,
     source_quotes,
+    unrelated_rules,
 )
 from checker.traces.signature import FIGURE_2
 from checker.traces.trace import SCRIPT, Departure, FieldChange, SentMessage, StepKind, Trace, TraceStep, Violation
@@ -52,7 +55,7 @@ from checker.views.calls import call_bars
 from checker.views.columns import LONGEST, Fields
 from checker.views.diagram import Condition, Diagram, DrawnStep, build_diagram
 from checker.views.listings import sourced_steps
-from checker.views.plain_words import plain_change, plain_environment, plain_event, plain_mark
+from checker.views.plain_words import plain_change, plain_environment, plain_event, plain_mark, with_plain_segments
 
 _UNSHRUNK_STEPS, _LAST_STEPS = 100, 30  # Of a hang with so many steps of faults, a brief table shows only the last.
 _MOST_CHANGES = 8  # of one step, in a brief table
@@ -125,7 +128,7 @@ def cause_lines(trace: Trace, width: int | None) -> list[str]:
 
 def step_lines(trace: Trace, shown: Collection[int], width: int, remarks: Iterable[str] = ()) -> list[str]:
     """Return the brief table of *trace*, in which all but the *shown* steps are folded. *remarks* describe a loop."""
-    table = _fitting_table(trace, width, is_brief=True)
+    table = _fitting_table(with_plain_segments(trace), width, is_brief=True)
     folds = {steps: text for steps, text in table.folds().items() if all(number in shown for number in steps)}
     for steps in stretches(number for number in range(1, len(trace.steps) + 1) if number not in shown):
         folds[steps] = _steps_text(steps)
@@ -146,6 +149,7 @@ def _plain(line: _Line) -> str:
 def _lines(
     trace: Trace, width: int | None, *, is_brief: bool, blamed: Trace | None = None, idle: Iterable[range] = ()
 ) -> list[_Line]:
+    trace = with_plain_segments(trace) if is_brief else trace
     table = _fitting_table(trace, width, is_brief=is_brief)
     folds = {steps: fold_text(trace, steps, "") for steps in idle} or table.folds()
     steps = [(_Span(""),), *_steps(table, folds)] if trace.steps or table.actors or trace.loop is not None else []
@@ -154,8 +158,9 @@ def _lines(
 
 
 def _unrelated_rule(trace: Trace, width: int | None) -> Iterator[_Line]:
-    if has_unrelated_rule(trace):
-        texts = "note: this run also breaks a rule, which may be another bug", *first_departure(trace)
+    if rules := unrelated_rules(trace):
+        others = without_rules(trace, broken_rules(trace) - rules)
+        texts = "note: this run also breaks a rule, which may be another bug", *first_departure(others)
         yield from _styled(width, texts, "yellow")
 
 
@@ -475,7 +480,8 @@ def _opening(trace: Trace, blamed: Trace, width: int | None, *, is_brief: bool) 
 
 def _cause(trace: Trace, width: int | None, *, quotes_rule: bool = False, names_rule: bool = True) -> Iterator[_Line]:
     styled = partial(_styled, width)
-    cause = () if has_unrelated_rule(trace) else first_departure(trace, quotes_rule=quotes_rule, names_rule=names_rule)
+    trace = related_part(trace)
+    cause = first_departure(trace, quotes_rule=quotes_rule, names_rule=names_rule)
     yield from styled(cause, "yellow")
     for quote in source_quotes(trace):
         if not cause or quote.step not in trace.departures:

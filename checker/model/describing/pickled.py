@@ -9,7 +9,7 @@ import zlib
 from contextlib import suppress
 from typing import Any, Final
 
-from checker.model.describing.description import describe, describe_as_message
+from checker.model.describing.description import describe, describe_as_message, show
 from checker.own_code import package_of
 
 _START: Final = re.compile(rb"\x80[\x02-\x05]|\x78[\x01\x5e\x9c\xda]")  # of a pickle, or of zlib's stream
@@ -51,6 +51,11 @@ def describe_pickled(message: Any) -> str | None:
         value, data = first
         texts.append(describe(value).text if isinstance(value, str) else describe_as_message(value))
     return " + ".join(texts) or None
+
+
+def show_decoded(thing: object) -> str:
+    """Return the values in *thing* if it is pickled, and else its `repr`."""
+    return describe_pickled(thing) or show(thing)
 
 
 def _first_value(data: bytes) -> tuple[object, bytes] | None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from checker.model.describing.description import show
+from checker.model.describing.pickled import show_decoded
 from checker.objects.ground.values import FrozenDict, FrozenList
 from raftframe import Log
 
@@ -40,6 +40,8 @@ def describe_difference(first: Log, second: Log, first_place: str, second_place:
     """Return both values of the first entry in which two logs differ, or "" if they agree wherever both have one."""
     for index in range(max(first.base_index, second.base_index) + 1, min(first.last_index, second.last_index) + 1):
         if first.at(index) != second.at(index):
-            here, there = (f"{show(log.at(index).command)} of term {log.at(index).term}" for log in (first, second))
+            here, there = (
+                f"{show_decoded(log.at(index).command)} of term {log.at(index).term}" for log in (first, second)
+            )
             return f"index {index} is {here} {first_place}, and {there} {second_place}"
     return ""

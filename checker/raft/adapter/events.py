@@ -121,12 +121,15 @@ def events_left_out(system: System, events: Mapping[str, str], kinds: Iterable[E
     own = [kind.name for kind in kinds if kind in system.local_kinds and kind.name not in _RESERVED]
     taken = {*events.values(), find_timer(system, events), *own, *replaced_events(system), ELAPSE}
     taken.update(_outages_left_out(system, events))
-    for name in (kind.name for kind in system.local_kinds if kind.name not in taken):
+    for name, is_own in ((kind.name, kind.is_expected) for kind in system.local_kinds if kind.name not in taken):
         feature = EVENTS[name].feature if name in EVENTS and name not in events else None
         if feature is not None:
             yield Feature(f"event {name}", frozenset(), f"{with_feature(feature)}, or another name", is_expected=True)
         elif name in ("restart", POWER_FAILURE):  # an `ObjectSystem` has both, and the user has chosen
             title = "restart without data loss" if name == "restart" else "power failures"
             yield Feature(f"event {name}", frozenset(), f"events={{'restart': {name!r}}}", title=title)
+        elif name == "timer" and not is_own:
+            advice = f"the event {events['timeout']!r} takes their place"
+            yield Feature("event timer", frozenset(), advice, title="sleeps and timeouts")
         else:
             yield Feature(f"event {name}", frozenset(), "another name: the adapter uses this one", is_expected=True)

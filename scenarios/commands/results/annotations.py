@@ -51,8 +51,9 @@ class Annotation:
     def departure(self) -> tuple[str, ...]:
         """Lines about the first step that departs from a reference such as standard Raft, if one does."""
         from checker.traces.lines import first_departure
+        from checker.traces.quotes import related_part
 
-        return () if self.trace is None else first_departure(self.trace)
+        return () if self.trace is None else first_departure(related_part(self.trace))
 
 
 # --- raftframe run ---------------------------------------------------------------------------------------------------

@@ -14,6 +14,7 @@ from attrs import define, field
 
 from checker.errors import UsageError
 from checker.model.describing.description import shorten, show
+from checker.model.describing.pickled import show_decoded
 from checker.model.step_runner import describe_error
 from checker.raft.adapter.inference.guesses import ServerGuess
 from checker.raft.adapter.inference.values import literal
@@ -45,7 +46,7 @@ def sample_of(content: Any) -> str:
     """Return a message on one line, without HTTP headers."""
     if isinstance(content, bytes):
         content = re.sub(rb"(?s)^([^\r]*HTTP/1[^\r]*)\r\n.*?\r\n\r\n", rb"\1 ", content)
-    return shorten(" ".join(show(content).split()), 200)
+    return shorten(" ".join(show_decoded(content).split()), 200)
 
 
 def _checked(fields: dict[str, Any]) -> dict[str, Any]:
@@ -173,7 +174,7 @@ class MessageDraft:
         if lacking := [kind for kind in _WANTED if kind not in known]:
             self.missing.append("decode(data) or message_aliases")
             self.notes += [
-                f"MISSING: no {' or '.join(lacking)} was recognised. For other names, write",
+                f"no {' or '.join(lacking)} was recognised. For other names, write",
                 'message_aliases = {"ping": "AppendEntries"}. For another format, write decode(data), which returns',
                 "a message as a dict. Each message must show its type by itself. These were read:",
                 *(f"  {sample}" for sample in self.samples),
@@ -183,7 +184,7 @@ class MessageDraft:
             if "grant" in unread:
                 self.missing.append(f"the `grant` of {kind}")
                 self.notes += [
-                    f"MISSING: no field of {kind} was read as True or False. For another name, write",
+                    f"no field of {kind} was read as True or False. For another name, write",
                     'message_aliases = {"agreed": "grant"}. For other values, write decode(data).',
                 ]
             elif unread:
