@@ -55,6 +55,10 @@ _SENDER_GAP: Final = untried(
     "the handler of a message did not overtake a preempted one of the same sender: if your server handles each "
     "request in a thread, let on_message start it"
 )
+_OVERLAP_GAP: Final = (
+    "an event could overlap other code while one of them waited for a peer, although the program has one thread: to "
+    "rule that out, let the event send the program a message"
+)
 _BOUND_GAP: Final = (
     "{} is a method of a lock, a condition or a queue that was looked up before the search, so the node's threads did "
     "not see its calls: look it up where it is called"
@@ -156,6 +160,9 @@ class ThreadRuntime:
         is_overtaker = name in self._free_kinds and scheduler.has_held()
         if is_overtaker and not self._may_overtake(scheduler):
             return False
+        is_calling = scheduler.has_one_thread and not scheduler.loops and scheduler.sockets.call_events()
+        if is_calling and (name is not None or len(scheduler.threads) > 1):
+            node.gaps.add(_OVERLAP_GAP)
         return self._step(scheduler, partial(self._react, scheduler, act, name, sender, is_overtaker))
 
     def _react(self, scheduler: Scheduler, act: Action, name: str | None, sender: Hashable, overtakes: bool) -> Any:

@@ -86,6 +86,16 @@ def test_a_copy_of_the_disk_stands_for_a_crash_unless_a_thread_is_held(is_held, 
         assert (system.runner.driver.copy_for_crash(nodes.node_of(0, "a").node) is None) == is_held
 
 
+@pytest.mark.parametrize(("kinds", "warns"), [(["call", "add"], True), (["add", "call"], False)])
+def test_an_event_during_a_call_of_the_only_thread_is_reported(kinds, warns):
+    write(COUNTER.format(start=""))
+    system = programs(events={**EVENTS, "call": lambda s: s.socket.create_connection(("b", 80))})
+
+    after(system, *kinds)
+
+    assert ("although the program has one thread" in system.not_explored()) == warns
+
+
 def test_a_message_waits_for_the_only_thread():
     write(COUNTER.format(start=""))
     events = {**EVENTS, "tell": lambda s: s.node.send("a", "add")}
