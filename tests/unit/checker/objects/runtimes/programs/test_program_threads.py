@@ -56,7 +56,13 @@ def test_events_of_a_program_with_one_thread_all_run():
 
 @pytest.mark.parametrize(("start", "interleave"), [(HELPER, "awaits"), ("", "lines")])
 def test_an_event_is_a_thread_if_the_program_or_the_test_asks_for_threads(start, interleave):
-    assert search(start, {"add": 1, "send": 1}, interleave=interleave).verdict == "fail"
+    write(COUNTER.format(start=start))
+    system = programs(names="a", events=EVENTS, interleave=interleave)
+
+    with closing(system.live()) as nodes:
+        held = nodes.step(0, "a", nodes.begin(0)["a"], Local("add"), preempted_steps(system)[0].choice).state
+
+        assert nodes.step(0, "a", held, Local("add"), "").state.finished == 1
 
 
 def preempted_steps(system):
