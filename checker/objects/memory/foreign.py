@@ -240,11 +240,16 @@ class ForeignObjects:
         saved = _reduce(thing)
         self.has_changed_object |= is_watched and before != _shallow_contents(thing)
         if saved is None:
-            self._out.append(OPAQUE)
-            if not self._is_hidden:
-                self.is_opaque, self.last_opaque = True, type(thing)
+            self._opaque(thing)
         else:
             self._each((saved,))
+
+    def _opaque(self, thing: Any) -> None:
+        """Visit an object whose contents cannot be read."""
+        self._can_put_back = self._walk.can_repeat = False
+        self._out.append(OPAQUE)
+        if not self._is_hidden:
+            self.is_opaque, self.last_opaque = True, type(thing)
 
 
 def _is_generated_method(code: types.CodeType) -> bool:

@@ -301,6 +301,8 @@ class Snapshotter(ForeignObjects):
     def _handler_by_class(self, thing: Any, kind: type) -> Handler:
         if issubclass(kind, type):
             return self._class
+        if hasattr(kind, "_mock_set_magics"):  # Each look at a MagicMock creates another one.
+            return self._opaque
         if issubclass(kind, enum.Enum):  # a combination of flags has no name
             return lambda member: self._out.extend((kind, member._name_ or member._value_))
         if is_value_class(kind):  # equal values can behave differently, as Decimal("1") and Decimal("1.0") do

@@ -49,6 +49,15 @@ def test_a_stub_of_the_test_reaches_the_program(name, monkeypatch):
     assert after(programs()).value == 7
 
 
+def test_a_stub_can_be_a_mock():
+    write(f"import sys, unittest.mock\nsys.modules['heavy'] = unittest.mock.MagicMock()\nfrom heavy import log{WAIT}")
+    system = programs(names="a", events={"log": lambda s: s.log()})
+
+    report = check(system, bounds=Bounds({"log": 2}), goal=lambda nodes: nodes["a"].log.call_count == 2)
+
+    assert report.reached and not report.violations
+
+
 @pytest.mark.skipif(not hasattr(_bisect, "__file__"), reason="this Python has _bisect built in")
 def test_a_c_extension_loads_from_a_folder_of_the_project():
     write("calls = []", "library/__init__.py")
