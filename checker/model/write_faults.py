@@ -52,6 +52,8 @@ WRITE_FAILED: Final = "write_failed"
 FAULT_MARKS: Final = frozenset({CRASHED_IN_WRITE, WRITE_FAILED})
 MESSAGES_ARRIVE: Final = "its last messages arrive"
 """The choice of a crash within a step, in which all that the node has sent until then reaches its peers."""
+STORES_PART: Final = "stores {} of {} bytes"
+"""The choice of a failed write after `shorten failed writes`."""
 ARMED_FOR_RESTART: Final = "armed_for_restart"
 """The mark of a step that arms a fault while another one waits."""
 
@@ -77,6 +79,11 @@ def faulty_write(marks: Iterable[object]) -> str:
 def has_final_sends(step: Step) -> bool:
     """Check whether *step* is an outcome with the choice MESSAGES_ARRIVE."""
     return bool(step.sends) and type(step.sends[0]) is FinalSend
+
+
+def stores_other_part(step: Step) -> bool:
+    """Check whether *step* is an outcome with the choice STORES_PART."""
+    return re.search(STORES_PART.format(r"\d+", r"\d+"), step.choice) is not None
 
 
 WRITE_OF_ERROR: Final = "_raftframe_write"

@@ -24,6 +24,7 @@ from checker.model.write_faults import (
     POWER_FAILURE,
     SEARCHED_FAULTS,
     SHORTEN_WRITES,
+    STORES_PART,
     WRITE_FAILED,
     FaultMark,
 )
@@ -122,9 +123,7 @@ def accepted_bytes(target: disk.OpenFile, start: int, count: int, file_size: int
         aligned = dict.fromkeys(end if end > file_size else end - end % disk.SECTOR_BYTES for end in ends)
         if parts := [end - start for end in aligned if end > start]:
             node.refused_writes = [target] * _REFUSALS
-            return next(
-                (part for part in parts[1:] if node.choices.decide(f"stores {part} of {count} bytes")), parts[0]
-            )
+            return next((part for part in parts[1:] if node.choices.decide(STORES_PART.format(part, count))), parts[0])
     return disk.fail(errno.EIO, hint=INJECTED)
 
 

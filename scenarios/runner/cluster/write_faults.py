@@ -21,6 +21,7 @@ from checker.model.write_faults import (
     faulty_write,
     has_final_sends,
     loss_kind,
+    stores_other_part,
 )
 from scenarios.runner.cluster.controlled import Cluster
 from scenarios.runner.cluster.trace_recorder import StepCause
@@ -58,10 +59,14 @@ class WriteFault:
         """Prepare the fault, before the block."""
 
     def choice_among(self, outcomes: Outcomes, choice: str | None) -> str | None:
-        """Return *choice*. If the server crashes in this step, add what the disk and the network lose in this run."""
-        steps = [outcome.step for outcome in outcomes if CRASHED_IN_WRITE in outcome.step.marks]
+        """Return *choice*. If the fault comes in this step, add what the disk and the network lose in this run."""
+        is_partial = any(stores_other_part(outcome.step) for outcome in outcomes)
+        marks = FAULT_MARKS if is_partial else {CRASHED_IN_WRITE}
+        steps = [outcome.step for outcome in outcomes if not marks.isdisjoint(outcome.step.marks)]
         steps = [step for step in steps if step.choice.startswith(choice or "") and not avoids_reset(step.choice)]
-        if self._loss is None and any(self.fault == POWER_FAILURE or has_final_sends(step) for step in steps):
+        if self._loss is None and any(
+            is_partial or self.fault == POWER_FAILURE or has_final_sends(one) for one in steps
+        ):
             if not self.cluster.setup.network_rules.has_connections:  # only a reset tells the same messages apart
                 plain = [_messages_of(step) for step in steps if not has_final_sends(step)]
                 steps = [step for step in steps if not has_final_sends(step) or _messages_of(step) not in plain]

@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from checker.model.state_space import FAULTS
 from checker.model.system import Event
+from checker.model.write_faults import CRASHED_IN_WRITE
 from scenarios.language import tree
 from scenarios.language.terms import Amount, Selectors
 from scenarios.language.vocabulary import NETWORK_BUDGETS
@@ -84,10 +85,12 @@ def chosen_outcome(run: AnyRun, name: str, event: Event, choice: str | None) -> 
     if choice is not None:
         return choice
     outcomes = run.cluster.outcomes_to_choose(name, event)
-    if run.cluster.write_fault is not None and len(outcomes) > 1:  # a sweep adds the losses of its crash by itself
+    if run.cluster.write_fault is not None and len(outcomes) > 1:  # a sweep adds the losses of its fault by itself
         first, *others = (outcome.step.choice for outcome in outcomes)
         if all(other.startswith(f"{first}, ") for other in others):
             return first
+        if CRASHED_IN_WRITE in outcomes[0].step.marks:  # after `tear writes`, even the first outcome names a loss
+            return ""
     takes_first = getattr(event, "kind", None) == "fail_call"  # as in a program that offers only its oldest call
     if len(outcomes) > 1 and not takes_first and all(outcome.step.choice for outcome in outcomes):
         raise OpenChoice(f"this has {len(outcomes)} outcomes at {name}: {choices_of(outcomes)}")

@@ -331,12 +331,73 @@ def test_a_report_says_that_a_run_cannot_happen_on_ext4(search):
     assert "cannot happen on ext4" in search("renamed", "--bound=act=1", "--bound=power_failures=1").output
 
 
-@pytest.mark.parametrize(("first", "is_ok"), [("", True), ("tear writes at a", False)])
-def test_a_sweep_tears_after_the_event(first, is_ok, tmp_path):
-    path = tmp_path / "a.scenario"
-    path.write_text(f"scenario: s\nsystem: {__name__}:torn\n\n{first}\nsweep power_failure a\n  act a\n")
+def drop_tail():
+    os.truncate("log", len(read_log()) // 600 * 600)
+    return len(read_log())
 
-    assert min(one.ok for one in run_file(path).instances) == is_ok
+
+def replace_with_both():
+    if not read_log():
+        write(b"12", "wb", "next")
+        sync("next")
+        Path("next").replace("log")
+    both_writes()
+
+
+def replace_after_long_step():
+    for _ in range(12):
+        write(b"x", name="table")
+    write(b"o", "wb", "next")
+    sync("next")
+    Path("next").replace("log")
+
+
+def compare_with_checksum():
+    return read_log() if read_log() == b"o" else None
+
+
+sized = system_of(lambda: write(b"n" * 1200), lambda: len(read_log()))
+TWINS = {
+    "torn_twin": system_of(lambda: write(b"n" * 1200), drop_tail),
+    "started_twin": system_of(start=replace_with_both),
+    "listed_twin": system_of(lambda: Path("a").touch(), lambda: sorted(listing())),
+    "late_twin": system_of(replace_after_long_step, intact_log, b"o"),
+    "intact_twin": system_of(start=compare_with_checksum, log=b"o"),
+}
+globals().update(TWINS)
+
+
+@pytest.mark.parametrize("name", TWINS)
+def test_random_runs_pass_the_correct_twin(name, search):
+    media = ["--with=flipped_bytes", "--with=failed_reads", "--with=wiped_disks"] * (name == "intact_twin")
+
+    result = search(name, "--runs=100", "--workers=1", *media)
+
+    assert result.exit_code == 0, result.output
+
+
+@pytest.mark.parametrize(
+    ("first", "fault", "name", "size", "is_found"),
+    [
+        ("", "power_failure", "sized", 512, False),
+        ("tear writes at a", "power_failure", "sized", 512, True),
+        ("tear writes at a", "power_failure", "sized", 1024, True),
+        ("tear writes at a", "power_failure", "torn_twin", 512, False),
+        ("tear writes at a", "power_failure", "torn_twin", 600, True),
+        ("", "fail", "sized", 600, False),
+        ("shorten failed writes at a", "fail", "sized", 600, True),
+        ("shorten failed writes at a", "fail", "sized", 1199, True),
+        ("shorten failed writes at a", "fail", "torn_twin", 1199, False),
+    ],
+)
+def test_a_sweep_tries_each_damage_after_its_event(first, fault, name, size, is_found, tmp_path):
+    path = tmp_path / "a.scenario"
+    lines = f"{first}\nsweep {fault} a\n  act a\nexpect a.found != {size}\n"
+    path.write_text(f"scenario: s\nsystem: {__name__}:{name}\n\n{lines}")
+
+    checks = [failure.check for one in run_file(path).instances for failure in one.failures]
+
+    assert checks == ["expect"] * is_found
 
 
 def test_runs_have_every_subset_of_the_modes():
