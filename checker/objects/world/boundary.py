@@ -14,8 +14,8 @@ import runpy
 import select
 import socket
 import sys
+import threading
 import time
-import zlib
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
@@ -50,6 +50,7 @@ from checker.objects.world import (
     signals,
 )
 from checker.objects.world.guard import GUARD, refuse
+from checker.objects.world.process_ids import process_id
 from checker.objects.world.refusals import close_module
 
 _HARMLESS_IN_OS: Final = (
@@ -90,7 +91,8 @@ def install() -> None:
 
 
 def _install_process() -> None:
-    redirect(os.getpid, lambda: 1000 + zlib.crc32(repr(RUNNING.node.name).encode(errors="replace")) % 4_000_000)
+    redirect(os.getpid, process_id)
+    redirect(threading.get_native_id, process_id)
     redirect(os.getppid, lambda: 1)
     redirect(socket.gethostname, lambda: str(RUNNING.node.name))
     if hasattr(os, "register_at_fork"):

@@ -15,6 +15,7 @@ _OF_THE_PROCESS: Final = (
     *("open", "databases", "folder", "random", "context", "unsent", "is_new", "maps", "umask", "process", "streams"),
     *("armed_fault", "restart_fault", "has_failed_write", "has_failed_sync", "refuses_connect", "task_names"),
     *("has_main_exited", "can_repeat_start", "on_sigterm", "exit_hooks", "is_stopping", "has_kept_channels"),
+    "used_ids",
 )
 
 
@@ -49,6 +50,7 @@ class NodeMemory:
     umask = 0o022
     folder_modes: Mapping[str, int] = MappingProxyType({})  # the permissions of folders, where they are unusual
     moved_folders: tuple[tuple[str, str], ...] = ()  # unsynced renames: the path in `synced`, and the present one
+    earlier_ids = used_ids = 0  # by earlier processes with their threads, and by this one; see `process_ids.py`
     inodes = 0  # that files have got
     task_names = 0  # that the service has asked for
     armed_fault: tuple[str, int] | None = None  # a crash or a failure, and the number of writes until it fires
@@ -121,5 +123,7 @@ class NodeMemory:
             if (found := reference()) is not None:
                 found.store_changes()
         self.object = None
+        if self.used_ids:
+            self.earlier_ids += self.used_ids
         for field in _OF_THE_PROCESS:
             self.__dict__.pop(field, None)

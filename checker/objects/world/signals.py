@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import atexit
+import errno
 import os
 import signal
 import sys
@@ -15,7 +16,9 @@ from typing import Any, Final
 from checker.model.caveats import Remedy, untried
 from checker.objects.ground.redirects import RUNNING, Function, original, redirect
 from checker.objects.world.callers import is_called_by_service
+from checker.objects.world.disk import fail
 from checker.objects.world.node import Node
+from checker.objects.world.process_ids import is_earlier_id
 from checker.objects.world.refusals import REPLACE, refusal
 
 SIGTERM_GAP: Final = untried(
@@ -54,8 +57,15 @@ def _get_handler(number: int) -> object:
 
 
 def _kill(pid: int, number: int, call: str = "os.kill") -> None:
-    """End a process that has cleaned up, restored the default action, and now repeats its signal, as uvicorn does."""
+    """End a process that has cleaned up, restored the default action, and now repeats its signal, as uvicorn does.
+
+    The signal 0 only asks whether a process exists, such as the owner of a lock file.
+    """
     memory = RUNNING.node.memory
+    if not number and is_earlier_id(pid):
+        fail(errno.ESRCH)
+    if not number and pid == os.getpid():
+        return
     if not memory.is_stopping or (pid, number) != (os.getpid(), signal.SIGTERM):
         refusal(f"calls {call}, which would reach the real machine: {REPLACE}")()
     if callable(memory.on_sigterm):

@@ -36,11 +36,11 @@ from checker.objects.runtimes.threads.stacks import passes_on
 from checker.objects.runtimes.threads.thread import NodeThread, never
 from checker.objects.world.clocks import TIMED_WAITS, checked_duration, wall_time
 from checker.objects.world.guard import refuse
+from checker.objects.world.process_ids import native_id, process_id, thread_ident
 from checker.objects.world.refusals import REPLACE, STARTS_THREAD, refusal
 
 locks.OWN_MODULES.add(__name__)
 
-FIRST_IDENT: Final = 1_000  # of the main thread
 _NUMBERED_NAME: Final = re.compile(r"^Thread-0\b")
 _ADDRESS: Final = re.compile(r"\b(0x[0-9a-f]{9,}|\d{14,15})\b")  # in a name, it would differ in each run
 _ABSENT: Final = object()
@@ -73,8 +73,9 @@ def install() -> Loan:
     in_threads(threading.Thread.start, _start)
     in_threads(threading.Thread.join, _join)
     in_threads(threading.Thread.is_alive, _is_alive)
-    for name in {"ident", "native_id"} & vars(threading.Thread).keys():
-        in_threads(vars(threading.Thread)[name].fget, _ident_of)
+    in_threads(vars(threading.Thread)["ident"].fget, _ident_of)
+    in_threads(vars(threading.Thread)["native_id"].fget, _native_id_of)
+    in_threads(threading.get_native_id, lambda scheduler: _native_id_of(scheduler, _current_thread(scheduler)))
     in_threads(ThreadPoolExecutor.submit, _submit)
     in_threads(ThreadPoolExecutor.shutdown, _shut_down)
     in_threads(time.sleep, sleep, from_start=False)
@@ -137,7 +138,6 @@ def _replacements() -> Iterator[tuple[Any, str, Function]]:
             **{"get_ident": _ident, "current_thread": _current_thread, "enumerate": _all_threads},
             "active_count": lambda scheduler: len(_all_threads(scheduler)),
             "_newname": lambda _scheduler, pattern="Thread-%d": pattern % 0,
-            **({"get_native_id": _ident} if hasattr(threading, "get_native_id") else {}),
         },
         Future: {"__init__": _make_future},
         ThreadPoolExecutor: {"__init__": _make_pool},
@@ -196,16 +196,21 @@ def sleep(scheduler: Scheduler, seconds: float) -> None:
 
 
 def _ident(scheduler: Scheduler) -> int:
-    return FIRST_IDENT + (0 if scheduler.current is None else scheduler.current.number)
+    return thread_ident(0 if scheduler.current is None else scheduler.current.number)
 
 
 def _ident_of(scheduler: Scheduler, thread: Any) -> Any:
     """Return `thread.ident`. Handlers have numbers of their own, and each of them takes itself for the main thread."""
     if thread is not threading.main_thread():
+        thread_ident(0)  # The caller may keep the result, so the next process needs other ones.
         return thread._ident
     if thread is _current_thread(scheduler):
         return _ident(scheduler)
-    return FIRST_IDENT + sum(one.number for one in scheduler.threads if one.is_main)
+    return thread_ident(sum(one.number for one in scheduler.threads if one.is_main))
+
+
+def _native_id_of(_scheduler: Scheduler, thread: Any) -> int | None:
+    return process_id() if thread is threading.main_thread() else thread._ident and native_id(thread)
 
 
 def _current_thread(scheduler: Scheduler) -> threading.Thread:
@@ -239,7 +244,7 @@ def _start(scheduler: Scheduler, thread: Any) -> None:
         started.before_end = partial(_point_before_end, scheduler)
     if getattr(thread, "_context", None) is not None:  # from Python 3.14 on
         started.stack.gr_context = thread._context
-    thread._ident = thread._native_id = FIRST_IDENT + started.number
+    thread._ident = thread._native_id = thread_ident(started.number, is_read=False)
     thread._name = _NUMBERED_NAME.sub(f"Thread-{started.number}", _ADDRESS.sub(str(started.number), thread._name))
     thread._started._flag = thread._is_stopped = True  # outside of a step, it is a thread that has ended
     locks.point_behind_call(scheduler)

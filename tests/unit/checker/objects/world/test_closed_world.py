@@ -102,7 +102,7 @@ def test_a_change_of_a_file_that_the_node_lacks_leaves_the_real_one(name, folder
         (lambda: type("Own", (io.FileIO,), {})("data/kept", "w"), "opens the real file 'data/kept'"),
         (lambda: Path("link").symlink_to("data"), "calls os.symlink"),
         (lambda: os.mkfifo("pipe"), "calls os.mkfifo"),
-        (lambda: os.kill(os.getpid(), 0), "calls os.kill"),
+        (lambda: os.kill(os.getpid(), signal.SIGCONT), "calls os.kill"),
         (lambda: signal.alarm(0), "calls signal.alarm"),
         (lambda: ctypes.string_at(b"text"), "calls ctypes."),
         (lambda: sqlite3.connect(":memory:").execute("ATTACH 'new.db' AS new"), "attaches the database 'new.db'"),
