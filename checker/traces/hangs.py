@@ -25,7 +25,10 @@ _MOST_NAMED: Final = 3  # lost messages, and waits at each end of a long list
 _LONGEST_WHOLE_LOOP: Final = 12  # steps
 _MOST_DISTINCT: Final = 8  # steps before the loop, or in a long one
 _FAULT_KINDS: Final = (StepKind.CRASH, StepKind.RESTART, StepKind.DROP, StepKind.DUPLICATE, StepKind.NETWORK)
-_FAULT_NAME: Final = re.compile(r"(?:crash|power_failure|fail write|fail_call|time_jump|wipe)\b")
+_FAULT_NAME: Final = re.compile(
+    r"(?:crash|power_failure|fail write|fail file read|fail_call|refuse connect|time_jump|wipe|flip (?:log )?byte"
+    r"|sigterm|short_read)\b"
+)
 _TIMER_NAME: Final = re.compile(r"(?:heartbeat|timeout|timer|tick|elapse|expire|loop_turn)\b")
 _IDLE: Final = re.compile(r"\b(?:asyncio\.run|sleep|serve_forever|run_forever|accept|wait_for_termination)\(")
 EventText: TypeAlias = Callable[[TraceStep, Mapping[int, SentMessage]], str]

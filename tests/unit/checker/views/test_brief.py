@@ -37,6 +37,12 @@ def test_a_hang_folds_no_fault_operator_event_or_step_of_its_loop():
     ]
 
 
+def test_a_hang_names_a_signal_among_its_faults():
+    trace = Trace("", ("a",), {}, (local("sigterm"),), Violation("recovers", "stuck", 1), {FAULTS_END: "1"})
+
+    assert hang_lines(trace) == ["Faults: sigterm a (step 1)"]
+
+
 def test_connections_are_folded_unless_they_change_a_field():
     quiet = (TraceStep(StepKind.DELIVER, "deliver", "b", number) for number in (1, 2))
     reset = TraceStep(StepKind.DELIVER, "deliver", "b", 3, changes=(FieldChange("b", "owner", "a", "None"),))
