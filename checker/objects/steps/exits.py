@@ -10,8 +10,8 @@ from checker.objects.world.lifecycle import is_clean_exit, run_exit_hooks, stop
 from checker.objects.world.node import Node
 
 EXIT_GAP: Final = (
-    "a node called sys.exit and stayed down, without running {}finalizers, and without waiting for "
-    "tasks that delay their cancellation: if your shutdown needs those, start the node with node.run_program"
+    "a node called sys.exit and stayed down, without running {}finalizers: if your shutdown needs those, start the "
+    "node with node.run_program"
 )
 
 

@@ -19,6 +19,7 @@ from __future__ import annotations
 
 import dis
 import errno
+import sys
 from collections.abc import Callable
 from typing import Any, Final, NoReturn, cast
 
@@ -36,6 +37,10 @@ from checker.objects.world.write_faults import CrashImage
 
 _MOST_CAUSES: Final = 20  # `raise error from error` makes a cycle
 _RAISE: Final = dis.opmap["RAISE_VARARGS"]
+_HOOKS_GAP: Final = (
+    "a node stopped after a failed write, and unlike in Python, its atexit functions did not run: that happens only "
+    "in a program whose other threads are daemons"
+)
 
 
 class ProgramExitError(RuntimeError):
@@ -102,6 +107,8 @@ def run_main(node: Node, act: Callable[[], bool | None]) -> bool | None:
         is_exit = isinstance(error, SystemExit | ProgramExitError) and node.memory.has_failed_write
         if isinstance(error, CheckerError) or not (node.crash_image or is_exit or is_injected(node, error)):
             raise
+        if not node.crash_image and (node.memory.process or node.memory).exit_hooks:
+            node._note_run_gap(_HOOKS_GAP)
         stop(node)
         return None
 
@@ -114,9 +121,24 @@ def stop(node: Node) -> None:
 
 def run_exit_hooks(node: Node) -> None:
     """Call the `atexit` functions of a node that runs no program."""
-    while hooks := node.memory.exit_hooks:
-        node.memory.exit_hooks = hooks[:-1]
-        hooks[-1]()
+    if hooks := node.memory.exit_hooks:
+        for hook in hooks[::-1]:  # Python calls none that is registered from here on.
+            if hook in node.memory.exit_hooks:
+                call_at_exit(hook)
+        node.memory.exit_hooks = ()
+
+
+def call_at_exit(function: Callable[[], object], title: str = "an atexit function") -> None:
+    """Call *function*. As in Python, its exception is only printed, and the exit goes on."""
+    try:
+        function()
+    except CheckerError:
+        raise
+    except USER_ERRORS as error:
+        node = RUNNING.node
+        if not (node.crash_image or is_injected(node, error)):
+            node._note_run_gap(f"{title} raised {type(error).__name__} at exit, which Python only prints")
+        sys.stderr.write(f"Exception ignored in {title}: {error!r}\n")
 
 
 def exit_at_once(call: str, *_given: Any, **_named: Any) -> NoReturn:

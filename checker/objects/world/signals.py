@@ -11,15 +11,18 @@ import os
 import signal
 import sys
 from functools import partial
+from types import FrameType
 from typing import Any, Final
 
 from checker.model.caveats import Remedy, untried
+from checker.model.introspection import frames_from, module_of_frame
 from checker.objects.ground.redirects import RUNNING, Function, original, redirect
 from checker.objects.world.callers import is_called_by_service
 from checker.objects.world.disk import fail
 from checker.objects.world.node import Node
 from checker.objects.world.process_ids import is_earlier_id
 from checker.objects.world.refusals import REPLACE, refusal
+from checker.own_code import package_of
 
 SIGTERM_GAP: Final = untried(
     'a handler of SIGTERM never ran: edition="0.8" runs it, if a node sets it while that node starts', Remedy.CODE
@@ -69,7 +72,7 @@ def _kill(pid: int, number: int, call: str = "os.kill") -> None:
     if not memory.is_stopping or (pid, number) != (os.getpid(), signal.SIGTERM):
         refusal(f"calls {call}, which would reach the real machine: {REPLACE}")()
     if callable(memory.on_sigterm):
-        memory.on_sigterm(number, None)
+        call_handler(RUNNING.node)
     elif not memory.on_sigterm:
         os._exit(-number)
 
@@ -86,9 +89,19 @@ def _unregister(function: Function) -> None:
         memory.exit_hooks = tuple(hook for hook in memory.exit_hooks if hook.func != function)
 
 
+def call_handler(node: Node) -> None:
+    """Call the handler of SIGTERM with the frame that it interrupts."""
+    node.memory.on_sigterm(signal.SIGTERM.value, _interrupted_frame())
+
+
+def _interrupted_frame() -> FrameType:
+    frames = [frame for frame in frames_from(sys._getframe(1)) if frame.f_code.co_filename != "<redirect>"]
+    return next((frame for frame in frames if package_of(module_of_frame(frame)) != "checker"), frames[0])
+
+
 def handle_sigterm(node: Node) -> None:
     """Call the handler of a node that runs no program, like that of any other event."""
     try:
-        node.memory.on_sigterm(signal.SIGTERM.value, None)
+        call_handler(node)
     except KeyboardInterrupt:
         raise SystemExit from None

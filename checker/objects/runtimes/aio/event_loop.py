@@ -154,9 +154,9 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
             try:
                 result = self._run_step(act)
             except SystemExit as end:
-                if is_clean_exit(self.node, end):
-                    self._cancel_at_exit()
-                raise
+                if not self._postpones_exit(end):
+                    raise
+                result = None
         self._is_made = True
         if STEP.has_read_unframed:
             self.node.gaps.add(SPLIT_GAP)
@@ -315,11 +315,17 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
         tasks = [task for task in map(task_of, handles) if task is not None]
         return f"continue {place_of(tasks[0]) if tasks else name_of(handles[0]._callback)}"
 
-    def _cancel_at_exit(self) -> None:
-        """Cancel the tasks, as `asyncio.run` does. Raise any unhandled exception, or the exit would hide it."""
-        for task in sorted(self.tasks, key=lambda one: (one.get_name(), hash(one))):
-            if not task.done():
-                task.cancel()
+    def _postpones_exit(self, end: SystemExit) -> bool:
+        """Cancel the tasks, as `asyncio.run` does. Raise any unhandled exception, or the exit would hide it.
+
+        Return True if a task has yet to end. The loop then goes on, and exits again after the last one.
+        """
+        if not is_clean_exit(self.node, end):
+            return False
+        tasks = [] if self.node.memory.has_main_exited else [task for task in self.tasks if not task.done()]
+        tasks.sort(key=lambda one: (one.get_name(), hash(one)))
+        for task in tasks:
+            task.cancel()
         for _ in range(MAX_TURNS):
             for call in list(self._threads.unfinished()):  # Python joins the threads of pools
                 call.finish()
@@ -332,6 +338,13 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
         self._errors = [error for error in self._errors if not is_clean_exit(self.node, error)]
         if self._errors:
             raise self._errors[0]
+        waiting = [task for task in tasks if not task.done()]
+        if not waiting or self.node.memory.is_in_make:
+            return False
+        self.node.memory.has_main_exited = True
+        for task in waiting:
+            task.add_done_callback(partial(_exit_after, waiting))
+        return True
 
     def halt(self) -> None:
         """Drop all pending work, as the exit of a process does."""
@@ -625,6 +638,11 @@ def _refuse(name: str) -> Any:
 for _name in dir(asyncio.AbstractEventLoop):
     if not _name.startswith("_") and _name not in vars(VirtualLoop) and _name not in vars(LoopNetwork):
         setattr(VirtualLoop, _name, _refuse(f"loop.{_name}()"))
+
+
+def _exit_after(tasks: list[NumberedTask], _finished: object) -> None:
+    if all(task.done() for task in tasks):
+        sys.exit()
 
 
 def _continue() -> None:

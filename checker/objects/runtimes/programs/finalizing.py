@@ -16,7 +16,6 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any, Final, NoReturn
 
-from checker.errors import USER_ERRORS, CheckerError
 from checker.model.introspection import module_of_frame
 from checker.objects.ground.raw_memory import mark_finalized
 from checker.objects.ground.redirects import RUNNING, note_run_gap, referrers
@@ -26,10 +25,16 @@ from checker.objects.memory.namespaces import source_of
 from checker.objects.memory.paths import identity
 from checker.objects.world import disk
 from checker.objects.world.files import BinaryUpdater, BinaryWriter
+from checker.objects.world.lifecycle import call_at_exit
 from checker.own_code import PACKAGES, package_of
 
 _COMPRESSORS: Final = ("gzip", "bz2", "lzma")  # their files are incomplete until they are closed
 _OPAQUE: Final = frozenset({*PACKAGES, "logging", "greenlet"})  # their objects lead out of the process
+_GENERATOR_GAP: Final = (
+    "an asynchronous generator was still open at exit, and unlike in asyncio.run, its `finally` block did not run: "
+    "close it with contextlib.aclosing"
+)
+_call: Final = partial(call_at_exit, title="a finalizer")
 
 
 class ProgramObjects:
@@ -55,6 +60,8 @@ class ProgramObjects:
         own = [thing for thing in tracked if is_copy(type(thing)) and not gc.is_finalized(thing)]
         held = _reachable(self._held, enters_modules=False)
         dying = _reachable([self._modules, own])
+        if any(type(thing) is types.AsyncGeneratorType and thing.ag_frame for thing in dying.values()):
+            note_run_gap(_GENERATOR_GAP)
         spaces = [vars(module) for module in self._modules if "open" not in vars(module)]
         main = source_of(sys.modules["__main__"])
         if main and any(not name.startswith("<") for name in main.definitions):
@@ -119,16 +126,6 @@ def _needs_import(thing: Any) -> bool:
     """From Python 3.14 on, an open `GzipFile` imports `warnings` before it closes. That fails at the end of an exit."""
     code = getattr(vars(type(thing)).get("__del__"), "__code__", None)
     return type(thing).__module__ in _COMPRESSORS and code is not None and "warnings" in code.co_varnames
-
-
-def _call(finalizer: Callable[[], object]) -> None:
-    try:
-        finalizer()
-    except CheckerError:
-        raise
-    except USER_ERRORS as error:
-        note_run_gap(f"a finalizer raised {type(error).__name__} at exit, which Python only prints")
-        sys.stderr.write(f"Exception ignored in a finalizer: {error!r}\n")
 
 
 def _missing_open(*_given: Any, **_named: Any) -> NoReturn:

@@ -7,7 +7,6 @@ import inspect
 import logging
 import multiprocessing.context
 import os
-import signal
 import sys
 import tempfile
 import traceback
@@ -15,6 +14,7 @@ import types
 import weakref
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
+from functools import partial
 from itertools import chain, islice
 from typing import Any, Final
 
@@ -34,9 +34,10 @@ from checker.objects.runtimes.threads.scheduler import Scheduler
 from checker.objects.runtimes.threads.stacks import passes_on
 from checker.objects.runtimes.threads.thread import place_of
 from checker.objects.world import disk
-from checker.objects.world.lifecycle import ProgramExitError, stop
+from checker.objects.world.lifecycle import ProgramExitError, call_at_exit, is_injected, stop
 from checker.objects.world.node import ProgramLaunch
 from checker.objects.world.process import HIDDEN, NodeProcess
+from checker.objects.world.signals import call_handler, handle_sigterm
 from checker.own_code import top_level
 
 _MAIN_FUNCTIONS: Final = 3  # the locals of so many outermost functions are variables of the program
@@ -176,7 +177,7 @@ class RunningProgram(NodeProcess):
                         if is_outermost:
                             self._main_coroutine, is_outermost = weakref.ref(coroutine), False
                         yield awaited
-            elif name == "ThreadLoop.run_forever":
+            elif name == "ThreadLoop.run_forever" or frame.f_code is call_handler.__code__:
                 return
             elif _is_own_function(frame):
                 is_outermost = False
@@ -219,6 +220,15 @@ class RunningProgram(NodeProcess):
         except (KeyboardInterrupt, asyncio.CancelledError):  # Many handlers of SIGTERM end the main function so.
             if not self._scheduler.node.memory.is_stopping:
                 raise
+        except Exception as error:
+            if is_injected(self._scheduler.node, error) and self._has_only_daemons():
+                self._shut_down(error)
+            raise
+        self._shut_down(cause)
+        self.exit(code, cause)
+
+    def _shut_down(self, cause: BaseException | None) -> None:
+        """Do what the interpreter does after the main module has ended with *cause*."""
         self._keep_last_locals(cause)
         self._flush_output()
         self.has_main_ended = True
@@ -226,30 +236,22 @@ class RunningProgram(NodeProcess):
             with suppress(SystemExit):  # from the handler of SIGTERM
                 self._scheduler.block(self._has_only_daemons, None)
         self._objects().finalize_locals([*map(locals_of, (*self._kept_frames, *_left_by(cause)))], self.exit_hooks)
-        while self.exit_hooks:
-            function, given, named = self.exit_hooks.pop()
-            function(*given, **named)
+        for function, given, named in self.exit_hooks[::-1]:  # Python calls none that is registered from here on.
+            if (function, given, named) in self.exit_hooks:
+                call_at_exit(partial(function, *given, **named))
+        self.exit_hooks = []
         self._objects().finalize_rest()
         self._flush_output()
         flush_files()
-        self.exit(code, cause)
 
     def _handle_sigterm(self) -> None:
-        """Call the handler on the running thread. The main thread stands still meanwhile, and gets its exception."""
-        main = self.main_thread
-        try:
-            self._scheduler.node.memory.on_sigterm(signal.SIGTERM.value, None)
-        except (Exception, SystemExit, KeyboardInterrupt) as error:
-            is_late = self.has_main_ended and isinstance(error, KeyboardInterrupt)
-            main.pending_exit, main.is_due = SystemExit() if is_late else error, True
-        del main.awaits_handler
+        (handle_sigterm if self.has_main_ended else call_handler)(self._scheduler.node)
 
     def interrupt(self) -> None:
-        """Deliver SIGTERM. A real handler runs on the main thread, so it sees the event loop of that thread."""
-        self.main_thread.awaits_handler = True
-        self._scheduler.add(self._handle_sigterm).running_loop = self.main_thread.running_loop
+        """Deliver SIGTERM to the main thread."""
+        self._scheduler.add(self._handle_sigterm).interrupt(self.main_thread)
 
-    def _keep_last_locals(self, cause: SystemExit | None) -> None:
+    def _keep_last_locals(self, cause: BaseException | None) -> None:
         frames = _left_by(cause)[:_MAIN_FUNCTIONS]
         if self._last_call is not None and not frames and self._has_only_daemons():
             frames = [self._last_call]
@@ -327,7 +329,7 @@ def _merged_locals(frames: Iterable[types.FrameType]) -> dict[str, Any]:
     return found
 
 
-def _left_by(end: SystemExit | None) -> list[types.FrameType]:
+def _left_by(end: BaseException | None) -> list[types.FrameType]:
     """Return the frames of the program's functions that *end* has left, the outermost first."""
     entries = traceback.walk_tb(None if end is None else end.__traceback__)
     return [frame for frame, _ in entries if _is_own_function(frame)]

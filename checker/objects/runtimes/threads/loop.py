@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import signal
 import sys
 from collections import deque
 from collections.abc import Callable
@@ -21,7 +22,7 @@ from checker.objects.runtimes.threads.scheduler import Scheduler
 from checker.objects.runtimes.threads.thread import place_of
 from checker.objects.world.disk import descriptor_of
 from checker.objects.world.guard import refuse
-from checker.objects.world.lifecycle import is_clean_exit, is_injected
+from checker.objects.world.lifecycle import is_injected
 from checker.objects.world.network.buffers import READABLE, WRITABLE
 from checker.objects.world.pipes import PipeEnd, pipe_end
 from checker.own_code import package_of
@@ -54,9 +55,13 @@ class ThreadLoop(VirtualLoop):
         try:
             self._run_until_stopped()
         except SystemExit as end:
-            if self is self._scheduler.main_loop and is_clean_exit(self.node, end):
-                self._cancel_at_exit()
-            raise
+            if self is not self._scheduler.main_loop or not self._postpones_exit(end):
+                raise
+            try:
+                self._run_until_stopped()
+            except SystemExit as last:
+                self._postpones_exit(last)
+                raise
         finally:
             self._is_running = self._is_stopped = False
             asyncio._set_running_loop(None)
@@ -211,6 +216,9 @@ class ThreadLoop(VirtualLoop):
 
     def stop(self) -> None:
         """End `run_forever` after its next turn."""
+        if self is self._scheduler.main_loop and self.node.memory.is_stopping:
+            super().stop()
+            return
         self._note_caller()
         self._is_stopped = True
 
@@ -219,6 +227,8 @@ class ThreadLoop(VirtualLoop):
         if self._is_running and self._scheduler.step.is_open:
             raise RuntimeError("Cannot close a running event loop")
         self._is_closed = True
+        if getattr(getattr(self.node.memory.on_sigterm, "func", None), "__self__", None) is self:
+            self.remove_signal_handler(signal.SIGTERM)
         if self._executor is not None:
             self._executor.shutdown(wait=False)
         if self in self._scheduler.loops and all(task.done() for task in self.tasks):
@@ -310,7 +320,9 @@ async def _make_in_loop(make: Callable[[], Any]) -> Any:
 def call_handler(scheduler: Scheduler, loop: ThreadLoop, act: Callable[[], Any]) -> Any:
     """Call a handler in *loop*. Return False if it has said at once that its event is impossible."""
     results: list[Any] = []
-    idle = [one for one in scheduler.threads if one.is_ready == loop.has_work and not one.is_held]
+    idle = [
+        one for one in scheduler.threads if one.is_ready == loop.has_work and not (one.is_held or one.awaits_handler)
+    ]
     loop.call_soon(_call_in_loop, loop, act, results, bool(idle))
     if idle:
         scheduler.switch_to(idle[0])

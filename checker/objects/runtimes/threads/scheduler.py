@@ -19,7 +19,7 @@ from functools import partial
 from typing import Any, Final, NamedTuple
 
 from attrs import Factory, define
-from greenlet import getcurrent
+from greenlet import GreenletExit, getcurrent
 
 from checker.model.caveats import Remedy, untried
 from checker.model.preemption import BEFORE_LINE, HELD
@@ -220,7 +220,9 @@ class Scheduler:
     def owner_of(self, lock: object) -> NodeThread | None:
         """Return the thread that holds *lock*, if there is one."""
         claim = self.claims.get(lock) if type(lock) is not NodeThread else None
-        return claim and next((one for one in self.threads if one.number == claim.owner), None)
+        return claim and next(
+            (one for one in self.threads if one.number == claim.owner and not one.awaits_handler), None
+        )
 
     def run(self) -> None:
         """Run threads until all wait, or until one is held. Raise the first exception that ends one."""
@@ -318,7 +320,7 @@ class Scheduler:
     def _remove(self, thread: NodeThread) -> None:
         """Forget a thread that has ended. The main thread never does, and a later handler may release a lock."""
         self.threads.remove(thread)
-        for lock, claim in self.claims.items():
+        for lock, claim in self.claims.items() if thread.host is None else ():
             if claim.owner == thread.number and (thread.number or type(lock).__name__ != "RLock"):
                 self.claims[lock] = claim._replace(owner=ENDED, is_kept=claim.is_kept and thread.thread is not None)
 
@@ -639,6 +641,21 @@ class Scheduler:
             self.node.memory.process.keep_last_call()
         thread.is_ready, thread.deadline, thread.awaited, thread.handled = is_ready, deadline, awaited, sys.exception()
         thread.is_marked, thread.mark = False, None
+        self._leave(thread)
+        while thread.awaits_handler and self.current is not None:
+            self.current.run_on_host()
+            if self.step.is_over:  # A crash has unwound the handler.
+                raise GreenletExit
+            self._leave(thread)
+        is_in_time = not thread.is_due
+        thread.is_ready, thread.deadline, thread.awaited, thread.handled = always, None, None, None
+        thread.is_due = False
+        if thread.pending_exit is not None:
+            raise vars(thread).pop("pending_exit")
+        return is_in_time
+
+    def _leave(self, thread: NodeThread) -> None:
+        """Return when the stack of *thread* runs again."""
         loop: Any = asyncio._get_running_loop()
         task: Any = loop and asyncio.current_task(loop)
         if task is not None:  # from Python 3.14 on, the real thread has the current task, and not the loop
@@ -650,12 +667,6 @@ class Scheduler:
                 asyncio.tasks._enter_task(loop, task)
         if self.step.traces_lines:
             self.step.follower.resume()
-        is_in_time = not thread.is_due
-        thread.is_ready, thread.deadline, thread.awaited, thread.handled = always, None, None, None
-        thread.is_due = False
-        if thread.pending_exit is not None:
-            raise vars(thread).pop("pending_exit")
-        return is_in_time
 
 
 def running_scheduler() -> Scheduler | None:

@@ -42,11 +42,20 @@ class _Stack(greenlet):  # type: ignore[misc]  # greenlet has no types
     )
 
 
+_USED_UP: Final = _Stack(bool)
+_USED_UP.switch()
+
+
 class NodeThread:
     """It waits until `is_ready()`, or until it `is_due` because the search has fired its `deadline`.
 
     `thread` is the user's object, or None for the handler of an event. The main thread has the `number` 0.
+
+    The handler of a signal runs on the stack of its `host`, and has that thread's number and variables. It is a
+    `NodeThread` of its own because it can wait too, while the host keeps its place in the wait that was interrupted.
     """
+
+    host: NodeThread | None = None
 
     is_at_line = False  # the event `preempt` holds it there
     is_preempted = False  # it is held in the middle of its work, and not where it has waited
@@ -93,6 +102,23 @@ class NodeThread:
             if self.thread is None or not isinstance(error, SystemExit):  # `sys.exit()` only ends a thread
                 self.error = error
 
+    def interrupt(self, host: NodeThread) -> None:
+        """Become the handler of a signal on *host*."""
+        self._own_number, self._outer_frames = self.number, len(host.own_frames())
+        self.host, self.number, self.stack, self.locals = host, host.number, host.stack, host.locals
+        self.running_loop, host.awaits_handler = host.running_loop, True
+
+    def run_on_host(self) -> None:
+        """Call the handler of the signal. Its host raises its exception."""
+        host = self.host
+        assert host is not None, "only the handler of a signal shares a stack"
+        try:
+            self.function()
+        except BaseException as error:
+            host.pending_exit, host.is_due = error, True
+        del host.awaits_handler
+        self.stack, host.stack_contents, host.own_functions = _USED_UP, None, None
+
     def _call(self) -> Any:
         """Call the function. If a thread dies of a failed write, the service's `excepthook` may stop the process."""
         try:
@@ -112,6 +138,8 @@ class NodeThread:
     @property
     def contents(self) -> tuple[Any, ...]:
         """Return all that decides what this thread does next, for a snapshot."""
+        if self.awaits_handler:  # The handler has the whole stack.
+            self.stack_contents = [], True
         parts, is_complete = self.stack_contents = self.stack_contents or read_stack(self.stack.gr_frame)
         waits = self.is_ready, self.deadline, self.condition, self.ticket, self.is_due, self.is_held, self.is_dozing
         own = self.pending_exit or self.handled, self.stack.gr_context or None, *self.locals
@@ -132,7 +160,8 @@ class NodeThread:
 
     def own_frames(self, innermost: types.FrameType | None = None) -> list[types.FrameType]:
         """Return the frames of the service, the innermost first. A running thread needs its *innermost* frame."""
-        return all_service_frames(innermost or self.stack.gr_frame)
+        frames = all_service_frames(innermost or self.stack.gr_frame)
+        return frames if self.host is None else frames[: len(frames) - self._outer_frames]
 
     def title(self, frames: list[types.FrameType]) -> str:
         """Return `thread 2 in Server.serve`, or the name that the user has given it. *frames* are its own ones."""
@@ -140,7 +169,8 @@ class NodeThread:
             return "the main thread"
         if self.thread is not None and not _DEFAULT_NAME.match(self.thread.name):
             return f"thread {self.thread.name}"
-        return f"thread {self.number} in {self._entry_name(frames).rpartition('<locals>.')[2]}"
+        number = self.number if self.host is None else self._own_number  # saved scenarios name a handler by this one
+        return f"thread {number} in {self._entry_name(frames).rpartition('<locals>.')[2]}"
 
     def _entry_name(self, frames: list[types.FrameType]) -> str:
         for frame in reversed(frames):

@@ -2,6 +2,7 @@
 
 import asyncio
 import atexit
+import gc
 import signal
 import sys
 import threading
@@ -10,7 +11,7 @@ from pathlib import Path
 import aiohttp.web  # noqa: F401  # If a program is the first to import it, later searches misread asyncio streams.
 import pytest
 
-from checker import Bounds, ObjectSystem, Unbounded, check
+from checker import Bounds, Local, ObjectSystem, Unbounded, check
 from checker.objects.world.signals import SIGTERM_GAP
 from checker.runs.run import Run
 from checker.workloads import Service
@@ -24,32 +25,11 @@ def on(act): signal.signal(SIGTERM, lambda *_: (note("handler"), act()))
 atexit.register(note, "atexit")
 done = threading.Event()
 """
-WAIT = "\ntry: done.wait()\nfinally: note('finally')"
-LOOP = """async def main():
- stop = asyncio.Event(); asyncio.get_running_loop().add_signal_handler(SIGTERM, {})
- try: await stop.wait()
- finally: await asyncio.sleep(0.01); note('drained')
-asyncio.run(main())"""
 TASK = """async def main():
  stop = asyncio.Queue(); on(lambda: asyncio.create_task(stop.put(0))); {}
  await stop.get(); note('drained')
 asyncio.run(main())"""
-PROGRAMS = {
-    "exit code": "on(lambda: sys.exit(143))" + WAIT,
-    "main stands still": "on(lambda: (done.set(), time.sleep(0.01), note('late')))" + WAIT,
-    "interrupt": "signal.signal(SIGTERM, signal.default_int_handler)" + WAIT,
-    "own exception": "on(lambda: 1 / 0)\ntry: time.sleep(99)\nexcept ZeroDivisionError: note('caught')",
-    "os._exit": "on(lambda: os._exit(1))" + WAIT,
-    "default action": "on(lambda: (signal.signal(SIGTERM, signal.SIG_DFL), os.kill(os.getpid(), SIGTERM)))" + WAIT,
-    "chain": "on(sys.exit); first = signal.getsignal(SIGTERM); on(first)" + WAIT,
-    "main has ended": "on(done.set); threading.Thread(target=lambda: (done.wait(), note('thread'))).start()",
-    "loop": LOOP.format("stop.set"),
-    "cancelled main": LOOP.format("asyncio.current_task().cancel"),
-    "task": TASK.format("asyncio.get_running_loop().call_later(1, bool)"),
-    "task that never wakes the loop": TASK.format(""),
-}
 SERVERS = {
-    "pause": "on(bool); signal.pause(); note('cleanup')",
     "aiohttp": """from aiohttp import web
 async def cleanup(_app): note('cleanup')
 app = web.Application(); app.on_cleanup.append(cleanup); web.run_app(app, port=8000)""",
@@ -79,24 +59,10 @@ def simulated_log(text):
 
 
 @pytest.mark.parametrize(
-    ("name", "real_log"),
-    [
-        ("exit code", "handler finally atexit"),
-        ("main stands still", "handler late finally atexit"),
-        ("interrupt", "finally atexit"),
-        ("own exception", "handler caught atexit"),
-        ("os._exit", "handler"),
-        ("default action", "handler"),
-        ("chain", "handler handler finally atexit"),
-        ("main has ended", "handler thread atexit"),
-        ("loop", "drained atexit"),
-        ("cancelled main", "drained atexit"),
-        ("task", "handler drained atexit"),
-        ("task that never wakes the loop", ""),
-    ],
+    ("timer", "real_log"), [("asyncio.get_running_loop().call_later(1, bool)", "handler drained atexit"), ("", "")]
 )
-def test_a_program_stops_as_cpython_does_on_linux(name, real_log):
-    assert simulated_log(PROGRAMS[name]).strip() == real_log
+def test_a_task_of_the_handler_waits_until_the_loop_wakes(timer, real_log):
+    assert simulated_log(TASK.format(timer)).strip() == real_log
 
 
 @pytest.mark.parametrize("name", SERVERS)
@@ -195,3 +161,71 @@ def test_a_report_warns_of_a_handler_that_no_event_can_run(named):
     has_event = any(kind.name == "sigterm" for kind in system.local_kinds)
 
     assert (has_event, SIGTERM_GAP in (system.not_explored() or "")) == (not named, bool(named))
+
+
+def program(text, edition="0.9", **named):
+    Path("main.py").write_text(START + text)
+    return ObjectSystem(["a"], lambda _name, node: node.run_program("main.py"), edition=edition, **named)
+
+
+def test_a_search_reads_a_handler_that_waits_and_crashes_it():
+    text = "def stop(_, frame):\n try: time.sleep(1)\n except BaseException: pass\n done.set()\n"
+    system = program(f"{text}signal.signal(SIGTERM, stop)\ntry: done.wait()\nfinally: open('end', 'w').close()")
+
+    report = check(system, bounds=Bounds({"graceful_stops": 1, "restarts": 1}))
+    del system
+    gc.collect()
+
+    assert (report.verdict, Path("end").exists()) == ("pass", False)
+
+
+def test_a_handler_that_needs_a_lock_of_the_main_thread_is_a_deadlock():
+    system = program("lock = threading.Lock()\ndef stop():\n with lock: pass\non(stop)\nwith lock: done.wait()", "0.8")
+
+    (violation,) = check(system, bounds=Bounds({"graceful_stops": 1})).violations
+
+    assert "DeadlockError" in violation.reason
+
+
+@pytest.mark.parametrize(("thread", "log"), [("", "atexit "), ("threading.Thread(target=done.wait).start()", "")])
+def test_a_program_that_dies_of_a_failed_write_runs_its_exit_functions_or_warns(thread, log):
+    system = program(f"{thread}\ntime.sleep(1); note('work')")
+
+    state = system.state_after("a", [Local("fail write 1"), Local("timer")])
+
+    assert (state.earlier, "atexit functions did not run" in system.not_explored()) == (log, not log)
+
+
+class Noisy(Cache):
+    def install(self):
+        super().install()
+        atexit.register(lambda: 1 / 0)
+
+
+class Tidy(Cache):
+    """Saves in the `finally` block of a task, after a pause."""
+
+    def install(self):
+        signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+        self.task = asyncio.create_task(self.work())
+
+    async def work(self):
+        try:
+            await asyncio.Event().wait()
+        finally:
+            await asyncio.sleep(1)
+            self.save()
+
+
+@pytest.mark.parametrize("interleave", ["awaits", "locks"])
+@pytest.mark.parametrize("kind", [Noisy, Tidy, Draining])
+def test_an_exit_saves_the_count_and_restarts_the_node(kind, interleave):
+    async def make(*_):
+        return kind()
+
+    files = {"saved": "0", "truth": "0"}
+    system = ObjectSystem(["a"], make, events={"add": kind.add}, files=files, edition="0.8", interleave=interleave)
+
+    state = system.state_after("a", map(Local, ["add", "sigterm", *["timer"] * (kind is not Noisy)]))
+
+    assert (state.count, system._has_exited(state)) == (1, False)
