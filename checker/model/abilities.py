@@ -112,6 +112,9 @@ class Abilities:
     """True if a program offers several outcomes for the writes that a crash loses."""
     _has_exited: Callable[[Any], bool] | None = None
     """Check whether the process of a node in this state has ended."""
+    _is_stopping: Callable[[Any], bool] | None = None
+    _grace_period_s: float | None = None
+    """These two say whether it has got SIGTERM, and how long it may then take to exit."""
 
     # --- execution ----------------------------------------------------------------------------------------------------
 

@@ -9,6 +9,8 @@ its code. So the grant also holds for other sizes and settings, and child proces
 
 A library may keep its thread in a global variable, which later runs would find dead. So a library that starts one is
 requested as `KEY:LIBRARY`, and gets the effect of `control`.
+
+The event `sigterm` is requested in the same way, as `KEY+sigterm`, by a node that sets its handler after its start.
 """
 
 from __future__ import annotations
@@ -29,7 +31,7 @@ T = TypeVar("T")
 GRANTS_VARIABLE: Final = "_RAFTFRAME_THREADS"
 REQUESTS: Final = set[str]()
 _DEPENDENTS: Final[WeakKeyDictionary[Any, str]] = WeakKeyDictionary()
-_CALLERS: Final = set[int]()  # the real threads that are inside `restarts_for_threads`
+_CALLERS: Final[dict[int, bool]] = {}  # the real threads inside `restarts_for_threads`, and whether they may restart
 
 
 def grants() -> list[str]:
@@ -42,6 +44,16 @@ def granted_libraries(key: str) -> list[str]:
     return [grant.partition(":")[2] for grant in grants() if grant.startswith(f"{key}:")]
 
 
+def sigterm_request(key: str) -> str:
+    """Return the request for the event `sigterm` in the system with *key*."""
+    return f"{key}+sigterm"
+
+
+def can_restart() -> bool:
+    """Check whether the present work would begin again after a request."""
+    return True in _CALLERS.values()
+
+
 def forget_on_grant(dependent: Any, system: object) -> None:
     """Call `dependent._forget_runtime()` if *system* gets threads."""
     if key := abilities_of(innermost_system(system))._code_key:
@@ -49,7 +61,7 @@ def forget_on_grant(dependent: Any, system: object) -> None:
 
 
 def request_if_named(system: object, names: Iterable[str]) -> None:
-    """Request threads if *system* lacks an event or a budget of *names* only because it has none."""
+    """Request threads or `sigterm`, if that is why *system* lacks an event or a budget of *names*."""
     abilities_of(innermost_system(system))._request_threads_for(names)
 
 
@@ -71,7 +83,7 @@ def restarts_for_threads(function: Callable[P, T]) -> Callable[P, T]:
         given, named = tuple(map(_repeatable, given)), {name: _repeatable(one) for name, one in named.items()}
         may_restart = named.get("initial") is None
         try:
-            _CALLERS.add(get_ident())
+            _CALLERS[get_ident()] = may_restart
             while True:
                 if may_restart and REQUESTS:
                     _grant()
@@ -84,7 +96,7 @@ def restarts_for_threads(function: Callable[P, T]) -> Callable[P, T]:
                         confirm_probes()  # a stale one may have caused the error
                         raise
         finally:
-            _CALLERS.discard(get_ident())
+            _CALLERS.pop(get_ident(), None)
 
     return call
 
@@ -97,6 +109,6 @@ def _repeatable(argument: object) -> object:
 def _grant() -> None:
     os.environ[GRANTS_VARIABLE] = " ".join(sorted(REQUESTS.union(grants())))
     for dependent, key in reversed(list(_DEPENDENTS.items())):  # the oldest system knows a library's first state
-        if any(request.partition(":")[0] == key for request in REQUESTS):
+        if any(request.partition(":")[0] in (key, sigterm_request(key)) for request in REQUESTS):
             dependent._forget_runtime()
     REQUESTS.clear()

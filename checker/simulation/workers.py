@@ -46,7 +46,7 @@ class RemoteSampler:
         """Sample for a slice. Return the tally, whether more is to do, and the machine; or a sentence if it fails.
 
         The search ends in *left_s*. A new failure ends the slice, and is shrunk in a later one. So the search can
-        announce it, and knows that it has to wait for it. If a node needs threads, return the `REQUESTS`.
+        announce it, and knows that it has to wait for it. Return any `REQUESTS` of the nodes instead.
         """
         try:
             if self._sampler is None:
@@ -59,7 +59,8 @@ class RemoteSampler:
             tally.lines = LINES.result()
         except USER_ERRORS as error:
             return REQUESTS or f"it raised {describe_error(error)}"
-        return tally, bool(tally.pending_failures) or not (self._sampler.is_done or self._sampler.is_spent), _machine()
+        has_more = bool(tally.pending_failures) or not (self._sampler.is_done or self._sampler.is_spent)
+        return REQUESTS or (tally, has_more, _machine())
 
     def _work(self, sampler: Sampler) -> Tally:
         if sampler.should_shrink:

@@ -12,6 +12,7 @@ from checker.model.caveats import Remedy, split_caveats, untried
 from checker.model.properties import Property
 from checker.model.state_space import StateSpace
 from checker.model.system import EventKind
+from checker.objects.steps.grace_periods import GRACE_GAP
 from checker.objects.world.network.calls import FAIL_CALL
 from checker.runs.run import Packet, Run
 from checker.simulation import NO_BOUND
@@ -40,13 +41,14 @@ class ServiceGuide(Guide):
     """Knows the clients, the faults and the timers of *service*."""
 
     measures_times = False
+    moot_gaps: tuple[str, ...] = (GRACE_GAP,)
     portfolio = "checker.workloads.duels:ServicePortfolio"
 
     def __init__(self, service: Service) -> None:
         super().__init__(service)
         self.service = service
         self._excused = set[Operation]()  # These have succeeded or may be refused, so the model need not be asked.
-        self.tests_recovery = service.workload is not None or service.recovered is not None
+        self.tests_recovery = service._has_recovery_check
         self.background, self.deadline_kinds = service.background, service._deadline_kinds
         self.ticks, self.tick_period_ms = service._ticks, service.tick_period_ms
         faults = {kind.budget or kind.name: FAULT_WEIGHT for kind in service.local_kinds if kind.name in service.faults}

@@ -190,6 +190,13 @@ class ServiceWaits:
             clock.limit_ms = min(longest_ms, end_ms - clock.now_ms)
             yield
 
+    def pass_time(self, duration_ms: int, until: Condition) -> None:
+        """Take rounds on the real schedule for *duration_ms*, or stop when *until* holds."""
+        for number, _ in enumerate(self._exact_rounds(duration_ms, self._service.recovery_rounds)):
+            if until():
+                return
+            self.clock.take_round(number, until)
+
     def next_attempt_ms(self) -> float:
         """Return the time at which a client calls again at the latest."""
         patience_ms = (self._service.recovery_time_ms or math.inf) / LEAST_ATTEMPTS

@@ -93,7 +93,7 @@ def recovers(run: ServiceRun, statement: ServiceRecovers) -> None:
     from scenarios.raft.recovery_check import check_recovery
 
     service, down = run.cluster.system, run.cluster.down
-    if service.workload is None and service.recovered is None:
+    if not service._has_recovery_check:
         raise ActionError("nothing says what recovery means: give the Service a workload, or `recovered`")
     if down and "crash" not in run.setup.kinds:
         raise ActionError(f"{_listed(down)} is down: write `restart {' '.join(down)}` first")

@@ -18,7 +18,7 @@ from .world.comparing import cases_in, only_linux
 pytestmark = only_linux
 
 START = """
-import asyncio, atexit, concurrent.futures, fcntl, io, mmap, os, pickle, random, socket, sqlite3, struct, sys, threading, time
+import asyncio, concurrent.futures, fcntl, io, mmap, os, pickle, random, socket, sqlite3, struct, sys, threading, time
 def see(function, *given, **named):
     try: print(repr(function(*given, **named)))
     except Exception as error: print(type(error).__name__, getattr(error, "errno", ""))
@@ -107,7 +107,7 @@ def test_a_call_beyond_the_model_is_refused(text, words):
         ("see(os.dup, 1)", "failed with EBADF"),
         ("import logging; logging.shutdown()", "closed no handler"),
         ("io.BufferedWriter(io.FileIO('log', 'w'))", "a second thread gets RuntimeError"),
-        ("atexit.register(lambda: 1 / 0)", "an atexit function raised ZeroDivisionError"),
+        ("import atexit; atexit.register(lambda: 1 / 0)", "an atexit function raised ZeroDivisionError"),
         (
             "async def g(): yield\nasync def main(): await anext(one)\none = g(); asyncio.run(main())",
             "generator was still open",

@@ -133,6 +133,7 @@ def _answer(runner: ObjectRunner, request: Any) -> Any:
     """Return the observation of a node after its events. This runs in the fresh process."""
     actor, events, addresses = request
     vars(runner.driver.addresses).update(addresses)
+    runner.driver.handles_sigterm = True  # Only the search knows all nodes, and can request that event.
     try:
         return runner.replay(actor, events, partial(_observe, runner))
     except BlockingCallError as error:

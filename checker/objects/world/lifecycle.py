@@ -10,7 +10,7 @@
 5. A process that exits with 0, or a program whose exit `on_exit` accepts, stays down. A recovery check starts it again.
    Any other exit is a violation.
 6. After SIGTERM, a process takes events until it exits or is killed. Any exit code is fine then, and its node restarts
-   in the same step. A recovery check kills a process that is still stopping, as a supervisor would.
+   in the same step. A recovery check kills a process that is still stopping, unless `steps/grace_periods.py` applies.
 
 The runtimes only tell the main thread from the background. `steps/driver.py` carries out crashes and restarts.
 """

@@ -15,7 +15,7 @@ _OF_THE_PROCESS: Final = (
     *("open", "databases", "folder", "random", "context", "unsent", "is_new", "maps", "umask", "process", "streams"),
     *("armed_fault", "restart_fault", "has_failed_write", "has_failed_sync", "refuses_connect", "task_names"),
     *("has_main_exited", "can_repeat_start", "on_sigterm", "exit_hooks", "is_stopping", "has_kept_channels"),
-    "used_ids",
+    *("used_ids", "stopping_s"),
 )
 
 
@@ -62,6 +62,7 @@ class NodeMemory:
     on_sigterm: Any = 0  # the handler, or the number of SIG_DFL or SIG_IGN
     exit_hooks: tuple[Any, ...] = ()  # of `atexit`, in a node that runs no program
     is_stopping = False  # the process has got SIGTERM
+    stopping_s = 0.0  # of its grace period that it has used
     is_dead = False  # it stands in for the memory of a crashed process, while the tasks of that one are unwound
     has_kept_channels = False  # segments for the previous process may still arrive
     has_failed_write = False

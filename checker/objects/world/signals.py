@@ -24,9 +24,7 @@ from checker.objects.world.process_ids import is_earlier_id
 from checker.objects.world.refusals import REPLACE, refusal
 from checker.own_code import package_of
 
-SIGTERM_GAP: Final = untried(
-    'a handler of SIGTERM never ran: edition="0.8" runs it, if a node sets it while that node starts', Remedy.CODE
-)
+SIGTERM_GAP: Final = untried('a handler of SIGTERM never ran: `graceful_stops` of edition="0.8" runs it', Remedy.CODE)
 _SIGNALS: Final = sys.modules["_signal"]
 
 
@@ -51,6 +49,8 @@ def set_handler(number: int, handler: object) -> object:
         node.gaps.add(SIGTERM_GAP)  # A system that has the event leaves this out of its report.
     if not _is_simulated(number):
         return _SIGNALS.SIG_DFL
+    if callable(handler):
+        node.request_sigterm()
     previous, node.memory.on_sigterm = node.memory.on_sigterm, handler
     return previous
 

@@ -151,7 +151,8 @@ def _kind_of(options: CheckOptions, subject: Subject) -> SearchKind:
 
 def bounds_and_limits(options: CheckOptions, subject: Subject) -> tuple[Bounds, dict[str, int], Limits]:
     """Return the budgets and the sizes, which define the space, and the limits, which stop the search early."""
-    request_if_named(subject.system, (bound.partition("=")[0] for bound in options.bounds))
+    named = (*options.bounds, *options.with_faults, *options.without, *options.ruled_out)
+    request_if_named(subject.system, (bound.partition("=")[0] for bound in named))
     own = [kind.budget for kind in subject.system.local_kinds if kind.budget is not None]
     free = {kind.name for kind in subject.system.local_kinds if kind.budget is None} - {*own}
     for name in free & pairs(options.bounds, "--bound", "timeouts=2").keys():

@@ -172,6 +172,12 @@ class NodeThread:
         number = self.number if self.host is None else self._own_number  # saved scenarios name a handler by this one
         return f"thread {number} in {self._entry_name(frames).rpartition('<locals>.')[2]}"
 
+    def describe_wait(self) -> str:
+        """Return a line of a report about this waiting thread."""
+        frames = self.own_frames()
+        title = self.title(frames) if self.host is None else "the handler of SIGTERM"
+        return f"{title} waits {f'at {place_of(frames[0])}' if frames else 'in a library'}"
+
     def _entry_name(self, frames: list[types.FrameType]) -> str:
         for frame in reversed(frames):
             if (code := frame.f_code).co_name != "<lambda>":

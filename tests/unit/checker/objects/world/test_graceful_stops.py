@@ -11,10 +11,13 @@ from pathlib import Path
 import aiohttp.web  # noqa: F401  # If a program is the first to import it, later searches misread asyncio streams.
 import pytest
 
-from checker import Bounds, Local, ObjectSystem, Unbounded, check
+from checker import Bounds, Local, ObjectSystem, Unbounded, UsageError, check
+from checker.model.late_threads import GRANTS_VARIABLE
+from checker.objects.steps.grace_periods import GRACE_GAP
 from checker.objects.world.signals import SIGTERM_GAP
 from checker.runs.run import Run
 from checker.workloads import Service
+from scenarios.runner import run_file
 
 START = """
 import asyncio, atexit, os, signal, sys, threading, time
@@ -44,6 +47,7 @@ uvicorn.run(app, port=8000, http='h11')""",
 @pytest.fixture(autouse=True)
 def _in_empty_folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("RAFTFRAME_SECOND_PROCESS", "off")
 
 
 def simulated_log(text):
@@ -229,3 +233,134 @@ def test_an_exit_saves_the_count_and_restarts_the_node(kind, interleave):
     state = system.state_after("a", map(Local, ["add", "sigterm", *["timer"] * (kind is not Noisy)]))
 
     assert (state.count, system._has_exited(state)) == (1, False)
+
+
+class Late:
+    """Sets its handler only in an event."""
+
+    is_broken = False
+
+    def listen(self):
+        signal.signal(signal.SIGTERM, lambda *_: setattr(self, "is_broken", True))
+
+
+late = None  # a scenario finds its system by this name
+
+
+@pytest.fixture
+def late_system(monkeypatch):
+    monkeypatch.setenv(GRANTS_VARIABLE, "")
+    system = ObjectSystem(["a"], lambda *_: Late(), events={"listen": Late.listen}, edition="0.8")
+    monkeypatch.setitem(globals(), "late", system)
+    return system
+
+
+def is_intact(nodes):
+    return not nodes["a"].is_broken
+
+
+@pytest.mark.parametrize(
+    "search", [{"strategy": Unbounded(runs=60, workers=1)}, {"bounds": Bounds({"listen": 1, "graceful_stops": 1})}]
+)
+def test_a_search_sends_sigterm_to_a_handler_that_is_set_late(late_system, search):
+    assert check(late_system, properties=[is_intact], **search).verdict == "fail"
+
+
+@pytest.mark.usefixtures("late_system")
+def test_a_scenario_sends_sigterm_to_a_handler_that_is_set_late():
+    lines = "listen a\nsigterm a\nexpect a.is_broken == true"
+    Path("a.scenario").write_text(f"scenario: late\nformat: 3\nsystem: {__name__}:late\n{lines}\n")
+
+    result = run_file(Path("a.scenario"))
+
+    assert not (result.errors or result.instances[0].failures)
+
+
+@pytest.mark.parametrize(
+    ("act", "named", "verdict"),
+    [
+        ("done.wait", {}, "fail"),
+        ("bool", {}, "fail"),
+        ("lambda: (time.sleep(31), sys.exit())", {}, "fail"),
+        ("lambda: [time.sleep(7) for _ in iter(int, 1)]", {}, "fail"),
+        ("lambda: (time.sleep(29), sys.exit())", {}, "pass"),
+        ("lambda: (time.sleep(31), sys.exit())", {"grace_period_s": 40}, "pass"),
+        ("lambda: (time.sleep(2), sys.exit())", {"grace_period_s": 1, "edition": "0.8"}, "fail"),
+        ("done.wait", {"opt_out": ["timely_stops"]}, "pass"),
+    ],
+)
+def test_a_process_that_is_alone_must_exit_within_its_grace_period(act, named, verdict):
+    system = program(f"on({act}); done.wait()", interleave="none", **named)
+
+    report = check(system, bounds=Bounds({"graceful_stops": 1}))
+
+    assert report.verdict == verdict
+    assert all("does not exit within" in one.reason for one in report.violations)
+
+
+def test_time_that_passes_without_the_process_is_no_part_of_its_grace_period():
+    system = program("on(lambda: (time.sleep(1), sys.exit())); done.wait()")
+
+    state = system.state_after("a", map(Local, ["sigterm", "elapse 60000ms", "timer"]))
+
+    assert state.earlier == "handler atexit "
+
+
+@pytest.mark.parametrize(("act", "is_warned"), [("done.wait", True), ("sys.exit", False)])
+def test_an_earlier_edition_warns_of_a_stop_that_never_ends(act, is_warned):
+    system = program(f"on({act}); done.wait()", "0.8", interleave="none")
+
+    report = check(system, bounds=Bounds({"graceful_stops": 1}))
+
+    assert (report.verdict, "did not exit; `timely_stops`" in (system.not_explored() or "")) == ("pass", is_warned)
+
+
+class Leaver:
+    """Says goodbye to its peer, and exits after the answer and a pause."""
+
+    def __init__(self, node, pause_s):
+        self.node, self.pause_s = node, pause_s
+        signal.signal(signal.SIGTERM, lambda *_: node.send("b", "bye"))
+
+    async def on_message(self, sender, message):
+        if message == "bye":
+            self.node.send(sender, "ok")
+        else:
+            await asyncio.sleep(self.pause_s)
+            sys.exit()
+
+
+def leavers(pause_s):
+    return ObjectSystem(["a", "b"], lambda _, node: Leaver(node, pause_s), Leaver.on_message, edition="0.9")
+
+
+punctual, tardy = (Service(leavers(pause_s), faults_at=["a"]) for pause_s in (29, 31))
+
+
+@pytest.mark.parametrize("name", ["punctual", "tardy"])
+def test_a_recovery_check_waits_one_grace_period(name):
+    Path("a.scenario").write_text(f"scenario: stop\nformat: 3\nsystem: {__name__}:{name}\nsigterm a\nrecovers\n")
+
+    failures = run_file(Path("a.scenario")).instances[0].failures
+
+    assert ["a does not exit within 30 s" in str(one) for one in failures] == [True] * (name == "tardy")
+
+
+def test_random_runs_of_a_service_find_a_stop_that_never_ends():
+    report = check(Service(caches(NeverExits, "0.9")), strategy=Unbounded(runs=60, workers=1))
+
+    assert "a does not exit within 30 s" in str(report)
+
+
+def test_a_search_without_a_recovery_check_says_that_a_node_with_peers_had_no_deadline():
+    system = leavers(31)
+
+    report = check(system, bounds=Bounds({"graceful_stops": 1}))
+
+    assert (report.verdict, GRACE_GAP in system.not_explored()) == ("pass", True)
+
+
+@pytest.mark.parametrize("seconds", [0, -1, "30", float("inf")])
+def test_a_grace_period_is_a_positive_number(seconds):
+    with pytest.raises(UsageError, match="grace_period_s is"):
+        caches(Cache, grace_period_s=seconds)
