@@ -23,11 +23,13 @@ class LoopNetwork:
     sockets: Sockets
 
     async def create_datagram_endpoint(
-        self, protocol_factory: Any, local_addr: Any = None, remote_addr: Any = None, *, sock: Any = None, **_named: Any
+        self, protocol_factory: Any, local_addr: Any = None, remote_addr: Any = None, *, sock: Any = None, **named: Any
     ) -> Any:
         """Open a datagram endpoint."""
         if sock is not None:
             local_addr, remote_addr = _virtual(sock).local, sock.remote
+        if named.get("reuse_port"):
+            self.sockets.may_share_ports = True
         endpoint = Endpoint(self.sockets, protocol_factory(), local_addr, remote_addr)
         if sock is not None:
             sock.endpoint = endpoint
@@ -41,6 +43,8 @@ class LoopNetwork:
     ) -> StreamServer:
         """Listen for connections."""
         sock = named.get("sock")
+        if named.get("reuse_port"):
+            self.sockets.may_share_ports = True
         server = self._new_server(protocol_factory, sock, (host, port))
         server.extra = self._tls_info(named.get("ssl"))
         if named.get("start_serving", True):
@@ -102,6 +106,7 @@ class LoopNetwork:
             sock.remote = address
             return
         sock.connection = await self._connect(address[0], address[1], sock.chosen_port)
+        sock.connection.socket.add_options(sock.options)
         sock.at(sock.connection.socket.local, sock.connection.socket.remote)
 
     async def sock_accept(self, sock: Any) -> tuple[VirtualSocket, Any]:
@@ -115,11 +120,15 @@ class LoopNetwork:
         return accepted, accepted.remote
 
     async def sock_sendall(self, sock: Any, data: Any) -> None:
-        """Send *data*. Raise BrokenPipeError if the connection is no more."""
+        """Return when the kernel has got all of *data*. Raise BrokenPipeError if the connection is no more."""
         _reader_of(sock)
-        if sock.connection.is_full and not sock.connection.was_closed:
-            await sock.connection.protocol._drain_helper()
         sock.connection.write(data)
+        if sock.connection.get_write_buffer_size():
+            sock.connection.set_write_buffer_limits(0)
+            try:
+                await sock.connection.protocol._drain_helper()
+            finally:
+                sock.connection.drop_unsent()
         if sock.connection.was_closed:
             raise BrokenPipeError(f"the {sock.connection!r} is closed")
 

@@ -8,27 +8,28 @@ import socket
 import sys
 from collections.abc import Callable
 from functools import partial
-from typing import Any
+from typing import Any, Final
 
 from attrs import evolve
 
 from checker.model.system import ActorId
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.runtimes.aio.turns import STEP, ProtocolOwner, pause, waits_for_any_bytes
+from checker.objects.world.disk import set_or_forget
 from checker.objects.world.network.addresses import Address
 from checker.objects.world.network.buffers import os_error
+from checker.objects.world.network.options import inherited
 from checker.objects.world.network.packets import Datagram, Segment
 from checker.objects.world.network.raw_sockets import VirtualSocket
 from checker.objects.world.network.sockets import (
     DELAYED,
-    FLOW_GAP,
-    HIGH_WATER,
     MAX_DATAGRAM,
     SPLIT_GAP,
     Sockets,
     StreamEnd,
 )
 
+_LONGEST_READ: Final = 256 * 1024  # as in asyncio
 # In later releases, asyncio passes the exception of a stream server's handler to `call_exception_handler`.
 _LEAVES_HANDLERS_ALONE = sys.version_info < (3, 11, 7) or sys.version_info[:3] == (3, 12, 0)
 
@@ -57,10 +58,10 @@ _FlowControl: Any = vars(asyncio.transports)["_FlowControlMixin"]
 
 
 class TransportBase(ProtocolOwner, _FlowControl):  # type: ignore[misc]  # a base class of type Any
-    """The members that streams and datagrams have in common. Whatever is written is sent at once."""
+    """The members that streams and datagrams have in common."""
 
     LATER_FIELDS = "_high_water _low_water _protocol_paused"
-    _overflow = 0  # the bytes for which a real socket would have had no room
+    _unsent = b""  # for which the kernel has had no room; an exit or an abort loses it
 
     def get_protocol(self) -> Any:
         """Return the protocol that gets the data."""
@@ -71,8 +72,8 @@ class TransportBase(ProtocolOwner, _FlowControl):  # type: ignore[misc]  # a bas
         self.protocol = protocol
 
     def get_write_buffer_size(self) -> int:
-        """Return the number of bytes that a real transport would still hold."""
-        return self._overflow
+        """Return the number of bytes that this transport still holds."""
+        return len(self._unsent)
 
     def _report(self, error: Exception, method: str) -> None:
         """Hand an exception of the protocol to the handler of the loop."""
@@ -137,7 +138,9 @@ class Endpoint(TransportBase, asyncio.DatagramTransport):
 class StreamConnection(StreamEnd, TransportBase):
     """A connection that hands its data to a protocol. Without a *server* that has accepted it, it is a client's."""
 
+    LATER_FIELDS = f"{StreamEnd.LATER_FIELDS} {TransportBase.LATER_FIELDS}"
     is_paused = False
+    _will_end = _will_close = False  # after the unsent data
     _protocol = property(TransportBase.get_protocol)  # for asyncio's flow control
     _is_read_due = False  # in the loop of a thread that has not run since
 
@@ -156,6 +159,7 @@ class StreamConnection(StreamEnd, TransportBase):
         loop = asyncio.get_running_loop() if server is None else server.get_loop()
         _FlowControl.__init__(self, info if server is None else {**server.extra, **info}, loop)
         self.socket.connection, self.server = self, server
+        self.socket.add_options({} if server is None else inherited(server.socket.options))
         self.established: Any = self._loop.create_future() if server is None else None
 
     def begin(self, protocol: Any) -> None:
@@ -173,33 +177,63 @@ class StreamConnection(StreamEnd, TransportBase):
     # --- what the user's code calls -----------------------------------------------------------------------------------
 
     def write(self, data: Any) -> None:
-        """Send *data*. What one step writes arrives together."""
+        """Send *data*, and keep the part for which the kernel has no room."""
         data = _as_bytes(data)
-        if self.has_sent_end and not self.was_closed:
+        if (self.has_sent_end or self._will_end) and not self.was_closed:
             raise RuntimeError("Cannot call write() after write_eof()")
         if not data or self.was_closed:
             return
-        if len(data) > HIGH_WATER and not (self.is_broken or self.sockets.has_flow_control):
-            self.sockets.node._note_run_gap(FLOW_GAP)
-        excess = len(data) - self.room
-        self.send(data)
-        if excess > 0 and self.is_full:
-            self._overflow += excess
-            self._maybe_pause_protocol()
+        if self._unsent:
+            self._unsent += data
+        else:
+            self._send_part(data)
+        self._maybe_pause_protocol()
 
-    def tell_room(self) -> None:
-        """Let the protocol write again."""
-        super().tell_room()
-        if self.__dict__.pop("_overflow", 0):
-            self._loop.call_soon(self._resume_writing)
+    def _send_part(self, data: bytes) -> None:
+        room = self.room
+        if data and room:
+            self.send(data[:room])
+        set_or_forget(self, "_unsent", data[room:])
 
-    def _resume_writing(self) -> None:
+    def drop_unsent(self) -> None:
+        """Forget the data that the kernel has not got."""
+        self.__dict__.pop("_unsent", None)
+
+    def tell_room(self, queued: int) -> None:
+        """Go on writing in the next turn."""
+        super().tell_room(queued)
+        if self._unsent or self._protocol_paused:
+            self._loop.call_soon(self._write_ready)
+
+    def _write_ready(self) -> None:
         if not self.was_closed:
+            self._send_part(self._unsent)
             self._maybe_resume_protocol()
+            if self._will_end:
+                self.write_eof()
+            if self._will_close:
+                self.close()
+
+    def write_eof(self) -> None:
+        """Say that no more data follows the unsent one."""
+        if self._unsent:
+            self._will_end = True
+        else:
+            self.send_end()
+
+    def close(self) -> None:
+        """Stop reading, and close the socket when the kernel has got all data."""
+        if self._unsent:
+            self._will_close = True
+        elif self.socket.resets_at_close:
+            super().abort()
+        else:
+            super().close()
 
     def abort(self) -> None:
         """Close the socket at once. As on Linux, that resets the peer only if data is unread, or with `SO_LINGER`."""
-        if self.socket.resets_at_close or self.unread:
+        self.drop_unsent()
+        if self.unread:
             super().abort()
         self.close()
 
@@ -209,11 +243,11 @@ class StreamConnection(StreamEnd, TransportBase):
 
     def is_closing(self) -> bool:
         """Check whether the connection was closed or lost."""
-        return self.was_closed
+        return self.was_closed or self._will_close
 
     def is_reading(self) -> bool:
         """Check whether the protocol gets what arrives."""
-        return not self.was_closed and not self.is_paused
+        return not self.is_closing() and not self.is_paused
 
     def pause_reading(self) -> None:
         """Keep what arrives in the backlog."""
@@ -235,7 +269,7 @@ class StreamConnection(StreamEnd, TransportBase):
     def receive(self, segment: Segment) -> None:
         """Also fail a pending write at a reset, even if the protocol does not read."""
         super().receive(segment)
-        if self._overflow and segment.kind in ("reset", "refuse"):
+        if self._unsent and segment.kind in ("reset", "refuse"):
             self.close_with(os_error(errno.ECONNRESET))
 
     def read_or_delay(self, *, may_delay: bool) -> None:
@@ -287,17 +321,22 @@ class StreamConnection(StreamEnd, TransportBase):
 
     def _feed(self, segment: Segment) -> None:
         if not isinstance(self.protocol, asyncio.BufferedProtocol):
-            self.protocol.data_received(segment.data)
+            count = _LONGEST_READ if self.sockets.has_flow_control else len(segment.data)
+            self._put_back(segment, count)
+            self.protocol.data_received(segment.data[:count])
             return
         with memoryview(self.protocol.get_buffer(-1)) as buffer:
             count = min(len(buffer), len(segment.data))
             buffer[:count] = segment.data[:count]
         if not count:
             raise RuntimeError("get_buffer() returned an empty buffer")
+        self._put_back(segment, count)
+        self.protocol.buffer_updated(count)
+
+    def _put_back(self, segment: Segment, count: int) -> None:
         if count < len(segment.data):
             self.backlog.insert(0, evolve(segment, data=segment.data[count:]))
             self._loop.call_soon(self.read)
-        self.protocol.buffer_updated(count)
 
     def _read_soon(self) -> None:
         if self.can_read:
@@ -313,6 +352,7 @@ class StreamConnection(StreamEnd, TransportBase):
 
     def tell_end(self, error: Exception | None) -> None:
         """Tell the protocol, after everything that is ready now."""
+        self.drop_unsent()
         if self.protocol is not None:
             self._loop.call_soon(self.protocol.connection_lost, error)
             self._loop.call_soon(self.set_protocol, None)  # its contents tell no states apart any more
@@ -327,6 +367,7 @@ class StreamServer(asyncio.AbstractServer):
         self.factory, self.address, self._sockets = factory, sockets.bind_streams(host, port), sockets
         sockets.servers[self.address[1]], self._loop = self, asyncio.get_running_loop()
         self.socket = VirtualSocket().at(self.address, None)
+        self.socket.listen()
         self.extra: dict[str, Any] = {}  # for `get_extra_info` of its connections
         self.accepted: list[StreamConnection] = []  # without a factory, they wait here for `sock_accept`
         self._is_started = False
@@ -361,7 +402,8 @@ class StreamServer(asyncio.AbstractServer):
             _call_in(self._loop, self._begin, connection, self.factory)
 
     def take_over(self, sock: VirtualSocket | None) -> None:
-        """Serve the connections that have reached the blocking socket *sock* since its `listen`."""
+        """Adopt the options of *sock*, and serve the connections that have reached it since its `listen`."""
+        self.socket.add_options({} if sock is None else inherited(sock.options))
         while sock is not None and sock.queued:
             old = sock.queued.pop(0)
             if not old.was_closed:
@@ -369,7 +411,7 @@ class StreamServer(asyncio.AbstractServer):
                 read = [("data", bytes(old.data))] * bool(old.data) + [("end", b"")] * old.has_got_end
                 new.backlog = [Segment(kind, old.number, True, data) for kind, data in read] + old.backlog
                 if old.owes_room:
-                    new.owes_room = True
+                    new.owes_room, new.peer_size = True, old.peer_size
                 self._sockets.add(new)
                 self.take(new)
 

@@ -35,6 +35,7 @@ from checker.objects.world.network.buffers import (
     os_error,
 )
 from checker.objects.world.network.calls import SocketWait, deadline_in
+from checker.objects.world.network.options import LINGER, SEND_BUFFER, as_number, inherited, refuse_option, value_of
 from checker.objects.world.network.raw_sockets import FILE_NUMBER, VirtualSocket
 from checker.objects.world.network.sockets import FLOW_GAP, HIGH_WATER, MAX_DATAGRAM, SPLIT_GAP, Sockets
 from checker.objects.world.switches import AFTER_IO, BEFORE_IO, io_point
@@ -163,6 +164,13 @@ class BlockingSocket(StandIn, VirtualSocket):
     def _become(self, buffer: Buffer) -> None:
         assert self._file is not None, "the caller has read `_buffer`"
         self._file.buffer = buffer
+        self.add_options({})
+
+    @property
+    def kernel_side(self) -> Any:
+        """Return the connection or the listener to which the options apply, or None."""
+        buffer = self._file and self._file.buffer
+        return buffer if isinstance(buffer, TcpConnection | Port) else self.connection
 
     def _note_addresses(self) -> None:
         buffer = self._file and self._file.buffer
@@ -248,7 +256,9 @@ class BlockingSocket(StandIn, VirtualSocket):
         connection = port.accepted.pop(0)
         number = OpenSocket(connection, self.family).add_to(self._sockets)
         io_point(AFTER_IO)
-        return BlockingSocket(self._sockets, self.family, self.type, self.proto, number), connection.remote
+        accepted = BlockingSocket(self._sockets, self.family, self.type, self.proto, number)
+        accepted.options = inherited(self.options)
+        return accepted, connection.remote
 
     def connect(self, address: Any) -> None:
         """Connect to a node. No answer can come while `make` runs, so there a refusal shows at the next call."""
@@ -425,7 +435,7 @@ class BlockingSocket(StandIn, VirtualSocket):
             data = data[: self._send_with_room(buffer, data, flags)]
         elif isinstance(buffer, StreamBuffer):
             buffer.put(data)
-            if len(data) > HIGH_WATER:
+            if len(data) > HIGH_WATER and isinstance(buffer, PairEnd):
                 self._sockets.node._note_run_gap(FLOW_GAP)
         else:
             raise os_error(errno.EPIPE)
@@ -434,16 +444,22 @@ class BlockingSocket(StandIn, VirtualSocket):
         return len(data)
 
     def _send_with_room(self, stream: TcpConnection, data: bytes, flags: int) -> int:
-        """Return the end of the part that was sent. As on Linux, only a socket without a timeout waits to send all."""
+        """Return the end of the part that was sent. As on Linux, only a socket without a timeout waits to send all.
+
+        Any other call takes at most `HIGH_WATER` bytes, unless `SO_SNDBUF` is set. Linux starts with such a buffer,
+        except on the loopback interface.
+        """
         can_wait, sent = not self._sockets.node.memory.is_in_make, 0
-        # A Raft's adapter reads each segment as a message, so it must get whole writes.
-        size = HIGH_WATER if can_wait and need_scheduler().step.shown is None else len(data)
+        sends_all = self.timeout is None and not flags & socket.MSG_DONTWAIT
         while True:
-            if can_wait and not stream.can_send():
+            while can_wait and not stream.can_send():
                 self._wait(stream.can_send, "send", flags)
+            size = stream.room if can_wait else len(data)
+            if can_wait and not sends_all and size <= stream.send_size and SEND_BUFFER not in self.options:
+                size = min(size, HIGH_WATER)
             stream.put(data[sent : sent + size])
             sent += size
-            if sent >= len(data) or self.timeout is not None or flags & socket.MSG_DONTWAIT:
+            if sent >= len(data) or not sends_all:
                 return sent
 
     def makefile(self, mode: str = "r", buffering: int | None = None, **text: Any) -> Any:
@@ -460,22 +476,22 @@ class BlockingSocket(StandIn, VirtualSocket):
         self._expect_open()
         self.timeout = checked_timeout(timeout)
 
-    def setsockopt(self, level: int, option: int, value: Any) -> None:
-        """Remember an option, unless it needs a timer of the kernel."""
+    def setsockopt(self, level: int, option: int, value: Any, _length: int = 0) -> None:
+        """Set an option, unless it needs a timer of the kernel."""
         self._expect_open()
         if (level, option) in _KERNEL_TIMEOUTS:
             refuse("sets SO_RCVTIMEO, which is not modelled: use settimeout()")
         super().setsockopt(level, option, value)
 
-    def getsockopt(self, level: int, option: int, _length: int = 0) -> Any:
-        """Return an option as it was set, or the pending error."""
+    def getsockopt(self, level: int, option: int, length: int = 0) -> Any:
+        """Return an option, or the pending error."""
         self._expect_open()
         buffer = self._file and self._file.buffer
         if (level, option) == (socket.SOL_SOCKET, socket.SO_ERROR) and isinstance(buffer, StreamBuffer):
             return buffer.take_error()
-        return (
-            self.type if (level, option) == (socket.SOL_SOCKET, socket.SO_TYPE) else super().getsockopt(level, option)
-        )
+        if (level, option) == (socket.SOL_SOCKET, socket.SO_ACCEPTCONN) and isinstance(buffer, Port):
+            return int(buffer.is_listening)
+        return super().getsockopt(level, option, length)
 
     def get_inheritable(self) -> bool:
         """Return the flag, which has no effect."""
@@ -498,7 +514,7 @@ class BlockingSocket(StandIn, VirtualSocket):
         if file is None:
             raise bad_descriptor()
         twin = BlockingSocket(self._sockets, self.family, self.type, self.proto, file.add_to(self._sockets))
-        twin.timeout, twin.local = self.timeout, self.local
+        twin.timeout, twin.local, twin.options = self.timeout, self.local, self.options
         return twin
 
     def detach(self) -> int:
@@ -527,6 +543,12 @@ class BlockingSocket(StandIn, VirtualSocket):
         """Close the socket, once the files of `makefile` are closed too."""
         if self._file is not None:
             io_point(BEFORE_IO)
+            if (
+                getattr(self.kernel_side, "queued", 0)
+                and as_number(value_of(self.options, LINGER))
+                and not self.resets_at_close
+            ):
+                refuse_option("closes a socket with unsent data and a time in SO_LINGER")
         super().close()
         if not self._io_refs:
             self._release()

@@ -7,12 +7,15 @@ from __future__ import annotations
 
 import errno
 import os
+from collections.abc import Mapping
+from types import MappingProxyType
 from typing import Any, Final
 
 from checker.model.preemption import HELD_DATA
 from checker.model.system import ActorId
 from checker.objects.world.guard import refuse
 from checker.objects.world.network.addresses import Address
+from checker.objects.world.network.options import Option, inherited
 from checker.objects.world.network.packets import Datagram, Segment
 from checker.objects.world.network.sockets import Sockets, StreamEnd
 
@@ -173,7 +176,7 @@ class TcpConnection(StreamBuffer, StreamEnd):
 
     def can_send(self) -> bool:
         """Check whether `send` would return at once."""
-        return not self.is_full or self.is_dead or self.is_shut
+        return self.room > 0 or self.is_dead or self.is_shut
 
     @property
     def unread(self) -> int:
@@ -192,7 +195,7 @@ class TcpConnection(StreamBuffer, StreamEnd):
     def shut(self) -> None:
         """Say that no more data follows."""
         self.is_shut = True
-        self.write_eof()
+        self.send_end()
 
     def release(self, *, resets: bool = False) -> None:
         """Close this side. The peer is reset if data is left unread."""
@@ -250,7 +253,9 @@ class TcpConnection(StreamBuffer, StreamEnd):
 class Port(Buffer):
     """A stream socket that is bound. Once it listens, connections wait in `accepted`."""
 
+    LATER_FIELDS = "options"
     is_listening = False
+    options: Mapping[Option, Any] = MappingProxyType({})  # for its connections
 
     def __init__(self, sockets: Sockets, host: Any, port: int) -> None:
         self.sockets, self.address = sockets, sockets.bind_streams(host, port)
@@ -260,6 +265,11 @@ class Port(Buffer):
     def events(self) -> int:
         """Return the mask that `poll` would report."""
         return READABLE * bool(self.accepted) if self.is_listening else super().events()
+
+    def configure(self, options: Mapping[Option, Any]) -> None:
+        """Note the *options* of the socket."""
+        if own := inherited(options):
+            self.options = own
 
     def is_serving(self) -> bool:
         """Check whether new connections are accepted."""
@@ -271,6 +281,7 @@ class Port(Buffer):
 
     def take(self, connection: TcpConnection) -> None:
         """Keep a connection for `accept`."""
+        connection.configure(self.options)
         self.accepted.append(connection)
 
     def stop(self) -> None:

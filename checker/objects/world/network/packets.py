@@ -28,7 +28,10 @@ class Datagram:
 
 @frozen(repr=False)
 class Segment:
-    """A part of a connection in flight. `port` and `source` matter for `connect` only."""
+    """A part of a connection in flight. `port` and `source` matter for `connect`.
+
+    In `stalled` and `room`, `port` is a number of bytes: see `sockets.py`.
+    """
 
     IS_SEGMENT = True
 

@@ -6,10 +6,12 @@ import errno
 import socket
 import struct
 import sys
+from collections.abc import Mapping
 from typing import Any, Final, NoReturn
 
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.world.network.addresses import OWN_PORTS
+from checker.objects.world.network.options import LINGER, Option, as_number, known_name, value_of
 
 FILE_NUMBER: Final = 1_000_000  # no real file has it
 _RESETS: Final = struct.pack("ii", 1, 0)  # as SO_LINGER
@@ -21,13 +23,14 @@ _BLOCKING: Final = frozenset(
 class VirtualSocket:
     """A socket without a file. `connection` is its transport if it is connected, and `server` if it listens."""
 
+    LATER_FIELDS = "is_listening"
     connection: Any = None
     server: Any = None
     endpoint: Any = None  # the transport of its datagrams
     reader: Any = None  # for `sock_recv`
     queued: Any = ()  # the connections that had arrived when an event loop got this socket
     timeout: float | None = None
-    is_closed = False
+    is_closed = is_listening = False
 
     def __init__(self, family: int = -1, type: int = -1, proto: int = -1) -> None:
         self.family = socket.AF_INET if family == -1 else socket.AddressFamily(family)
@@ -85,7 +88,8 @@ class VirtualSocket:
         self.local = address
 
     def listen(self, _backlog: int = 0) -> None:
-        """Do nothing: connections are accepted when the event loop gets the socket."""
+        """Only note the call: connections are accepted when the event loop gets the socket."""
+        self.is_listening = True
 
     def getsockname(self) -> Any:
         """Return the local address."""
@@ -97,20 +101,42 @@ class VirtualSocket:
             raise OSError(errno.ENOTCONN, "Transport endpoint is not connected")
         return self.remote
 
-    def setsockopt(self, level: int, option: int, value: Any) -> None:
-        """Remember an option. Only `SO_LINGER` and `SO_KEEPALIVE` have an effect."""
-        if (level, option) == (socket.SOL_SOCKET, socket.SO_KEEPALIVE) and value and RUNNING.node.memory.sockets:
-            RUNNING.node.memory.sockets.keep_alive()
-        self.options[int(level), int(option)] = int(value) if isinstance(value, int) else value
+    @property
+    def kernel_side(self) -> Any:
+        """Return the connection or the listener to which the options apply, or None."""
+        return self.connection
 
-    def getsockopt(self, level: int, option: int) -> Any:
-        """Return an option as it was set, or 0."""
-        return self.options.get((level, option), 0)
+    def setsockopt(self, level: int, option: int, value: Any, _length: int = 0) -> None:
+        """Set an option: see `options.py`."""
+        name, sockets = known_name((level, option)), RUNNING.node.memory.sockets
+        if name == "SO_KEEPALIVE" and as_number(value) and sockets:
+            sockets.keep_alive()
+        if sockets and (name == "SO_REUSEPORT" or (name == "SO_REUSEADDR" and self.type == socket.SOCK_DGRAM)):
+            sockets.may_share_ports = True
+        self.add_options({(int(level), int(option)): int(value) if isinstance(value, int) else value})
+
+    def add_options(self, options: Mapping[Option, Any]) -> None:
+        """Store *options*, and let them take effect."""
+        self.options.update(options)
+        if self.kernel_side is not None:
+            self.kernel_side.configure(self.options)
+
+    def getsockopt(self, level: int, option: int, length: int = 0) -> Any:
+        """Return an option as a number, or as up to *length* bytes."""
+        own = {
+            **{"SO_TYPE": self.type, "SO_DOMAIN": self.family, "SO_ACCEPTCONN": self.is_listening},
+            "SO_PROTOCOL": socket.IPPROTO_UDP if self.type == socket.SOCK_DGRAM else socket.IPPROTO_TCP,
+            "SO_SNDBUF": getattr(self.kernel_side, "send_size", None),
+        }.get(known_name((level, option)))
+        value = value_of(self.options, (level, option)) if own is None else int(own)
+        if not length:
+            return as_number(value)
+        return (struct.pack("i", value) if isinstance(value, int) else bytes(value))[:length]
 
     @property
     def resets_at_close(self) -> bool:
         """Check whether `SO_LINGER` asks for a reset."""
-        return self.options.get((socket.SOL_SOCKET, socket.SO_LINGER)) == _RESETS
+        return self.options.get(LINGER) == _RESETS
 
     def setblocking(self, flag: bool) -> None:
         """Set the timeout to None or 0."""

@@ -23,7 +23,7 @@ from scenarios.runner.files import load_to_run
 from scenarios.runner.importing import importing_from
 
 SYSTEMS = """
-import asyncio, time
+import asyncio, socket, time
 from pathlib import Path
 from checker import ObjectSystem, RaftAdapter
 from checker.workloads import Service
@@ -78,6 +78,7 @@ class Flood:
     async def flood(self):
         _, writer = await asyncio.open_connection("b", 7000)
         self.writers.append(writer)
+        writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 32768)
         writer.write(b"x" * 400_000)
         await writer.drain()
         self.is_right = False

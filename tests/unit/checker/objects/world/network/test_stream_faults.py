@@ -20,6 +20,12 @@ A, B = 0, 1
 LARGE = 5 * HIGH_WATER
 
 
+def with_small_buffer(sock):
+    """Return *sock* with a send buffer of `HIGH_WATER` bytes. Its peer holds twice as many."""
+    sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, HIGH_WATER // 2)
+    return sock
+
+
 class Blocking:
     """Listens, connects to b, and notes the result of each call."""
 
@@ -30,10 +36,10 @@ class Blocking:
 
     def accept(self):
         while True:
-            self.socket = self.listener.accept()[0]
+            self.socket = with_small_buffer(self.listener.accept()[0])
 
     def connect(self):
-        self.socket = socket.create_connection(("b", 7000))
+        self.socket = with_small_buffer(socket.create_connection(("b", 7000)))
 
     def close(self):
         self.socket.close()
@@ -68,7 +74,7 @@ class Streams:
         return self
 
     def accept(self, reader, writer):
-        self.reader, self.writer, self.socket = reader, writer, writer.get_extra_info("socket")
+        self.reader, self.writer, self.socket = reader, writer, with_small_buffer(writer.get_extra_info("socket"))
         writer.transport.pause_reading()
 
     async def connect(self):
@@ -172,15 +178,15 @@ def test_a_waiting_writer_fails_when_its_peer_goes(kind, end):
     assert logs(pair(kind), (A, "write_much"), end)[A] == ["reset"]
 
 
-@pytest.mark.parametrize(("kind", "count"), [(Blocking, 2), (Streams, 3)])
+@pytest.mark.parametrize(("kind", "count"), [(Blocking, 4), (Streams, 5)])
 def test_small_writes_fill_the_buffer_too(kind, count):
-    assert logs(pair(kind), *[(A, "write_some")] * 4)[A] == ["sent"] * count
+    assert logs(pair(kind), *[(A, "write_some")] * 6)[A] == ["sent"] * count
 
 
 def test_a_socket_that_does_not_block_sends_a_part_and_then_nothing():
-    found = logs(pair(Blocking), (A, "poll"), (A, "poll"), (B, "read"), (A, "poll"))
+    found = logs(pair(Blocking), *[(A, "poll")] * 4, (B, "read"), (A, "poll"))
 
-    assert found[A] == [True, HIGH_WATER, False, "again", True, HIGH_WATER]
+    assert found[A] == [*[True, HIGH_WATER] * 3, False, "again", True, 10]
 
 
 @pytest.mark.parametrize(

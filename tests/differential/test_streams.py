@@ -1,0 +1,177 @@
+"""The sending side of a stream and the options of sockets do in a node what they do on loopback."""
+
+import socket
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from checker import ObjectSystem, UsageError
+from checker.objects.world.network.options import MODELLED, WITHOUT_EFFECT, option_named
+
+from .network.runs import Run
+from .world.comparing import cases_in, only_linux
+
+pytestmark = only_linux
+
+START = """
+import asyncio, select, socket, struct, sys, time
+S, SMALL, LARGE = socket.SOL_SOCKET, 32768, 2_000_000
+def see(function, *given):
+    try: print(repr(function(*given)))
+    except Exception as error: print(type(error).__name__)
+def pair(send_size=0, receive_size=0):
+    listener = socket.create_server(("127.0.0.1", 0))
+    if receive_size: listener.setsockopt(S, socket.SO_RCVBUF, receive_size)
+    ends = socket.create_connection(listener.getsockname()), listener.accept()[0]
+    for end in ends if send_size else (): end.setsockopt(S, socket.SO_SNDBUF, send_size)
+    return ends
+def fill(end):
+    end.setblocking(False); total = before = 0
+    while True:
+        try: total += end.send(bytes(1 << 22))
+        except BlockingIOError:
+            if total == before: return total
+            before = total; time.sleep(0.1)
+def count(end, most=1 << 30):
+    total = 0
+    while total < most and (data := end.recv(min(1 << 20, most - total))): total += len(data)
+    return total
+def pause(): return asyncio.sleep(0.1)
+def streams(main, send_size=SMALL):
+    def accept(reader, writer): writer.transport.pause_reading(); far.reader, far.writer = reader, writer; up.set()
+    def far(): far.writer.transport.resume_reading(); return far.reader
+    async def run():
+        server = await asyncio.start_server(accept, "127.0.0.1", 0)
+        reader, writer = await asyncio.open_connection("127.0.0.1", server.sockets[0].getsockname()[1])
+        if send_size: writer.get_extra_info("socket").setsockopt(S, socket.SO_SNDBUF, send_size)
+        await up.wait(); await main(reader, writer, far)
+    up = asyncio.Event(); asyncio.run(run())
+time.sleep(0.001)
+"""
+END = "\nprint('end', flush=True)\n"
+UPLOAD = """
+async def main():
+    _, writer = await asyncio.open_connection("127.0.0.1", int(sys.argv[1]))
+    writer.get_extra_info("socket").setsockopt(S, socket.SO_SNDBUF, SMALL)
+    writer.write(bytes(500_000)); writer.close()
+    if sys.argv[2] == "patient": await writer.wait_closed()
+asyncio.run(main())
+"""
+# Any option that is in none of the lists is refused too.
+OPTIONS = {
+    "modelled": "SO_SNDBUF SO_RCVBUF SO_LINGER SO_KEEPALIVE SO_ERROR SO_TYPE SO_DOMAIN SO_PROTOCOL SO_ACCEPTCONN",
+    "without effect": "SO_REUSEADDR SO_REUSEPORT SO_BROADCAST SO_OOBINLINE SO_PRIORITY TCP_NODELAY TCP_CORK "
+    "TCP_QUICKACK TCP_MAXSEG TCP_KEEPIDLE TCP_KEEPINTVL TCP_KEEPCNT TCP_SYNCNT TCP_LINGER2 TCP_FASTOPEN IP_TOS IP_TTL "
+    "IP_MULTICAST_TTL IP_MULTICAST_LOOP IP_MULTICAST_IF IPV6_V6ONLY IPV6_TCLASS IPV6_UNICAST_HOPS",
+    "refused": "SO_RCVTIMEO SO_SNDTIMEO SO_RCVLOWAT SO_SNDLOWAT SO_BINDTODEVICE SO_MARK SO_PEERCRED SO_DONTROUTE "
+    "TCP_USER_TIMEOUT TCP_DEFER_ACCEPT TCP_WINDOW_CLAMP TCP_INFO TCP_CONGESTION IP_ADD_MEMBERSHIP "
+    "IP_TRANSPARENT IPV6_JOIN_GROUP",
+}
+
+
+@pytest.fixture(autouse=True)
+def _in_empty_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("RAFTFRAME_SECOND_PROCESS", "off")
+
+
+def system_of(commands, edition="0.9"):
+    def make(name, node):
+        lines = []
+        node.run_program(commands[name], on_stdout=lines.append)
+        return lines
+
+    return ObjectSystem([*commands], make, interleave="none", edition=edition)
+
+
+def simulated_lines(system):
+    with Run(system) as run:
+        run.finish("a", lambda lines: "end" in lines)
+        return run.read("a", list)[:-1]
+
+
+def alone(text, edition="0.9"):
+    Path("main.py").write_text(START + text + END)
+    return system_of({"a": "main.py"}, edition)
+
+
+def real_lines():
+    return subprocess.check_output([sys.executable, "-S", "main.py"], text=True, timeout=60).splitlines()[:-1]
+
+
+@pytest.mark.parametrize("text", [*cases_in("streams.txt")])
+def test_a_program_prints_what_it_prints_on_loopback(text):
+    assert simulated_lines(alone(text)) == real_lines()
+
+
+@pytest.mark.parametrize("sizes", [(0, 0), (0, 4096), (4096, 0), (4096, 4096), (32768, 0), (200_000, 200_000)], ids=str)
+def test_a_connection_holds_about_as_much_as_on_loopback(sizes):
+    [found] = simulated_lines(alone(f"one, other = pair{sizes}; print(fill(one))"))
+
+    assert 0.75 < int(found) / int(*real_lines()) < 1.75  # Linux also counts the overhead of its packets.
+
+
+@pytest.mark.parametrize("mode", ["hasty", "patient"])
+def test_an_exit_loses_the_data_that_the_kernel_has_not_got(mode):
+    Path("upload.py").write_text(START + UPLOAD)
+    Path("main.py").write_text(f"{START}print(count(socket.create_server(('127.0.0.1', 7000)).accept()[0])){END}")
+
+    [found] = simulated_lines(system_of({"a": "main.py", "b": f"upload.py 7000 {mode}"}))
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        listener.settimeout(60)
+        command = [sys.executable, "-S", "upload.py", str(listener.getsockname()[1]), mode]
+        with subprocess.Popen(command) as process, listener.accept()[0] as connection:
+            assert mode == "patient" or process.wait(60) == 0
+            real = sum(map(len, iter(lambda: connection.recv(1 << 20), b"")))
+    assert (int(found) == 500_000) == (real == 500_000) == (mode == "patient")
+
+
+def test_each_option_that_is_not_refused_is_listed():
+    assert (OPTIONS["modelled"], OPTIONS["without effect"]) == (MODELLED, WITHOUT_EFFECT)
+
+
+def test_each_such_option_has_the_default_of_linux():
+    names = [name for name in f"{MODELLED} {WITHOUT_EFFECT}".split() if not name.startswith("IPV6")]
+    text = "".join(f"print({name!r}, socket.socket().getsockopt{option_named(name)})\n" for name in names)
+
+    assert simulated_lines(alone(text)) == real_lines()
+
+
+def setting(name, value=1):
+    return "one.setsockopt({}, {}, {!r})".format(*option_named(name), value)
+
+
+UNMODELLED = {
+    **{name: f"one = socket.socket(); {setting(name)}" for name in OPTIONS["refused"].split()},
+    "option (1, 999)": "socket.socket().getsockopt(S, 999)",
+    "port twice": f"ends = socket.socket(), socket.socket()\nfor one in ends: {setting('SO_REUSEPORT')}; "
+    "see(one.bind, ('127.0.0.1', 7000))",
+    "time in SO_LINGER": "one, other = pair(); one.setsockopt(S, socket.SO_LINGER, struct.pack('ii', 1, 5))\n"
+    "one.sendall(bytes(LARGE)); one.close()",
+}
+
+
+@pytest.mark.parametrize("words", UNMODELLED)
+def test_any_other_option_is_refused(words):
+    with pytest.raises(UsageError) as caught:
+        simulated_lines(alone(UNMODELLED[words]))
+
+    assert words in str(caught.value) and "not modelled" in str(caught.value)
+
+
+@pytest.mark.parametrize(
+    ("text", "words"),
+    [
+        (UNMODELLED["SO_SNDTIMEO"], "SO_SNDTIMEO"),
+        ("one, other = pair(); other.send(b'x'); one.sendall(bytes(LARGE)); time.sleep(1); one.close()", "was reset"),
+    ],
+)
+def test_edition_0_8_warns_of_a_difference(text, words):
+    system = alone(f"{text}; time.sleep(1)", "0.8")
+
+    simulated_lines(system)
+
+    assert any(words in warning for warning in system.take_warnings())
