@@ -333,6 +333,7 @@ def test_a_report_says_that_a_run_cannot_happen_on_ext4(search):
 
 def drop_tail():
     os.truncate("log", len(read_log()) // 600 * 600)
+    whole_records()
     return len(read_log())
 
 

@@ -4,6 +4,7 @@ import asyncio
 import select
 import socket
 import threading
+from contextlib import closing, suppress
 from functools import partial
 from pathlib import Path
 
@@ -241,6 +242,27 @@ def test_a_search_tries_each_fault_within_its_budget(budget, verdict):
     report = check(greeters, properties=[hears_all], bounds=Bounds({"call": 1, budget: 1}), network="tcp")
 
     assert report.verdict == verdict
+
+
+class CarefulGreeter(Greeter):
+    async def call(self):
+        self.open_calls += 1
+        with suppress(OSError, EOFError):
+            async with asyncio.timeout(5):
+                reader, writer = await asyncio.open_connection("b", 7000)
+                with closing(writer):
+                    self.heard = await reader.readexactly(2)
+        self.open_calls -= 1
+
+
+def test_random_runs_pass_a_caller_that_survives_each_fault_of_streams():
+    events = {"call": CarefulGreeter.call}
+    system = ObjectSystem(["a", "b"], lambda *_: CarefulGreeter().start(), events=events, edition="0.8")
+    service = Service(system, recovered=lambda nodes: not nodes["a"].open_calls, timers=[], recovery_rounds=20)
+
+    report = check(service, properties=[hears_all], network="tcp", strategy=Unbounded(runs=100, workers=1))
+
+    assert report.verdict == "pass"
 
 
 def test_random_runs_have_short_reads():
