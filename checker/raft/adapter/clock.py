@@ -6,19 +6,17 @@ election timeout. No tick looks ahead, so a live node never replays its history 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
-from itertools import islice
+from collections.abc import Callable, Mapping
 from typing import Final, cast
 
 from attrs import evolve, frozen
 
 from checker.model.preemption import PREEMPTION
-from checker.model.step_runner import MAX_OUTCOMES
 from checker.model.system import ActorId, Local, State, Step, Steps, System, as_steps
 from checker.objects.steps.timed_event import TimedEvent
 from checker.objects.system import ObjectSystem
 from checker.raft.adapter.events import has_plain_event
-from checker.raft.adapter.timers import MOST_TICKS, joined
+from checker.raft.adapter.timers import MOST_TICKS, Attempt, fire_timers, joined
 from checker.raft.features import ELAPSE
 
 TICKS_PER_TIMEOUT: Final = 8  # for objects with timers
@@ -52,29 +50,18 @@ class ServerClock:
     length_s: Callable[[], float] | None = None
 
     def tick(self, system: System, actor: ActorId, state: State) -> Steps:
-        """Return the outcomes of one tick."""
+        """Return the outcomes of one tick. The timers that are due within it fire, up to the first that sends."""
         length_s = 0.0 if self.length_s is None else self.length_s()
         with PREEMPTION.only_if(False):
             if not length_s:
                 return as_steps(system.step(actor, state, Local(self.kind)))
-            return tuple(islice(self._fire_timers(system, actor, state, length_s), MAX_OUTCOMES))
+            tick = TimedEvent(self.kind, shift_s=length_s, due_within_s=length_s)
+            attempts = fire_timers(system, actor, Step(state), tick, lambda *_: False, MOST_TICKS)
+            return tuple(one.whole if one.last else _to_its_end(system, actor, one) for one in attempts)
 
-    def _fire_timers(self, system: System, actor: ActorId, state: State, length_s: float) -> Iterator[Step]:
-        """Fire the timers that are due within *length_s*, and move the clock to the end of that time.
 
-        After a send, later timers wait for the next tick. Otherwise an RPC could time out in the step that makes it.
-        """
-        pending = [(Step(state), length_s, 0)]
-        while pending:
-            done, left_s, count = pending.pop()
-            timer = TimedEvent(self.kind, shift_s=left_s, due_within_s=0.0 if done.sends else left_s)
-            fired = as_steps(system.step(actor, done.state, timer)) if count < MOST_TICKS else ()
-            for step in reversed(fired):
-                taken_s, whole = step.outputs[-1], joined(done, evolve(step, outputs=step.outputs[:-1]))
-                if taken_s is None:
-                    yield whole
-                else:
-                    pending.append((whole, max(0.0, round(left_s - cast(float, taken_s), 6)), count + 1))
-            if not fired:  # a held thread keeps the timers waiting
-                (shift,) = as_steps(system.step(actor, done.state, TimedEvent("", shift_s=left_s)))
-                yield joined(done, evolve(shift, outputs=()))
+def _to_its_end(system: System, actor: ActorId, tick: Attempt) -> Step:
+    """Move the clock to the end of a *tick* whose timers wait, as they do behind a held thread."""
+    rest = TimedEvent("", shift_s=cast(TimedEvent, tick.event).shift_s)
+    (shift,) = as_steps(system.step(actor, tick.idle.state, rest))
+    return joined(tick.idle, evolve(shift, outputs=()))

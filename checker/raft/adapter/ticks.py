@@ -64,8 +64,8 @@ class Ticker:
             return evolve(step, outputs=step.outputs[:-1]), taken_s
         return None, 0.0
 
-    def until_election(self, name: str, server: AdaptedServer) -> Iterator[tuple[int, Step, Step]]:
-        """Yield the number of ticks after which *server* stands, all of them but the last as one step, and the last."""
+    def until_election(self, name: str, server: AdaptedServer) -> list[tuple[int, Step, Step]]:
+        """Return the number of ticks after which *server* stands, all but the last as one step, and the last."""
         ticking: Any = self
         actor = self.stepper.actor_of(name)
         return sequences(ticking, actor, server.state, self.kind, self.stepper.campaigns, MOST_TICKS)

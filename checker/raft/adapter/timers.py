@@ -7,17 +7,19 @@ that starts the election or sends the heartbeat, they are one event, so idle tim
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterator
-from itertools import count
-from typing import Final
+from collections.abc import Callable
+from typing import Any, Final, NamedTuple
+
+from attrs import evolve
 
 from checker.model.abilities import abilities_of
 from checker.model.forward import FORWARD
-from checker.model.preemption import PREEMPTION
+from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.step_runner import MAX_OUTCOMES
 from checker.model.system import ActorId, Local, State, Step, System, as_steps
 from checker.model.write_faults import CRASHED_IN_WRITE
 from checker.objects.runtimes.base import TIMER
+from checker.objects.steps.timed_event import MOST_IN_A_ROW, SILENT_TIMER, PreemptibleTimer, TimedEvent, TimerRow
 from checker.objects.system import ObjectSystem
 from checker.pipes.system import PipeState
 
@@ -88,45 +90,120 @@ def _visible(state: State) -> object:
     return (state.text, state.details) if type(state) is PipeState else state
 
 
+class Attempt(NamedTuple):
+    """So many timer events in a row. `last` is the step that has passed the test, or None if none has.
+
+    `idle` has all other steps as one. If the attempt `is_open`, it goes on with `event`.
+    """
+
+    idle: Step
+    event: Local
+    length: int = 0
+    last: Step | None = None
+    is_open: bool = True
+
+    @property
+    def whole(self) -> Step:
+        """All steps as one."""
+        return self.idle if self.last is None else joined(self.idle, self.last)
+
+
 def sequences(
     system: System, actor: ActorId, state: State, kind: str, happens: Test, most: Limit, most_idle: Limit = MOST_TICKS
-) -> Iterator[tuple[int, Step, Step]]:
-    """Return the shortest sequences of at *most* so many events *kind* whose last step passes *happens*.
-
-    Each comes as its length, all steps before the last one as one step, and the last step. Give up after *most_idle*
-    events in a row that change nothing visible.
-    """
-    with PREEMPTION.only_if(False):  # a held thread would wait for `loop_turn`, and for no timer
-        return iter(_sequences(system, actor, state, kind, happens, most, most_idle))
-
-
-def _sequences(
-    system: System, actor: ActorId, state: State, kind: str, happens: Test, most: Limit, most_idle: Limit
 ) -> list[tuple[int, Step, Step]]:
-    waiting, seen, last_change, event = [Step(state)], {state}, 0, Local(kind)
+    """Return the shortest sequences of the event *kind* whose last step passes *happens*, and discard all misses.
+
+    Each comes as its length, all steps before the last one as one step, and the last step.
+    """
+    attempts = fire_timers(system, actor, Step(state), Local(kind), happens, most, most_idle)
+    return [(one.length, one.idle, one.last) for one in attempts if one.last is not None]
+
+
+def fire_timers(
+    system: System,
+    actor: ActorId,
+    done: Step,
+    event: Local,
+    happens: Test,
+    most: Limit,
+    most_idle: Limit | None = None,
+    *,
+    in_rows: bool = False,
+) -> list[Attempt]:
+    """Continue *done* with at most *most* timer events, until a step passes *happens*. Return each outcome.
+
+    The first *event* decides how the attempts end:
+
+    * After a plain event, the shortest attempts that pass are returned. If none passes, the misses are.
+    * After a `TimedEvent`, each attempt goes on until the time of that event has passed.
+    * After a `PreemptibleTimer`, each attempt goes on until it passes, or holds a thread. No other event holds one,
+      because that thread would wait for `loop_turn`, and for no timer.
+
+    A caller that keeps no miss gives *most_idle*. An attempt then also ends in a state that it has had before, and
+    after so many events in a row without a visible change.
+    With *in_rows*, *happens* need not see the timers that send nothing and leave the view as it is.
+    """
+    attempts, seen, last_change = [Attempt(done, event)], {done.state}, 0
     visible = abilities_of(system).visible or _visible  # live nodes have states of another kind
-    for length in count(1):
-        found, missed = [], []
-        for idle in waiting:
-            for step in as_steps(system.step(actor, idle.state, event)):
-                if happens(idle.state, step) or CRASHED_IN_WRITE in step.marks:
-                    found.append((length, idle, step))
-                else:
-                    missed.append((idle, step))
-        if found or not missed:
-            return found[:MAX_OUTCOMES]
-        most, most_idle = most() if callable(most) else most, most_idle() if callable(most_idle) else most_idle
-        fresh = {}
-        for idle, step in reversed(missed):
-            if visible(step.state) != visible(idle.state):
-                last_change = length
-            if step.state not in seen:
-                fresh[step.state] = joined(idle, step)
-        if length >= most or length - last_change >= most_idle:
-            break
-        seen.update(fresh)
-        waiting = [*reversed(fresh.values())][:MAX_OUTCOMES]
-    return []
+    wants_shortest = type(event) is Local
+    with PREEMPTION.only_if(type(event) is PreemptibleTimer):
+        while any(one.is_open for one in attempts):
+            earlier, attempts = attempts, []
+            for one in earlier:
+                steps = as_steps(system.step(actor, one.idle.state, one.event)) if one.is_open else ()
+                if most_idle and any(visible(step.state) != visible(one.idle.state) for step in steps):
+                    last_change = one.length + 1
+                later = sorted([_extended(one, step, happens) for step in steps], key=lambda new: new.is_open)
+                attempts += later if later or wants_shortest else [one._replace(is_open=False)]
+            if wants_shortest and not (attempts and all(one.is_open for one in attempts)):
+                return [one for one in attempts if not one.is_open][:MAX_OUTCOMES] or earlier
+            length = max(one.length for one in attempts)
+            if wants_shortest:
+                attempts = _without_repeats(attempts, seen if most_idle else set())
+            del attempts[MAX_OUTCOMES:]
+            if (left := _value(most) - length) <= 0 or (most_idle and length - last_change >= _value(most_idle)):
+                break
+            if in_rows:
+                following = event if attempts[1:] else TimerRow(event.kind, most=min(left, MOST_IN_A_ROW))
+                attempts = [one._replace(event=following) for one in attempts]
+    return attempts
+
+
+def _without_repeats(attempts: list[Attempt], seen: set[State]) -> list[Attempt]:
+    """Return the first attempt for each state that is not yet *seen*, and add those states."""
+    fresh = []
+    for one in attempts:
+        if one.idle.state not in seen:
+            seen.add(one.idle.state)
+            fresh.append(one)
+    return fresh
+
+
+def _value(limit: Limit) -> int:
+    return limit() if callable(limit) else limit
+
+
+def _extended(attempt: Attempt, step: Step, happens: Test) -> Attempt:
+    """Return *attempt* with *step*. A timed event ends its step with a report, which is no output of the server."""
+    idle, event, length = attempt[:3]
+    if silent := step.marks.count(SILENT_TIMER):
+        step = evolve(step, marks=step.marks[:-silent])
+    report: Any = None
+    if type(event) in (TimedEvent, PreemptibleTimer):
+        step, report = evolve(step, outputs=step.outputs[:-1]), step.outputs[-1]
+    if type(event) is TimedEvent:
+        is_over, left_s = report is None, max(0.0, round(event.shift_s - (report or 0), 6))
+        # After a send, later timers wait. Otherwise an RPC could time out in the step that makes it.
+        event = evolve(event, shift_s=left_s, due_within_s=0.0 if idle.sends or step.sends else left_s)
+    elif type(event) is PreemptibleTimer:
+        # Only the first timer to reach a preemption point can hold its thread there. Otherwise a loop that polls a
+        # hundred times would nearly always be held in an idle poll, and never in its campaign.
+        is_over = holds_thread(step.choice) or happens(idle.state, step) or CRASHED_IN_WRITE in step.marks
+        event = evolve(event, passed=event.passed.union(report))
+    else:
+        is_over = happens(idle.state, step) or CRASHED_IN_WRITE in step.marks
+    length += 1 + silent
+    return Attempt(idle, event, length, step, False) if is_over else Attempt(joined(idle, step), event, length)
 
 
 def callback_behind(system: ObjectSystem, actor: ActorId, state: State, happens: Test) -> str | None:
@@ -143,7 +220,7 @@ def callback_behind(system: ObjectSystem, actor: ActorId, state: State, happens:
         return happens(before, step)
 
     with FORWARD:
-        if not any(sequences(system, actor, state, TIMER, note, MOST_TICKS)) or not fired:
+        if not sequences(system, actor, state, TIMER, note, MOST_TICKS) or not fired:
             return None
     is_wait = fired[-1].partition(" in ")[0] in ("sleep", "timeout", "poll")
     return None if is_wait or fired.count(fired[-1]) > 1 else fired[-1]
