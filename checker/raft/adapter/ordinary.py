@@ -50,7 +50,17 @@ _NO_LEADER: Final = re.compile(
     r"no(t.{0,5}|.?)leader|lost.?leader|leader(ship)?.?(lost|changed|unknown)", re.IGNORECASE
 )
 _REFUSALS: Final = re.compile("Redirect|Refus|Reject|Unavailable|NotReady|TryAgain")  # in the name of a class
+_FIELDS: Final = ("role", "term", "vote", "commit", "applied", "log", "snapshot", "members", "data")
 _BUGS: Final = (AssertionError, AttributeError, LookupError, NameError, OSError, TypeError, CheckerError)
+
+
+def shown_by(server: Callable[[Any], Any] | None) -> Callable[[Any], str]:
+    """Return a function whose text changes with the fields that *server* reads of an object."""
+    return partial(_text_of, server)
+
+
+def _text_of(server: Callable[[Any], Any] | None, thing: Any) -> str:
+    return repr([getattr(thing, name, None) for name in _FIELDS] if server is None else server(thing))
 
 
 def is_refusal(error: Exception) -> bool:
@@ -185,7 +195,7 @@ def begin_after_greetings(stepper: Stepper, probed: Callable[[str, Callable[[], 
     if not isinstance(system, ObjectSystem) or not stepper.times_out_by_timer or system.opening:
         return frozenset()
     with suppress(Exception), OUTPUT.discarded(), FORWARD, PREEMPTION.only_if(False):  # validation will show it
-        if not stepper.timers_to_campaign and not _campaigns_after_start(stepper):
+        if not stepper.facts.timers_to_campaign and not _campaigns_after_start(stepper):
             system.opening, types = _greetings(stepper, probed)
             return types
     return frozenset()

@@ -11,8 +11,7 @@ for timers, a tick is a fraction of the time that a follower takes to stand:
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Iterator
-from contextlib import suppress
+from collections.abc import Callable, Iterator
 from typing import Any, Final, cast
 
 from attrs import evolve, frozen
@@ -95,12 +94,12 @@ def find_tick(stepper: Stepper) -> tuple[str, float | None] | None:
     return None
 
 
-def measure_timers_to_forget(stepper: Stepper) -> int:
-    """Return the timers after which the follower of a first leader votes again, or else all before its campaign."""
+def count_timers_to_forget(assuming: Callable[[int], Stepper], most: int) -> int:
+    """Return `Facts.timers_to_forget`, up to *most*. *assuming* returns a stepper that assumes a number of them."""
 
     def forgets_after(count: int) -> bool:
-        with live_leader(stepper._assuming(timers_to_forget=lambda: count)) as (cluster, live):
-            cluster.isolated, voter, candidate = stepper.names[:3]
+        with live_leader(assuming(count)) as (cluster, live):
+            cluster.isolated, voter, candidate = live.names[:3]
             before = cluster.server(voter).state
             cluster.run.fire_event(1, Local(PARTIAL_EXPIRE))
             sends = tuple(Send(candidate, packet.message) for packet in cluster.run.sent)
@@ -113,10 +112,8 @@ def measure_timers_to_forget(stepper: Stepper) -> int:
             return cluster.view(voter).term > cluster.view(cluster.isolated).term
 
     too_many: set[int] = set()
-    with suppress(Exception):  # a run will show it
-        count = bisect_left(range(2 * stepper.timers_to_campaign), True, lo=1, key=forgets_after)
-        return count - (count in too_many)
-    return 0
+    count = bisect_left(range(most), True, lo=1, key=forgets_after)
+    return count - (count in too_many)
 
 
 def check_countdown(stepper: Stepper) -> bool:
@@ -140,13 +137,13 @@ def check_countdown(stepper: Stepper) -> bool:
 def election_timeout_s(stepper: Stepper) -> float:
     """Return the seconds after which the follower of a first leader campaigns, or 0. Only objects have seconds."""
     name = stepper.names[:2][-1]
-    with live_leader(stepper._assuming(most_silence_s=float)) as (cluster, live):
+    with live_leader(stepper) as (cluster, live):
         return _time_to_stand(Ticker(live, live.events["timeout"]), live.actor_of(name), cluster.server(name).state)
 
 
 def _tickers(stepper: Stepper, name: str, server: AdaptedServer) -> Iterator[Ticker]:
     own = Ticker(stepper, stepper.events["timeout"])
-    system = stepper.original.system
+    system = stepper.facts.stated.system
     if own.kind != "tick" and has_plain_event(system, "tick"):
         yield Ticker(stepper, "tick")
     timeout_s = _time_to_stand(own, stepper.actor_of(name), server.state) if isinstance(system, ObjectSystem) else 0

@@ -1,4 +1,4 @@
-"""The traits of an adapted Raft, as its validation and its stepper have measured them."""
+"""The traits of an adapted Raft, as its validation and its probes have measured them."""
 
 from __future__ import annotations
 
@@ -42,16 +42,16 @@ class AdapterTraits(RaftTraits):
 
     def asks_in_turn(self) -> bool:
         """Check whether a first candidate does."""
-        return self._raft.stepper.asks_in_turn
+        return self._raft.facts.asks_in_turn
 
     def has_rpc_timeouts(self) -> bool:
         """Check whether a first leader has such a timer."""
-        return self._raft.stepper.rpc_timeout_ms > 0
+        return self._raft.facts.rpc_timeout_ms > 0
 
     def greetings(self) -> Collection[str]:
         """Return the types with which servers start, if a probe elects nobody without them."""
         raft = self._raft
-        timed, at_start = raft.stepper.timed_greetings, raft.trial.greetings - {*VOTE_TYPES}
+        timed, at_start = raft.facts.timed_greetings, raft.trial.greetings - {*VOTE_TYPES}
         is_needed = timed or (at_start and (not self._measures_settings or raft.shows(needs_greetings)))
         return timed | at_start if is_needed else ()
 

@@ -100,7 +100,7 @@ def run_trial(
     """Return what the run has shown. Raise AdapterError if the servers cannot even be made and read."""
     with FORWARD, PREEMPTION.only_if(False):
         with suppress(Exception, SystemExit, StaleState):  # the second run meets it again
-            if (nodes := live(stepper.original)) is not None:
+            if (nodes := live(stepper.facts.original)) is not None:
                 with closing(nodes):
                     result = _Trial(stepper, features, nodes).result()
                 if result.is_whole and not result.doubts:
@@ -139,7 +139,7 @@ class _Trial(FaultFreeRun):
         *,
         tries_every_timer: bool = False,
     ) -> None:
-        stepper = stepper.original  # the checks expect the commands 0 and 1
+        stepper = stepper.facts.original  # the checks expect the commands 0 and 1
         self.stepper, self.features, self.tries_every_timer = stepper, features, tries_every_timer
         try:
             super().__init__(stepper, stepper.free_kinds, live)
@@ -259,7 +259,7 @@ class _Trial(FaultFreeRun):
         """Check whether *server* shows unfinished work. A timer that finds none has to be undone by a replay."""
         view, has_queued = self.view(self.names[server]), server in self.may_have_queued
         self.may_have_queued.discard(server)
-        if has_queued or self.tries_every_timer or "timer" in self.worked or self.stepper.connects_later:
+        if has_queued or self.tries_every_timer or "timer" in self.worked or self.stepper.facts.connects_later:
             return True
         if view.has_unapplied:
             return True
@@ -675,7 +675,7 @@ def _probe(*, on_error: bool, kind: type[_Trial] = _Trial) -> Callable[[Callable
         @wraps(ask)
         def probe(stepper: Stepper) -> bool:
             with suppress(Exception), FORWARD:
-                if stepper.make_live and (nodes := stepper.make_live(stepper.original)):
+                if stepper.make_live and (nodes := stepper.make_live(stepper.facts.original)):
                     with suppress(StaleState), closing(nodes):
                         return ask(kind(stepper, live=nodes))
                 return ask(kind(stepper))

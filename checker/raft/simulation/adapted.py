@@ -80,7 +80,7 @@ class AdapterGuide(RaftGuide):
         has_partial_expire = stepper.is_forward_only and stepper.make_live and stepper.timer and not self._has_expire
         self._replaced = ("expire", PASS_TIME) if has_partial_expire and not stepper.countdown else ()
         with suppress(Exception):  # a run will show it
-            self.polling_factor = max(1, stepper.timers_to_campaign / LEAST_TICKS) if raft.has_threads else 1
+            self.polling_factor = max(1, raft.facts.timers_to_campaign / LEAST_TICKS) if raft.has_threads else 1
         # An exhaustive search takes a snapshot after each poll, and starts a program again for each step. It cannot
         # stop within a timeout or a normal form, so it would exceed its share before it had covered any bound.
         self.has_exhaustive_part = self.polling_factor == 1 and not raft._is_program
@@ -90,7 +90,7 @@ class AdapterGuide(RaftGuide):
         self.has_late_requests = "late_requests" in self._features
         self.write_kinds = () if counts_writes(raft.system, stepper.events) else write_kinds(self.background)
         # Only a timer can have further timers for other followers, and only a write can delay a campaign.
-        is_joined = {"command": True, "heartbeat": stepper.timer, "timeout": not stepper.campaigns_at_once}
+        is_joined = {"command": True, "heartbeat": stepper.timer, "timeout": not raft.facts.campaigns_at_once}
         self.partial_kinds = {
             whole: kind for kind in raft.scripted_kinds if is_joined.get(whole := kind.name.removeprefix("partial "))
         }
@@ -187,7 +187,7 @@ class AdapterGuide(RaftGuide):
 
     def is_worth_trying(self, name: str, state: State, random: Random) -> bool:
         """Try a timer mostly where it is likely to have work. Without any, a live server has to go back."""
-        if name != "timer" or self._raft.stepper.polls_queues or not self._answers_at_once:
+        if name != "timer" or self._raft.facts.polls_queues or not self._answers_at_once:
             return True
         view = self.view(state)
         return (view.role == LEADER and view.has_uncommitted) or view.has_unapplied or random.random() < COSTLY_RATE

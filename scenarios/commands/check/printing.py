@@ -149,6 +149,8 @@ def print_report(result: BaselineResult, options: CheckOptions, system: System) 
     )
     if options.verbose:
         _print_engine(report, options)
+        if report.events and (stepper := abilities_of(system).stepper):  # without events, it may not have one yet
+            print_wrapped(f"  measured by the adapter: {stepper.facts}")
     _print_memory(report)
     if report.reached is None and options.goal is not None:
         print_wrapped(f"  {options.goal} was not reached" + (": nothing leads to it" if report.complete else ""))

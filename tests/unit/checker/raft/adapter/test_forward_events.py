@@ -223,7 +223,7 @@ def test_a_repeated_preemptible_event_does_not_replay_each_of_its_timers(polling
 
         polling.step("s3", polling.initial("s3"), Local("preemptible timeout"))
 
-    assert 2 * len(starts) < polling.stepper.timers_to_campaign
+    assert 2 * len(starts) < polling.facts.timers_to_campaign
 
 
 @pytest.mark.parametrize("is_restricted", [False, True])

@@ -149,7 +149,7 @@ def test_only_the_steps_that_a_look_ahead_discards_are_marked_as_ignored():
             for event in map(Local, ("timeout", "heartbeat", "command")):
                 steps = as_steps(busy.step(name, server, event))
                 effective = tuple(step for step in steps if EVENT_IGNORED not in step.marks)
-                assert effective == busy.stepper.original.step(name, server, event)
+                assert effective == busy.facts.original.step(name, server, event)
                 ignored |= {event.kind} if effective != steps else set()
     assert ignored == {"timeout", "command"}
 
@@ -205,7 +205,7 @@ def test_unusual_timers_give_the_steps_of_looking_ahead(system):
     cases = [("s1", campaign.state, "timeout"), ("s2", cluster.server("s2"), "timeout")]
 
     for name, server, kind in (*cases, ("s1", cluster.server("s1"), "heartbeat")):
-        assert stepper.step(name, server, Local(kind)) == stepper.original.step(name, server, Local(kind)) != ()
+        assert stepper.step(name, server, Local(kind)) == stepper.facts.original.step(name, server, Local(kind)) != ()
 
 
 def test_a_refusal_that_open_requests_shows_is_a_step_without_a_heartbeat(tmp_path):

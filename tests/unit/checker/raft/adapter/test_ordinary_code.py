@@ -217,7 +217,7 @@ class Chatty(Server):
 def test_measuring_a_raft_prints_nothing(capsys):
     stepper = adapt(Chatty).stepper
 
-    assert stepper.election_timer is None and not stepper.beats_in_turn
+    assert stepper.facts.election_timer is None and not stepper.facts.beats_in_turn
     assert capsys.readouterr().out == ""
 
 

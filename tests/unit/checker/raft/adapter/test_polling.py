@@ -11,8 +11,8 @@ from checker.model.forward import LAZY_LOOKUPS
 from checker.model.preemption import PREEMPTION
 from checker.objects.runtimes.programs import inspecting
 from checker.objects.steps.live import LiveNode
-from checker.raft.adapter.forward_only import ForwardStepper
 from checker.raft.adapter.live import _MomentSystem
+from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.timers import LEAST_TICKS
 from checker.raft.operations.scheduler import RunScheduler
 from checker.raft.simulation.adapted import AdapterGuide
@@ -46,7 +46,7 @@ def test_a_raft_whose_sender_threads_poll_passes_validation(style):
     adapt(style).validate()
 
     assert adapt(style).trial.is_whole
-    assert adapt(style).stepper.polls_queues == (style != "deque")
+    assert adapt(style).facts.polls_queues == (style != "deque")
 
 
 @pytest.mark.parametrize("style", ["inbox", "deque"])
@@ -87,7 +87,7 @@ def test_a_leader_with_open_calls_gets_less_time_for_a_heartbeat(run):
     assert run.fire(0, "heartbeat")  # nobody accepts its connections
 
     assert not run.fire(0, "heartbeat")
-    assert run.moves[-1].choice.count("sleep") == LEAST_TICKS < adapt("connections").stepper.patience
+    assert run.moves[-1].choice.count("sleep") == LEAST_TICKS < adapt("connections").facts.patience
 
 
 def moves_of_a_walk(raft, steps):
@@ -103,7 +103,7 @@ def test_a_row_of_silent_timers_is_one_step_that_does_what_single_timers_do(monk
     steps = count_calls(monkeypatch, LiveNode, "take")
     in_rows, fewer = moves_of_a_walk(raft, 40), len(steps)
     steps.clear()
-    monkeypatch.setattr(ForwardStepper, "_has_own_timers", lambda *_: False)
+    monkeypatch.setattr(Stepper, "_has_own_timers", lambda *_: False)
 
     assert in_rows == moves_of_a_walk(raft, 40)
     assert 2 * fewer < len(steps)
@@ -135,14 +135,14 @@ def test_inference_on_saved_states_has_the_same_result(monkeypatch):
 def test_a_larger_cluster_counts_its_polls_on_a_live_node():
     stepper = adapt("connections").with_servers(4).stepper
 
-    count = stepper.timers_to_campaign
+    count = stepper.facts.timers_to_campaign
 
-    assert "_saved_elections" not in vars(stepper.original)
-    assert count == stepper._saved_elections[0][0]
+    assert "_saved_elections" not in vars(stepper.facts)
+    assert count == stepper.facts._saved_elections[0][0]
 
 
 def test_a_raft_with_many_polls_gets_no_exhaustive_search_beside_its_runs(monkeypatch):
-    polls = adapt("connections").stepper.timers_to_campaign
+    polls = adapt("connections").facts.timers_to_campaign
     monkeypatch.setattr("checker.raft.simulation.adapted.LEAST_TICKS", polls - 1)
 
     assert not AdapterGuide(adapt("connections")).has_exhaustive_part

@@ -7,11 +7,12 @@ import time
 from contextlib import suppress
 
 import pytest
+from attrs import evolve
 
 from checker import ObjectSystem, RaftAdapter
 from checker.raft.adapter import fault_free
+from checker.raft.adapter.facts import Facts
 from checker.raft.adapter.fault_free import FaultFreeRun, first_leader
-from checker.raft.adapter.ticks import election_timeout_s
 from checker.raft.adapter.timers import timers_ms
 from checker.raft.operations.scheduler import RunScheduler
 from checker.raft.simulation.adapted import AdapterGuide
@@ -216,7 +217,7 @@ def test_an_rpc_timeout_may_be_as_long_as_the_sleep_after_it():
     class Patient(TaskPerFollower):
         timeout_s = 0.2
 
-    assert adapt(Patient).stepper.rpc_timeout_ms == 200
+    assert adapt(Patient).facts.rpc_timeout_ms == 200
 
 
 class CallsInTurn(TaskPerFollower):
@@ -230,15 +231,15 @@ class CallsInTurn(TaskPerFollower):
             await asyncio.sleep(0.2)
 
 
-def probed(stepper):
-    return stepper.beats_in_turn, stepper.rpc_timeout_ms, election_timeout_s(stepper)
+def probed(facts):
+    return facts.beats_in_turn, facts.rpc_timeout_ms, facts.election_timeout_s
 
 
 @pytest.mark.parametrize("servers", [2, 3, 5])
 @pytest.mark.parametrize("program", [TaskPerFollower, ThreadPerFollower, PollsForEachFollower, CallsInTurn])
 def test_shared_probes_on_live_nodes_agree_with_those_on_saved_states(program, servers):
-    fast, slow = (adapt(program).with_servers(servers).stepper for _ in range(2))
-    slow.make_live = slow.with_three = None
+    fast, other = (adapt(program).with_servers(servers).facts for _ in range(2))
+    slow = Facts(evolve(other.stated, make_live=None), other.probed)
 
     assert probed(fast) == probed(slow)
     assert fast.beats_in_turn == (program is CallsInTurn and servers > 2)
@@ -252,5 +253,5 @@ def test_larger_clusters_run_no_probe_of_their_own(monkeypatch):
         lambda one, *given, live: sizes.append(len(one.names)) or real(one, *given, live),
     )
 
-    assert {raft.with_servers(size).stepper.rpc_timeout_ms for size in (5, 4, 3)} == {30}
+    assert {raft.with_servers(size).facts.rpc_timeout_ms for size in (5, 4, 3)} == {30}
     assert sizes == [3]
