@@ -61,6 +61,7 @@ class AdapterGuide(RaftGuide):
 
     turns = 15  # an implementation may count heartbeats to tell that an election timeout has passed
     shows_earlier_states = True
+    shrinker = "checker.raft.simulation.timed:TickShrinker"
 
     def __init__(self, raft: RaftAdapter) -> None:
         super().__init__(raft)
