@@ -8,6 +8,8 @@ from __future__ import annotations
 import re
 from typing import Final, NamedTuple
 
+from checker.errors import UsageError
+
 ELAPSE_PREFIX, SEED_PREFIX = "elapse ", "random seed "
 ENVIRONMENT_EVENT: Final = re.compile(r"elapse [0-9]{1,12}ms|random seed [0-9]{1,20}")
 EXACT_CLOCK: Final = "elapse 0ms"
@@ -46,3 +48,12 @@ def without_clock(state: object) -> object:
     """Return a value that is equal for the states of a node that differ only in the current time."""
     method = getattr(type(state), "_without_clock", None)
     return state if method is None else method(state)
+
+
+def milliseconds_of(argument: str, seconds: object, meaning: str) -> int | None:
+    """Return the *seconds* of a user's *argument* in milliseconds. Raise UsageError, which names their *meaning*."""
+    if seconds is None:
+        return None
+    if isinstance(seconds, bool) or not isinstance(seconds, int | float) or not 0.001 <= seconds <= 86_400:
+        raise UsageError(f"{argument} is {seconds!r}; write the seconds {meaning}, from 0.001 to 86400")
+    return round(1000 * seconds)

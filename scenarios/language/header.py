@@ -13,7 +13,7 @@ from scenarios.language.diagnostics import Diagnostic, Severity, did_you_mean, s
 from scenarios.language.formats import NEWEST_FORMAT
 from scenarios.language.hints import suggest_word
 from scenarios.language.layout import HEADER_LINE, SourceLine, variables
-from scenarios.language.loaded import Binding, Header, KnownBug
+from scenarios.language.loaded import WITHOUT_INFERENCE, Binding, Header, KnownBug
 from scenarios.language.parameters import BadExpression, HeaderText, evaluate
 from scenarios.language.reader import LineContext
 from scenarios.language.text import name_in_line, split_at, unquoted
@@ -248,7 +248,7 @@ def property_name(reference: str) -> str:
 
 def _read_system(header: HeaderText, _context: _Context) -> dict[str, Any]:
     word = header.value
-    if word not in (*NAMED_SYSTEMS, STANDARD_SYSTEM) and not _REFERENCE.fullmatch(word):
+    if word not in (*NAMED_SYSTEMS, STANDARD_SYSTEM) and not _REFERENCE.fullmatch(word.removesuffix(WITHOUT_INFERENCE)):
         header.error(f"`{word}` is not the path of a system", "write: FILE.py:NAME, or package.module:NAME")
         return {}
     return {"system": word}

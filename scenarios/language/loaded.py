@@ -18,6 +18,9 @@ from scenarios.language.vocabulary import Vocabulary
 Binding = tuple[tuple[str, str], ...]
 
 
+WITHOUT_INFERENCE = ".without_inference"  # after the name of an adapter, it selects that attribute
+
+
 class UnmetRequirement(str):
     """The reason to skip a file whose `requires:` a system does not meet. Summaries group skips by the `features`."""
 

@@ -21,6 +21,7 @@ from attrs import frozen
 
 from checker.errors import did_you_mean
 from checker.own_code import top_level
+from scenarios.language.loaded import WITHOUT_INFERENCE
 from scenarios.language.project import relative_if_inside
 from scenarios.runner.errors import SetupError
 
@@ -75,6 +76,7 @@ def check_reference(
 
     *parameters* returns why the parameters of a function do not fit, or None.
     """
+    reference = reference.removesuffix(WITHOUT_INFERENCE)
     file, _, name = reference.rpartition(":")
     if Path(file).is_absolute() and file.endswith(".py"):
         module, place = Path(file).name, cast(Place | None, Place(Path(file)))

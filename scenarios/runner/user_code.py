@@ -19,6 +19,7 @@ import signal
 import sys
 from collections.abc import Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
+from operator import attrgetter
 from pathlib import Path
 from typing import Any
 
@@ -33,6 +34,7 @@ from checker.model.system import ActorId, System
 from checker.probe_cache import DATA_FILES, PROBE_CACHE
 from checker.traces.pytest_file import ImportableName
 from raftframe.name_clashes import explain_name_clash
+from scenarios.language.loaded import WITHOUT_INFERENCE
 from scenarios.runner.importing import Folders
 
 
@@ -47,10 +49,12 @@ def load_name(reference: str, expected: str) -> Any:  # a user's object of any k
     with _keeping_signal_handlers(), ACTIVITY.task("importing your module"):
         file, _ = file_and_name(reference)
         module = _load_file(file) if file else _load_module(module_path, expected)
-    if not hasattr(module, name):
+    if not hasattr(module, variable := name.removesuffix(WITHOUT_INFERENCE)):
         names = [key for key in vars(module) if not key.startswith("_")]
-        raise UsageError(f"{module_path} has no {name!r}; {did_you_mean(name, names)}")
-    return getattr(module, name)
+        raise UsageError(f"{module_path} has no {variable!r}; {did_you_mean(variable, names)}")
+    if variable != name and not hasattr(type(getattr(module, variable)), WITHOUT_INFERENCE[1:]):
+        raise UsageError(f"{variable} has no {WITHOUT_INFERENCE[1:]}; leave that out")
+    return attrgetter(name)(module)
 
 
 def load_system_name(reference: str, expected: str = "a system") -> Any:
@@ -198,7 +202,7 @@ def located(reference: str, scenario: str | Path) -> str:
 
 def reported_name(reference: str, settings: Iterable[tuple[str, str]] = ()) -> str:
     """Return *reference* as a verdict shows it: a file below the current folder is relative to that folder."""
-    file, name = file_and_name(reference)
+    file, name = file_and_name(reference := reference.removesuffix(WITHOUT_INFERENCE))
     if file and file.is_relative_to(Path.cwd()):
         reference = f"{file.relative_to(Path.cwd()).as_posix()}:{name}"
     chosen = ", ".join(map("=".join, settings))

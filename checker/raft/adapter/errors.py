@@ -13,6 +13,10 @@ class AdapterError(CannotCheckError):
     """
 
 
+class UnreadMessagesError(AdapterError):
+    """The inference does not recognise the messages of an election and a command."""
+
+
 class ImpossibleValueError(AdapterError):
     """A server shows a value that no Raft has, such as a negative index. `fact` says which, and blames nobody.
 

@@ -17,11 +17,13 @@ from typing import Any, Final, cast
 from attrs import frozen
 
 from checker.errors import CheckerError
+from checker.model.describing.source_lines import PythonLine, checked_frames
 from checker.model.forward import FORWARD
-from checker.model.introspection import module_of_frame
+from checker.model.introspection import frames_from, module_of_frame
 from checker.model.preemption import PREEMPTION
 from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, Event, Local, State, Step, Steps
+from checker.objects.ground.redirects import RUNNING
 from checker.objects.ground.sources import source_named
 from checker.objects.runtimes.base import TIMER
 from checker.objects.steps.opening import events_by_actor
@@ -106,6 +108,15 @@ async def _await_or_refuse(node: Node, request: Coroutine[Any, Any, Any], refuse
         raise
 
 
+def blocked_request(_program: object) -> str:
+    """Return the line at which a thread of the running node waits within a client's request, or an empty string."""
+    for thread in getattr(RUNNING.node.memory.runtime, "threads", ()):
+        if any(frame.f_code is _run_or_refuse.__code__ for frame in frames_from(thread.stack.gr_frame)):
+            for frame in checked_frames(thread.stack.gr_frame):
+                return f"{PythonLine.of(frame).place} in {frame.f_code.co_name}"
+    return ""
+
+
 def _blame_adapter(node: Node, error: Exception) -> None:
     """Raise AdapterError if *node* runs a program, and *error* has passed through none of its code.
 
@@ -125,12 +136,17 @@ def may_read_clock(system: ObjectSystem) -> bool:
     return any(map(_CLOCKS.fullmatch, system.runner.control.names))
 
 
-def tick_wrappers(stepper: Stepper) -> dict[str, Wrapper]:
+def tick_wrappers(stepper: Stepper, period_s: float | None) -> dict[str, Wrapper]:
     """Return wrappers that advance the clock before each timer event, or none if the servers do without.
 
     A simulated clock moves only during a sleep, so a `tick` that compares it with a deadline would never act.
+    The length of a tick is measured, unless the user has stated its *period_s*.
     """
     kinds = {stepper.events["timeout"], stepper.events["heartbeat"]} - {TIMER}
+    if period_s is not None:
+        if len(kinds) != 1:
+            raise AdapterError("tick_period_s needs one event that drives all timers; write events={'tick': ...}")
+        return dict.fromkeys(kinds, partial(_tick, period_s))
     with suppress(Exception), FORWARD, PREEMPTION.only_if(False):  # validation will show it
         if kinds and (works := _test_of_ticks(stepper)) is not None:
             return dict.fromkeys(kinds, partial(_tick, next(filter(works, TICK_LENGTHS_S))))

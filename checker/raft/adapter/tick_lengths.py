@@ -33,7 +33,8 @@ def election_ticks(raft: RaftAdapter) -> int:
 
     It is the longest time that a follower of a first leader waits after a heartbeat until it campaigns.
     """
-
+    if raft.trial.election_ticks:
+        return raft.trial.election_ticks
     plain = raft.without_settings(OUTSIDERS, "seed", *DEADLINE_SETTINGS).with_servers(3)
     if plain not in _TICKS:
         _TICKS[plain] = plain.probed("election_ticks", lambda: _measure_election_ticks(plain))

@@ -78,6 +78,7 @@ class TrialResult:
     has_lease: the leader has answered a read without asking anybody.
     doubts: what has gone wrong with a feature, by its name. The adapter or the Raft may be the cause.
     is_whole: the run has reached its end. *error* is the mistake of the adapter that has ended it, if any.
+    election_ticks: the events `elapse` before the first campaign, if only the clock has driven the run.
     """
 
     worked: frozenset[str]
@@ -92,6 +93,7 @@ class TrialResult:
     is_whole: bool
     error: AdapterError | None
     working_timers: frozenset[tuple[str, str]] = frozenset()
+    election_ticks: int = 0
 
 
 def run_trial(
@@ -102,10 +104,10 @@ def run_trial(
         with suppress(Exception, SystemExit, StaleState):  # the second run meets it again
             if (nodes := live(stepper.facts.original)) is not None:
                 with closing(nodes):
-                    result = _Trial(stepper, features, nodes).result()
+                    result = Trial(stepper, features, nodes).result()
                 if result.is_whole and not result.doubts:
                     return result
-        return _Trial(stepper, features, tries_every_timer=True).result()
+        return Trial(stepper, features, tries_every_timer=True).result()
 
 
 def _show_progress(text: str) -> None:
@@ -128,7 +130,7 @@ class TrialError(AdapterError):
     what = ""
 
 
-class _Trial(FaultFreeRun):
+class Trial(FaultFreeRun):
     """The checks, and what they have seen. `sent` has each message, with its sender before and after the step."""
 
     def __init__(
@@ -159,6 +161,7 @@ class _Trial(FaultFreeRun):
         self.has_elected = self.was_joint = self.sticks = self.sticks_after_start = False
         self.greetings: frozenset[str] = frozenset()
         self.has_lease = self.forgets = False
+        self.reads_messages = len(self.names) > 1
         self.has_read_all = False  # from then on, only the Raft can be wrong
 
     # --- the run ------------------------------------------------------------------------------------------------------
@@ -196,7 +199,7 @@ class _Trial(FaultFreeRun):
         yield "start", self.check_start
         yield "election", self.check_election
         yield "commands", self.check_commands
-        if len(self.names) > 1:
+        if self.reads_messages:
             yield "messages", self.check_messages
         if "reads" in self.features:
             yield "reads", partial(self.try_feature, "reads", self.check_reads)
@@ -369,13 +372,13 @@ class _Trial(FaultFreeRun):
             f"s1 became leader without increasing its term: it had {term} before its election, and has "
             f"{self.first.term}; check `term`",
         )
-        for kind in (REQUEST_VOTE, VOTE) if len(self.names) > 1 else ():
+        for kind in (REQUEST_VOTE, VOTE) if self.reads_messages else ():
             self.expect(
                 kind in self.types,
                 f"s1 was elected without a {kind}; {_MUST_GIVE} that `type`, not {_listed(self.types)}",
             )
         self.expect(
-            PRE_VOTE in self.types or "prevote" not in self.features or len(self.names) == 1,
+            PRE_VOTE in self.types or "prevote" not in self.features or not self.reads_messages,
             f"features has 'prevote', but s1 was elected without a message of the type {PRE_VOTE}",
         )
         votes = {self.view(name).vote for name in self.names}
@@ -645,7 +648,7 @@ class _Trial(FaultFreeRun):
 # --- probes -----------------------------------------------------------------------------------------------------------
 
 
-class _DiskProbe(_Trial):
+class _DiskProbe(Trial):
     has_written = False
 
     def _on_disk(self, name: str, server: AdaptedServer) -> object:
@@ -660,7 +663,7 @@ class _DiskProbe(_Trial):
         return has_worked
 
 
-class _ElectionProbe(_Trial):
+class _ElectionProbe(Trial):
     """Delivers what the verb `elect s1` does."""
 
     def deliver(self, packet: Packet) -> bool:
@@ -668,10 +671,10 @@ class _ElectionProbe(_Trial):
         return is_wanted and 0 in packet.link and super().deliver(packet)
 
 
-def _probe(*, on_error: bool, kind: type[_Trial] = _Trial) -> Callable[[Callable[[_Trial], bool]], Probe]:
+def _probe(*, on_error: bool, kind: type[Trial] = Trial) -> Callable[[Callable[[Trial], bool]], Probe]:
     """Give a probe a new cluster, on live nodes if they can tell. A scenario or a run will show an error."""
 
-    def decorate(ask: Callable[[_Trial], bool]) -> Probe:
+    def decorate(ask: Callable[[Trial], bool]) -> Probe:
         @wraps(ask)
         def probe(stepper: Stepper) -> bool:
             with suppress(Exception), FORWARD:
@@ -687,13 +690,13 @@ def _probe(*, on_error: bool, kind: type[_Trial] = _Trial) -> Callable[[Callable
 
 
 @_probe(on_error=False, kind=_ElectionProbe)
-def needs_greetings(cluster: _Trial) -> bool:
+def needs_greetings(cluster: Trial) -> bool:
     """Check whether nobody is elected until all servers have exchanged the messages of their start."""
     return not cluster.elects("s1", cluster.names[1:], voters_stand=False)
 
 
 @_probe(on_error=False)
-def grants_a_vote(cluster: _Trial) -> bool:
+def grants_a_vote(cluster: Trial) -> bool:
     """Check whether the messages of a first election are read well enough to show a granted vote."""
     with suppress(Exception):  # the votes before an error count
         cluster.settle()
@@ -702,14 +705,14 @@ def grants_a_vote(cluster: _Trial) -> bool:
 
 
 @_probe(on_error=False)
-def answers_at_once(cluster: _Trial) -> bool:
+def answers_at_once(cluster: Trial) -> bool:
     """Check whether a server answers a candidate in the step of its request, and not with a later timer."""
     cluster.take("s1", "timeout")
     return any(map(cluster.deliver, cluster.run.take_sent()[:1])) and bool(cluster.run.sent)
 
 
 @_probe(on_error=False)
-def votes_at_once(cluster: _Trial) -> bool:
+def votes_at_once(cluster: Trial) -> bool:
     """Check whether all servers vote without any time passing, both after their start and just after a heartbeat."""
     for candidate in cluster.names[:2]:
         for kind in ("timeout", "heartbeat"):
@@ -729,7 +732,7 @@ def writes_in_background(stepper: Stepper) -> bool:
 
 
 @_probe(on_error=True)
-def sends_snapshots(cluster: _Trial) -> bool:
+def sends_snapshots(cluster: Trial) -> bool:
     """Return False if a follower that has missed compacted entries gets them all the same, as entries."""
     late = cluster.names[-1]
     cluster.elect_first()
@@ -744,7 +747,7 @@ def sends_snapshots(cluster: _Trial) -> bool:
 
 
 @_probe(on_error=True)
-def awaits_responses(cluster: _Trial) -> bool:
+def awaits_responses(cluster: Trial) -> bool:
     """Return False if a leader only writes to connections that it keeps open. Then no call of it can fail."""
     cluster.elect_and_commit()
     cluster.take("s1", "heartbeat")
@@ -753,7 +756,7 @@ def awaits_responses(cluster: _Trial) -> bool:
 
 
 @_probe(on_error=True)
-def overlaps_commands(cluster: _Trial) -> bool:
+def overlaps_commands(cluster: Trial) -> bool:
     """Return False if a leader takes no command while it replicates another one."""
     cluster.elect_and_commit()
     return not cluster.take("s1", "command") or cluster.take("s1", "command")

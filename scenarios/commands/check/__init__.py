@@ -93,6 +93,7 @@ def _check(options: CheckOptions, form: OutputFormat, stop: Callable[[], bool]) 
         with search_progress(form.is_text) as so_far.show_progress, redirect_stdout(sys.stderr):
             with forced(0.0):
                 subject = context.with_resource(subject_of(options))
+                options = evolve(options, reference=subject.reference or options.reference)
                 if (sampled := instead_of_liveness(options, subject)) is not None:
                     options, subject = sampled, context.with_resource(subject_of(sampled))
             so_far.known = findings_for(baseline, subject.name)

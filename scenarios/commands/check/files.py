@@ -33,6 +33,7 @@ from scenarios.commands.check.known_findings import BaselineResult
 from scenarios.commands.check.subject import Subject
 from scenarios.commands.check.unreached import write_coverage
 from scenarios.commands.processes.signals import interrupted_at, keep_failure
+from scenarios.language.loaded import WITHOUT_INFERENCE
 from scenarios.runner.importing import folders_of
 from scenarios.runner.own_code import check_reference
 from scenarios.runner.user_code import importable_name, load_name
@@ -204,8 +205,12 @@ def _test(
 ) -> str:
     """Return the counterexample as a file for pytest."""
     assert options.reference is not None, "the built-in Raft has scenarios"
-    # Only a scenario has the recovery check, or ignores logged exceptions.
-    if failure.property == RECOVERS or NO_HANDLER_ERROR in options.ignore:
+    # Only a scenario has the recovery check, ignores logged exceptions, or names an attribute of an adapter.
+    if (
+        failure.property == RECOVERS
+        or NO_HANDLER_ERROR in options.ignore
+        or options.reference.endswith(WITHOUT_INFERENCE)
+    ):
         return render_scenario_test(subject.write(failure, path, origin), failure.property)
     system = importable_name(options.reference, "" if options.servers is None else f"servers={options.servers}")
     is_resized = system.arguments is None and abilities_of(subject.system).with_servers  # else a function has the size

@@ -25,6 +25,7 @@ from checker.model.temporal import TemporalProperty
 from checker.search.facts import Missed
 from checker.search.report import Counterexample
 from checker.simulation import RECOVERS
+from scenarios.commands.check.fallback import with_fallback
 from scenarios.commands.check.flags import CheckOptions, SearchKind, Source
 from scenarios.commands.common import deadline_pairs, pairs, print_warning, setting_pairs
 from scenarios.commands.loading import print_header_warnings
@@ -47,6 +48,7 @@ class Subject:
 
     system: System
     name: str  # in the verdict
+    reference: str | None = None  # of a user's system
     properties: Sequence[Property | TemporalProperty]
     network: str
     write: Callable[[Counterexample, Path, Mapping[str, str]], str]
@@ -69,7 +71,7 @@ def subject_of(options: CheckOptions) -> Iterator[Subject]:
         if options.start_file is not None:
             yield from _after_scenario(options, options.start_file)
         else:
-            yield (_built_in if options.source is Source.BUILT_IN else _own)(options)
+            yield _built_in(options) if options.source is Source.BUILT_IN else with_fallback(options, _own)
 
 
 def _without_ignored(options: CheckOptions, defaults: Sequence[Property]) -> list[Property]:
@@ -128,6 +130,7 @@ def _own(options: CheckOptions) -> Subject:
     return Subject(
         system=setup.system,
         name=reported_name(options.reference, setting_pairs(options.settings)),
+        reference=options.reference,
         pinned=pinned,
         unconfigured=system,
         properties=[*_without_ignored(options, setup.searched_properties), *own],

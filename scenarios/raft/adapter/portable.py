@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 from checker.errors import UsageError
 from checker.own_code import ROOT
 from checker.raft.habits import HABITS
-from scenarios.language.loaded import UnmetRequirement
+from scenarios.language.loaded import WITHOUT_INFERENCE, UnmetRequirement
 from scenarios.language.project import relative_if_inside, split_instance_id
 
 if TYPE_CHECKING:
@@ -98,6 +98,8 @@ def _check_adapter(reference: str) -> None:
             raise UsageError(
                 f"{reference} is not a RaftAdapter, which the conformance suite needs; see `raftframe help your_raft`"
             )
+        if reference.endswith(WITHOUT_INFERENCE):
+            raise UsageError(f"the conformance suite needs the inference; leave {WITHOUT_INFERENCE} out")
         adapter.validate()
 
 

@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple, cast
 from attrs import evolve
 
 from checker.errors import UsageError
-from checker.raft.adapter.errors import AdapterError
+from checker.raft.adapter.errors import AdapterError, UnreadMessagesError
 from checker.raft.adapter.inference.guesses import Guess
 from checker.raft.adapter.inference.source import AdapterSource
 from checker.raft.adapter.inference.values import hinted_path
@@ -37,17 +37,21 @@ class Inferred(NamedTuple):
     reasons: Sequence[str]
 
 
-def infer(stated: Conventions, size: int | None, *, is_strict: bool, is_guarded: bool) -> Inferred:
+def infer(
+    stated: Conventions, size: int | None, *, is_strict: bool, is_guarded: bool, by_clock: Callable[..., Any] | None
+) -> Inferred:
     """Return what *stated* leaves open. Raise AdapterError.
 
     *size* is the only size of the cluster, or None if it has any.
     Unless it *is_strict*, the servers need only start. If it *is_guarded*, a follower must refuse a command.
+    *by_clock* makes servers that only the clock drives. Their messages need no meaning.
     """
     from checker.raft.adapter.inference.drafter import Drafter  # slow to import, and needless if the result is cached
 
     source = _source_of(stated)
     source.size, source.size_reason = size or LEAST_SERVERS, "" if size is None else "the adapter's size"
     drafter = Drafter(source, lambda _: None, infers=True)
+    drafter.make_cluster = by_clock or drafter.make_cluster
     try:
         drafter.watch()
     except AdapterError:
@@ -55,8 +59,8 @@ def infer(stated: Conventions, size: int | None, *, is_strict: bool, is_guarded:
     except UsageError as error:
         if is_strict or not drafter.has_started:
             raise AdapterError("\n  ".join([str(error), *source.messages.described_samples()])) from error
-    if is_strict and source.messages.missing:
-        raise AdapterError("\n".join([*source.messages.notes, _UNREAD]))
+    if is_strict and source.messages.missing and not by_clock:
+        raise UnreadMessagesError("\n".join([*source.messages.notes, _UNREAD]))
     if is_strict and is_guarded and drafter.missing_guard:
         raise AdapterError(f"{drafter.missing_guard}. {_UNGUARDED}")
     fields = {name: guess for name, guess in source.fields.items() if guess.code and hinted_path(name) in guess.place}

@@ -52,7 +52,7 @@ from checker.raft.adapter.inference.messages import sample_of
 from checker.raft.adapter.inference.source import NO_COMMAND, AdapterSource
 from checker.raft.adapter.inference.values import Values, hinted_path, literal, values_of
 from checker.raft.adapter.inference.watching import MOST_TICKS, UnknownServers
-from checker.raft.adapter.ordinary import is_refusal, refusal_wrappers
+from checker.raft.adapter.ordinary import blocked_request, is_refusal, refusal_wrappers
 from checker.raft.adapter.programs import LEAST_SERVERS, RaftProgram
 from checker.raft.adapter.spellings import plain_name
 from checker.raft.view import APPEND, REQUEST_VOTE
@@ -61,6 +61,7 @@ START_CPU_S: Final = 6.0  # for starting servers in which no role and no term is
 BLIND_CPU_S: Final = 3.0  # for an election in which no role and no message is recognised
 CALLS_CPU_S: Final = 6.0  # since the start; no further call is tried then, so that the draft appears within ten seconds
 COMMAND_CPU_S: Final = 1.5  # for each of the two commands of a tried call, so that the last trial ends in time too
+BLOCKED_CPU_S: Final = 3.0  # for a command whose call has not returned; threads may pile up behind its lock
 _MOST_CALLS: Final = 12  # that are tried
 _MOST_CANDIDATES: Final = 6  # that are printed
 _NUMBERS: Final = (7309, 7411)  # of guessed commands; no index, term or usual port has these digits
@@ -126,6 +127,7 @@ class Drafter:
         self.timeout = self.heartbeat = TIMER  # the system's names for these events
         self.command, self.missing_guard = "command", ""
         self.commits_alone = self.has_started = False
+        self.make_cluster: Callable[..., UnknownServers] = UnknownServers
         self._has_seen_raft, self._is_overdue = bool(source.hint("server")), False
         self._latest: ObjectSystem | None = None  # even if it has not started, it knows the files that it missed
         self._live: LiveNodes | None = None  # only a draft tries calls, and so has to fork
@@ -332,7 +334,7 @@ class Drafter:
         self._find_timers(system)
         read = partial(values_of, hint=source.hint("server"))
         self._live = self._live if is_retry or not self.infers else system.live()
-        cluster = UnknownServers(system, partial(read, walks=not self.infers), self._live)
+        cluster = self.make_cluster(system, partial(read, walks=not self.infers), self._live)
         start = [cluster.read(place, read) for place in range(len(system.actors))]  # with the names of the servers
         if self.infers:
             _check_fields(cluster.read(0, source.namespace["server"]))
@@ -436,11 +438,17 @@ class Drafter:
             return any("commit" in path.lower() and now[path] != before.get(path) for path in now)
 
         def is_late() -> bool:
-            return time.process_time() > end_s
+            return time.process_time() > begin_s + COMMAND_CPU_S
+
+        def is_hopeless() -> bool:
+            is_slow = time.process_time() > begin_s + BLOCKED_CPU_S
+            if is_slow and not has_committed() and (place := cluster.read(0, blocked_request)):
+                raise UsageError(f"s1 commits no command, and the call of command= is still blocked at {place}")
+            return gives_up()
 
         for number in numbers:
-            before, end_s = cluster.history[-1], time.process_time() + COMMAND_CPU_S
-            cluster.gives_up = gives_up if kind == "command" else is_late
+            before, begin_s = cluster.history[-1], time.process_time()
+            cluster.gives_up = is_hopeless if kind == "command" else is_late
             cluster.take(cluster.first, Local(kind, number))
             if not self._run_until(cluster, self.heartbeat, has_appended, 1):
                 break

@@ -192,15 +192,21 @@ class UnknownServers:
                 return True
             if rounds == 0 or self.gives_up():
                 break
-            shift_s = 0.0 if kind == TIMER else min(1.0, 0.002 * 1.1**number)
-            if shift_s and self._has_clock:
-                self.take(self.first, TimedEvent("", shift_s=shift_s))
-            before = self._state(self.first)
-            if self.take(self.first, Local(kind)):
+            known = len(self.messages)
+            has_changed = self.pass_time(self.first, kind, number)
+            if len(self.messages) > known:
                 rounds -= 1
-            elif self._state(self.first) is before and not self._has_clock:
+            elif not has_changed and not self._has_clock:
                 return holds()  # it would never change
         return False
+
+    def pass_time(self, actor: ActorId, kind: str, number: int) -> bool:
+        """Take the timer event *kind* with this *number* at *actor*, and check whether its state has changed."""
+        if kind != TIMER and self._has_clock:
+            self.take(actor, TimedEvent("", shift_s=min(1.0, 0.002 * 1.1**number)))
+        before = self._state(actor)
+        self.take(actor, Local(kind))
+        return self._state(actor) is not before
 
 
 def _contents(messages: Iterable[Any]) -> list[Any]:

@@ -1,0 +1,295 @@
+"""Searches a command line whose inference has failed, with nothing but its fields and its clock.
+
+No message is read, and no event looks for the timer of an election or a heartbeat. So the smoke test, the runs and the
+recovery check only let time pass. A wrong field would still blame a correct Raft, so the smoke test stays a condition.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import closing
+from functools import cached_property, partial
+from random import Random
+from typing import Any, Final, cast
+
+from attrs import evolve
+
+from checker.model.caveats import join_caveats
+from checker.model.forward import FORWARD
+from checker.model.live import LiveNodes
+from checker.model.state_space import StateSpace
+from checker.model.system import ActorId, EventKind, Local
+from checker.objects.runtimes.base import TIMER
+from checker.objects.steps.timed_event import TimedEvent
+from checker.raft.adapter import AdapterError, RaftAdapter
+from checker.raft.adapter.clock import ServerClock
+from checker.raft.adapter.facts import Facts
+from checker.raft.adapter.inference.values import hinted_path
+from checker.raft.adapter.inference.watching import UnknownServers
+from checker.raft.adapter.programs import Conventions
+from checker.raft.adapter.rules import RULES
+from checker.raft.adapter.steps import Stepper
+from checker.raft.adapter.system import _variant_of
+from checker.raft.adapter.tick_lengths import election_ticks
+from checker.raft.adapter.timers import MOST_TICKS
+from checker.raft.adapter.trial import Trial, TrialResult
+from checker.raft.features import ELAPSE
+from checker.raft.operations.scheduler import RunScheduler
+from checker.raft.simulation.adapted import AdapterGuide
+from checker.raft.simulation.leader_terms import freshness
+from checker.raft.simulation.recovery import COMMAND, LEADERLESS, LOGS
+from checker.raft.simulation.timed import TimedRaftStrategy
+from checker.raft.view import FOLLOWER, LEADER
+from checker.runs.run import Found, Run
+from checker.simulation.guide import Inconclusive, Stuck
+from checker.simulation.portfolio import TIMED, Recipe, RunPortfolio
+from checker.simulation.recovery import Demand, FaultEnding, NotRecovered, Recovery
+from checker.simulation.variants import Variation
+
+TICKS_PER_TIMEOUT: Final = 16
+SHORTEST_TIMEOUT_S, LONGEST_TIMEOUT_S = 0.1, 60
+CALM_TIMEOUTS, HASTY_TIMEOUTS = 60, 12  # after the faults, until a cluster is stuck
+MOST_MOVES: Final = 20_000  # of one recovery check, whose messages never cease
+_NEED_MESSAGES: Final = {*RULES, "one_vote_per_term", "promises_kept"} - {"one_vote", "applying"}
+_ATTRIBUTE: Final = "without_inference"
+
+
+class UninferredRaft(RaftAdapter):
+    """The attribute `without_inference` of the adapter `whole`. `unlearnt` tells a report why it is used."""
+
+    GUIDE = f"{__name__}:ClockGuide"
+    whole: RaftAdapter
+    unlearnt = "without_inference reads only the fields of server="
+    timeout_s = 0.0  # until the first campaign
+    _probe_cache = None  # a cached inference would lack that time
+
+    def _infer(self, by_clock: Callable[..., Any] | None = None) -> Conventions:
+        return super()._infer(partial(_ClockedServers, self))._replace(message=lambda _: None)
+
+    @cached_property
+    def facts(self) -> Facts:
+        """The facts, without the probes for greetings."""
+        return self._unpinned.facts if self._is_pinned else Facts(self._stated_raft(), self.probed)
+
+    @cached_property
+    def local_kinds(self) -> tuple[EventKind, ...]:
+        """The events of any adapter. No run takes a timeout or a heartbeat, so no report misses them."""
+        kinds = super().local_kinds
+        return tuple(
+            evolve(kind, is_expected=False) if kind.name in ("timeout", "heartbeat") else kind for kind in kinds
+        )
+
+    def _clock(self, length_s: Callable[[], float]) -> ServerClock | None:
+        return super()._clock(cast(UninferredRaft, self._original).tick_s)
+
+    def tick_s(self) -> float:
+        """Return the length of an `elapse`. It is short, since it must end before the unknown timeout of an RPC."""
+        return max(0.001, round(self.timeout_s / TICKS_PER_TIMEOUT, 6))
+
+    def _other_meanings(self) -> Mapping[str, str]:
+        return {}
+
+    @property
+    def _unchecked(self) -> set[str]:
+        return super()._unchecked | _NEED_MESSAGES
+
+    def _run_trial(self) -> TrialResult:
+        with FORWARD, closing(cast(LiveNodes, self.live(self.facts.original))) as nodes:
+            return _ClockTrial(self.stepper, self.features, nodes).result()
+
+    def not_explored(self) -> str | None:
+        """Also say what was not learnt, and what that costs."""
+        cost = "only the clock drove these runs: no core, no scenario, and no rule that reads messages"
+        return join_caveats([f"{cost}. {cast(UninferredRaft, self._original).unlearnt}", super().not_explored()])
+
+    def name_in_reports(self) -> str:
+        """Return the name of the whole adapter."""
+        return self.whole.name_in_reports()
+
+    def __reduce__(self) -> Any:
+        if self._with_faults is not None:
+            return super().__reduce__()
+        if self._original is self:
+            return without_inference, (self.whole,)
+        return _variant_of, (self._original, self._servers, self.chosen_settings, self._is_pinned)
+
+
+def without_inference(raft: RaftAdapter) -> RaftAdapter:
+    """Return that attribute of *raft*. Raise AdapterError unless it has a command line."""
+    whole = raft._original
+    if not whole._is_program:
+        raise AdapterError(f"only an adapter with a command line has {_ATTRIBUTE}; leave it out")
+    if _ATTRIBUTE not in whole._opted_out:
+        other = whole._new_original(_ATTRIBUTE)
+        other.__class__, other._declared = UninferredRaft, whole._declared | {"clock"}
+        cast(UninferredRaft, other).whole = whole
+    return whole._opted_out[_ATTRIBUTE]._variant(raft._servers, raft.chosen_settings, pins=raft._is_pinned)
+
+
+class _ClockedServers(UnknownServers):
+    """The servers of the inference. The others run at half the speed of the first one, so that it wins."""
+
+    def __init__(self, raft: UninferredRaft, *arguments: Any) -> None:
+        super().__init__(*arguments)
+        self._raft, raft.timeout_s, self._may_poll = raft, 0.0, False
+
+    def pass_time(self, actor: ActorId, kind: str, number: int) -> bool:
+        raft, term = self._raft, hinted_path("term")
+        if self.history[-1].get(term) == self.history[0].get(term):  # until then, each tick is longer than the last
+            raft.timeout_s = min(LONGEST_TIMEOUT_S, raft.timeout_s + raft.tick_s())
+        for place, other in enumerate(self.system.actors if number % 2 else [actor]):
+            self._elapse(place, raft.tick_s()) if kind == TIMER else super().pass_time(other, kind, number)
+        return True
+
+    def _elapse(self, place: int, left_s: float) -> None:
+        for _ in range(MOST_TICKS):
+            has_fired = self._run.fire_event(place, TimedEvent(TIMER, shift_s=left_s, due_within_s=left_s))
+            if not has_fired or (taken_s := self._run.outputs[-1]) is None:
+                return
+            left_s = max(0.0, round(left_s - cast(float, taken_s), 6))
+
+
+class _ClockTrial(Trial):
+    """The smoke test, in which time passes in place of each timeout and heartbeat."""
+
+    def __init__(self, stepper: Stepper, features: frozenset[str], live: LiveNodes) -> None:
+        super().__init__(stepper, features, live)
+        self.background, self.reads_messages, self._election_ticks = stepper.untimed_kinds, False, 0
+
+    def result(self) -> TrialResult:
+        return evolve(super().result(), election_ticks=self._election_ticks)
+
+    def try_failover(self) -> None:
+        """Time a follower's timeout too. That of a new server may be much shorter, and no measure for recovery."""
+        self.has_read_all, self.isolated, term = True, "s1", self.first.term
+        for ticks in range(1, MOST_TICKS):
+            self._tick(self.names[1:])
+            if any((view.role, view.term) != (FOLLOWER, term) for view in map(self.view, self.names[1:])):
+                self._election_ticks = max(self._election_ticks, ticks)
+                return
+        length_s = cast(ServerClock, self.stepper.clock).length_s
+        is_a_bug = length_s is None or length_s() >= SHORTEST_TIMEOUT_S / TICKS_PER_TIMEOUT  # a run will show it
+        self.expect(is_a_bug, "s1 campaigns at once, so the length of an election timeout is unknown")
+
+    def finish_election(self) -> None:
+        """Do nothing, since the timeout includes the election."""
+
+    def take(self, name: str, kind: str) -> bool:
+        if kind == "heartbeat":
+            for _ in range(self._election_ticks):
+                self._tick(self.names)
+        elif kind == "timeout":
+            term = self.first.term
+            for number in range(MOST_TICKS):
+                if self.first.role == LEADER:
+                    break
+                self._election_ticks += (self.first.role, self.first.term) == (FOLLOWER, term)
+                self._tick(self.names if number % 2 else [name])  # the voters are slower, so that it wins
+        return kind in ("heartbeat", "timeout") or super().take(name, kind)
+
+    def _tick(self, names: Sequence[str]) -> None:
+        try:
+            for name in names:
+                self.run.fire_event(self.names.index(name), Local(ELAPSE))
+        except Found as found:
+            raise self._error_behind(found) from None
+        self.settle()
+
+
+class ClockPortfolio(RunPortfolio):
+    """Gives every run to the strategy that only the clock drives."""
+
+    def next(self, number: int, *, is_audited: bool, needs_recovery: bool = False) -> Recipe:
+        """Return the recipe of run *number*."""
+        random = Random(f"{self.seed} {number}")
+        variation = Variation() if number == 0 or is_audited else self.recent_or(self.choices.draw(random), random)
+        return Recipe(TIMED, variation, TimedRaftStrategy)
+
+
+class ClockGuide(AdapterGuide):
+    """The guide of an `UninferredRaft`."""
+
+    portfolio = f"{__name__}:ClockPortfolio"
+
+    def draw_ending(self, random: Random, *, is_last: bool) -> FaultEnding:
+        """Return an ending in which all faults end."""
+        return super().draw_ending(random, is_last=is_last)._replace(gone=None, keeps_faults=False)
+
+    def recovery_problem(self, run: Run, ending: Any, *, is_hasty: bool = False) -> Stuck | None:
+        """Demand that all members commit a new entry."""
+        if not self._raft.trial.is_whole:  # it has not timed the election timeout
+            raise Inconclusive
+        timeouts = HASTY_TIMEOUTS if is_hasty else CALM_TIMEOUTS
+        return _ClockRecovery(self, run, ending, timeouts, election_ticks(self._raft)).problem()
+
+    def timed(self, ending: Any, number: int) -> Any:
+        """Return None, since the experiments read messages."""
+
+    def unchecked(self, space: StateSpace) -> Mapping[str, str]:
+        """Return the parts of the recovery check that are off."""
+        return dict.fromkeys(("time", "every demand of recovery but a commit"), "it needs the inference")
+
+
+class _ClockRecovery(Recovery):
+    """Lets so many election *timeouts* of *ticks* pass. In each, the leader gets a command."""
+
+    def __init__(self, guide: ClockGuide, run: Run, ending: FaultEnding, timeouts: int, ticks: int) -> None:
+        super().__init__(run, ending)
+        self._guide, self._timeouts, self._ticks = guide, timeouts, ticks
+
+    def conditions(self) -> Sequence[Demand]:
+        return (self._commit,)
+
+    def probes(self) -> Sequence[Demand]:
+        return ()
+
+    def restart(self, node: int) -> None:
+        state = self._run.states[node]
+        if not self._guide.view(state).is_up or self._guide.has_exited(state):
+            self._run.fire(node, "restart")
+
+    def _commit(self) -> None:
+        run, guide, first = self._run, self._guide, len(self._run.moves)
+        views = [*map(guide.view, run.states)]
+        gone = [at for at in self._servers if not views[at].is_up or guide.has_exited(run.states[at])]
+        if not guide.can_do_without(run.states, gone):
+            raise Inconclusive
+        scheduler, goal = RunScheduler(run, guide.background, gone), 1 + max(view.commit for view in views)
+        shortest_logs = []
+        for number in range(self._timeouts * self._ticks):
+            views, (timeout, tick) = [*map(guide.view, run.states)], divmod(number, self._ticks)
+            waiting = [at for at in scheduler.servers if views[at].commit < goal]
+            leaders = [at for at in scheduler.servers if views[at].role == LEADER]
+            if not waiting:
+                return
+            if len(run.moves) > first + MOST_MOVES:
+                raise Inconclusive
+            if not tick:
+                shortest_logs.append(min((views[at].commit, views[at].log.last_index) for at in waiting))
+                scheduler.give_up_calls()
+            for leader in leaders if tick == 1 else ():
+                run.fire(leader, "command")
+            # Equal timeouts could split the vote for ever. So the servers that can win take turns at being faster.
+            turn = max(scheduler.servers, key=lambda at: (freshness(views[at]), (at + timeout // 3) % len(views)))
+            for server in scheduler.servers if leaders or number % 2 else [turn]:
+                run.fire(server, ELAPSE)
+            scheduler.settle()
+        self._judge(waiting, leaders, first, is_doubtful=bool(gone) or _catches_up(shortest_logs, goal))
+
+    def _judge(self, waiting: Sequence[int], leaders: Sequence[int], end: int, *, is_doubtful: bool) -> None:
+        """Raise NotRecovered. Without the messages, nothing tells whom a missing or a removed server holds up."""
+        if is_doubtful or not self._guide.knows_voters(self._run):
+            raise Inconclusive
+        names = [self._guide.reader.names[at] for at in waiting]
+        demand, text = LOGS, f"{names[0]} never commits a new entry, although others do"
+        if len(waiting) == len(self._servers):
+            demand, text = (COMMAND, "no new command is committed") if leaders else (LEADERLESS, "no leader is elected")
+        reason = f"even after message loss has stopped, {text}"
+        about = {"demand": demand, "waiting": " ".join(names)}
+        raise NotRecovered(lambda: Stuck(demand, reason, (end, end), about, is_endless=False))
+
+
+def _catches_up(progress: Sequence[tuple[int, int]], goal: int) -> bool:
+    """Check whether the last server has come nearer to *goal* in the later half of its *progress*."""
+    earlier, last = ((commit, min(goal, index)) for commit, index in (progress[len(progress) // 2], progress[-1]))
+    return last > earlier

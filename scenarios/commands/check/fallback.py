@@ -1,0 +1,80 @@
+"""Lets the random simulation of a command line go on if its inference fails, or takes too long."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Final, TypeVar
+
+from attrs import evolve
+
+from checker.engine.search_clock import REAL_CLOCK, SearchClock
+from checker.errors import UsageError
+from checker.model.live import TimeIsUp
+from checker.objects.ground.redirects import original
+from checker.simulation.alarm import Alarm
+from scenarios.commands.check.flags import CheckOptions, SearchKind
+from scenarios.commands.common import pairs
+from scenarios.language.loaded import WITHOUT_INFERENCE
+from scenarios.runner.user_code import load_name
+
+T = TypeVar("T")
+
+LEAST_CPU_S: Final = 10.0  # for the inference and the smoke test
+SHARE: Final = 1 / 3  # of a longer time limit
+FALLBACK_FACTOR: Final = 3  # the start without inference may take so much longer, since nothing comes after it
+_UNREAD: Final = "The types of the messages were not learnt; decode= or message= supplies them"
+_FAILED: Final = "The timers or the messages were not learnt (see `run portable`); events= or message= supplies them"
+_SLOW: Final = "The timers were not learnt in {:g} CPU seconds; a longer --limit time allows more"
+
+
+class _TooSlow(UsageError):
+    """The start of an adapter has used up its CPU time."""
+
+
+def with_fallback(options: CheckOptions, load: Callable[[CheckOptions], T]) -> T:
+    """Return the subject that *load* makes of *options*, or else that of the adapter without inference.
+
+    If that fails too, the adapter is likely to be wrong, and the first error says more. An error also stands if the
+    adapter says how to read its messages: they may be the mistake.
+    """
+    assert options.reference is not None
+    raft = load_name(options.reference, "a system")
+    is_program = hasattr(type(raft), WITHOUT_INFERENCE[1:]) and not isinstance(raft, type) and raft._is_program
+    if not is_program or SearchKind.SAMPLED not in options.searches or options.reference.endswith(WITHOUT_INFERENCE):
+        return load(options)
+    from checker.raft.adapter.errors import AdapterError, UnreadMessagesError
+
+    limit_s = _limit_s(options)
+    try:
+        return _load_within(limit_s, options, load)
+    except UsageError as error:
+        cause: BaseException | None = error
+        while cause is not None and not isinstance(cause, AdapterError | _TooSlow):
+            cause = cause.__cause__
+        is_slow, stated = isinstance(cause, _TooSlow), raft._stated
+        if not is_slow and (cause is None or stated.message or stated.system.decode or stated.system.message_aliases):
+            raise
+        unlearnt = _UNREAD if isinstance(cause, UnreadMessagesError) else _FAILED
+        raft.without_inference.unlearnt = _SLOW.format(limit_s) if is_slow else unlearnt
+        with suppress(*() if is_slow else (UsageError,)):
+            plain = evolve(options, reference=options.reference + WITHOUT_INFERENCE)
+            return _load_within(FALLBACK_FACTOR * limit_s, plain, load)
+        raise
+
+
+def _limit_s(options: CheckOptions) -> float:
+    """Return the CPU time for the start. With `--runs`, the result must not depend on the machine's speed."""
+    with suppress(ValueError):  # the search reports it
+        if time_s := pairs(options.limits, "--limit", "time=60").get("time"):
+            return max(LEAST_CPU_S, SHARE * float(time_s)) if float(time_s) else math.inf
+    return LEAST_CPU_S if options.runs is None else math.inf
+
+
+def _load_within(limit_s: float, options: CheckOptions, load: Callable[[CheckOptions], T]) -> T:
+    cpu_s = original(REAL_CLOCK.cpu)
+    with suppress(TimeIsUp), Alarm(SearchClock.of(cpu_s), cpu_s() + limit_s) as alarm:
+        return load(options)
+    place, _ = alarm.slowest() or ("its start", 0)
+    raise _TooSlow(f"a run without faults takes over {limit_s:g} CPU seconds, mostly in {place}; raise --limit time")

@@ -1,0 +1,227 @@
+"""If the inference of a command line fails, `check` goes on with the runs that only the clock drives."""
+
+import json
+import math
+import pickle
+import runpy
+from pathlib import Path
+
+import pytest
+
+from checker import AdapterError, RaftAdapter
+from checker.model.system import Local
+from examples.small_raft import cluster, server
+from scenarios.commands.check import fallback
+from scenarios.runner.user_code import load_system
+from tests.unit.checker.raft.drafting.raft_program import NODE
+
+FORM = {
+    "system": '"python node.py 800{number} {all:800{number} }"',
+    "command": "lambda s, n: s.server.propose(n)",
+    "server": "lambda s: dict(role=s.server.role, term=s.server.term, log=s.server.log, commit=s.server.commit)",
+    "servers": "3",
+    "edition": '"0.9"',
+    "opt_out": '["power_failures", "crash_points", "disk_faults"]',
+}
+ATOMIC_SAVE = (
+    "self.file.write_text(json.dumps([self.term, self.vote, self.log]))",
+    'Path("new").write_text(json.dumps([self.term, self.vote, self.log])); Path("new").replace(self.file)',
+)
+ONE_THREAD_AT_A_TIME = (
+    "def main(",
+    """import threading
+def locked(method, lock=threading.RLock()):
+    def call(*given):
+        with lock:
+            return method(*given)
+    return call
+Server.tick, Server.propose, Server.receive = map(locked, (Server.tick, Server.propose, Server.receive))
+def main(""",
+)
+OPAQUE = [
+    ("json.dumps(message).encode()", "json.dumps(message).encode()[::-1]"),
+    ("json.loads(data)", "json.loads(data[::-1])"),
+]
+ONLY_THE_CLOCK = "only the clock drove these runs: no core, no scenario, and no rule that reads messages"
+ANY_LOG_WINS = "return (log_term, index) >= (self.term_at(len(self.log)), len(self.log))", "return True"
+STOPS_AFTER_A_RESTART = "            server.tick()", "            is_new and server.tick()"
+IS_NEW = "    while True:", "    is_new = not server.term\n    while True:"
+# A voter handles a message only with its tenth timer after it, which no probe waits for.
+LATE_INBOX = [
+    ("_TICKS = 3, 1", "_TICKS = 100, 20"),
+    ("    while True:", "    inbox, now = [], 0\n    while True:"),
+    ("server.receive(str(sender), json.loads(data))", "inbox.append((now + 10, str(sender), json.loads(data)))"),
+    (
+        "            server.tick()",
+        "            now += 1\n            server.tick()\n"
+        "            while inbox and inbox[0][0] <= now: server.receive(*inbox.pop(0)[1:])",
+    ),
+]
+
+
+def write(*edits, **arguments):
+    program = NODE
+    for old, new in (ATOMIC_SAVE, ONE_THREAD_AT_A_TIME, *edits):
+        assert old in program
+        program = program.replace(old, new)
+    Path("node.py").write_text(program)
+    given = ", ".join(f"{name}={code}" for name, code in (FORM | arguments).items())
+    Path("form.py").write_text(f"from checker import RaftAdapter\nraft = RaftAdapter({given})\n")
+
+
+@pytest.fixture
+def check(call):
+    def check(*flags, runs=3):
+        code, output, errors = call("check", "--system", "form.py:raft", "--workers", "1", "--runs", str(runs), *flags)
+        return code, " ".join((output + errors).split())
+
+    return check
+
+
+def test_a_raft_with_unread_messages_passes_and_is_told_the_cost(check):
+    write(*OPAQUE)
+
+    code, text = check()
+
+    assert code == 0, text
+    assert f"{ONLY_THE_CLOCK}. The types of the messages were not learnt; decode= or message=" in text
+    assert "never happened" not in text and "majority_of_votes" not in text
+
+
+def test_only_the_clock_drives_the_runs_and_no_property_needs_a_message(call):
+    write(*OPAQUE)
+
+    report = json.loads(call("check", "--system", "form.py:raft", "--workers", "1", "--runs", "3", "--json")[1])
+
+    assert [*report["sampling"]["strategies"]] == ["timed"] and report["sampling"]["recoveries"]
+    assert report["events"].keys().isdisjoint({"timeout", "heartbeat", "timer"})
+    assert {"one_vote_per_term", "promises_kept", "monotonic_log_terms"} & {*report["properties"]} == {
+        "monotonic_log_terms"
+    }
+
+
+def test_a_raft_whose_timers_no_probe_understands_passes(check):
+    write(*LATE_INBOX)
+
+    code, text = check(runs=1)
+
+    assert code == 0, text
+    assert "The timers or the messages were not learnt" in text
+
+
+def test_a_short_first_timeout_is_not_taken_for_the_election_timeout(check):
+    short_first = "    udp.settimeout(0.1)", "    udp.settimeout(0.1 if server_has_run() else 0.001)"
+    usual_later = "    while True:", "    while True:\n        server.term and udp.settimeout(0.1)"
+    write(
+        *OPAQUE,
+        short_first,
+        usual_later,
+        ("def main(", 'server_has_run = Path(f"{sys.argv[1]}.json").exists\ndef main('),
+    )
+
+    code, text = check(runs=2)
+
+    assert code == 0, text
+
+
+@pytest.mark.parametrize(
+    ("bug", "violated"), [([ANY_LOG_WINS], "leader_completeness"), ([STOPS_AFTER_A_RESTART, IS_NEW], "recovers")]
+)
+def test_a_bug_is_saved_as_a_scenario_that_passes_after_the_fix(call, check, monkeypatch, bug, violated):
+    write(*OPAQUE, *bug)
+
+    code, text = check("--write", "found.scenario", runs=60)
+    assert code == 1 and violated in text, text
+    assert call("run", "found.scenario")[0] == 1
+    assert Path("found.scenario").read_text().count("elapse") < 5
+
+    Path("fixed").mkdir()  # a process loads each program once
+    Path("found.scenario").rename("fixed/found.scenario")
+    monkeypatch.chdir("fixed")
+    write(*OPAQUE)
+    assert call("run", "found.scenario")[0] == 0
+
+
+def test_the_search_goes_on_after_a_slow_inference(check, monkeypatch):
+    write(("main(*sys", "for _ in range(1_000_000): pass\nmain(*sys"))
+    monkeypatch.setattr(fallback, "_limit_s", lambda _options: 1e-9)
+    monkeypatch.setattr(fallback, "FALLBACK_FACTOR", math.inf)
+
+    code, text = check(runs=1)
+
+    assert code == 0, text
+    assert "were not learnt in 1e-09 CPU seconds" in text
+
+
+@pytest.mark.parametrize(
+    "mistake",
+    [
+        {"server": FORM["server"].replace("server.commit", "server.commit + 2")},
+        {"server": FORM["server"].replace("term=s.server.term", "term=0")},
+        {"command": "lambda s, n: None"},
+        {"command": "lambda s, n: s.server.log.append([s.server.term, n])"},
+        {"decode": "lambda data: {}"},
+    ],
+    ids=["commit", "term", "command", "guard", "decode"],
+)
+def test_a_wrong_adapter_is_still_an_error(check, mistake):
+    write(*OPAQUE, **mistake)
+
+    code, text = check()
+
+    assert code == 2, text
+
+
+def test_the_conformance_suite_needs_the_inference(call):
+    write()
+
+    code, _, errors = call("run", "portable", "--system", "form.py:raft.without_inference")
+
+    assert code == 2 and "needs the inference" in errors
+
+
+def test_the_adapter_without_inference_travels_to_workers(call, monkeypatch):
+    write(*OPAQUE, servers=None)
+    monkeypatch.syspath_prepend(Path.cwd())
+    raft = load_system("form.py:raft.without_inference", None)
+    variant = raft.with_servers(5)
+
+    assert [pickle.loads(pickle.dumps(one)) for one in (raft, variant)] == [raft, variant]
+
+
+def test_only_a_command_line_can_do_without_inference():
+    with pytest.raises(AdapterError, match="only an adapter with a command line"):
+        _ = RaftAdapter(cluster, server=server).without_inference
+
+
+def test_a_blocked_call_is_named(check, monkeypatch):
+    waits = "            self.save()\n            self.replicate()", "            threading.Event().wait(500)"
+    never_commits = "self.commit = index", "pass"
+    write(waits, never_commits)
+    monkeypatch.setattr("checker.raft.adapter.inference.drafter.BLOCKED_CPU_S", 0)
+
+    code, text = check()
+
+    assert code == 2 and "the call of command= is still blocked at node.py:" in text and "in propose" in text, text
+
+
+def test_a_tick_has_its_stated_period(call):
+    reads_clock = "        self.ticks += 1", "        self.ticks += 1\n        self.now = time.monotonic()"
+    ticked = [reads_clock, ("import json,", "import time, json,"), ("    udp.settimeout(0.1)\n", "")]
+    fields = FORM["server"].replace("role=", 'data=getattr(s.server, "now", None), role=')
+    write(*ticked, events='{"tick": lambda s: s.server.tick()}', tick_period_s="0.25", server=fields, trial="False")
+    raft = runpy.run_path("form.py")["raft"]
+
+    first = raft.step("s1", raft.initial("s1"), Local("elapse")).state
+    second = raft.step("s1", first, Local("elapse")).state
+
+    assert second.view.data - first.view.data == pytest.approx(0.25)
+
+
+@pytest.mark.parametrize(("period", "words"), [(0, "write the seconds between two ticks"), (1, "needs one event")])
+def test_a_period_needs_a_length_and_a_tick(check, period, words):
+    write(tick_period_s=period)
+
+    code, text = check()
+
+    assert code == 2 and words in text, text
