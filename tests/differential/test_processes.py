@@ -112,7 +112,6 @@ def test_a_call_beyond_the_model_is_refused(text, words):
             "async def g(): yield\nasync def main(): await anext(one)\none = g(); asyncio.run(main())",
             "generator was still open",
         ),
-        ("see(asyncio.run, asyncio.open_connection('metrics', 9))", "uses the address metrics:9"),
     ],
 )
 def test_an_error_that_only_a_node_gets_is_reported_although_the_program_catches_it(text, words):

@@ -226,7 +226,10 @@ def test_a_raftframe_toml_without_the_table_hides_no_settings_above_it(encoding)
     Path("deploy").mkdir()
     Path("deploy/raftframe.toml").write_text("port = 1")
 
-    assert settings_of(Path("deploy")).system == "a.py:b"
+    with pytest.warns(UserWarning, match="has no table"):
+        settings = settings_of(Path("deploy"))
+
+    assert settings.system == "a.py:b"
 
 
 def test_pyproject_overrides_single_keys_of_raftframe_toml():
