@@ -39,12 +39,13 @@ from checker.raft.simulation.adapted import AdapterGuide
 from checker.raft.simulation.leader_terms import freshness
 from checker.raft.simulation.recovery import COMMAND, LEADERLESS, LOGS
 from checker.raft.simulation.timed import TimedRaftStrategy
+from checker.raft.simulation.witnesses import Witnesses
 from checker.raft.view import FOLLOWER, LEADER
 from checker.runs.run import Found, Run
 from checker.simulation.guide import Inconclusive, Stuck
 from checker.simulation.portfolio import TIMED, Recipe, RunPortfolio
 from checker.simulation.recovery import Demand, FaultEnding, NotRecovered, Recovery
-from checker.simulation.variants import Variation
+from checker.simulation.variants import SimulationConfig, Variation
 
 TICKS_PER_TIMEOUT: Final = 16
 SHORTEST_TIMEOUT_S, LONGEST_TIMEOUT_S = 0.1, 60
@@ -197,10 +198,23 @@ class _ClockTrial(Trial):
 
 
 class ClockPortfolio(RunPortfolio):
-    """Gives every run to the strategy that only the clock drives."""
+    """Gives every run to the strategy that only the clock drives, unless a witness waits."""
+
+    def __init__(self, config: SimulationConfig, guide: ClockGuide, seed: int) -> None:
+        super().__init__(config, guide, seed)
+        self._witnesses = Witnesses(by_clock=True)
+
+    def on_broken_rule(self, rule: str, variation: Variation, run: Run, *, is_alone: bool) -> None:
+        """Keep the moves of *run* for a witness."""
+        self._witnesses.add(rule, variation, run.moves)
+
+    def on_end(self, recipe: Recipe, events: int, *, has_failed: bool) -> None:
+        """Do nothing, since no strategy has a share."""
 
     def next(self, number: int, *, is_audited: bool, needs_recovery: bool = False) -> Recipe:
         """Return the recipe of run *number*."""
+        if self._witnesses and not (is_audited or needs_recovery):
+            return self._witnesses.next()
         random = Random(f"{self.seed} {number}")
         variation = Variation() if number == 0 or is_audited else self.recent_or(self.choices.draw(random), random)
         return Recipe(TIMED, variation, TimedRaftStrategy)

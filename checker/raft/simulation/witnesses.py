@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Final
 
+from checker.raft.features import ELAPSE
 from checker.raft.simulation.causal_past import INFORMED_ELECTION, causal_past, electable
 from checker.raft.simulation.hints import RaftHints
 from checker.raft.simulation.leader_terms import freshness
@@ -24,15 +25,17 @@ from checker.simulation.variants import Variation
 
 WITNESS: Final = "witness"
 ABOUT_VOTES: Final = (INFORMED_ELECTION, "majority_of_votes", "one_vote", "persistence")
+CLOCK_CAMPAIGNS: Final = 3  # of a rival whose term may be behind that of its voters
 FIRST_ATTEMPTS: Final = (
     4  # runs that break a rule; then only the 8th, 16th ... does, since a variation always breaks it
 )
 
 
 class Witnesses:
-    """The attempts that wait for a run. It is true if there are any."""
+    """The attempts that wait for a run. It is true if there are any. Their elections may be held *by_clock*."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, by_clock: bool = False) -> None:
+        self._by_clock = by_clock
         self._waiting: deque[Recipe] = deque()
         self._counts: Counter[str] = Counter()
 
@@ -50,7 +53,7 @@ class Witnesses:
         past = causal_past(moves)
         attempts = [(_SecondLeader, past)] * (rule in ABOUT_VOTES) + [(_StaleLeader, past), (_StaleLeader, [*moves])]
         for kind, prefix in attempts:
-            make_strategy = partial(kind, rule=rule, moves=prefix)
+            make_strategy = partial(kind, rule=rule, moves=prefix, by_clock=self._by_clock)
             self._waiting.append(Recipe(WITNESS, variation, make_strategy, rule, has_prefix=True, is_pursuit=True))
 
     def next(self) -> Recipe:
@@ -59,17 +62,47 @@ class Witnesses:
 
 
 class _Witness(PlanRunner):
-    """Repeats *moves*, whose last one breaks *rule*."""
+    """Repeats *moves*, whose last one breaks *rule*. With *by_clock*, it needs no `timeout` or `heartbeat`."""
 
     checks_recovery = False
 
-    def __init__(self, guide: RaftHints, run: Run, *, rule: str, moves: Sequence[Move]) -> None:
+    def __init__(self, guide: RaftHints, run: Run, *, rule: str, moves: Sequence[Move], by_clock: bool) -> None:
         super().__init__(guide, run, plan=RunPlan("", len(run.states), 0, (), ()), is_randomized=False)
-        self._offender = moves[-1].actor
+        self._offender, self._by_clock = moves[-1].actor, by_clock
         # A vote or an entry that is not stored does no harm without a restart.
         self._restarts = [PlanStep("restart", [self._offender])] * (rule in guide.looking_ahead)
         with run.observed_by(self._control.observe):
             replay(run, moves)
+
+    def campaign(self, step: PlanStep) -> None:
+        if self._by_clock:
+            self._hurry(step.servers[0])
+        else:
+            super().campaign(step)
+
+    def elect(self, step: PlanStep) -> None:
+        if not self._by_clock:
+            super().elect(step)
+            return
+        for _ in range(1 if step.argument else CLOCK_CAMPAIGNS):
+            if not self.leads(step.servers[0]):
+                self._hurry(step.servers[0])
+                self.settle(PlanStep("settle"))
+
+    def _hurry(self, server: int) -> None:
+        """Advance the clock of *server* alone, until it has a new term. Its pre-votes arrive meanwhile."""
+        term, lengths = self.view(server).term, self.guide.traits.tick_lengths()
+        for _ in range(CLOCK_CAMPAIGNS * lengths.election if lengths else 0):
+            self.settle(PlanStep("settle"))
+            if self.view(server).term == term:
+                self.run.fire(server, ELAPSE)
+            if self.view(server).term > term:
+                return
+
+    def finish(self) -> None:
+        """Replicate a command. The election of a stale log is a violation without that, so a clock may leave it out."""
+        if not self._by_clock:
+            super().finish()
 
     def _separate(self, voters: Sequence[int]) -> None:
         """Let *voters* be up and without a leader, and cut them off from the others."""

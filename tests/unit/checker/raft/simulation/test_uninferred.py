@@ -43,6 +43,8 @@ OPAQUE = [
     ("json.loads(data)", "json.loads(data[::-1])"),
 ]
 ONLY_THE_CLOCK = "only the clock drove these runs: no core, no scenario, and no rule that reads messages"
+MAJORITY = "2 * count > len(self.peers) + 1"
+WINS_WITH_TWO_VOTES = MAJORITY, f"count >= 2 if self.role == 'candidate' else {MAJORITY}"
 ANY_LOG_WINS = "return (log_term, index) >= (self.term_at(len(self.log)), len(self.log))", "return True"
 STOPS_AFTER_A_RESTART = "            server.tick()", "            is_new and server.tick()"
 IS_NEW = "    while True:", "    is_new = not server.term\n    while True:"
@@ -98,6 +100,15 @@ def test_only_the_clock_drives_the_runs_and_no_property_needs_a_message(call):
     assert {"one_vote_per_term", "promises_kept", "monotonic_log_terms"} & {*report["properties"]} == {
         "monotonic_log_terms"
     }
+
+
+def test_a_rule_that_needs_only_the_fields_has_a_witness(call):
+    write(*OPAQUE, WINS_WITH_TWO_VOTES, servers="5")
+
+    report = json.loads(call("check", "--system", "form.py:raft", "--workers", "1", "--runs", "8", "--json")[1])
+
+    [found] = report["violations"]
+    assert (found["property"], found["found_by"]) == ("election_safety", "witness (informed_election)")
 
 
 def test_a_raft_whose_timers_no_probe_understands_passes(check):
