@@ -49,6 +49,7 @@ SIGTERM: Final = EventKind("sigterm", "graceful_stops", is_expected=False)
 STREAMS_END: Final = "its streams end"  # the choice of a crash in which the kernel closes the sockets
 PEERS_HEAR_NOTHING: Final = "its peers hear nothing"  # the choice of a power failure that leaves them half-open
 CHANNELS_KEPT: Final = "messages_kept"
+PARTLY_READ: Final = "only a piece is read"  # the mark of the step on which `SHORT_READ` has its effect
 BUFFER_FULL: Final = "a buffer of 64 KiB is full"  # the mark of a step after which data waits in a send buffer
 
 
