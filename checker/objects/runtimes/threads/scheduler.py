@@ -186,7 +186,8 @@ class Scheduler:
         """Check whether *thread*, or else a new event, would not run inside other code of a program's only thread."""
         if not self.has_one_thread or self.node.interleave in ("lines", "locks"):  # these ask for overlapping handlers
             return True
-        return not any(one.is_preempted and one.is_ready is always for one in self.threads if one is not thread)
+        own = (thread, thread.host) if thread else ()  # the handler of a signal does run inside other code
+        return not any(one.is_preempted and one.is_ready is always for one in self.threads if one not in own)
 
     def _handlers(self) -> list[NodeThread]:
         return [] if self.main_loop else [one for one in self.threads if one.thread is None and not one.is_main]

@@ -5,7 +5,7 @@ from contextlib import closing
 
 import pytest
 
-from checker import Bounds, Invariant, Local, ObjectSystem, check
+from checker import Bounds, Deliver, Invariant, Local, ObjectSystem, check
 from checker.objects.world.guard import GUARD, BlockingCallError
 
 from .launching import after, programs, write
@@ -143,3 +143,17 @@ def test_an_empty_loop_that_keeps_work_from_being_done_is_a_hang(text, monkeypat
 
     with pytest.raises(BlockingCallError, match="has not returned"):
         system.step("a", system.initial("a"), Local("timer"))
+
+
+def test_the_handler_of_sigterm_runs_inside_preempted_code_of_the_only_thread():
+    write(COUNTER.format(start="import signal; stops = []; signal.signal(signal.SIGTERM, lambda *_: stops.append(1))"))
+    system = programs(names="a", events=EVENTS, edition="0.9")
+    sent = system.step("a", system.initial("a"), Local("send"))[0]
+    held = next(
+        step for step in system.step("a", sent.state, Deliver("a", sent.sends[0].message)) if "I/O" in step.choice
+    )
+
+    stopped = system.step("a", held.state, Local("sigterm")).state
+
+    assert (stopped.stops, stopped.count) == ([1], 0)
+    assert system.step("a", stopped, Local("loop_turn")).state.count == 1
