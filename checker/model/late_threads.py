@@ -8,7 +8,7 @@ A request is no exception, because scenarios and probes turn exceptions into res
 its code. So the grant also holds for other sizes and settings, and child processes inherit it.
 
 A library may keep its thread in a global variable, which later runs would find dead. So a library that starts one is
-requested as `KEY:LIBRARY`, and gets the effect of `control`.
+requested as `KEY:LIBRARY`, and gets the effect of `control`. So is one whose global variables a program changes.
 
 The event `sigterm` is requested in the same way, as `KEY+sigterm`, by a node that sets its handler after its start.
 """
@@ -40,7 +40,7 @@ def grants() -> list[str]:
 
 
 def granted_libraries(key: str) -> list[str]:
-    """Return the libraries that have started a thread for the system with *key*."""
+    """Return the libraries that are under control on request for the system with *key*."""
     return [grant.partition(":")[2] for grant in grants() if grant.startswith(f"{key}:")]
 
 

@@ -182,6 +182,8 @@ def execute_guarded(
     result, run = execute_instance(instance, sources, handlers, overrides, to_line=to_line)
     if result.verdict is not Verdict.PASS:
         confirm_probes()
+    if result.verdict is Verdict.FAIL and instance.header.signature:
+        _ = result.trace  # It repeats steps. Like the search that has saved the file, they may request a library.
     if run is None or to_line is not None or result.verdict is Verdict.SKIP:
         return result, run
     if result.verdict is Verdict.PASS and overrides.seed is None and (seeds := run.setup.nearby_seeds(run)):

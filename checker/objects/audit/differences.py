@@ -9,6 +9,7 @@ from typing import Any, Final
 from checker.errors import CannotCheckError
 from checker.model.describing.description import ABSENT, describe, shorten, show
 from checker.model.describing.step_differences import MAX_TEXT, explain_differences
+from checker.model.late_threads import REQUESTS, grants
 from checker.model.step_runner import describe_event
 from checker.model.system import Local, Send
 from checker.objects.ground.choices import NodeEvent, without_options
@@ -60,8 +61,11 @@ def _outer_cause(runner: ObjectRunner, history: History, event: NodeEvent) -> st
     """Return what outside of a node may have made a step differ, and the way out.
 
     Raise CannotCheckError if steps have changed a library's global variables, because then the code may be correct.
+    The search of a program then begins again, with that library under control.
     """
     escaped = [name for name in runner.control.survey.changed() if top_level(name) != UNCOMPARED_PACKAGE]
+    if escaped and runner.driver.new_process is not None:  # A real process has its own copy of every library.
+        REQUESTS.update({f"{runner.driver.program.key}:{top_level(name)}" for name in escaped}.difference(grants()))
     if escaped:
         raise CannotCheckError(
             f"raftframe cannot repeat {text_of_event(event)} at {history.actor}, probably because "

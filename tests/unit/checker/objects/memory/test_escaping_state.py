@@ -16,9 +16,11 @@ import pytest
 
 from checker import Bounds, ObjectSystem, UsageError, check
 from checker.model.determinism.second_process import SWITCH
+from checker.model.late_threads import GRANTS_VARIABLE, grants
 from checker.objects.memory.places import PlaceFinder, Way
 from checker.objects.world import guard
 from checker.objects.world.guard import GUARD
+from tests.unit.checker.objects.runtimes.programs.launching import WAIT, programs, write
 
 TWICE = Bounds({"add": 2})
 needs_fork = pytest.mark.skipif(not hasattr(os, "fork"), reason="the fresh process is a fork")
@@ -198,6 +200,20 @@ def test_a_library_counter_in_a_replayed_node_is_refused_until_it_is_in_control(
     with pytest.raises(UsageError, match=re.escape("payments.NUMBERS: write control=['payments']")):
         check(ObjectSystem(["a"], make, events=events), bounds=TWICE)
     assert check(ObjectSystem(["a"], make, events=events, control=["payments"]), bounds=TWICE).verdict == "pass"
+
+
+def test_each_program_gets_its_own_copy_of_a_library_whose_state_has_escaped(payments, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv(GRANTS_VARIABLE, "")
+    write(
+        f"import payments\ndef add():\n    global last; last = next(payments.NUMBERS){WAIT}"
+    )
+    system = programs(names="a", events={"add": lambda s: s.add()})
+
+    report = check(system, bounds=TWICE)
+
+    assert report.verdict == "pass"
+    assert [grant.partition(":")[2] for grant in grants()] == ["payments"]
 
 
 def test_the_order_of_a_set_fails_although_a_library_has_changed(payments, fresh_process):
