@@ -24,6 +24,7 @@ from typing import Any, Final
 
 from checker.errors import USER_ERRORS
 from checker.model.describing.debugging import DEBUGGING
+from checker.objects.ground.process_ids import process_id
 from checker.objects.ground.raw_memory import require_known_layout
 from checker.objects.ground.redirects import (
     RUNNING,
@@ -50,7 +51,6 @@ from checker.objects.world import (
     signals,
 )
 from checker.objects.world.guard import GUARD, refuse
-from checker.objects.world.process_ids import process_id
 from checker.objects.world.refusals import close_module
 
 _HARMLESS_IN_OS: Final = (

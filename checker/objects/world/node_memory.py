@@ -50,7 +50,7 @@ class NodeMemory:
     umask = 0o022
     folder_modes: Mapping[str, int] = MappingProxyType({})  # the permissions of folders, where they are unusual
     moved_folders: tuple[tuple[str, str], ...] = ()  # unsynced renames: the path in `synced`, and the present one
-    earlier_ids = used_ids = 0  # by earlier processes with their threads, and by this one; see `process_ids.py`
+    earlier_ids = used_ids = 0  # by earlier processes with their threads, and by this one; see ground/process_ids.py
     inodes = 0  # that files have got
     task_names = 0  # that the service has asked for
     armed_fault: tuple[str, int] | None = None  # a crash or a failure, and the number of writes until it fires

@@ -19,6 +19,7 @@ from typing import Any, Final
 from checker.model.introspection import frames_from
 from checker.objects.ground.clock import LateInstant
 from checker.objects.ground.loans import C_METHODS, LOCK, RLOCK, Loan, borrow, set_in_local
+from checker.objects.ground.process_ids import native_id, process_id, thread_ident
 from checker.objects.ground.redirects import (
     RUNNING,
     Function,
@@ -36,7 +37,6 @@ from checker.objects.runtimes.threads.stacks import passes_on
 from checker.objects.runtimes.threads.thread import NodeThread, never
 from checker.objects.world.clocks import TIMED_WAITS, checked_duration, wall_time
 from checker.objects.world.guard import refuse
-from checker.objects.world.process_ids import native_id, process_id, thread_ident
 from checker.objects.world.refusals import REPLACE, STARTS_THREAD, refusal
 
 locks.OWN_MODULES.add(__name__)
