@@ -152,9 +152,11 @@ def test_the_replay_of_a_rejection_loop_is_short_and_shows_the_rejection(call, s
 
     output = call("replay", "a.scenario")[1]
 
-    assert re.search(r"s1 -> s3.* reject", output) and "In step" not in output
+    assert re.search(r"s1 -> s3.* reject", output)
+    [quote] = re.findall(r"In step .*\n(?:  my_raft.*\n)+", output)
+    assert "s1 handled its last message" in quote and "in on_append" in quote
     assert len(re.findall("s1 lacks|s1 never", output)) == 1
-    assert output.count("\n") < 120 and max(map(len, output.splitlines())) <= 120
+    assert output.replace(quote, "").count("\n") < 120 and max(map(len, output.splitlines())) <= 120
 
 
 def test_a_second_vote_is_shown_with_its_write(call, source):

@@ -212,10 +212,10 @@ def test_the_advice_about_random_numbers_can_be_followed(run):
     assert followed[0] == 0 and "the same in every step" not in followed[1], followed[1]
 
 
-def test_the_error_for_an_unknown_address_fits_a_command_line(run):
-    code, text = run(command="lambda s, n: s.udp.sendto(b'done', ('client', 9))")
+def test_the_warning_for_an_unknown_address_fits_a_command_line(run):
+    code, text = run(command="lambda s, n: s.udp.sendto(b'done', ('client', 9)) and s.server.propose(n)")
 
-    assert code == 2 and "client:9" in text and "make=" not in text, text
+    assert code == 0 and "client:9" in text and "make=" not in text, text
 
 
 def test_a_skip_says_why_an_adapter_lacks_a_feature_that_nobody_declares(run):
