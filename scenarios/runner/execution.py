@@ -238,7 +238,7 @@ def end_run(run: AnyRun, folders: Folders) -> InstanceResult:
         for warning in take_warnings():
             if all(warning != earlier.message for earlier in run.warnings):  # a search may have given it
                 run.warn(warning, run.current)
-        run.system_warnings = run.warnings[known:]
+        run.system_warnings += run.warnings[known:]
     outdated = list(walk_all(saved_lines(run.instance))) if run.divergence else []  # their words are no typos
     for typo in typos_in(run.instance, run.cluster, run.misfits, folders) if run.to_line is None else ():
         if typo.statement not in outdated:

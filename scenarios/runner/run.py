@@ -124,7 +124,7 @@ class ScenarioRun(Generic[ClusterT]):
     loop: EndlessLoop | None = None  # if the run has come to one
     sweep_points: SweepPoints | None = None  # None if nobody repeats the run for the other points
     sweep_faults: list[tuple[tree.Sweep, WriteFault]] = field(factory=list)
-    system_warnings: list[Diagnostic] = field(factory=list)  # those of `warnings` that a system gives only once
+    system_warnings: list[Diagnostic] = field(factory=list)  # shown even if another run of a sweep is reported
     current: tree.Statement | None = None
     baseline: ClusterState = field(init=False)
     baseline_step: int = 0

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Final
 
+from checker.model.environment import is_environment
 from checker.model.network import SIGTERM, avoids_reset
 from checker.model.step_runner import HandlerError, Outcomes, StepViolation
 from checker.model.system import Step
@@ -39,11 +40,13 @@ class WriteFault:
 
     `write` names that write without its number, once the fault has come, even if the restart then raises.
     `first_step` is the number of the first step that the fault can have changed.
+    `has_missed_steps` is True if the server has taken a step after a graceful stop had disarmed the fault.
     """
 
     def __init__(self, cluster: Cluster, server: str, fault: str, point: int) -> None:
         self.cluster, self.server, self.fault, self.point = cluster, server, fault, point
         self.has_fired, self.write, self.first_step = False, "", 0
+        self.has_missed_steps = False
         self.pick_loss: Callable[[int], int] = lambda count: count  # one of so many, counted from 1
         self._loss: str | None = None
 
@@ -62,7 +65,7 @@ class WriteFault:
         """Return *choice*. If the fault comes in this step, add what the disk and the network lose in this run."""
         is_partial = any(stores_other_part(outcome.step) for outcome in outcomes)
         marks = FAULT_MARKS if is_partial else {CRASHED_IN_WRITE}
-        steps = [outcome.step for outcome in outcomes if not marks.isdisjoint(outcome.step.marks)]
+        steps = [outcome.step for outcome in outcomes if not marks.isdisjoint(_without_stop(outcome.step.marks))]
         steps = [step for step in steps if step.choice.startswith(choice or "") and not avoids_reset(step.choice)]
         if self._loss is None and any(
             is_partial or self.fault == POWER_FAILURE or has_final_sends(one) for one in steps
@@ -76,7 +79,8 @@ class WriteFault:
     def see(self, step: Step, violations: Sequence[StepViolation]) -> None:
         """Note the write that the next step of the server names, before the step is recorded."""
         errors = (one.reason.write for one in violations if isinstance(one.reason, HandlerError))
-        if not self.write and (write := faulty_write(step.marks) or next(errors, "")):
+        write = faulty_write(_without_stop(step.marks)) or next(errors, "")
+        if not self.write and write not in ("", SIGTERM.name):
             self.write, self.first_step = write, self.cluster.step_count + 1
 
     def after_step(self, kind: str | None, marks: Sequence[str]) -> None:
@@ -99,6 +103,7 @@ class ArmedFault(WriteFault):
     """For a system that writes within its steps, and counts the writes itself."""
 
     _disarmed_by: str | None = None  # the event that has restarted the server
+    _has_stopped = False
 
     def begin(self) -> None:
         kind = arming_kind(self.fault, self.point)
@@ -109,7 +114,9 @@ class ArmedFault(WriteFault):
         self.cluster.local(self.server, kind.name)
 
     def after_step(self, kind: str | None, marks: Sequence[str]) -> None:
-        if not FAULT_MARKS.isdisjoint(marks) and faulty_write(marks) != SIGTERM.name:
+        self.has_missed_steps |= self._has_stopped and not is_environment(kind or "")
+        self._has_stopped |= faulty_write(marks) == SIGTERM.name
+        if not FAULT_MARKS.isdisjoint(_without_stop(marks)):
             self.fire()
         elif self._disarmed_by is not None and (self._disarmed_by, kind) != ("crash", "restart"):
             raise ActionError(f"the restart of {self.server} has disarmed the sweep; move this line out of its block")
@@ -163,6 +170,11 @@ class PendingWriteFault(WriteFault):
 
     def end(self) -> None:
         complete_writes(self.cluster, self.server)
+
+
+def _without_stop(marks: Sequence[str]) -> list[str]:
+    """Return *marks* without that of a graceful stop, which equals the mark of a crash at a write."""
+    return [mark for mark in marks if faulty_write([mark]) != SIGTERM.name]
 
 
 def _messages_of(step: Step) -> list[object]:

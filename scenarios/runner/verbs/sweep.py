@@ -32,6 +32,9 @@ def sweep(run: AnyRun, statement: tree.Sweep) -> None:
     _run_block(run, statement, fault)
     if fault.has_fired:
         return
+    if fault.has_missed_steps:
+        text = f"the graceful stop of {fault.server} has disarmed the sweep, so later writes get no fault"
+        run.system_warnings.append(run.reporter.warning(text, statement.span))
     write = "write" + f" {fault.point}" * (fault.point > 1) + " that can fail" * (statement.fault == "fail")
     run.unmet_premise = run.unmet_premise or UnmetPremise(line, f"the block shows no {write} at {fault.server}")
     raise StopRun

@@ -1,0 +1,66 @@
+"""A sweep over the writes of a graceful stop, and of the start that follows it."""
+
+import atexit
+import signal
+import sys
+from pathlib import Path
+
+import pytest
+
+from checker import ObjectSystem
+from scenarios.runner import run_file, sweep_points
+
+
+class Store:
+    """Shows the files of its start and of its stop that the last process has left."""
+
+    def __init__(self):
+        self.found = " ".join(name for name in ("one", "two", "start") if Path(name).exists())
+        if self.found == "one two":
+            Path("start").touch()
+        signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+        atexit.register(Path("two").touch)
+        atexit.register(Path("one").touch)
+
+    def work(self):
+        Path("work").touch()
+
+
+system = ObjectSystem(["a"], lambda *_: Store(), events={"work": Store.work}, edition="0.9")
+
+
+@pytest.fixture
+def run(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    take = sweep_points.SweepPoints.take
+
+    def take_few(points, *given):
+        point = take(points, *given)
+        assert point < 20, "the sweep never ends"
+        return point
+
+    def run(lines, name="system"):
+        Path("a.scenario").write_text(f"scenario: a test\nformat: 3\nsystem: {__name__}:{name}\n{lines}\n")
+        result = run_file("a.scenario")
+        assert not result.errors, result.errors
+        return result.instances[0]
+
+    monkeypatch.setattr(sweep_points.SweepPoints, "take", take_few)
+    return run
+
+
+@pytest.mark.parametrize("fault", ["crash", "power_failure", "fail"])
+def test_a_sweep_ends_after_the_last_write_of_a_stop(run, fault):
+    result = run(f"sweep {fault} a\n  sigterm a\n  elapse for 1s")
+
+    assert not result.failures and not result.warnings
+
+
+def test_a_sweep_reaches_the_start_after_a_stop(run):
+    assert run("sweep crash a at 3\n  sigterm a\nexpect a is crashed").verdict.value == "pass"
+
+
+def test_a_sweep_warns_of_steps_after_a_stop(run):
+    (warning,) = run("sweep crash a\n  sigterm a\n  work a").warnings
+
+    assert "the graceful stop of a has disarmed the sweep" in str(warning)
