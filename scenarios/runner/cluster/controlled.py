@@ -117,6 +117,7 @@ class Cluster:
         rules = RunRules(self.system, setup.network, [*by_actor])
         self.run = Run.on(self._make_nodes(by_actor), rules, setup.properties if properties is None else properties)
         self.down: dict[str, str] = {}  # with the reason
+        self._early_starts: dict[str, tuple[State, int]] = {}  # see `crash_at_write`: the state, and the crash's move
         self.cut: AbstractSet[Link] = frozenset()  # the links of the run by name, and those to `outsiders`
         self.messages = Messages(setup, self.run)
         self.clock = clock or Clock(setup.seed)
@@ -404,6 +405,8 @@ class Cluster:
     def arrive(self, envelope: Envelope) -> bool:
         """Move *envelope* from the wire to the inbox. Return False if it was lost, or if a pause point stopped it."""
         if self.is_cut_off(envelope):
+            if envelope.target in self._early_starts and self._sends_at_start(envelope.target):
+                del self._early_starts[envelope.target]  # This may be the answer, so it must start and ask again.
             self.drop(envelope)
             return False
         if self._pause_at(envelope.target, ("before", "receiving"), envelope):
@@ -498,10 +501,29 @@ class Cluster:
             del self.down[name]  # the system recovers in the same step
         self.take(name, StepCause(event, "crash", send_at_once=True, choice=step.choice, lost=lost, wording=wording))
 
+    def crash_at_write(self, name: str) -> None:
+        """Keep *name* down after a step in which it has crashed at a write, and has already started again.
+
+        That start counts as its next restart. A second one would find the disk that the first one has repaired.
+        """
+        self.crash(name)
+        if "crash" not in self.setup.kinds:
+            self._early_starts[name] = self.servers[name], self.recorder.last_worded()
+
+    def _sends_at_start(self, name: str) -> bool:
+        return any(outcome.step.sends for outcome in self.outcomes(name, Local("restart")))
+
     def start(self, name: str, *, verb: str = "restart", empty: bool = False, choice: str | None = None) -> None:
         """Restart *name*."""
         if "restart" not in self.setup.kinds:
             raise ActionError("this system has no event `restart`")
+        state, crash_move = self._early_starts.pop(name, (None, 0))
+        if state is self.servers[name] and name in self.down and not choice:
+            del self.down[name]
+            self.run.set_wording(crash_move, None)  # In a replay, the step with the write is the whole restart.
+            self.recorder.step(StepKind.RESTART, "restart", name)
+            self._observe()
+            return
         event = self.local_event("restart")
         chosen = self.choose(name, event, choice).step.choice
         wording = Wording(verb, names_plain=self._has_several(name, event))

@@ -69,7 +69,7 @@ def _run_block(run: AnyRun, statement: tree.Sweep, fault: WriteFault) -> None:
         del run.chain[depth:]
         if cluster.is_up(fault.server):
             cluster.flush(fault.server)  # these messages left before the crash
-            cluster.crash(fault.server)
+            (cluster.crash_at_write if isinstance(fault, ArmedFault) else cluster.crash)(fault.server)
     finally:
         cluster.write_fault = None
 

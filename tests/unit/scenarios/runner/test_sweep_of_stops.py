@@ -64,3 +64,39 @@ def test_a_sweep_warns_of_steps_after_a_stop(run):
     (warning,) = run("sweep crash a\n  sigterm a\n  work a").warnings
 
     assert "the graceful stop of a has disarmed the sweep" in str(warning)
+
+
+@pytest.mark.parametrize("between", ["", "elapse for 1s\nexpect a is crashed"])
+def test_the_restart_after_a_sweep_is_the_first_start_since_the_crash(run, between):
+    lines = f'sweep crash a at 2\n  sigterm a\n{between}\nrestart a\nexpect a.found == "one two"'
+
+    assert run(f'{lines}\nrestart a\nexpect a.found == "one two start"').verdict.value == "pass"
+
+
+def test_the_events_of_such_a_run_have_no_second_crash(run):
+    result = run('sweep crash a at 2\n  sigterm a\nrestart a\nexpect a.found == ""')
+
+    assert [event.verb for event in result.replayable_events] == ["event", "event"]
+
+
+class Greeter(Store):
+    def __init__(self, node):
+        self.node, self.is_welcome = node, False
+        node.send("b", "hello")
+
+    def on_message(self, sender, message):
+        self.is_welcome |= message == "welcome"
+        if message == "hello":
+            self.node.send(sender, "welcome")
+
+
+greeters = ObjectSystem(
+    ["a", "b"], lambda _, node: Greeter(node), Greeter.on_message, events={"work": Store.work}, edition="0.9"
+)
+
+
+@pytest.mark.parametrize("between", ["", "settle"])
+def test_a_node_gets_the_answer_to_the_messages_of_its_start(run, between):
+    lines = f"settle\nsweep crash a\n  work a\n{between}\nrestart a\nsettle\nexpect a.is_welcome == true"
+
+    assert not run(lines, "greeters").failures
