@@ -13,6 +13,7 @@ from functools import cached_property
 from itertools import accumulate, product
 from typing import Any, Final, TypeAlias, TypeVar
 
+from checker.model.abilities import abilities_of
 from checker.model.editions import edition_of
 from checker.model.environment import elapse_kind
 from checker.model.network import PEERS_HEAR_NOTHING, SHORT_READ, SIGTERM, STREAMS_END
@@ -20,6 +21,8 @@ from checker.model.preemption import BEFORE_LINE, HELD, LOOP_TURN, PREEMPT, hold
 from checker.model.searched_events import is_searched
 from checker.model.state_space import DISCONNECTS, DUPLICATES
 from checker.model.system import EventKind
+from checker.model.write_faults import CRASH, FAIL, REPAIR_DISK
+from checker.objects.runtimes.base import TIMER
 from checker.objects.world.network.packets import Segment
 from checker.runs.moves import LOCAL
 from checker.runs.run import MOST_MESSAGES as MOST_MESSAGES
@@ -63,6 +66,7 @@ EARLIER_LIFE_FACTOR: Final = 0.5  # of `old_rate`, for the messages from before 
 HANG_RATE: Final = 0.15  # a background event hangs between two recovery checks
 QUEUE_LOSS_RATE: Final = 0.5  # the messages ahead of one in its queue are lost
 PROCESS_FAULT_RATE: Final = 1 / 3  # a run has short reads, or graceful stops, or only crashes without a reset
+FAULTY_STOP_RATE: Final = 0.75  # in a run with graceful stops, the phases end with a disk fault in one
 PROMPT_HANDSHAKES_RATE: Final = 0.75  # a run opens and closes each connection in one go
 
 
@@ -192,6 +196,8 @@ class RandomStrategy:
             idle = 0 if len(moves) > before else idle + 1
             if (idle >= MOST_IDLE and not self._anything()) or self.seems_stuck():
                 return
+        if SIGTERM.budget in self.names and REPAIR_DISK.name in self.run.rules.kinds and self.chance(FAULTY_STOP_RATE):
+            any(map(self._stop_with_fault, self.shuffled(self.actors)))  # A later restart could hide the damage.
         if self._avoids_resets:  # Any later fault could end a half-open connection.
             self.run.fire_outcome(self.random.choice(self.actors), "power_failure", PEERS_HEAR_NOTHING)
 
@@ -300,6 +306,20 @@ class RandomStrategy:
         if follow_up is not None and self.chance(FOLLOW_UP_RATE):
             run.fire(actor, follow_up)
         self.work(actor)
+        return True
+
+    def _stop_with_fault(self, actor: int) -> bool:
+        """Aim a fault at *actor*, and let it stop gracefully at once. A recovery check would disarm the fault."""
+        run, is_stopping = self.run, abilities_of(self.run.rules.system)._is_stopping
+        self.write_faults.cancel(actor)
+        self.write_faults.aim(actor, self.random.choice((CRASH, CRASH, FAIL)))
+        if not run.fire(actor, SIGTERM.name):
+            self.write_faults.cancel(actor)
+            return False
+        for _ in range(BACKLOG):
+            self.work(actor)
+            if not (is_stopping and is_stopping(run.states[actor]) and run.fire(actor, TIMER)):
+                break
         return True
 
     def work(self, actor: int) -> None:

@@ -32,7 +32,7 @@ WITHHELD = {
     "move_cost asks the wrapped system itself": {"runner", "stepper"},
     "a sweep asks the wrapped system itself": {"_chooses_losses"},
     "the innermost system is asked itself": {"_code_key", "_request_threads_for", "_most_writes", "_program_files"},
-    "the recovery check asks the wrapped system itself": {"_is_stopping", "_grace_period_s"},
+    "the recovery check asks the wrapped system itself": {"_grace_period_s"},
     "only the workload makes commands": {"takes_commands"},
     "only a RaftAdapter asks its own system": {"is_partial", "protocol_version", "visible", "wants_hold", "wrappers"},
     "only a Raft has them, and it has its own clients": {
