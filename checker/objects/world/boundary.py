@@ -63,6 +63,7 @@ SUBMIT_GAP: Final = (
     'interleaved: the argument interleave="locks" gives it a thread'
 )
 _SHUTDOWN_GAP: Final = "logging.shutdown flushed and closed no handler: call the methods of the handler itself"
+_LOG_BUFFER_GAP: Final = "unlike in Python, an exit does not flush a buffering handler of `logging`: flush it yourself"
 _LOG_FILE_GAP: Final = "the files of `logging` stayed empty: if a program reads one back, write it with open()"
 _IP_ADVICE: Final = "a simulated node has a name and no IP address: give each node its own port on 127.0.0.1"
 _SUBMIT_ADVICE: Final = '; the function of a pool ran at once: the argument interleave="locks" gives it a thread'
@@ -224,6 +225,9 @@ def _disable_logging(level: int = logging.CRITICAL) -> None:
 def _make_handler(handler: logging.Handler, level: int = logging.NOTSET) -> None:
     original(logging.Handler.__init__)(handler, level)
     setattr(handler, OF_NODE, True)
+    if hasattr(handler, "shouldFlush"):
+        vars(logging)["_handlerList"].pop()  # or the exit of the real process would flush it
+        note_run_gap(_LOG_BUFFER_GAP)
 
 
 def _handle(handler: logging.Handler, record: logging.LogRecord) -> Any:

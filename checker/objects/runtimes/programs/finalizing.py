@@ -93,15 +93,16 @@ def call_pending_finalizers() -> None:
         _call(calls[0])
 
 
-def flush_files() -> None:
-    """Flush the files that are still open, as their finalizers would."""
+def flush_files(held: Iterable[Any] = ()) -> None:
+    """Flush the files that are still open, as their finalizers would. Leave out those that *held* refers to."""
     users: list[Any] = [
         target.user for target in disk.descriptors().values() if target.flags & (os.O_WRONLY | os.O_RDWR)
     ]
     if raws := [raw for user in users if user is not None and (raw := user()) is not None]:
         holders = referrers(*raws)
         holders += referrers(*(holder for holder in holders if type(holder) is dict))
-        _flush(holders)
+        alive = _reachable(held, enters_modules=False)
+        _flush(holder for holder in holders if identity(holder) not in alive)
 
 
 def _flush(things: Iterable[Any]) -> None:

@@ -242,7 +242,7 @@ class RunningProgram(NodeProcess):
         self.exit_hooks = []
         self._objects().finalize_rest()
         self._flush_output()
-        flush_files()
+        flush_files(self._held_by_threads())
 
     def _handle_sigterm(self) -> None:
         (handle_sigterm if self.has_main_ended else call_handler)(self._scheduler.node)
@@ -259,10 +259,12 @@ class RunningProgram(NodeProcess):
         self._kept_frames += [frame for frame in frames if frame not in self._kept_frames]
 
     def _objects(self) -> ProgramObjects:
+        return ProgramObjects([*filter(source_of, self.modules.values())], self._held_by_threads())
+
+    def _held_by_threads(self) -> list[Any]:
         others = [thread for thread in self._scheduler.threads if thread is not self.main_thread]
         frames = [frame for thread in others for frame in thread.own_frames()]
-        held = [*map(locals_of, frames), *(frame.f_globals for frame in frames if frame.f_globals is vars(self._main))]
-        return ProgramObjects([*filter(source_of, self.modules.values())], held)
+        return [*map(locals_of, frames), *(frame.f_globals for frame in frames if frame.f_globals is vars(self._main))]
 
     def _code_of(self, end: SystemExit) -> int:
         if end.code is None or isinstance(end.code, int):

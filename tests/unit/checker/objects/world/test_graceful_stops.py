@@ -3,6 +3,7 @@
 import asyncio
 import atexit
 import gc
+import logging.handlers
 import signal
 import sys
 import threading
@@ -364,3 +365,12 @@ def test_a_search_without_a_recovery_check_says_that_a_node_with_peers_had_no_de
 def test_a_grace_period_is_a_positive_number(seconds):
     with pytest.raises(UsageError, match="grace_period_s is"):
         caches(Cache, grace_period_s=seconds)
+
+
+def test_a_report_warns_of_a_log_handler_that_only_the_exit_would_flush():
+    system = program("import logging.handlers\nheld = logging.handlers.MemoryHandler(9); done.wait()")
+
+    state = system.initial("a")
+
+    assert "unlike in Python, an exit does not flush" in system.not_explored()
+    assert not any(isinstance(one(), logging.handlers.MemoryHandler) for one in logging._handlerList), state
