@@ -57,7 +57,7 @@ from checker.views.calls import CallBar, call_bars
 from checker.views.columns import Fields
 from checker.views.diagram import Diagram, DrawnStep, opening_step
 from checker.views.listings import Listing, listings_of
-from checker.views.plain_words import plain_change, plain_event, plain_fields
+from checker.views.plain_words import exact_marks, plain_change, plain_event, plain_fields
 
 _BYTES: Final = re.compile(r"\bb'(?:\\.|[^'\\])*'")
 _NOTHING: Final = ActorLog()
@@ -167,7 +167,7 @@ class _Writer:
             "message": None if step.message is None else self.messages.get(step.message),
             "sent": [self.messages[message.number] for message in step.sent],
             "lost": [self.messages[number] for number in step.lost if number in self.messages],
-            "marks": self._all(step.marks),
+            "marks": self._all(exact_marks(step.marks)),
             "outputs": self._all(step.outputs),
             "printed": self._all(step.printed),
             "line": step.line,

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import re
 import sys
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Final
 
 from attrs import evolve
@@ -108,6 +108,11 @@ def plain_mark(mark: str) -> str:
     if write == SIGTERM.name:
         return "exited, and restarted"
     return _MARKS[mark].format(f"a {write or 'file operation'}") if mark in _MARKS else mark
+
+
+def exact_marks(marks: Iterable[str]) -> tuple[str, ...]:
+    """Return *marks* by their names, except for that of a graceful stop, whose name is that of a crash."""
+    return tuple(plain_mark(mark) if faulty_write([mark]) == SIGTERM.name else mark for mark in marks)
 
 
 def plain_fields(fields: Mapping[str, str]) -> dict[str, str]:

@@ -55,7 +55,14 @@ from checker.views.calls import call_bars
 from checker.views.columns import LONGEST, Fields
 from checker.views.diagram import Condition, Diagram, DrawnStep, build_diagram
 from checker.views.listings import sourced_steps
-from checker.views.plain_words import plain_change, plain_environment, plain_event, plain_mark, with_plain_segments
+from checker.views.plain_words import (
+    exact_marks,
+    plain_change,
+    plain_environment,
+    plain_event,
+    plain_mark,
+    with_plain_segments,
+)
 
 _UNSHRUNK_STEPS, _LAST_STEPS = 100, 30  # Of a hang with so many steps of faults, a brief table shows only the last.
 _MOST_CHANGES = 8  # of one step, in a brief table
@@ -256,7 +263,7 @@ class _Table:
             kept.update(*folds)
             quiet = [moment.number for moment in self.diagram.steps if self.is_about_connection(moment)]
             for steps in stretches(number for number in quiet if number not in kept):
-                folds[steps] = f"{_steps_text(steps)}: connections open or close"
+                folds[steps] = f"{_steps_text(steps)}: connections open, close or wait for room"
             for (event, _), group in groupby(enumerate(trace.steps, 1), lambda pair: (pair[1].name, pair[0] in kept)):
                 numbers = [number for number, _ in group]
                 if is_environment(event) and numbers[0] not in kept:
@@ -279,7 +286,7 @@ class _Table:
         return (number for number in steps if number not in shown and number not in calls)
 
     def is_about_connection(self, moment: DrawnStep) -> bool:
-        """Check whether a step only opens or closes a connection, and changes no field."""
+        """Check whether a step delivers a segment without data, and changes no field."""
         step = moment.step
         if step is None or step.kind is not StepKind.DELIVER or step.outputs or step.printed or step.lost:
             return False
@@ -325,7 +332,7 @@ class _Table:
             is_news = moment.number == self.cause and not any(flights[message.number].endings for message in sent)
             sent = sent if is_news and len(sent) == 1 and not outputs else ()
         if marks:
-            yield _Span(f"  [{one_line(', '.join(marks))}]", "cyan")
+            yield _Span(f"  [{one_line(', '.join(exact_marks(marks)))}]", "cyan")
         if outputs:
             yield _Span(f"  => {one_line(', '.join(outputs))}", "magenta")
         for at, text in enumerate(changes, 1):

@@ -38,8 +38,8 @@ from checker.objects.world.write_faults import CrashImage
 _MOST_CAUSES: Final = 20  # `raise error from error` makes a cycle
 _RAISE: Final = dis.opmap["RAISE_VARARGS"]
 _HOOKS_GAP: Final = (
-    "a node stopped after a failed write, and unlike in Python, its atexit functions did not run: that happens only "
-    "in a program whose other threads are daemons"
+    "a node stopped after a failed write, and unlike in Python, its atexit functions did not run: raftframe then "
+    "runs them only in a program that has no other threads than daemons"
 )
 
 

@@ -51,7 +51,7 @@ def test_connections_are_folded_unless_they_change_a_field():
     steps = TraceStep(StepKind.LOCAL, "ask", "a", sent=tuple(sent)), *quiet, reset
 
     assert render_text(Trace("", ("a", "b"), {}, steps, described=False), brief=True).splitlines()[-2:] == [
-        " ▸  steps 2 to 3: connections open or close",
+        " ▸  steps 2 to 3: connections open, close or wait for room",
         " 4  reset a -> b  owner: a -> None",
     ]
 

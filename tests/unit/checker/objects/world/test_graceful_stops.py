@@ -17,6 +17,7 @@ from checker.model.late_threads import GRANTS_VARIABLE
 from checker.objects.steps.grace_periods import GRACE_GAP
 from checker.objects.world.signals import SIGTERM_GAP
 from checker.runs.run import Run
+from checker.views.text import render_text
 from checker.workloads import Service
 from scenarios.runner import run_file
 
@@ -374,3 +375,12 @@ def test_a_report_warns_of_a_log_handler_that_only_the_exit_would_flush():
 
     assert "unlike in Python, an exit does not flush" in system.not_explored()
     assert not any(isinstance(one(), logging.handlers.MemoryHandler) for one in logging._handlerList), state
+
+
+def test_a_trace_shows_a_graceful_stop_as_no_crash(monkeypatch):
+    monkeypatch.setitem(globals(), "late", caches(Cache))
+    Path("a.scenario").write_text(f"scenario: stop\nformat: 3\nsystem: {__name__}:late\nsigterm a\n")
+
+    text = render_text(run_file(Path("a.scenario")).instances[0].make_trace())
+
+    assert "exited, and restarted" in text and "crashed_in_write" not in text
