@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from enum import Enum, IntEnum, auto
-from typing import Self
+from typing import Final, Self
 
 
 class CaveatKind(Enum):
@@ -70,3 +70,10 @@ def split_caveats(text: str | None) -> tuple[Caveat, ...]:
     if isinstance(text, _Joined):
         return text.caveats
     return (text,) if isinstance(text, Caveat) else tuple(map(Caveat, (text or "").splitlines()))
+
+
+WALL_GAP: Final = untried(
+    "the code reads the wall clock, which no fault changed, but a real one can be set back: time.monotonic() "
+    "suits only readings that are never stored or sent, since each boot has its own",
+    Remedy.CODE,
+)

@@ -11,10 +11,11 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 from checker.advice import phrase
-from checker.model.caveats import Caveat, CaveatKind, Remedy, split_caveats
+from checker.model.caveats import WALL_GAP, Caveat, CaveatKind, Remedy, split_caveats
 from checker.model.describing.description import assignments
 from checker.model.determinism.second_process import SWITCHED_OFF
-from checker.model.write_faults import MEDIA_BUDGETS, REPEAT_START, armed_by
+from checker.model.environment import elapsed_ms
+from checker.model.write_faults import CRASHED_IN_WRITE, MEDIA_BUDGETS, POWER_FAILURE, REPEAT_START, armed_by
 from checker.runs import RECOVERS
 from checker.search.counterexample import Counterexample
 from checker.search.facts import (
@@ -226,6 +227,7 @@ def brief_notes(report: ReportFacts, details: str) -> Iterator[str]:
     if report.violations:
         clues = [caveat for caveat in split_caveats(report.not_explored) if caveat.kind is not CaveatKind.UNTRIED]
         yield from _last_notes(report, [*report.not_resumed, *clues])
+        yield from _instant_restarts(report)
         return
     sampling, checked = report.sampling, _checked(report)
     if checked and (sampling is None or len(checked) <= MOST_NAMES):
@@ -331,6 +333,16 @@ def _last_notes(report: ReportFacts, doubts: Iterable[str]) -> Iterator[str]:
     yield from (f"warning: {text}" for text in doubts)
     if (step := next_step(report)) is not None:
         yield f"next: {step}"
+
+
+def _instant_restarts(report: ReportFacts) -> Iterator[str]:
+    """Yield a hint if the code reads the wall clock, and a node has restarted in a run in which no time passes."""
+    trace = report.violations[0].trace
+    kinds = {step.name.partition(" (")[0] for step in trace.steps}
+    has_restart = kinds & {"restart", POWER_FAILURE} or any(CRASHED_IN_WRITE in step.marks for step in trace.steps)
+    is_timed = trace.logs or trace.faults_end is not None or "timer" in kinds or any(map(elapsed_ms, kinds))
+    if has_restart and not is_timed and WALL_GAP in split_caveats(report.not_explored):
+        yield "a restart takes no time: if ids from the wall clock repeat after it, call time.sleep(0.001) in make"
 
 
 def unfinished_shrink(runs: Sequence[Counterexample]) -> list[str]:

@@ -18,7 +18,7 @@ from collections.abc import Callable
 from functools import cache, partial
 from typing import Any, Final
 
-from checker.model.caveats import Remedy, untried
+from checker.model.caveats import WALL_GAP, untried
 from checker.objects.ground.clock import START
 from checker.objects.ground.loans import LOCK, Loan, borrow
 from checker.objects.ground.redirects import (
@@ -35,11 +35,6 @@ from checker.objects.world.disk import fail
 from checker.objects.world.guard import GUARD
 from checker.objects.world.refusals import REPLACE, refusal
 
-WALL_GAP: Final = untried(
-    "the code reads the wall clock, which no fault changed, but a real one can be set back: time.monotonic() "
-    "suits only readings that are never stored or sent, since each boot has its own",
-    Remedy.CODE,
-)
 _WAIT_ADVICE: Final = (
     '; this node has no other thread: if a later event ends the wait, write the argument interleave="locks"'
 )

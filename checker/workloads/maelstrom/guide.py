@@ -11,10 +11,10 @@ from random import Random
 from typing import Any, Final, cast
 
 from checker.engine.garbage import FREEZER
+from checker.model.caveats import WALL_GAP
 from checker.model.state_space import StateSpace
 from checker.objects.runtimes.threads.runtime import GRANULARITY_GAPS
 from checker.objects.steps.clock_keys import MERGED_TIMES_GAP
-from checker.objects.world.clocks import WALL_GAP
 from checker.objects.world.time_jumps import CLOCK_GAP, PLAIN_TIME_GAP
 from checker.runs.run import Run
 from checker.simulation.guide import Guide, Inconclusive, Stuck
