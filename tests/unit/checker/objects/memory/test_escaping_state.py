@@ -205,9 +205,7 @@ def test_a_library_counter_in_a_replayed_node_is_refused_until_it_is_in_control(
 def test_each_program_gets_its_own_copy_of_a_library_whose_state_has_escaped(payments, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv(GRANTS_VARIABLE, "")
-    write(
-        f"import payments\ndef add():\n    global last; last = next(payments.NUMBERS){WAIT}"
-    )
+    write(f"import payments\ndef add():\n    global last; last = next(payments.NUMBERS){WAIT}")
     system = programs(names="a", events={"add": lambda s: s.add()})
 
     report = check(system, bounds=TWICE)
