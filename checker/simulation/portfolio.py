@@ -49,7 +49,7 @@ class Recipe(NamedTuple):
     make_strategy: takes the guide of the variant and the run, which has begun. It returns the chooser of the moves.
     subject: the scenario that the run follows, or the broken rule that it pursues.
     has_prefix: it begins with the moves of another run.
-    is_pursuit: that run has broken a rule, so this one's broken rules are no news.
+    is_witness: that run has broken a rule, so this one's broken rules are no news.
     """
 
     strategy: str
@@ -57,7 +57,7 @@ class Recipe(NamedTuple):
     make_strategy: Callable[[Any, Run], RandomStrategy] = _own_strategy
     subject: str = ""
     has_prefix: bool = False
-    is_pursuit: bool = False
+    is_witness: bool = False
 
     @property
     def label(self) -> str:
@@ -113,11 +113,11 @@ class RunPortfolio:
         *sizes* has the number of servers with which each of its plans has run, and *strategies* have had a run.
         """
 
-    def on_broken_rule(self, rule: str, variation: Variation, run: Run, *, is_alone: bool) -> None:
-        """Note that the last move of *run* breaks one of the guide's `warnings`, which *is_alone* or follows others."""
+    def on_broken_rule(self, rule: str, variation: Variation, run: Run) -> None:
+        """Note that the last move of *run* breaks one of the guide's `warnings`."""
 
-    def on_end(self, recipe: Recipe, events: int, *, has_failed: bool) -> None:
-        """Note that a run has ended after so many *events*, and whether it has violated a safety property."""
+    def on_end(self, recipe: Recipe, events: int) -> None:
+        """Note that a run has ended after so many *events*."""
         self._spent[recipe.strategy] += (max(USUAL_EVENTS // 4, events) - USUAL_EVENTS) / self._shares[recipe.strategy]
 
 

@@ -341,7 +341,7 @@ class Sampler:
         if self._begun == self._most_runs and own.inconclusive and not own.recoveries:
             self._portfolio.on_inconclusive_recovery()
         recipe = self._portfolio.next(number, is_audited=_is_audited(number), needs_recovery=self._owes_timed_check)
-        variant, has_failed = self._variants[recipe.variation], False
+        variant = self._variants[recipe.variation]
         mode = Mode.FAST if self._triage.false_alarms < MOST_FALSE_ALARMS else Mode.LIVE
         random = RunRandom(self._seed << 40 | number)
         run = variant.new_run(mode, slot, random, (), self._counts, self._coverage)
@@ -356,12 +356,11 @@ class Sampler:
             self._watch_warnings(
                 blank,
                 run,
-                may_look_ahead=number % LOOK_AHEAD_EVERY == 0 and not recipe.is_pursuit,
-                is_pursuit=recipe.is_pursuit,
+                may_look_ahead=number % LOOK_AHEAD_EVERY == 0 and not recipe.is_witness,
+                is_witness=recipe.is_witness,
             )
             self._follow(blank, recipe.begin(variant.guide, run))
         except Found as found:
-            has_failed = True
             self._pending.append(blank.with_violation(found))
         except RunEnds:
             pass
@@ -369,7 +368,7 @@ class Sampler:
             variant.users -= 1
             run.on_step = run.after_step = None  # they refer to the run, which would wait for the garbage collector
             self._note_tolerated(blank, run)
-        self._portfolio.on_end(recipe, run.step_count, has_failed=has_failed or bool(run.checks.violations))
+        self._portfolio.on_end(recipe, run.step_count)
         self._count(recipe, variant, run)
         self._note_network(run, has_types=number < TYPES_EVERY or number % TYPES_EVERY == 0)
         self._kept_moves += 0 if variant.is_live else len(run.moves)
@@ -449,20 +448,19 @@ class Sampler:
                 self._own.delivered[run.rules.label(move)] += 1
 
     def _watch_warnings(
-        self, blank: PendingFailure, run: Run, *, may_look_ahead: bool, is_pursuit: bool = False
+        self, blank: PendingFailure, run: Run, *, may_look_ahead: bool, is_witness: bool = False
     ) -> None:
         def on_broken(rule: WarningRule, reason: str) -> None:
             variant, moves = blank.variant, tuple(run.moves)
             # Few runs check the rules that look ahead, so they would split buckets.
             if isinstance(rule, StepRule) and rule.name not in variant.guide.looking_ahead:
                 blank.broken_rules.append(rule.name)
-            if is_pursuit:
+            if is_witness:
                 return
-            is_alone = {*blank.broken_rules} <= {rule.name}
-            self._portfolio.on_broken_rule(rule.name, variant.variation, run, is_alone=is_alone)
+            self._portfolio.on_broken_rule(rule.name, variant.variation, run)
             self._pending.append(evolve(blank, name=rule.name, reason=reason, moves=moves, rule=rule))
 
-        watch_rules(blank.variant, run, on_broken, may_look_ahead=may_look_ahead, has_history=not is_pursuit)
+        watch_rules(blank.variant, run, on_broken, may_look_ahead=may_look_ahead, has_history=not is_witness)
 
     def _test_recovery(self, blank: PendingFailure, strategy: RandomStrategy, *, is_last: bool) -> None:
         """End the faults for a while, or for good. Raise RunEnds if the run should not go on after that."""

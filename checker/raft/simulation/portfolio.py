@@ -27,7 +27,6 @@ from checker.raft.simulation.plans.core import CoreRunner, core_plans, untried_c
 from checker.raft.simulation.plans.plan import EACH_SETTING, RunPlan, conformance_plans
 from checker.raft.simulation.plans.runner import PlanRunner
 from checker.raft.simulation.plans.sampling import diverging_plan, perturb, sample_plan
-from checker.raft.simulation.pursuit import Pursuits
 from checker.raft.simulation.situations import AIMED, USUAL_VOTERS, Situations, SituationWatch
 from checker.raft.simulation.timed import TimedRaftStrategy
 from checker.raft.simulation.witnesses import Witnesses
@@ -37,7 +36,7 @@ from checker.simulation.portfolio import CORE, TIMED, Recipe, RunPortfolio
 from checker.simulation.strategy import RandomStrategy
 from checker.simulation.variants import SimulationConfig, Variation
 
-SCENARIOS, TERMS, PLAIN, PLANS, PURSUIT = "scenarios", "leader terms", "plain random", "sampled plans", "pursuit"
+SCENARIOS, TERMS, PLAIN, PLANS = "scenarios", "leader terms", "plain random", "sampled plans"
 FAILOVERS = "failovers"  # they cut off one leader after another
 CORE_WEIGHT: Final = 3  # against all other strategies together
 USUAL_EVENTS: Final = {
@@ -46,7 +45,6 @@ USUAL_EVENTS: Final = {
     TERMS: 400,
     PLAIN: 400,
     PLANS: 150,
-    PURSUIT: 150,
     AIMED: 150,
     TIMED: 400,
     FAILOVERS: 200,
@@ -70,7 +68,7 @@ class RaftPortfolio(RunPortfolio):
 
     def __init__(self, config: SimulationConfig, guide: RaftHints, seed: int) -> None:
         super().__init__(config, guide, seed)
-        self._pursuits, self._witnesses, self._space = Pursuits(), Witnesses(), config.space
+        self._witnesses, self._space = Witnesses(), config.space
         self._size = len(guide.reader.names) - guide.spares
         is_fresh = config.space.start is None  # a scenario assumes a new cluster
         plans = [*filter(self._can_run, conformance_plans())] if is_fresh else []
@@ -112,42 +110,34 @@ class RaftPortfolio(RunPortfolio):
         has_core = self._core_begun < len(self.core)
         if has_core and self._core_lead <= 0:
             return CORE
-        is_waiting = {PURSUIT: not self._pursuits, AIMED: not self._situations, SCENARIOS: has_core}
+        is_waiting = {AIMED: not self._situations, SCENARIOS: has_core}
         strategy = min((name for name in self._spent if not is_waiting.get(name)), key=self._spent.__getitem__)
         for name in is_waiting.keys() & self._spent:  # a strategy saves no turns while it waits
             self._spent[name] = max(self._spent[name], self._spent[strategy])
         return strategy
 
-    def on_broken_rule(self, rule: str, variation: Variation, run: Run, *, is_alone: bool) -> None:
-        """Keep the moves of *run* for a witness, and for a pursuit.
-
-        Runs that have broken other rules too are kept apart. They often fail through those, which would end the
-        pursuit of this rule before it has shown its own bug.
-        """
+    def on_broken_rule(self, rule: str, variation: Variation, run: Run) -> None:
+        """Keep the moves of *run* for a witness."""
         self._witnesses.add(rule, variation, run.moves)
-        subject = rule if is_alone else f"{rule} after other rules"
-        self._pursuits.add(subject, variation, run.moves, [*map(self.guide.view, run.states)])
 
-    def on_end(self, recipe: Recipe, events: int, *, has_failed: bool) -> None:
+    def on_end(self, recipe: Recipe, events: int) -> None:
         """Charge the strategy for its run."""
         if recipe.strategy in USUAL_EVENTS:
             self._charge(recipe, max(1, events) - USUAL_EVENTS[recipe.strategy])
-        if recipe.strategy == PURSUIT and has_failed:
-            self._pursuits.on_success(recipe.subject)
 
     def _charge(self, recipe: Recipe, events: int) -> None:
         self._core_lead += events / CORE_WEIGHT if recipe.strategy == CORE else -events
         if recipe.strategy != CORE:
-            self._spent[recipe.strategy] += events / self._weight(recipe.strategy, recipe.subject)
+            self._spent[recipe.strategy] += events / self._weight(recipe.strategy)
 
-    def _weight(self, strategy: str, subject: str = "") -> float:
+    def _weight(self, strategy: str) -> float:
         if strategy in LATE and self._number < FIRST_RUNS:
             return LATE_WEIGHT
         if strategy == SCENARIOS and self._plans_begun <= len(self.plans):
             return sum(map(self._weight, _RANDOM))
         if strategy == AIMED:
             return max(1, len(_RANDOM) / (1 + self._situations.round))
-        return self._pursuits.weight(subject) if strategy == PURSUIT else 1
+        return 1
 
     def recipe(self, strategy: str, random: Random) -> Recipe:
         """Return the next recipe of *strategy*."""
@@ -157,11 +147,6 @@ class RaftPortfolio(RunPortfolio):
             return Recipe(CORE, variation, partial(CoreRunner, plan=plan), f"portable/{plan.name}")
         if strategy == SCENARIOS:
             return self._next_scenario(random)
-        if strategy == PURSUIT:
-            rule, prefix = self._pursuits.next()
-            return Recipe(
-                PURSUIT, prefix.variation, partial(prefix.pursue, rule), rule, has_prefix=True, is_pursuit=True
-            )
         if strategy == AIMED:
             return self._situations.next()
         if strategy == FAILOVERS:  # a low limit would refuse a burst, which aims at those that no setting lowers
@@ -219,7 +204,7 @@ class RaftPortfolio(RunPortfolio):
         ended = {plan.name: sizes[name] for plan in self.core if (name := f"portable/{plan.name}") in sizes}
 
         untried = dict(untried_clauses(lambda plan: self._lack(plan, ended.get(plan.name, plan.size))))
-        idle = tuple(name for name in self._spent if name not in strategies and name != PURSUIT)
+        idle = tuple(name for name in self._spent if name not in strategies)
         raft = self._space.system
         if isinstance(raft, RaftAdapter) and raft.trial.is_whole and "vote" not in raft.trial.shown:
             untried["votes that are cleared or lost, but not given again"] = f"`vote` {IN_SERVER}"

@@ -22,7 +22,7 @@ from checker.raft.simulation.hints import RaftHints
 from checker.raft.simulation.leader_terms import freshness
 from checker.raft.simulation.plans.plan import PlanStep, RunPlan
 from checker.raft.simulation.plans.runner import PlanRunner
-from checker.raft.simulation.pursuit import replay
+from checker.raft.simulation.witnesses import replay
 from checker.raft.view import LEADER, SNAPSHOT, ServerView
 from checker.runs.moves import LOCAL, Move
 from checker.runs.run import MOST_MESSAGES, Run

@@ -204,11 +204,11 @@ class ClockPortfolio(RunPortfolio):
         super().__init__(config, guide, seed)
         self._witnesses = Witnesses(by_clock=True)
 
-    def on_broken_rule(self, rule: str, variation: Variation, run: Run, *, is_alone: bool) -> None:
+    def on_broken_rule(self, rule: str, variation: Variation, run: Run) -> None:
         """Keep the moves of *run* for a witness."""
         self._witnesses.add(rule, variation, run.moves)
 
-    def on_end(self, recipe: Recipe, events: int, *, has_failed: bool) -> None:
+    def on_end(self, recipe: Recipe, events: int) -> None:
         """Do nothing, since no strategy has a share."""
 
     def next(self, number: int, *, is_audited: bool, needs_recovery: bool = False) -> Recipe:

@@ -17,8 +17,8 @@ from checker.raft.simulation.hints import RaftHints
 from checker.raft.simulation.leader_terms import freshness
 from checker.raft.simulation.plans.plan import PlanStep, RunPlan
 from checker.raft.simulation.plans.runner import PlanRunner
-from checker.raft.simulation.pursuit import replay
 from checker.runs.moves import Move
+from checker.runs.replaying import repeat_move
 from checker.runs.run import Run
 from checker.simulation.portfolio import Recipe
 from checker.simulation.variants import Variation
@@ -29,6 +29,14 @@ CLOCK_CAMPAIGNS: Final = 3  # of a rival whose term may be behind that of its vo
 FIRST_ATTEMPTS: Final = (
     4  # runs that break a rule; then only the 8th, 16th ... does, since a variation always breaks it
 )
+
+
+def replay(run: Run, moves: Sequence[Move]) -> None:
+    """Repeat *moves* in *run*, and end their cuts and holds. Only the messages of the last one wait for their turn."""
+    for move in moves:
+        run.take_sent()
+        repeat_move(run, move)
+    run.heal()
 
 
 class Witnesses:
@@ -54,7 +62,7 @@ class Witnesses:
         attempts = [(_SecondLeader, past)] * (rule in ABOUT_VOTES) + [(_StaleLeader, past), (_StaleLeader, [*moves])]
         for kind, prefix in attempts:
             make_strategy = partial(kind, rule=rule, moves=prefix, by_clock=self._by_clock)
-            self._waiting.append(Recipe(WITNESS, variation, make_strategy, rule, has_prefix=True, is_pursuit=True))
+            self._waiting.append(Recipe(WITNESS, variation, make_strategy, rule, has_prefix=True, is_witness=True))
 
     def next(self) -> Recipe:
         """Remove and return the oldest attempt."""

@@ -148,7 +148,7 @@ class ScriptPortfolio(RunPortfolio):
             scale = 1 if number % LONG_RUN_EVERY == FIRST_LONG_RUN else 0
         return Recipe("", Variation(), partial(ScriptStrategy, number=number, scale=scale))
 
-    def on_end(self, recipe: Recipe, events: int, *, has_failed: bool) -> None:
+    def on_end(self, recipe: Recipe, events: int) -> None:
         """Bring the next garbage collection nearer. A finished run is cyclic garbage, with all its modules."""
         FREEZER.count_steps(GARBAGE_FACTOR * events)
 

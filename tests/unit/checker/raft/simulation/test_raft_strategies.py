@@ -3,7 +3,6 @@
 import runpy
 from collections import Counter
 from functools import partial
-from random import Random
 
 import pytest
 
@@ -12,8 +11,9 @@ from checker import Bounds, RaftAdapter, Unbounded, check, find_mutant
 from checker.raft.adapter import builtin
 from checker.raft.simulation.plans.plan import PlanStep, RunPlan, conformance_plans
 from checker.raft.simulation.plans.runner import PlanRunner
-from checker.raft.simulation.portfolio import FAILOVERS, PLAIN, PLANS, PURSUIT, SCENARIOS, TERMS
+from checker.raft.simulation.portfolio import FAILOVERS, PLAIN, PLANS, SCENARIOS, TERMS
 from checker.raft.simulation.situations import AIMED
+from checker.raft.simulation.witnesses import WITNESS
 from checker.runs.replaying import repeat_move
 from checker.runs.run import Found
 from checker.simulation.portfolio import CORE, TIMED, portfolio_of
@@ -34,7 +34,7 @@ def take(chooser, count, first=0):
     recipes = []
     for number in range(first, first + count):
         recipes.append(chooser.next(number, is_audited=False))
-        chooser.on_end(recipes[-1], 100, has_failed=False)
+        chooser.on_end(recipes[-1], 100)
     return recipes
 
 
@@ -178,20 +178,20 @@ class CommitsOlderTerms(small_raft.Server):
                 self.commit = index
 
 
-def test_a_broken_rule_is_pursued_until_a_property_fails(monkeypatch):
+def test_a_rule_that_a_random_run_breaks_gets_a_witness(monkeypatch):
     monkeypatch.setattr("checker.raft.simulation.portfolio.conformance_plans", tuple)  # one of them shows this bug
     monkeypatch.setattr("checker.raft.simulation.situations.Situations.__bool__", lambda _: False)  # so do aimed runs
     add = Triage.add  # Any other strategy may meet it by chance, which must not end the search.
-    monkeypatch.setattr(Triage, "add", lambda self, runs: add(self, [run for run in runs if PURSUIT in run.strategy]))
+    monkeypatch.setattr(Triage, "add", lambda self, runs: add(self, [run for run in runs if WITNESS in run.strategy]))
     raft = adapted(CommitsOlderTerms, servers=3)
 
     report = check(raft, properties=raft.properties, strategy=Unbounded(runs=1000, recovery=False))
 
     assert report.violations[0].property == "leader_completeness"
-    assert "found by: pursuit (leader_commit)" in report.notes()
+    assert report.violations[0].found_by in ("witness (leader_commit)", "witness (final_commit)")
 
 
-def test_each_pursuit_of_an_unsaved_vote_shows_a_second_vote(tmp_path):
+def test_the_witness_of_an_unsaved_vote_shows_a_second_vote(tmp_path):
     folder = CorpusProgram.read(PROGRAMS / "raft_peer_tasks").copy_to(tmp_path / "twin", "vote_saved_too_early")
     raft = runpy.run_path(f"{folder}/adapter.py")["raft"]
     variant = open_variant(raft, raft.properties, "tcp")
@@ -201,37 +201,10 @@ def test_each_pursuit_of_an_unsaved_vote_shows_a_second_vote(tmp_path):
     for target in 1, 0, 1:  # the handshake, and then RequestVote
         voting.deliver(next(packet for packet in voting.flight if packet.target == target))
     assert voting.states[1].view.vote == "s1"
-    chooser.on_broken_rule("persistence", Variation(), voting, is_alone=True)
+    chooser.on_broken_rule("persistence", Variation(), voting)
 
-    for seed in range(8):
-        with pytest.raises(Found):
-            chooser.recipe(PURSUIT, Random(seed)).begin(variant.guide, new_run(variant, seed)).take_phases(0)
-
-
-def run_of_one_step():
-    run = new_run(open_variant(small_raft.raft), 0)
-    run.fire(0, "timeout")
-    return run
-
-
-def test_a_pursuit_without_success_gets_ever_fewer_runs():
-    chooser = portfolio(small_raft.raft)
-    take(chooser, 400)
-    chooser.on_broken_rule("truncation", Variation(), run_of_one_step(), is_alone=True)
-
-    early, _, late = ([recipe.strategy for recipe in take(chooser, count)].count(PURSUIT) for count in (200, 2000, 200))
-
-    assert 200 / 5 >= early > 2 * late > 0
-
-
-def test_a_failure_through_another_rule_does_not_end_the_pursuit_of_a_rule_alone():
-    chooser, run = portfolio(small_raft.raft), run_of_one_step()
-    for is_alone in (False, True):
-        chooser.on_broken_rule("truncation", Variation(), run, is_alone=is_alone)
-
-    chooser.on_end(chooser.recipe(PURSUIT, Random(0)), 100, has_failed=True)
-
-    assert {recipe.subject for recipe in take(chooser, 100) if recipe.strategy == PURSUIT} == {"truncation"}
+    with pytest.raises(Found):
+        chooser.next(1, is_audited=False).begin(variant.guide, new_run(variant, 0)).take_phases(0)
 
 
 class CommitsWhenElected(small_raft.Server):
