@@ -47,7 +47,7 @@ class Recipe(NamedTuple):
 
     strategy: its name in reports.
     make_strategy: takes the guide of the variant and the run, which has begun. It returns the chooser of the moves.
-    subject: the scenario that the run follows, or the broken rule that it pursues.
+    subject: the scenario that the run follows, or the broken rule of which it is a witness.
     has_prefix: it begins with the moves of another run.
     is_witness: that run has broken a rule, so this one's broken rules are no news.
     """
