@@ -14,8 +14,8 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from benchmarks.spaces import table
-from checker.disk_cache import FOLDER
 from checker.engine.native.compiled import KERNELS
+from checker.model.support.disk_cache import FOLDER
 
 LOCK = "examples/lock_server.py"
 COMMANDS = {

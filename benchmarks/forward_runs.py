@@ -28,7 +28,7 @@ from unittest.mock import patch
 
 from benchmarks.running import machine
 from checker import RaftAdapter, Unbounded, check
-from checker.machine import peak_resident_bytes
+from checker.model.support.machine import peak_resident_bytes
 from checker.simulation import shrink
 from scenarios.runner import run_file, unbounded
 from scenarios.runner.importing import importing_from

@@ -17,8 +17,8 @@ from tempfile import TemporaryDirectory
 from benchmarks.proofs import SEARCHES
 from benchmarks.running import run
 from benchmarks.spaces import table
-from checker.disk_cache import FOLDER
 from checker.engine.native.compiled import KERNELS
+from checker.model.support.disk_cache import FOLDER
 from checker.search.stored_steps import PREFIX
 
 ROUNDS = 5

@@ -33,8 +33,8 @@ from checker.model.describing.debugging import DEBUGGING
 from checker.model.describing.description import show
 from checker.model.properties import Monitor, MonitorMove
 from checker.model.step_runner import describe_error
+from checker.model.support.own_code import top_level
 from checker.model.system import ActorId, Deliver, Event, Local, State, Step
-from checker.own_code import top_level
 from raftframe.values import copy_of, key_of, text_of
 
 if TYPE_CHECKING:

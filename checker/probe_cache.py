@@ -25,8 +25,8 @@ from contextlib import AbstractContextManager, nullcontext, suppress
 from pathlib import Path
 from typing import Any, Final, TypeAlias, TypeVar
 
-from checker.disk_cache import cache_folders, delete_oldest, read_cached, write_cached
 from checker.errors import UsageError
+from checker.model.support.disk_cache import cache_folders, delete_oldest, read_cached, write_cached
 
 T = TypeVar("T")
 

@@ -17,7 +17,7 @@ from types import FrameType
 from typing import Final, NamedTuple
 
 from checker.model.introspection import module_of_frame
-from checker.own_code import package_of
+from checker.model.support.own_code import package_of
 
 CALL_S: Final = 60.0
 LOOKS: Final = 60  # within that time
@@ -65,7 +65,7 @@ def _wait_of(thread: int) -> _Wait | None:
     for frame, _ in walk_stack(sys._current_frames().get(thread)):
         module, code = module_of_frame(frame), frame.f_code
         package, is_loading = package_of(module), is_loading or module.startswith(_LOADERS)
-        if (module, code.co_name) == ("checker.input_files", "_await_input"):
+        if (module, code.co_name) == ("checker.model.support.input_files", "_await_input"):
             return _Wait(frame, SILENCE_S, "no input has arrived", "close the pipe, or name a file")
         if package == "bdb" or (package == "scenarios" and not is_loading):
             return None

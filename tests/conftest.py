@@ -11,9 +11,9 @@ from contextlib import suppress
 import pytest
 from hypothesis import HealthCheck, settings
 
-from checker import exit_work
 from checker.model.determinism.second_process import SWITCH
 from checker.model.preemption import PREEMPTION
+from checker.model.support import exit_work
 from tests.releases.digests import DigestCheck
 from tests.selection.durations import Recorder, read_durations
 from tests.selection.reports import FileTimes, StrictSkips

@@ -11,7 +11,7 @@ from typing import Final, TypeAlias, TypeVar
 from attrs import Factory, define, field, frozen
 
 from checker.engine.search_clock import REAL_CLOCK, SearchClock
-from checker.machine import is_container_full
+from checker.model.support.machine import is_container_full
 
 PROGRESS_EVERY_S: Final = 0.5
 CHECK_EVERY_S: Final = 0.1  # while the system's code runs, which may take long

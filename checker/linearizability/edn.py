@@ -17,7 +17,7 @@ from functools import lru_cache
 from typing import Any, Final, NamedTuple
 
 from checker.errors import UsageError
-from checker.input_files import DEEPEST, TOO_DEEP, TextWindow, too_long
+from checker.model.support.input_files import DEEPEST, TOO_DEEP, TextWindow, too_long
 
 
 class EdnValue(NamedTuple):
@@ -69,7 +69,7 @@ _CONSTANTS: Final = {
     "false": _scalar(False),
     "##Inf": _scalar(float("inf")),
     "##-Inf": _scalar(float("-inf")),
-    "##NaN": "NaN",  # as in `checker.input_files.json_at`
+    "##NaN": "NaN",  # as in `checker.model.support.input_files.json_at`
 }
 
 

@@ -14,12 +14,12 @@ from pathlib import Path
 from typing import Final, TextIO
 
 from checker.errors import UsageError
-from checker.input_files import CountLimit, TextWindow, json_at, numbered_lines, open_recording
 from checker.linearizability import edn, jepsen
 from checker.linearizability.calls import LONGEST_EVENT, MOST_RECORDS, InjectedFault, RecordedHistory
 from checker.linearizability.jepsen_log import read_log
 from checker.linearizability.json_events import history_of_json, is_of_jepsen, read_json_values
 from checker.linearizability.models import MODELS, BuiltInModel, ClassModel, as_plain, as_tuple
+from checker.model.support.input_files import CountLimit, TextWindow, json_at, numbered_lines, open_recording
 
 __all__ = [
     "InjectedFault",

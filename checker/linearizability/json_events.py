@@ -14,9 +14,9 @@ from typing import Any, Final, NamedTuple
 import numpy as np
 
 from checker.errors import UsageError
-from checker.input_files import TextWindow, json_at, too_long
 from checker.linearizability.calls import MOST_RECORDS, CallRecorder, ClientCall, RecordedHistory
 from checker.linearizability.models import as_plain
+from checker.model.support.input_files import TextWindow, json_at, too_long
 
 _KINDS: Final = ("call", "return", "no_effect", "fault")
 _KEYS: Final = (*_KINDS, "client", "time", "server", "object")

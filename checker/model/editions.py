@@ -20,16 +20,16 @@ from pathlib import Path
 from types import FrameType
 from typing import Any, Final, NamedTuple
 
-from checker.advice import phrase
 from checker.errors import UsageError, did_you_mean
 from checker.model.abilities import abilities_of
 from checker.model.introspection import frames_from
 from checker.model.network import SHORT_READ, SIGTERM
 from checker.model.preemption import PREEMPT
 from checker.model.properties import as_tuple
+from checker.model.support.advice import phrase
+from checker.model.support.own_code import PACKAGES, package_of
+from checker.model.support.project import naming_project, project_tables, warn_once
 from checker.model.write_faults import DISK_MODES, MEDIA_FAULTS, REPEAT_START
-from checker.own_code import PACKAGES, package_of
-from checker.project import naming_project, project_tables, warn_once
 
 EDITIONS: Final = ("0.6", "0.7", "0.8", "0.9")  # the oldest first
 LATEST: Final = EDITIONS[-1]

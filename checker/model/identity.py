@@ -20,7 +20,7 @@ from typing import Any, Final, NamedTuple, TypeAlias
 
 import attrs
 
-from checker.own_code import package_of
+from checker.model.support.own_code import package_of
 
 MUTABLE: Final = 1  # bit of a number: a step could change the value in place
 UNHASHABLE: Final = 2  # bit of a number: the value, or a part that `==` compares, cannot be hashed

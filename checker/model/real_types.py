@@ -16,7 +16,7 @@ from contextlib import contextmanager
 from typing import Any, Final
 
 from checker.model.introspection import codes_in, names_used_by, read_cell
-from checker.own_code import package_of
+from checker.model.support.own_code import package_of
 
 _OWN_PACKAGES: Final = frozenset({"checker", "raftframe", "scenarios", *sys.stdlib_module_names})
 _replaced_in: list[dict[str, Any]] = []  # the namespaces in which `type` means RealType now

@@ -11,9 +11,9 @@ from checker.model.abilities import abilities_of
 from checker.model.editions import EDITIONS, NODES, OPT_INS, edition_of, missing_opt_ins
 from checker.model.introspection import frames_from, module_of_frame
 from checker.model.network import FAULT_EVENTS, rules_of
+from checker.model.support.own_code import package_of
 from checker.model.system import System, kinds_by_name
 from checker.model.write_faults import SWARM_BUDGETS, armed_by
-from checker.own_code import package_of
 
 KEEPS_UNSYNCED: Final = "keeps unsynced writes"
 LOSES_UNSYNCED: Final = "loses unsynced writes"

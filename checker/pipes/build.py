@@ -23,11 +23,11 @@ from functools import cache
 from pathlib import Path
 from typing import BinaryIO, Final
 
-from checker.activity import ACTIVITY
 from checker.errors import ForcedStop, UsageError
-from checker.machine import lock_file, require_unix
+from checker.model.support.activity import ACTIVITY
+from checker.model.support.machine import lock_file, require_unix
+from checker.model.support.programs import Stopping
 from checker.pipes.rust_races import race_warnings
-from checker.programs import Stopping
 
 BUILD_S: Final = 3600.0
 KEPT_PROGRAMS: Final = 4  # of one folder; an older one may still be in use

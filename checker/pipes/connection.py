@@ -9,15 +9,15 @@ from pathlib import Path
 from typing import Any, Final
 from weakref import WeakValueDictionary
 
-from checker.advice import phrase
 from checker.errors import NondeterminismError, UsageError
 from checker.model.forward import FORWARD
+from checker.model.support.advice import phrase
+from checker.model.support.programs import note_start
 from checker.model.system import ActorId
 from checker.pipes.build import SOURCE_WARNINGS
 from checker.pipes.histories import EventHistory
 from checker.pipes.program import Program, ProgramError, shorten
 from checker.pipes.protocol import FormatError, decode, encode, read_announcement, read_answer, take_warnings
-from checker.programs import note_start
 
 REQUESTS_PER_TIMEOUT: Final = 100  # a line with more requests may take longer than `timeout_s`
 FIRST_TESTS: Final = 200  # of determinism; a scenario skips none of these

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
-from checker.own_code import ROOT
+from checker.model.support.own_code import ROOT
 
 INSTALLED_SDK: Final = "raftframe_sdk"
 

@@ -17,11 +17,11 @@ from pathlib import Path
 from typing import Final
 
 from checker.errors import CannotCheckError, ProgramInterrupt
-from checker.machine import Stopwatch, require_unix
 from checker.model.describing.source_lines import PythonLine
 from checker.model.describing.tracebacks import MOST_FRAMES, with_details, with_exception
+from checker.model.support.machine import Stopwatch, require_unix
+from checker.model.support.programs import Stopping
 from checker.pipes.stacks import exception_in, exception_in_log
-from checker.programs import Stopping
 
 START_S: Final = 60.0  # the program may have to be compiled first
 STOP_S: Final = 1.0  # the wait for an answer after Ctrl-C

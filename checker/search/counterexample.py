@@ -10,10 +10,10 @@ from attrs import evolve, field, frozen
 
 from checker.engine.liveness.endless_run import EndlessRun
 from checker.errors import UsageError
-from checker.grouping import grouped
 from checker.model.properties import Property, as_given
 from checker.model.state_space import Action, StateSpace
 from checker.model.step_runner import DETERMINISTIC_STEP, UNCHANGED_INPUT
+from checker.model.support.grouping import grouped
 from checker.model.system import System
 from checker.model.temporal import Strength, TemporalProperty
 from checker.runs import CLOCK_BUDGETS, NO_BOUND

@@ -11,12 +11,12 @@ from itertools import zip_longest
 from typing import Any
 
 from checker.model.determinism.second_process import COMPARING, SWITCH, Difference, RecordedStep, repeat_steps
+from checker.model.support.own_code import package_of
 from checker.model.system import System
 from checker.objects.audit.forced_order import ORDER, SeedUse
 from checker.objects.audit.fresh import FreshProcess, NoAnswer
 from checker.objects.system import ObjectSystem
 from checker.objects.world.guard import BlockingCallError
-from checker.own_code import package_of
 
 
 def find_in_forks(system: System, steps: Sequence[RecordedStep]) -> Difference | None:

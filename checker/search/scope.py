@@ -17,9 +17,9 @@ from checker.model.determinism.reachable_code import origin_of
 from checker.model.introspection import module_of_frame
 from checker.model.network import FAULT_EVENTS
 from checker.model.state_space import DROPS, DUPLICATES, FAULTS, StateSpace
+from checker.model.support.own_code import package_of
 from checker.model.system import EventKind, Feature
 from checker.model.system_info import describe_fault_model, record_for_pytest, system_name
-from checker.own_code import package_of
 from checker.search import wording
 from checker.search.facts import Gap, GapKind, Missed, Why
 from checker.search.problem import SearchProblem

@@ -21,7 +21,6 @@ from typing import Final, NamedTuple
 
 from attrs import define, field, frozen
 
-from checker.disk_cache import cache_folders, delete_oldest, read_cached, write_cached
 from checker.engine.garbage import relaxed_gc
 
 # The rules for the folder are those of machine code. They stay there, because a change there compiles all kernels anew.
@@ -30,6 +29,7 @@ from checker.errors import USER_ERRORS
 from checker.model.determinism.source_digest import digest_of_question
 from checker.model.identity import MUTABLE, Interner, is_same
 from checker.model.step_runner import Outcomes, StepObservers, observe_steps, run_step
+from checker.model.support.disk_cache import cache_folders, delete_oldest, read_cached, write_cached
 from checker.model.system import Event, State, Steps, System
 
 MOST_BYTES: Final = 256 << 20  # of all files together

@@ -10,11 +10,11 @@ import textwrap
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
-from checker.advice import phrase
 from checker.model.caveats import WALL_GAP, Caveat, CaveatKind, Remedy, split_caveats
 from checker.model.describing.description import assignments
 from checker.model.determinism.second_process import SWITCHED_OFF
 from checker.model.environment import elapsed_ms
+from checker.model.support.advice import phrase
 from checker.model.write_faults import CRASHED_IN_WRITE, MEDIA_BUDGETS, POWER_FAILURE, REPEAT_START, armed_by
 from checker.runs import RECOVERS
 from checker.search.counterexample import Counterexample

@@ -15,10 +15,10 @@ from checker.engine.search_clock import SearchClock
 from checker.model.introspection import is_main_thread
 from checker.model.live import TimeIsUp
 from checker.model.step_runner import NOT_USER_CODE
+from checker.model.support.own_code import ROOT
 from checker.objects.ground.loans import C_METHODS
 from checker.objects.ground.raw_memory import raise_in_thread
 from checker.objects.world.guard import GUARD
-from checker.own_code import ROOT
 
 LOOK_EVERY_S: Final = 0.02
 MOST_LOOKS: Final = 3_000  # each takes the interpreter's lock, and a minute of them tells enough

@@ -9,9 +9,9 @@ from typing import Final, TypeAlias
 from attrs import evolve
 
 from checker.engine.watchdog import Limits, Watchdog
-from checker.machine import peak_resident_bytes
 from checker.model.determinism.second_process import RecordedStep
 from checker.model.state_space import DROPS
+from checker.model.support.machine import peak_resident_bytes
 from checker.model.system import Bounds
 from checker.model.write_faults import SWARM_BUDGETS
 from checker.search.problem import SearchProblem

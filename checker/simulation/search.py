@@ -14,7 +14,6 @@ from attrs import evolve
 
 from checker.engine.watchdog import Limits, Watchdog
 from checker.errors import ForcedStop, ProgramInterrupt, UsageError, expect
-from checker.machine import peak_resident_bytes, usable_cores
 from checker.model.abilities import abilities_of
 from checker.model.caveats import join_caveats, split_caveats, untried
 from checker.model.determinism.second_process import SWITCH, SWITCHED_OFF, CannotCompare
@@ -24,6 +23,7 @@ from checker.model.preemption import ADAPTER_GAP, JOB_THREADS, LOCK_GAP, PREEMPT
 from checker.model.properties import StepRule
 from checker.model.state_space import FAULTS, validate_system
 from checker.model.step_runner import DETERMINISTIC_STEP
+from checker.model.support.machine import peak_resident_bytes, usable_cores
 from checker.model.system import Bounds, System, kinds_by_name
 from checker.model.system_info import system_name
 from checker.model.write_faults import LATE_CRASH_GAP, LATE_FAILURE_GAP, MEDIA_FAULTS

@@ -16,9 +16,9 @@ from typing import Final
 
 from attrs import Factory, define, evolve
 
-from checker.activity import ACTIVITY
 from checker.engine.watchdog import never_stop
 from checker.model.step_runner import NO_HANDLER_ERROR
+from checker.model.support.activity import ACTIVITY
 from checker.simulation.shrink import Finding, PendingFailure, Shrinker, Symptom
 from checker.simulation.variants import Variants
 from checker.traces.signature import Signature

@@ -16,13 +16,13 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any, Final, Protocol
 
-from checker.child_process import ChildProcess, parent_pipes
 from checker.engine.garbage import relaxed_gc
 from checker.engine.search_clock import REAL_CLOCK
 from checker.errors import USER_ERRORS, CheckerError, UsageError
-from checker.exit_work import find_exit_work
 from checker.model.late_threads import GRANTS_VARIABLE, REQUESTS, grants
 from checker.model.step_runner import describe_error
+from checker.model.support.child_process import ChildProcess, parent_pipes
+from checker.model.support.exit_work import find_exit_work
 from checker.objects.ground.line_coverage import LINES
 from checker.objects.world.refusals import record_lines
 from checker.simulation.sampler import Sampler, Tally, Task

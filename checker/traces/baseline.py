@@ -10,8 +10,8 @@ from typing import Any, Final, TypeGuard
 from attrs import asdict, define, field, frozen
 
 from checker.errors import UsageError, did_you_mean
-from checker.input_files import read_limited
 from checker.model.describing.tracebacks import without_operands
+from checker.model.support.input_files import read_limited
 from checker.traces.files import write_file
 
 FORMAT: Final = 4  # a baseline without `suite_additions` is written in format 3, which 0.6.0 reads too

@@ -12,7 +12,6 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from attrs import evolve
 
-from checker.grouping import grouped
 from checker.model.abilities import abilities_of
 from checker.model.describing.description import differences
 from checker.model.describing.message_text import describe_message
@@ -24,6 +23,7 @@ from checker.model.step_runner import (
     StepViolation,
     run_step,
 )
+from checker.model.support.grouping import grouped
 from checker.model.system import ActorId, Event, Reference, State, Step, System
 from checker.traces.recording import changed_fields, describe_state
 from checker.traces.trace import MARKS, NOTHING, Departure, ResultDifference, StepKind, Trace, TraceStep

@@ -13,9 +13,9 @@ from typing import Final, TypeAlias
 
 from attrs import evolve
 
-from checker.grouping import grouped
 from checker.model.describing.message_text import kind_of
 from checker.model.describing.source_lines import PythonLine
+from checker.model.support.grouping import grouped
 from checker.traces.lines import event_line, message_line, messages_of, one_line
 from checker.traces.quotes import is_hang, quoted_steps
 from checker.traces.trace import SCRIPT, SentMessage, StepKind, Trace, TraceStep

@@ -53,9 +53,9 @@ from attrs import asdict, evolve
 
 from checker.deprecated.traces import with_old_keys, without_old_keys
 from checker.errors import UsageError
-from checker.input_files import json_at, open_recording, too_long
 from checker.model.describing.tracebacks import details_of, with_details
 from checker.model.properties import ReturnedFalse
+from checker.model.support.input_files import json_at, open_recording, too_long
 from checker.traces.fitting import cut_line
 from checker.traces.log_changes import LogChange
 from checker.traces.trace import (

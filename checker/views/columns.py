@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Final
 
-from checker.grouping import grouped
+from checker.model.support.grouping import grouped
 
 Fields = Mapping[str, str]
 Moment = tuple[Mapping[str, Fields], Mapping[str, Collection[str]]]  # by actor: its fields, and those that changed

@@ -11,8 +11,8 @@ from typing import Final
 
 from attrs import frozen
 
-from checker.grouping import grouped
 from checker.model.describing.description import ABSENT, shorten
+from checker.model.support.grouping import grouped
 from checker.traces.recording import changed_fields
 from checker.views.embedding import escaped, hash_for_policy, read_asset
 

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 import click
 from attrs import asdict, frozen
 
-from checker.activity import ACTIVITY
+from checker.model.support.activity import ACTIVITY
 from scenarios.commands.common import json_option, print_json
 
 NEEDED = ("attrs", "click", "lark", "llvmlite", "networkx", "numba", "numpy", "rich")

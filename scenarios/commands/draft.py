@@ -13,7 +13,7 @@ from typing import Final
 
 import click
 
-from checker.activity import ACTIVITY
+from checker.model.support.activity import ACTIVITY
 
 _SCENARIO: Final = "elections/first_election"
 _MODULE: Final = "drafted_adapter"

@@ -16,8 +16,8 @@ from attrs import frozen
 from click.core import ParameterSource
 
 from checker.errors import UsageError
+from checker.model.support.project import FILES, read_table
 from checker.pipes.build import missing_tool
-from checker.project import FILES, read_table
 from scenarios.commands.common import json_option, print_json, print_warning
 from scenarios.commands.projects import cargo, go_module
 from scenarios.commands.projects.installation import source_url, wheel, wheel_name

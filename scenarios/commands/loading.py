@@ -10,7 +10,7 @@ import click
 from attrs import evolve, frozen
 
 from checker.errors import UsageError
-from checker.programs import programs_of
+from checker.model.support.programs import programs_of
 from checker.traces.fitting import counted
 from scenarios.language.project import split_instance_id
 from scenarios.saved_reports import scenarios_in

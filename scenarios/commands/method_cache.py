@@ -15,7 +15,7 @@ from importlib.util import MAGIC_NUMBER
 from types import CodeType
 from typing import Any, Final
 
-from checker.disk_cache import cache_folders, read_cached, write_cached
+from checker.model.support.disk_cache import cache_folders, read_cached, write_cached
 
 MAX_ENTRIES: Final = 4_000  # a larger file has mostly those of other releases
 _NAME: Final = f"methods-{MAGIC_NUMBER.hex()}-{sys.flags.optimize}.marshal"

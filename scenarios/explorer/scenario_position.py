@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING, Final
 from attrs import evolve, frozen
 
 from checker.errors import UsageError
-from checker.grouping import grouped
 from checker.model.abilities import abilities_of
 from checker.model.describing.message_text import kind_of
 from checker.model.properties import as_property, properties_for, without_states
+from checker.model.support.grouping import grouped
 from checker.traces.json_format import to_json
 from checker.traces.pytest_file import ImportableName, attribute_with, render_pytest
 from checker.traces.recorder import sent_message

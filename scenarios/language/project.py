@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from checker.own_code import ROOT
+from checker.model.support.own_code import ROOT
 
 SUFFIX = ".scenario"
 MARKERS = ("pyproject.toml", ".git")

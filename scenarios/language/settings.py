@@ -12,8 +12,8 @@ from attrs import evolve, frozen
 
 from checker.errors import UsageError, did_you_mean
 from checker.model.editions import edition_in, project_edition
-from checker.own_code import ROOT
-from checker.project import KEYS, project_tables, unknown_key
+from checker.model.support.own_code import ROOT
+from checker.model.support.project import KEYS, project_tables, unknown_key
 from checker.traces.system_names import is_same_place, place_of
 from scenarios.dialects import CHOOSING_A_SYSTEM, NAMED_SYSTEMS, STANDARD_NAME, STANDARD_SYSTEM
 from scenarios.language.formats import FORMAT_OF_EDITIONS

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from attrs import frozen
 
-from checker.grouping import grouped
+from checker.model.support.grouping import grouped
 
 
 @frozen

@@ -20,8 +20,8 @@ from checker.errors import USER_ERRORS, is_refusal
 from checker.model.abilities import abilities_of, inner_system
 from checker.model.exclusive import exclusive
 from checker.model.step_runner import NO_HANDLER_ERROR
+from checker.model.support.programs import programs_of
 from checker.model.system_info import SystemInfo, record_for_pytest
-from checker.programs import programs_of
 from checker.traces.departures import without_rules
 from checker.traces.trace import Trace
 from scenarios.language.diagnostics import Diagnostic, Severity

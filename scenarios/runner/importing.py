@@ -23,7 +23,7 @@ from typing import Final
 
 from attrs import define, field
 
-from checker.own_code import top_level
+from checker.model.support.own_code import top_level
 from checker.probe_cache import IMPORTS
 
 Folders = tuple[Path, ...]

@@ -20,7 +20,7 @@ from typing import Final, TypeAlias, cast
 from attrs import frozen
 
 from checker.errors import did_you_mean
-from checker.own_code import top_level
+from checker.model.support.own_code import top_level
 from scenarios.language.loaded import WITHOUT_INFERENCE
 from scenarios.language.project import relative_if_inside
 from scenarios.runner.errors import SetupError

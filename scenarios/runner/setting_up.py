@@ -17,7 +17,6 @@ from typing import Any, Final, cast
 
 from attrs import evolve
 
-from checker.advice import phrase, with_feature
 from checker.errors import UsageError, did_you_mean
 from checker.model.abilities import abilities_of
 from checker.model.editions import edition_of
@@ -25,10 +24,11 @@ from checker.model.late_threads import request_if_named
 from checker.model.live import DEADLINE_SUFFIX
 from checker.model.properties import as_property
 from checker.model.step_runner import NOT_USER_CODE
+from checker.model.support.advice import phrase, with_feature
+from checker.model.support.programs import programs_of
 from checker.model.system import Bounds, System
 from checker.model.temporal import Eventually, TemporalProperty
 from checker.model.write_faults import SLOW_DISK
-from checker.programs import programs_of
 from scenarios.dialects import NAMED_SYSTEMS, STANDARD_DIALECT, STANDARD_NAME, dialect_reference, imported
 from scenarios.language.diagnostics import Diagnostic, Severity
 from scenarios.language.header import property_name, settings_text

@@ -23,13 +23,13 @@ from operator import attrgetter
 from pathlib import Path
 from typing import Any
 
-from checker.activity import ACTIVITY
 from checker.errors import USER_ERRORS, UsageError, did_you_mean
 from checker.model.abilities import abilities_of
 from checker.model.describing.description import show
 from checker.model.factories import record_factory
 from checker.model.state_space import initial_state, validate_system
 from checker.model.step_runner import describe_error
+from checker.model.support.activity import ACTIVITY
 from checker.model.system import ActorId, System
 from checker.probe_cache import DATA_FILES, PROBE_CACHE
 from checker.traces.pytest_file import ImportableName

@@ -7,8 +7,8 @@ from typing import Any
 
 from attrs import evolve
 
-from checker.advice import phrase
 from checker.model.properties import Property
+from checker.model.support.advice import phrase
 from checker.model.system import Message, System
 from checker.workloads.clients import UNKNOWN, WAITING, ClientReply, ClientState, OperationRequest, is_outsider
 from checker.workloads.operations import parse_operation, value_of, value_text

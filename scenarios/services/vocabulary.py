@@ -7,7 +7,7 @@ from typing import ClassVar, Final
 from attrs import frozen
 from lark import Token
 
-from checker.advice import phrase
+from checker.model.support.advice import phrase
 from scenarios.language import tree
 from scenarios.language.diagnostics import suggest
 from scenarios.language.parsing import SyntaxProblem

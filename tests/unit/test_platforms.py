@@ -9,8 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from checker import Bounds, Full, check, machine
-from checker.machine import ContainerMemory, find_container
+from checker import Bounds, Full, check
+from checker.model.support import machine
+from checker.model.support.machine import ContainerMemory, find_container
 from examples.raft_core import raft_core
 
 ROOT = Path(__file__).parents[2]

@@ -6,8 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from checker import Full, ObjectSystem, Send, Step, Unbounded, UsageError, check, project
-from checker.input_files import read_limited
+from checker import Full, ObjectSystem, Send, Step, Unbounded, UsageError, check
+from checker.model.support import project
+from checker.model.support.input_files import read_limited
 from checker.objects.ground.values import FrozenDict
 from checker.traces import baseline
 from checker.workloads import KeyValue, Service, Transfers, UniqueIds, Workload

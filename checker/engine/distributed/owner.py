@@ -42,7 +42,7 @@ from checker.engine.property_checks import view_keys
 from checker.engine.store.stores import LINK, Links
 from checker.engine.store.visited import Fingerprints
 from checker.errors import LimitError
-from checker.machine import peak_resident_bytes
+from checker.model.support.machine import peak_resident_bytes
 
 _ALL_SHARDS = np.arange(SHARDS, dtype=np.uint8)
 

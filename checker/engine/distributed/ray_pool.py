@@ -23,7 +23,7 @@ from checker.engine.distributed.owner_pool import Superstep, first_mail
 from checker.engine.interface import WorkerStats
 from checker.engine.layout import Int32s
 from checker.errors import CheckerError, UsageError
-from checker.machine import memory_bytes
+from checker.model.support.machine import memory_bytes
 
 INSTALL: Final = "pip install 'raftframe[ray]'"
 FIRST_WITH_TOKENS: Final = (2, 52)

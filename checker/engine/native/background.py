@@ -18,7 +18,7 @@ from multiprocessing.connection import Connection
 from typing import Final
 
 from checker.engine.native.abi import Kinds, NativeFunction
-from checker.programs import Stopping
+from checker.model.support.programs import Stopping
 
 COMPILING_S: Final = 600.0  # for one function; the caller then compiles it itself
 

@@ -42,7 +42,6 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import numpy as np
 
-from checker.disk_cache import FOLDER, cache_folders, read_cached, write_cached
 from checker.engine.layout import Int32s, Int64s, Number, UInt64s, Word
 from checker.engine.native import interpreter
 from checker.engine.native.abi import (
@@ -57,11 +56,12 @@ from checker.engine.native.abi import (
     Kinds,
     NativeFunction,
 )
+from checker.model.support.disk_cache import FOLDER, cache_folders, read_cached, write_cached
 
 if TYPE_CHECKING:
     from checker.engine.native.background import BackgroundCompiler
 from checker.engine.search_clock import ColdTime
-from checker.machine import writable_by_others
+from checker.model.support.machine import writable_by_others
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 Tuple = TypeVar("Tuple", bound=tuple[Any, ...])

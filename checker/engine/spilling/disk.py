@@ -20,7 +20,7 @@ from numpy.typing import NDArray
 
 from checker.engine.layout import UInt64s
 from checker.errors import DiskError, UsageError
-from checker.machine import memory_bytes
+from checker.model.support.machine import memory_bytes
 
 SPARE_BYTES: Final = 1 << 30
 

@@ -37,9 +37,9 @@ from attrs import evolve, field, frozen
 
 from checker.engine.store.stores import HashStore, Links
 from checker.errors import StaleCheckpointError, UsageError
-from checker.machine import lock_file
 from checker.model.step_runner import describe_error
-from checker.programs import Stopping
+from checker.model.support.machine import lock_file
+from checker.model.support.programs import Stopping
 from checker.traces.files import write_file
 
 FORMAT: Final = 8

@@ -26,7 +26,7 @@ from checker.engine.native.compiled import call
 from checker.engine.rounds import gather_regions, place_regions, touch_pages
 from checker.engine.workers import ONE_WORKER, Workers
 from checker.errors import LimitError
-from checker.machine import memory_bytes
+from checker.model.support.machine import memory_bytes
 
 MAX_LOAD = 0.75
 GROWTH = 1.4

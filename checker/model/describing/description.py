@@ -23,7 +23,7 @@ from attrs import define, field, frozen
 from checker.errors import USER_ERRORS
 from checker.model.describing.unreadable import UnreadableError, read_value
 from checker.model.live import StaleState
-from checker.own_code import package_of, top_level
+from checker.model.support.own_code import package_of, top_level
 from raftframe.values import fields_shown, has_generated_text
 
 ABSENT: Final = "absent"

@@ -10,7 +10,7 @@ from contextlib import suppress
 from typing import Any, Final
 
 from checker.model.describing.description import describe, describe_as_message, show
-from checker.own_code import package_of
+from checker.model.support.own_code import package_of
 
 _START: Final = re.compile(rb"\x80[\x02-\x05]|\x78[\x01\x5e\x9c\xda]")  # of a pickle, or of zlib's stream
 _LONGEST_HEADER: Final = 32  # bytes, such as a length

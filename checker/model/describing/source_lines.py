@@ -24,7 +24,7 @@ from attrs import evolve, frozen
 from checker.model.describing.description import CARRIERS
 from checker.model.describing.tracebacks import is_users
 from checker.model.introspection import frames_from
-from checker.own_code import package_of, top_level
+from checker.model.support.own_code import package_of, top_level
 
 _MOST_WORK: Final = 1_000_000  # values that are compared in one step, which must stay far below its time limit
 _MOST_NAMES: Final = 16  # of a function whose lines are all compared with every name; it may write through an alias

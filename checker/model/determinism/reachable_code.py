@@ -39,7 +39,7 @@ import attrs
 
 from checker.errors import USER_ERRORS
 from checker.model.introspection import codes_in, read_cell
-from checker.own_code import PACKAGES, file_of_module, package_of, top_level
+from checker.model.support.own_code import PACKAGES, file_of_module, package_of, top_level
 
 Origin: TypeAlias = Literal["standard", "shipped", "foreign"]
 

@@ -22,7 +22,6 @@ from typing import Any, Final
 
 from attrs import frozen
 
-from checker.child_process import ChildProcess, parent_pipes
 from checker.errors import USER_ERRORS
 from checker.model.describing.description import Description
 from checker.model.describing.step_differences import describe_result
@@ -31,6 +30,7 @@ from checker.model.identity import is_same
 from checker.model.late_threads import grants
 from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.step_runner import NOT_USER_CODE, describe_error
+from checker.model.support.child_process import ChildProcess, parent_pipes
 from checker.model.system import ActorId, Disconnected, Event, Local, State, Step, Steps, System, as_result, as_steps
 
 SWITCH: Final = "RAFTFRAME_SECOND_PROCESS"  # in the environment: "off" leaves all of this out

@@ -16,7 +16,7 @@ from checker.errors import CheckerError
 from checker.model.determinism.reachable_code import ReachableCode, origin_of
 from checker.model.determinism.second_process import user_files
 from checker.model.state_space import GlobalState, StateSpace
-from checker.own_code import PACKAGES, ROOT
+from checker.model.support.own_code import PACKAGES, ROOT
 
 
 class NoDigestError(CheckerError):

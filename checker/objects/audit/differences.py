@@ -11,6 +11,7 @@ from checker.model.describing.description import ABSENT, describe, shorten, show
 from checker.model.describing.step_differences import MAX_TEXT, explain_differences
 from checker.model.late_threads import REQUESTS, grants
 from checker.model.step_runner import describe_event
+from checker.model.support.own_code import top_level
 from checker.model.system import Local, Send
 from checker.objects.ground.choices import NodeEvent, without_options
 from checker.objects.memory.key_parts import are_alike
@@ -19,7 +20,6 @@ from checker.objects.memory.paths import UNCOMPARED_PACKAGE, contents, is_compar
 from checker.objects.memory.restoring import put_set
 from checker.objects.memory.snapshots import Snapshotter
 from checker.objects.steps.runner import History, ObjectRunner, Reaction
-from checker.own_code import top_level
 
 MAX_SHOWN: Final = 3
 _compared: Final = partial(contents, opens=is_compared)

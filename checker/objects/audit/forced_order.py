@@ -19,10 +19,10 @@ from types import CodeType, FrameType
 from typing import Any, Final
 
 from checker.model.introspection import module_of_frame
+from checker.model.support.own_code import PACKAGES, package_of
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.raw_memory import MISMATCH, disable_vectorcall
 from checker.objects.ground.redirects import Function, change_of
-from checker.own_code import PACKAGES, package_of
 
 WRAPS_BUILTINS: Final = True  # so `id` looks past the wrapper of `list` for the caller of `list(map(id, items))`
 _HASH, _POP = hash, set.pop

@@ -23,9 +23,9 @@ from collections.abc import Callable, Hashable
 from contextlib import suppress
 from typing import Any, BinaryIO, Final, NoReturn
 
-from checker.machine import Stopwatch
 from checker.model.determinism.second_process import SWITCH
 from checker.model.introspection import is_main_thread
+from checker.model.support.machine import Stopwatch
 from checker.objects.ground.redirects import outside
 from checker.objects.world.guard import GUARD, MAX_TICK_S, BlockingCallError
 

@@ -12,6 +12,7 @@ from checker.errors import USER_ERRORS, UsageError
 from checker.model.environment import is_environment
 from checker.model.forward import FORWARD
 from checker.model.late_threads import REQUESTS
+from checker.model.support.own_code import top_level
 from checker.model.system import ActorId, Local
 from checker.objects.audit import fresh
 from checker.objects.audit.differences import differences, likely_cause, readable, text_of_event
@@ -22,7 +23,6 @@ from checker.objects.steps.runner import History, ObjectRunner, Reaction
 from checker.objects.world.boundary import LIBRARY_HOOKS
 from checker.objects.world.guard import BlockingCallError
 from checker.objects.world.node import Node
-from checker.own_code import top_level
 
 Observation = dict[str, str]  # the texts of a node's values, by path
 _OUTCOME: Final = "the step"

@@ -6,7 +6,7 @@ import sys
 from functools import cache
 
 from checker.model.describing.description import CARRIERS, LIBRARIES
-from checker.own_code import package_of
+from checker.model.support.own_code import package_of
 
 
 @cache

@@ -19,10 +19,10 @@ from typing import Any, Final
 from attrs import frozen
 
 from checker.model.introspection import codes_in, module_of_frame
+from checker.model.support.own_code import package_of
 from checker.objects.ground import raw_memory
 from checker.objects.ground.inline_caches import possible_lines
 from checker.objects.ground.installation import is_user_file
-from checker.own_code import package_of
 
 _MONITORING: Final[Any] = getattr(sys, "monitoring", None)
 _TOOL: Final = 4  # Python reserves this id for no kind of tool

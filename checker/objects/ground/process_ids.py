@@ -11,8 +11,8 @@ import zlib
 from typing import Any, Final
 
 from checker.model.introspection import frames_from, module_of_frame
+from checker.model.support.own_code import top_level
 from checker.objects.ground.redirects import RUNNING
-from checker.own_code import top_level
 
 _GO_BETWEENS: Final = ("checker", "threading", "multiprocessing")
 _IDENTS: Final = 1_000  # of one process

@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from checker.model.introspection import codes_in, names_used_by
-from checker.own_code import top_level
+from checker.model.support.own_code import top_level
 
 _BY_NAME: Final[dict[int, SourceFile]] = {}
 _ENDING_CALLS: Final = ("print", "exit", "sys.exit", "SystemExit")

@@ -17,9 +17,9 @@ from collections.abc import Collection, Iterable, Iterator
 from typing import Final
 
 from checker.model.introspection import codes_in
+from checker.model.support.own_code import package_of
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.redirects import real_thread
-from checker.own_code import package_of
 
 # The names with which code makes blocking calls to other nodes, by the package that has them.
 _BLOCKING: Final = {

@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import cache, partial
 from typing import Any, Final
 
+from checker.model.support.own_code import package_of, top_level
 from checker.model.system import Send
 from checker.objects.ground.libraries import CARRIERS, is_service_module
 from checker.objects.ground.loans import LOCK, RLOCK
@@ -25,7 +26,6 @@ from checker.objects.memory.key_parts import Marker
 from checker.objects.memory.paths import identity
 from checker.objects.memory.restoring import depth_of, is_locked, put_lock, put_rlock
 from checker.objects.memory.saved_contents import OtherContents, Walk
-from checker.own_code import package_of, top_level
 
 OF_NODE: Final = "_is_made_by_a_step"  # an attribute of a handler of `logging`
 SEEDED: Final = "_is_seeded_by_a_step"  # an attribute of a generator of random numbers

@@ -17,10 +17,10 @@ import attrs
 
 from checker.model.describing.description import show
 from checker.model.introspection import names_used_by, read_cell
+from checker.model.support.own_code import top_level
 from checker.objects.ground.clock import INSTANTS
 from checker.objects.memory.holders import holder_of
 from checker.objects.memory.namespaces import Namespace
-from checker.own_code import top_level
 
 T = TypeVar("T")
 MAX_OBJECTS: Final = 100_000

@@ -29,6 +29,7 @@ from attrs import define, evolve, frozen
 
 from checker.model.describing.description import show
 from checker.model.introspection import codes_in, names_used_by
+from checker.model.support.own_code import package_of, top_level
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.libraries import LIBRARIES, is_service_module
 from checker.objects.ground.loans import LOCK, RLOCK
@@ -41,7 +42,6 @@ from checker.objects.memory.holders import BASIC, CACHE, Holder, Items, holder_o
 from checker.objects.memory.key_parts import Marker
 from checker.objects.memory.paths import has_dict, identity, is_python_class, is_value_class, slot_values, slots_of
 from checker.objects.memory.restoring import depth_of, is_locked, put_lock, put_rlock, put_slots
-from checker.own_code import package_of, top_level
 
 ABSENT: Final = Marker("absent")  # in place of a variable that does not exist
 C_FUNCTION: Final[Any] = vars(ctypes)["_CFuncPtr"]

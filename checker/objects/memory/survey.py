@@ -12,11 +12,11 @@ from functools import partial
 from typing import Any, Final
 
 from checker.model.introspection import frames_from
+from checker.model.support.own_code import file_of_module, package_of, top_level
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.memory.holders import BASIC, holder_of
 from checker.objects.memory.paths import contents, has_dict
-from checker.own_code import file_of_module, package_of, top_level
 
 MAX_OBJECTS: Final = 200  # behind one variable
 MAX_MODULES: Final = 60  # of one package

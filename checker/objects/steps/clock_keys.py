@@ -21,11 +21,11 @@ from typing import Final, NamedTuple
 
 from checker.model.caveats import untried
 from checker.model.introspection import codes_in
+from checker.model.support.own_code import file_of_module
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.memory.survey import HARMLESS_PACKAGES
 from checker.objects.steps.control import Control
 from checker.objects.world.time_jumps import CLOCK_NAMES
-from checker.own_code import file_of_module
 
 MERGED_TIMES_GAP: Final = untried(
     "states that differ only in the current time counted as one, so code that depends on the time of day may be "

@@ -23,6 +23,7 @@ from checker.errors import UsageError, did_you_mean
 from checker.model.caveats import untried
 from checker.model.exclusive import acquire_process, exclusive, owns_process, release_process
 from checker.model.introspection import codes_in
+from checker.model.support.own_code import file_of_module, top_level
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.libraries import LIBRARIES
 from checker.objects.ground.loans import LENDER, Loan
@@ -44,7 +45,6 @@ from checker.objects.world.process import NodeProcess
 from checker.objects.world.randomness import unique_bytes
 from checker.objects.world.refusals import REPLACE, refusal
 from checker.objects.world.time_jumps import CLOCK_NAMES
-from checker.own_code import file_of_module, top_level
 
 _ASYNCHRONOUS: Final = LIBRARIES | {"asyncio", "_asyncio"}
 _FILE_METHODS: Final = ("read", "readinto", "readline", "readlines", "seek", "truncate", "write", "writelines", "close")

@@ -11,11 +11,11 @@ from types import FrameType, TracebackType
 from typing import Any
 
 from checker.model.introspection import module_of_frame
+from checker.model.support.own_code import package_of
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.ground.redirects import RUNNING, outside, real_thread
 from checker.objects.world.guard import GUARD
-from checker.own_code import package_of
 
 
 def _is_shown(frame: FrameType) -> bool:

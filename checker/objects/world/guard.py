@@ -25,16 +25,16 @@ from pathlib import Path
 from typing import Any, Final, NoReturn
 
 from checker.errors import CannotCheckError, CheckerError
-from checker.machine import Stopwatch
 from checker.model.describing.unreadable import Interruption, TimeLimit
 from checker.model.exclusive import owns_process
 from checker.model.introspection import is_main_thread
 from checker.model.step_runner import NOT_USER_CODE
+from checker.model.support.machine import Stopwatch
+from checker.model.support.own_code import package_of
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.raw_memory import raise_in_thread, set_handled_exception
 from checker.objects.ground.redirects import RUNNING, native_thread, original, outside, real_thread
 from checker.objects.memory.paths import attributes
-from checker.own_code import package_of
 
 _PLACE: Final = ": it is stuck in "
 _OVERDUE: Final = "has not returned for"

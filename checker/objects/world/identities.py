@@ -23,6 +23,7 @@ from typing import Any, Final
 
 from checker.model.caveats import Remedy, untried
 from checker.model.introspection import frames_from
+from checker.model.support.own_code import top_level
 from checker.objects.ground import raw_memory
 from checker.objects.ground.libraries import CARRIERS, is_service_module
 from checker.objects.ground.redirects import RUNNING, outside, redirect
@@ -31,7 +32,6 @@ from checker.objects.memory import awaitables
 from checker.objects.memory.key_parts import AttributeLayout, ValuesWord
 from checker.objects.memory.paths import identity
 from checker.objects.memory.snapshots import Snapshotter
-from checker.own_code import top_level
 
 ID_GAP: Final = untried(
     "id() gave objects one order, and never the number of a dead object: if that can matter, use a counter", Remedy.CODE

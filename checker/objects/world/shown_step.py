@@ -14,10 +14,10 @@ from typing import Any, Final
 
 from checker.model.describing.debugging import DEBUGGING, first_lines
 from checker.model.introspection import module_of_frame
+from checker.model.support.own_code import package_of
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.redirects import RUNNING, outside, redirect
 from checker.objects.world.output import OUTPUT
-from checker.own_code import package_of
 
 BREAKPOINT_GAP: Final = "the code has a breakpoint, which was ignored: `raftframe replay` and `pytest -s` stop there"
 _FORMAT: Final = logging.Formatter("%(levelname)s %(name)s: %(message)s")

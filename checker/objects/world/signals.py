@@ -16,13 +16,13 @@ from typing import Any, Final
 
 from checker.model.caveats import Remedy, untried
 from checker.model.introspection import frames_from, module_of_frame
+from checker.model.support.own_code import package_of
 from checker.objects.ground.process_ids import is_earlier_id
 from checker.objects.ground.redirects import RUNNING, Function, original, redirect
 from checker.objects.world.callers import is_called_by_service
 from checker.objects.world.disk import fail
 from checker.objects.world.node import Node
 from checker.objects.world.refusals import REPLACE, refusal
-from checker.own_code import package_of
 
 SIGTERM_GAP: Final = untried('a handler of SIGTERM never ran: `graceful_stops` of edition="0.8" runs it', Remedy.CODE)
 _SIGNALS: Final = sys.modules["_signal"]

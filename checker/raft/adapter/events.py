@@ -6,9 +6,9 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import combinations
 from typing import Final
 
-from checker.advice import phrase, with_feature
 from checker.errors import did_you_mean
 from checker.model import write_faults
+from checker.model.support.advice import phrase, with_feature
 from checker.model.system import EventKind, Feature, System, kinds_by_name
 from checker.raft.adapter.errors import AdapterError
 from checker.raft.features import ELAPSE, ELAPSES, EVENTS, EXPIRIES, FAIL_CALL

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Final
 
-from checker.advice import with_feature
 from checker.errors import did_you_mean
 from checker.model.describing.description import show
+from checker.model.support.advice import with_feature
 from checker.raft.adapter.errors import AdapterError
 
 OUTSIDERS: Final = "outsiders"  # the setting that says how many of the last servers begin outside the cluster

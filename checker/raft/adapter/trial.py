@@ -22,8 +22,6 @@ from typing import Final, cast
 
 from attrs import fields, frozen
 
-from checker.activity import ACTIVITY
-from checker.advice import IN_MESSAGE, IN_SERVER, phrase
 from checker.errors import UsageError
 from checker.model.describing.description import show
 from checker.model.describing.tracebacks import explanation_of
@@ -31,6 +29,8 @@ from checker.model.forward import FORWARD
 from checker.model.live import LiveNodes, StaleState
 from checker.model.preemption import PREEMPTION
 from checker.model.step_runner import describe_error
+from checker.model.support.activity import ACTIVITY
+from checker.model.support.advice import IN_MESSAGE, IN_SERVER, phrase
 from checker.model.system import Deliver, Event, Local, State, Step
 from checker.objects.world.network.packets import Segment
 from checker.raft.adapter.commands import describe_difference

@@ -17,7 +17,7 @@ from functools import partial
 from random import Random
 from typing import Any, Final
 
-from checker.advice import IN_SERVER
+from checker.model.support.advice import IN_SERVER
 from checker.raft.adapter.settings import OUTSIDERS
 from checker.raft.adapter.system import RaftAdapter
 from checker.raft.simulation.hints import RaftHints

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from checker.errors import UsageError
-from checker.input_files import CountLimit, json_at, numbered_lines, open_recording
+from checker.model.support.input_files import CountLimit, json_at, numbered_lines, open_recording
 from checker.raft.validation import etcd, replay
 from checker.raft.validation.etcd_lines import EtcdLine, is_etcd_line, read_etcd_line
 from checker.raft.validation.results import LogFormatError, LogPlace, Validation

@@ -16,9 +16,9 @@ from typing import TYPE_CHECKING, Any, TextIO
 import click
 from attrs import evolve
 
-from checker.activity import ACTIVITY
 from checker.errors import ForcedStop, UsageError
 from checker.model.late_threads import REQUESTS, restarts_for_threads
+from checker.model.support.activity import ACTIVITY
 from scenarios.commands.check.flags import FLAGS, CheckOptions, with_flags
 from scenarios.commands.common import EXIT_CODES, GroupedCommand, print_json, search_progress
 from scenarios.commands.processes.signals import ended_by_ctrl_c, interrupted_at, is_interrupted_here

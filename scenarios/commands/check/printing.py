@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 from attrs import asdict
 
-from checker.grouping import grouped
 from checker.model.abilities import abilities_of
+from checker.model.support.grouping import grouped
 from checker.model.system import System
 from checker.search.known import is_known
 from checker.search.wording import brief_notes, unfinished_shrink

@@ -7,10 +7,10 @@ from collections.abc import Collection
 
 from attrs import evolve
 
-from checker.activity import ACTIVITY
 from checker.engine.watchdog import ProgressCallback, SearchProgress
 from checker.model.caveats import join_caveats
 from checker.model.describing.description import shorten
+from checker.model.support.activity import ACTIVITY
 from checker.search.report import Report
 from checker.traces.fitting import counted
 from checker.traces.lines import one_line

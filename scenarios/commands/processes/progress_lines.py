@@ -10,8 +10,8 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from typing import Final
 
-from checker.activity import ACTIVITY
-from checker.programs import Stopping
+from checker.model.support.activity import ACTIVITY
+from checker.model.support.programs import Stopping
 
 SWITCH: Final = "RAFTFRAME_PROGRESS"  # environment variable; `off` turns the lines off
 INTERVAL_S: Final = 10.0

@@ -26,8 +26,8 @@ from typing import Any, Final, NoReturn
 
 from checker.errors import ForcedStop, ProgramInterrupt
 from checker.model.introspection import frames_from, is_main_thread, module_of_frame
-from checker.own_code import package_of, top_level
-from checker.programs import Stopping
+from checker.model.support.own_code import package_of, top_level
+from checker.model.support.programs import Stopping
 
 CTRL_C_S: Final = 2.0
 SAVING_S: Final = 120.0
@@ -259,7 +259,7 @@ def sigterm_as_ctrl_c(*, owns_process: bool = False) -> Iterator[None]:
     def end_process() -> None:
         if countdown.number == signal.SIGTERM and code == INTERRUPTED:
             _end_by_sigterm()
-        find_exit_work = getattr(sys.modules.get("checker.exit_work"), "find_exit_work", None)
+        find_exit_work = getattr(sys.modules.get("checker.model.support.exit_work"), "find_exit_work", None)
         if countdown.number and countdown.exit_code is not None and find_exit_work and find_exit_work() is None:
             _exit(countdown.exit_code)  # freeing the objects of a long search takes seconds
         if signal.SIGINT in taken:  # Python is about to remove its handlers, and Ctrl-C would replace the exit code

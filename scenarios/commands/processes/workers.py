@@ -28,9 +28,9 @@ import click
 from attrs import Factory, define
 
 from checker.errors import USER_ERRORS, CheckerError, UsageError
-from checker.exit_work import find_exit_work
-from checker.machine import end_with_parent, require_unix, usable_cores
-from checker.own_code import package_of
+from checker.model.support.exit_work import find_exit_work
+from checker.model.support.machine import end_with_parent, require_unix, usable_cores
+from checker.model.support.own_code import package_of
 from scenarios.commands.common import print_warning
 from scenarios.commands.processes import signals
 from scenarios.runner.importing import OURS

@@ -14,7 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from checker.own_code import PACKAGES, ROOT
+from checker.model.support.own_code import PACKAGES, ROOT
 from checker.pipes.libraries import INSTALLED_SDK, sdk_folder
 
 _MANUAL: Final = "raftframe_manual"

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from checker.errors import UsageError
-from checker.own_code import ROOT
+from checker.model.support.own_code import ROOT
 from checker.pipes.libraries import sdk_folder
 from scenarios.commands.projects.installation import source_files
 

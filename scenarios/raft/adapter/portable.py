@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from checker.errors import UsageError
-from checker.own_code import ROOT
+from checker.model.support.own_code import ROOT
 from checker.raft.habits import HABITS
 from scenarios.language.loaded import WITHOUT_INFERENCE, UnmetRequirement
 from scenarios.language.project import relative_if_inside, split_instance_id

@@ -7,8 +7,8 @@ from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, S
 from typing import Any, ClassVar
 
 from checker.errors import UsageError
-from checker.machine import require_unix
 from checker.model.properties import Property
+from checker.model.support.machine import require_unix
 from checker.model.system import Message, State
 from checker.model.system_info import KEEPS_UNSYNCED, SystemInfo, describe_network
 from checker.raft.properties import RAFT_PROPERTIES

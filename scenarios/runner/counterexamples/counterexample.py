@@ -16,10 +16,10 @@ from types import MappingProxyType
 
 from attrs import evolve, field, frozen
 
-from checker.grouping import grouped
 from checker.model.describing.description import shorten
 from checker.model.properties import Property
 from checker.model.state_space import Action
+from checker.model.support.grouping import grouped
 from checker.traces.lines import one_line
 from checker.traces.matching import SavedBounds
 from checker.traces.minimise import Attempt, minimise

@@ -22,6 +22,7 @@ from checker.errors import is_refusal
 from checker.model.caveats import untried
 from checker.model.describing.logged_errors import IGNORED_GAP, LOGGED_ERRORS, mark_as_logged
 from checker.model.exclusive import without_logs
+from checker.model.support.own_code import package_of, top_level
 from checker.objects.ground.choices import Unfinished, option_texts
 from checker.objects.ground.clock import NEVER_S, Instant
 from checker.objects.ground.libraries import is_service_module
@@ -46,7 +47,6 @@ from checker.objects.world.network.sockets import SPLIT_GAP, Sockets
 from checker.objects.world.node import Node
 from checker.objects.world.replacements import LoopTimer
 from checker.objects.world.signals import set_handler
-from checker.own_code import package_of, top_level
 
 _SAID_BY_GARBAGE: Final = ("was never retrieved", "was destroyed but it is pending!")  # when it is collected: any time
 PAUSED: Final = "the loop pauses"

@@ -15,10 +15,10 @@ from collections.abc import Iterable
 from functools import lru_cache
 from typing import Any, Final
 
+from checker.model.support.own_code import top_level
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.memory.awaitables import coroutine_of
 from checker.objects.memory.paths import attributes, identity
-from checker.own_code import top_level
 
 AWAITED_GAP: Final = (
     "a task raised while another one could await it through an attribute, so the exception counted only if that await "

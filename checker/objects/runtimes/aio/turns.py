@@ -16,10 +16,10 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from checker.model.introspection import frames_from, module_of_frame
+from checker.model.support.own_code import top_level
 from checker.objects.ground.libraries import LIBRARIES, is_service_module
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.memory.awaitables import frames_of_task
-from checker.own_code import top_level
 
 _READ: Final = asyncio.StreamReader.read
 

@@ -17,6 +17,7 @@ from functools import partial
 from typing import Any, Final, NoReturn
 
 from checker.model.introspection import module_of_frame
+from checker.model.support.own_code import PACKAGES, package_of
 from checker.objects.ground.raw_memory import mark_finalized
 from checker.objects.ground.redirects import RUNNING, note_run_gap, referrers
 from checker.objects.ground.sources import is_copy, source_named
@@ -26,7 +27,6 @@ from checker.objects.memory.paths import identity
 from checker.objects.world import disk
 from checker.objects.world.files import BinaryUpdater, BinaryWriter
 from checker.objects.world.lifecycle import call_at_exit
-from checker.own_code import PACKAGES, package_of
 
 _COMPRESSORS: Final = ("gzip", "bz2", "lzma")  # their files are incomplete until they are closed
 _OPAQUE: Final = frozenset({*PACKAGES, "logging", "greenlet"})  # their objects lead out of the process

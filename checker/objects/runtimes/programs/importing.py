@@ -20,6 +20,7 @@ from typing import Any, Final, NamedTuple
 
 from checker.errors import CannotCheckError
 from checker.model.caveats import Caveat, Remedy
+from checker.model.support.own_code import PACKAGES, top_level
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.ground.redirects import RUNNING, note_run_gap, outside
@@ -31,7 +32,6 @@ from checker.objects.runtimes.threads.stacks import passes_on
 from checker.objects.runtimes.threads.usage import ThreadUsage
 from checker.objects.world.guard import GUARD
 from checker.objects.world.process import HIDDEN, REAL_HASH, NodeProcess, is_stub
-from checker.own_code import PACKAGES, top_level
 
 _BOOTSTRAP: Final[Any] = vars(importlib)["_bootstrap"]
 _EXTENSIONS: Final = tuple(EXTENSION_SUFFIXES)

@@ -20,6 +20,7 @@ from typing import Any, Final
 
 from checker.errors import CannotCheckError
 from checker.model.introspection import frames_from
+from checker.model.support.own_code import top_level
 from checker.objects.ground.sources import source_named
 from checker.objects.memory.awaitables import frames_of_task, read_only_attributes
 from checker.objects.memory.namespaces import Namespace, locals_of, source_of
@@ -38,7 +39,6 @@ from checker.objects.world.lifecycle import ProgramExitError, call_at_exit, is_i
 from checker.objects.world.node import ProgramLaunch
 from checker.objects.world.process import HIDDEN, NodeProcess
 from checker.objects.world.signals import call_handler, handle_sigterm
-from checker.own_code import top_level
 
 _MAIN_FUNCTIONS: Final = 3  # the locals of so many outermost functions are variables of the program
 _QUOTED_LINES: Final = 5

@@ -15,8 +15,8 @@ from functools import cache
 from pathlib import PurePath
 from typing import Final
 
+from checker.model.support.own_code import top_level
 from checker.objects.ground.sources import SourceFile
-from checker.own_code import top_level
 
 _SETTER: Final = re.compile(r"(set|register|unregister|install|add_|addaudit)\w*|add|append|extend|insert|update|clear")
 _PRIVATE_OR_HARMLESS: Final = re.compile(

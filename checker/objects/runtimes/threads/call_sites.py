@@ -7,9 +7,9 @@ import types
 from typing import Any, Final
 
 from checker.model.introspection import frames_from
+from checker.model.support.own_code import package_of
 from checker.objects.ground.libraries import CARRIERS, is_service_module
 from checker.objects.world.switches import ATOMIC_CALL
-from checker.own_code import package_of
 
 # The file accesses of these modules depend on caches and settings of the real process, so a replay may lack them.
 _CACHING: Final = frozenset(

@@ -12,6 +12,7 @@ from functools import cache, partial, partialmethod
 from typing import Any, Final, cast
 
 from checker.model.introspection import frames_from, module_of_frame
+from checker.model.support.own_code import package_of
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.ground.redirects import original
 from checker.objects.runtimes.aio.event_loop import HandlerTask, VirtualLoop
@@ -25,7 +26,6 @@ from checker.objects.world.guard import refuse
 from checker.objects.world.lifecycle import is_injected
 from checker.objects.world.network.buffers import READABLE, WRITABLE
 from checker.objects.world.pipes import PipeEnd, pipe_end
-from checker.own_code import package_of
 
 _UNSAFE_GAP: Final = (
     "{} used an event loop that was asleep in another thread, and as in CPython, the loop slept on: use "

@@ -15,11 +15,11 @@ from attrs import frozen
 
 from checker.errors import UsageError
 from checker.model.step_runner import describe_error
+from checker.model.support.own_code import top_level
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.memory.namespaces import Namespace, parts_of_namespace
 from checker.objects.runtimes.programs.inspecting import running_objects
 from checker.objects.world.network.fields import is_protobuf
-from checker.own_code import top_level
 from checker.raft.adapter.spellings import members_of, word_of
 
 _DEEPEST: Final = 7  # attributes on the way to a value

@@ -13,11 +13,11 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from checker import input_files
 from checker.errors import UsageError
 from checker.linearizability import calls, formats
 from checker.linearizability.calls import ClientCall
 from checker.linearizability.formats import InjectedFault, load_history, read_history
+from checker.model.support import input_files
 from tests.example_counts import examples
 
 WRITES = {

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from checker.own_code import ROOT
+from checker.model.support.own_code import ROOT
 
 # A process of its own is needed, because the recorder cannot be stopped.
 DRIVER = """\

@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
+from checker.model.support.programs import MAX_SHARED, programs_of
 from checker.pipes import PipeSystem
-from checker.programs import MAX_SHARED, programs_of
 from scenarios.runner.files import run_file
 
 NODE = """

@@ -4,7 +4,7 @@ import attr
 import attrs
 import pytest
 
-from checker.disk_cache import FOLDER
+from checker.model.support.disk_cache import FOLDER
 from scenarios.commands import method_cache
 from scenarios.commands.method_cache import cached_methods
 

@@ -12,8 +12,8 @@ import pytest
 
 from checker import Bounds, RaftAdapter, Unbounded, UsageError, check
 from checker.model.editions import FAULTS_WITHOUT_BUDGET, SET_EDITION, edition_of, project_edition
+from checker.model.support.own_code import ROOT
 from checker.model.system_info import describe_edition
-from checker.own_code import ROOT
 from examples import small_raft
 from scenarios import ClusterMachine, ScenarioSession
 from scenarios.language.project import LIBRARY

@@ -5,7 +5,7 @@ import pickle
 import lark
 import pytest
 
-from checker.disk_cache import FOLDER, write_cached
+from checker.model.support.disk_cache import FOLDER, write_cached
 from scenarios.language import parsing
 from scenarios.language.diagnostics import render_all
 from scenarios.language.loader import load

@@ -17,7 +17,7 @@ import pytest
 from checker.engine.layout import Int32s, Int64s, Number, UInt64s, Word
 from checker.engine.native import compiled as native
 from checker.engine.native.compiled import FOLDER, KERNELS, Compiled, compiled, inlined, packed
-from checker.machine import is_private
+from checker.model.support.machine import is_private
 
 STEP = 3
 

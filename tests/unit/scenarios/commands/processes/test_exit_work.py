@@ -64,7 +64,7 @@ def test_a_large_suite_writes_all_that_it_has_seen(way, tmp_path):
 @pytest.mark.parametrize("way", [*WAYS_TO_WRITE, None])
 def test_each_way_to_write_at_exit_is_found(way, tmp_path):
     (tmp_path / "own.py").write_text(SYSTEM + WAYS_TO_WRITE.get(way, ""))
-    code = "import own, scenarios.commands.run; from checker.exit_work import *; print(find_exit_work())"
+    code = "import own, scenarios.commands.run; from checker.model.support.exit_work import *; print(find_exit_work())"
 
     printed = subprocess.check_output([sys.executable, "-c", code], cwd=tmp_path, text=True)
 

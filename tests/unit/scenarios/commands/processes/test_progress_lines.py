@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from checker.activity import ACTIVITY
+from checker.model.support.activity import ACTIVITY
 from scenarios.commands.processes import progress_lines
 from scenarios.commands.processes.progress_lines import SWITCH, print_lines
 
@@ -17,7 +17,7 @@ ROOT = Path(__file__).parents[5]
 FAKE_CLOCK = """
 import queue, types
 import raftframe_entry
-from checker.activity import ACTIVITY, Activity
+from checker.model.support.activity import ACTIVITY, Activity
 from scenarios.commands.processes import progress_lines
 
 ticks, sleeps, threads = queue.SimpleQueue(), queue.SimpleQueue(), []

@@ -14,7 +14,7 @@ import threading
 from contextlib import suppress
 from typing import IO, Any, cast
 
-from checker.machine import end_with_parent
+from checker.model.support.machine import end_with_parent
 
 
 class ChildProcess:

@@ -11,11 +11,11 @@ import sys
 from pathlib import Path
 from typing import Final
 
-ROOT: Final = Path(__file__).resolve().parents[1]
+ROOT: Final = Path(__file__).resolve().parents[3]
 PACKAGES: Final = ("raftframe", "checker", "scenarios", "bank_app")
 _LINKS: Final = [Path(entry).absolute() for entry in sys.path if entry and os.path.realpath(entry) == str(ROOT)]
 _FOLDERS: Final = {
-    package: tuple({f"{root / package}{os.sep}" for root in (ROOT, Path(__file__).parents[1], *_LINKS)})
+    package: tuple({f"{root / package}{os.sep}" for root in (ROOT, Path(__file__).parents[3], *_LINKS)})
     for package in PACKAGES
 }
 

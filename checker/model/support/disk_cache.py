@@ -14,7 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from checker.machine import is_private, writable_by_others
+from checker.model.support.machine import is_private, writable_by_others
 
 FOLDER: Final = "RAFTFRAME_CACHE"  # environment variable: the folder of the cache, instead of the default ones
 _DIGEST_BYTES: Final = 32  # a file begins with the SHA-256 of its content
@@ -25,7 +25,7 @@ def cache_folders() -> Iterator[Path]:
     if named := os.environ.get(FOLDER):
         yield Path(named)
         return
-    yield Path(__file__).parent / "engine" / "native" / "__pycache__"
+    yield Path(__file__).parents[2] / "engine" / "native" / "__pycache__"
     yield Path(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")) / "raftframe"  # noqa: PTH111  # raises never
 
 

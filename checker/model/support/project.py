@@ -81,7 +81,7 @@ def read_table(file: Path, key: str = "") -> dict[str, Any] | None:
 
     For a caller that needs only one *key*, a broken file is no error unless it mentions that key.
     """
-    from checker.input_files import read_limited  # slow to import
+    from checker.model.support.input_files import read_limited  # slow to import
 
     try:
         return _parsed(file, read_limited(file, MOST_BYTES, "settings"), key)

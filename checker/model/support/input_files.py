@@ -24,8 +24,8 @@ from typing import IO, Any, Final, TextIO
 
 from attrs import frozen
 
-from checker.activity import ACTIVITY
 from checker.errors import UsageError
+from checker.model.support.activity import ACTIVITY
 
 MOST_BYTES: Final = 1 << 30  # of a file, after decompression
 DEEPEST: Final = 100  # brackets inside each other; values are compared and printed by recursion
