@@ -39,7 +39,8 @@ def is_known(signature: Signature, known: Collection[str]) -> bool:
 
 def may_be_known(found: Counterexample) -> bool:
     """Check whether a baseline may accept *found*. A broken property or an impure step makes a search worthless."""
-    return found.property not in FOUND_BY_COMPARING and not isinstance(found.reason, PropertyMistake)
+    is_pure = found.is_confirmed and found.property not in FOUND_BY_COMPARING
+    return is_pure and not isinstance(found.reason, PropertyMistake)
 
 
 def entry_of(found: Counterexample, known: Collection[str]) -> str | None:

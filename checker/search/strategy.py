@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from checker.engine.store.checkpoints import Checkpoint
     from checker.traces.signature import Signature
 
+DEFAULT_TIME_S: Final = 30.0  # of a random simulation
 SHRINK_TIME_S: Final = 10.0
 
 
@@ -121,9 +122,9 @@ class Unbounded:
     ray: True or the HOST:PORT of a Ray cluster, if the workers are to run there. True is as in `Distributed`.
     on_finding: is called with the signature and the reason of each new violation, before it is shrunk. Shrinking may
         still remove `rules` from the signature.
-    writes_files: the caller will write files for each finding, so the search leaves time for that within its limit.
-    shrink_time_s: the processor time to shrink and confirm one finding. Without a time limit, the search counts as
-        many steps as usually take so long.
+    writes_files: has no effect.
+    shrink_time_s: the processor time to shrink and confirm one finding, also beyond the time limit. Without a limit,
+        the search counts as many steps as usually take so long.
     """
 
     seed: int = field(default=0, validator=_is_seed)
@@ -134,6 +135,7 @@ class Unbounded:
     on_finding: Callable[[Signature, str], object] | None = field(default=None, validator=_is_callback, repr=False)
     writes_files: bool = field(default=False, repr=False)
     shrink_time_s: float = field(default=SHRINK_TIME_S, validator=_is_duration, repr=False)
+    _on_draft: Callable[[Any], object] | None = field(default=None, alias="_on_draft", repr=False)  # a `Counterexample`
 
 
 Strategy: TypeAlias = "Reduced | Full | RandomWalks | Distributed | Unbounded"

@@ -17,11 +17,11 @@ from checker.search.counterexample import distinct
 from checker.search.facts import ApplicationCoverage, Gap
 from checker.search.problem import SearchProblem
 from checker.search.report import Counterexample, Report
-from checker.search.strategy import Unbounded
+from checker.search.strategy import DEFAULT_TIME_S, Unbounded
+from checker.simulation.ledger import Share
 from checker.simulation.report import Sampling
-from checker.simulation.search import DEFAULT_TIME_S, report_without_runs
+from checker.simulation.search import report_without_runs
 
-SHARE: Final = 0.05  # of the time; the sequences that a bug needs are mostly short
 PATIENCE: Final = 3  # the share is of processor time, but on a busy machine it ends after so many times as much
 COMMANDS_PER_RUN: Final = 20  # if a number of runs ends the search, and no clock may: about a tenth of a run's work
 
@@ -66,6 +66,6 @@ def _progress_of(problem: SearchProblem, strategy: Unbounded) -> Callable[[int],
         if strategy.runs is not None:
             return commands / (COMMANDS_PER_RUN * strategy.runs)
         spent_s = max(clock.cpu() - begin_of_work_s, (clock.wall() - begin_s) / PATIENCE)
-        return spent_s / (SHARE * (watch.limits.time_s or DEFAULT_TIME_S))
+        return spent_s / (Share.APPLICATION * (watch.limits.time_s or DEFAULT_TIME_S))
 
     return progress

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Final
+from collections.abc import Iterator, Sequence
 
 from attrs import evolve
 
 from checker.engine.discoveries import Discovery
 from checker.model.describing.description import assignments
+from checker.model.describing.tracebacks import details_of, with_details
 from checker.model.scripted_events import replayable_kinds
 from checker.model.state_space import (
     DISCONNECTS,
@@ -22,6 +22,7 @@ from checker.model.state_space import (
     LocalEvent,
     StateSpace,
 )
+from checker.model.support.activity import ACTIVITY, Phase
 from checker.model.system import Bounds
 from checker.search.confirm import CounterexampleReplay
 from checker.search.report import Counterexample, Witness
@@ -31,23 +32,19 @@ from checker.simulation.variants import SimulationConfig, Variation
 from checker.traces.replay import Properties, replay_in_space
 from checker.traces.trace import FAILING_RUNS, FAULTS_END, SCRIPT, STRATEGY, Violation
 
-WRITING_S: Final = 0.5  # for each finding, and once more for imports
-WRITING_REPLAYS: Final = 2  # one checks the scenario, and one collects the output of the steps for the page
-
 
 class Confirmations:
-    """The counterexamples of findings. Each is made once, since that replays its run. The clock *now* times that."""
+    """The counterexamples of findings. Each is made once, since that replays its run."""
 
-    def __init__(self, config: SimulationConfig, now: Callable[[], float]) -> None:
-        self._config, self._now = config, now
-        self._seconds: dict[int, float] = {}  # by the `id` of a schedule in `_known`
-        self._known: dict[Symptom | None, dict[tuple[int, int], Counterexample]] = {}
+    def __init__(self, config: SimulationConfig) -> None:
+        self._config = config
+        self._known: dict[Symptom | None, dict[tuple[int, int], list[Counterexample]]] = {}
 
     def __contains__(self, finding: Finding) -> bool:
         return (finding.seed, finding.number) in self._known.get(finding.symptom, ())
 
     def of(self, findings: Sequence[Finding], *, is_late: bool) -> Iterator[Counterexample]:
-        """Yield a counterexample for each of *findings*.
+        """Yield the counterexamples of *findings*.
 
         If it *is_late*, a barely shrunk run is only counted, provided that another one has its symptom.
         """
@@ -55,20 +52,25 @@ class Confirmations:
             known, key = self._known.setdefault(finding.symptom, {}), (finding.seed, finding.number)
             if key not in known:
                 is_needless = known and is_late and finding.is_cut_short
-                known[key] = next(iter(known.values())) if is_needless else self._confirm(finding)
-            yield evolve(known[key], count=finding.count)
+                known[key] = next(iter(known.values())) if is_needless else counterexamples_of(self._config, finding)
+            yield from (evolve(found, count=finding.count) for found in known[key])
 
-    def _confirm(self, finding: Finding) -> Counterexample:
-        begin_s = self._now()
-        found = counterexample_of(self._config, finding)
-        self._seconds[id(found.schedule)] = self._now() - begin_s
-        return found
 
-    def writing_s(self, findings: Iterable[Counterexample], waiting: int) -> float:
-        """Estimate the time to write the files of *findings*, and of so many that are still *waiting* to be shrunk."""
-        replays_s = [self._seconds.get(id(found.schedule), 0.0) for found in findings]
-        replays_s += [max(replays_s, default=0.0)] * waiting
-        return sum(WRITING_S + WRITING_REPLAYS * replay_s for replay_s in replays_s) + WRITING_S * bool(replays_s)
+def counterexamples_of(config: SimulationConfig, finding: Finding) -> list[Counterexample]:
+    """Return the counterexample of *finding*. If its replay is nondeterministic, return one for each of the two bugs.
+
+    The violation has happened in the user's code, and is mostly what its author wants to know first.
+    """
+    with ACTIVITY.during(Phase.CONFIRMING):
+        found = counterexample_of(config, finding)
+    if found.property == finding.name or finding.is_warning:
+        return [found]
+    remark = f"this failure is not confirmed: the steps below end where its replay differs; see {found.property}"
+    reason = with_details(finding.reason, ())
+    vars(reason).update(getattr(finding.reason, "__dict__", {}), details=(*details_of(finding.reason), remark))
+    violation = Violation(finding.name, reason, len(found.trace.steps))
+    trace = evolve(found.trace, title=f"{finding.name}: {finding.reason}", violation=violation)
+    return [evolve(found, property=finding.name, reason=reason, trace=trace, is_confirmed=False), found]
 
 
 def counterexample_of(config: SimulationConfig, finding: Finding) -> Counterexample:

@@ -18,9 +18,9 @@ from checker.search.problem import SearchProblem
 from checker.search.report import Report
 from checker.simulation import NO_BOUND
 from checker.simulation.guide import Guide
+from checker.simulation.ledger import Share
 
 FIRST_SLICE_S, SHORTEST_SLICE_S = 1.0, 0.25
-FIRST_SLICE_SHARE: Final = 0.05  # of the time limit, or one slice would exceed the share of a short search
 FRUITLESS_FACTOR: Final = 4  # by which the share falls while searches run out of time and none has completed a bound
 PATIENCE: Final = 3  # a slice counts processor time, but ends after so many times as much on the wall clock
 MOST_MEMORY_BYTES: Final = 256 << 20  # by which all searches may grow the process; objects keep each state they meet
@@ -43,7 +43,7 @@ class Rounds:
         self.bounds: dict[str, int] = {}
         self.report: Report | None = None  # of the search within `bounds`
         self.steps: list[RecordedStep] = []  # of the latest search, if the searches can end the simulation
-        self.slice_s = max(SHORTEST_SLICE_S, min(FIRST_SLICE_S, FIRST_SLICE_SHARE * time_s))
+        self.slice_s = max(SHORTEST_SLICE_S, min(FIRST_SLICE_S, Share.FIRST_SLICE * time_s))
         self._has_run_out = False  # the last search has needed more than its slice
         self.spent_s = 0.0
         self._most_bytes = problem.watch.limits.memory_bytes or MOST_MEMORY_BYTES

@@ -26,6 +26,7 @@ from checker.model.live import StaleState, TimeIsUp
 from checker.model.network import FAULT_EVENTS
 from checker.model.properties import StepRule
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT
+from checker.model.support.activity import ACTIVITY, Phase
 from checker.objects.ground.line_coverage import LineCoverage
 from checker.objects.ground.redirects import original
 from checker.runs.checks import CoverageCounts
@@ -39,17 +40,15 @@ from checker.search.strategy import SHRINK_TIME_S
 from checker.simulation import RECOVERS
 from checker.simulation.costs import audit_factor
 from checker.simulation.guide import FoundAtDemand, Guide, Inconclusive, WarningRule
+from checker.simulation.ledger import Share, TimeBudget
 from checker.simulation.portfolio import CORE, Recipe, portfolio_of
 from checker.simulation.shrink import SLOT, Finding, PendingFailure, watch_rules
 from checker.simulation.strategy import RandomStrategy
-from checker.simulation.triage import OVERHEAD_SHARE, TimeBudget, Triage
+from checker.simulation.triage import Triage
 from checker.simulation.variants import Mode, SimulationConfig, Variant, Variants
 from checker.traces.signature import Signature
 
-RECOVERY_SHARE: Final = 0.35  # of the moves; a test that never comes to rest would otherwise take all the time
-QUICK_SHARE: Final = 0.25  # the same for the quick checks of a service; its whole ones have TIMED_SHARE
 LOOK_AHEAD_EVERY: Final = 8  # runs, in which rules may look ahead; that takes further steps
-TIMED_SHARE: Final = 0.1  # of the moves, for recovery checks that measure times; each is as long as several runs
 TIMED_MOVES: Final = 600  # are reserved for such a check while it runs, or all concurrent runs would begin one
 TIMED_CHECKS: Final = "timed recovery checks"
 FIRST_TIMED: Final = 2  # such checks of a Raft are free, since a pass needs them; with deadlines, a long one is too
@@ -66,7 +65,7 @@ FIRST_AUDIT, AUDIT_FACTOR, FIRST_AUDITED, MOST_AUDITED = 2, 4, 30, 100
 """The beginnings of the runs 2, 8, 32 ... are repeated through `System.step`, which tests what live nodes cannot.
 It is slow and keeps its states, so it gets ever rarer. Its cost can grow with the square of the moves, so the early
 ones are short."""
-AUDIT_SHARE, FREE_AUDIT_MOVES = 0.1, 800  # an audit after the first waits until the sampled moves have paid for it
+FREE_AUDIT_MOVES: Final = 800  # an audit after the first waits until the sampled moves have paid for it
 MOST_KEPT_MOVES: Final = 20_000  # without live nodes; a system that keeps every state then forgets them
 SKIPPING_RATE: Final = 0.5  # of the recovery checks that leave out a demand which has failed before
 MOST_FALSE_ALARMS: Final = 3  # of the fast twins of properties; each costs a run, so they are then left out
@@ -83,6 +82,7 @@ class Task:
     stop_at_first: bool = True
     checks_recovery: bool = True
     is_stepped: bool = False  # it uses no live nodes
+    has_drafts: bool = False  # the caller wants a failing run before it is shrunk
 
 
 @define
@@ -117,6 +117,7 @@ class Tally:
     strategy_runs: Counter[str] = Factory(Counter)
     strategy_moves: Counter[str] = Factory(Counter)
     findings: list[Finding] = Factory(list)
+    drafts: list[Finding] = Factory(list)  # of a worker in another process
     not_explored: list[str] = Factory(list)  # the warnings of each worker's own program
     notices: list[tuple[Signature, str]] = Factory(list)
     inputs: Counter[tuple[str, str]] = Factory(Counter)  # the record of `InputWatch`
@@ -292,6 +293,16 @@ class Sampler:
         with self._falling_back():
             self._triage.add(pending_failures)
 
+    def send_drafts(self, on_draft: Callable[[Finding], None]) -> None:
+        """Give *on_draft* a barely shrunk run of each violation, from within `draft` or `shrink`."""
+        if self._task.has_drafts:
+            self._triage.on_draft = lambda finding: on_draft(evolve(finding, seed=self._seed))
+
+    def draft(self) -> None:
+        """Send the drafts of the new violations that are not shrunk at once."""
+        with self._falling_back():
+            self._triage.draft()
+
     @property
     def should_shrink(self) -> bool:
         """True if a failing run is due to be shrunk."""
@@ -327,8 +338,8 @@ class Sampler:
     def _can_afford(self, audit: PendingFailure) -> bool:
         cost = (self._audited_moves + len(audit.moves)) * self._audit_factor
         if not self._audited_moves:
-            return self.is_spent or self._counts.moves >= max(FIRST_AUDIT_AFTER_MOVES, cost / OVERHEAD_SHARE)
-        return cost <= FREE_AUDIT_MOVES * self.is_spent + AUDIT_SHARE * self._counts.moves
+            return self.is_spent or self._counts.moves >= max(FIRST_AUDIT_AFTER_MOVES, cost / Share.OVERHEAD)
+        return cost <= FREE_AUDIT_MOVES * self.is_spent + Share.AUDITS * self._counts.moves
 
     # Runs
 
@@ -431,9 +442,9 @@ class Sampler:
     def _can_afford_recovery(self) -> bool:
         moves = self._counts.moves - self._brief_moves
         if self.guide.measures_times:
-            return self._recovery_moves <= RECOVERY_SHARE * moves
+            return self._recovery_moves <= Share.RECOVERY * moves
         # One whole check of a service can take as long as fifty runs. Those runs must not go without quick checks.
-        return self._recovery_moves - self._timed_moves <= QUICK_SHARE * moves
+        return self._recovery_moves - self._timed_moves <= Share.QUICK_RECOVERY * moves
 
     def _note_network(self, run: Run, *, has_types: bool) -> None:
         events = self._own.events
@@ -504,7 +515,7 @@ class Sampler:
     @contextmanager
     def _timing(self, guide: Guide, run: Run, ending: object, *, is_last: bool) -> Iterator[object]:
         """Yield *ending* with a measurement if their share allows one, and else None."""
-        checks, allowed = self._timed_checks, TIMED_SHARE * self._counts.moves
+        checks, allowed = self._timed_checks, Share.TIMED_RECOVERY * self._counts.moves
         # The next check must fit into the share too, since one can exceed it by far.
         is_due = checks < self._free_timed_checks or self._timed_moves * (checks + 1) <= allowed * checks
         # A deadline that is never measured rules out a pass, even in a search of a few runs.
@@ -535,7 +546,7 @@ class Sampler:
         run.checks.tolerated = self._tolerated
         self._watch_warnings(audited, run, may_look_ahead=True)
         try:
-            with suppress(RunEnds), self.budget.overhead():
+            with suppress(RunEnds), ACTIVITY.during(Phase.AUDITS), self.budget.overhead():
                 run.begin()
                 for move in audited.moves:
                     repeat_move(run, move)

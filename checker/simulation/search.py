@@ -23,6 +23,7 @@ from checker.model.preemption import ADAPTER_GAP, JOB_THREADS, LOCK_GAP, PREEMPT
 from checker.model.properties import StepRule
 from checker.model.state_space import FAULTS, validate_system
 from checker.model.step_runner import DETERMINISTIC_STEP
+from checker.model.support.activity import ACTIVITY, Phase
 from checker.model.support.machine import peak_resident_bytes, usable_cores
 from checker.model.system import Bounds, System, kinds_by_name
 from checker.model.system_info import system_name
@@ -35,33 +36,31 @@ from checker.objects.world.replacements import TIMER_GAP
 from checker.objects.world.time_jumps import CLOCK_GAP
 from checker.runs import CLOCK_BUDGETS, NO_BOUND
 from checker.runs.inputs import UNCHANGED, unchanged_inputs
-from checker.search.counterexample import distinct
+from checker.search.confirm import FOUND_BY_COMPARING
+from checker.search.counterexample import distinct, search_bounds
 from checker.search.evidence import sampled_fields
 from checker.search.facts import LEAST_RUNS, Gap, GapKind, MeasuredTime, Shortfall
 from checker.search.hash_seeds import begin, find_difference
 from checker.search.problem import SearchProblem
 from checker.search.report import Counterexample, Report, SometimesResult, Verdict
-from checker.search.strategy import Unbounded
+from checker.search.strategy import DEFAULT_TIME_S, Unbounded
 from checker.simulation.alarm import Alarm
-from checker.simulation.findings import Confirmations, labelled, witness_of
+from checker.simulation.findings import Confirmations, counterexamples_of, labelled, witness_of
 from checker.simulation.guide import HistoryRule
+from checker.simulation.ledger import Share
 from checker.simulation.report import SampledReport, Sampling
 from checker.simulation.rounds import Explore, Rounds
 from checker.simulation.sampler import Sampler, Tally, Task
 from checker.simulation.shrink import Finding
-from checker.simulation.triage import OVERHEAD_SHARE, OVERTIME_SHARE
 from checker.simulation.variants import SimulationConfig
 from checker.simulation.workers import SamplerPool
 
-DEFAULT_TIME_S: Final = 30.0
-COMPLETE_SHARE: Final = 0.1  # of the time of the first worker; it buys the part of the answer that is certain
 # Unless they can end the simulation, complete searches wait so long, or for a third of the time limit. The first one
 # has to load the engine, and random runs find nearly all bugs sooner.
 COMPLETE_AFTER_S: Final = 10.0
 COMPARE_AFTER_S: Final = 10.0  # the other process takes seconds to start, and most bugs are found earlier
 WORKERS_AFTER_S: Final = 1.0  # unless they were asked for; they take a second to start, and many searches less
 TURN_S: Final = 0.1
-MOST_WRITING_SHARE: Final = 0.3  # of the time limit
 MEMORY_SLACK_BYTES: Final = 64 << 20  # beyond the limit on memory, for modules that are loaded on the way
 
 JOB_GAPS: Final = frozenset({SUBMIT_GAP, TIMER_GAP, THREAD_GAP})  # The setting `job_threads` closes these.
@@ -150,12 +149,13 @@ class _UnboundedSearch:
             shrink_time_s=strategy.shrink_time_s,
             stop_at_first=problem.stop_at_first,
             checks_recovery=strategy.recovery,
+            has_drafts=strategy._on_draft is not None,
         )
         self._clock = problem.watch.clock
         self._sampler = Sampler(self._task, strategy.seed, self._clock)
-        self._confirmations = Confirmations(self._config, self._clock.wall)
-        self._confirmed_so_far: tuple[Counterexample, ...] = ()
-        self._writing_s = 0.0  # of the time limit, left to the caller
+        self._sampler.send_drafts(self._confirm_draft)
+        self._confirmations = Confirmations(self._config)
+        self._drafts: Counter[int] = Counter()  # that have come from each other worker
         self._is_forced = False  # to stop, so no run can be replayed
         self._collected = 0  # findings
         self._announced: set[str] = set()
@@ -210,7 +210,8 @@ class _UnboundedSearch:
         self._sampler.end()
         if not (self._is_decided() or self._is_interrupted()):
             # An audit of threads that poll can take minutes, which only a pass is worth.
-            left_s = OVERHEAD_SHARE * max(self._time_s, DEFAULT_TIME_S) if self._shortfall(self._tally()) else math.inf
+            time_s = max(self._time_s, self._strategy.shrink_time_s)
+            left_s = Share.OVERHEAD * time_s if self._shortfall(self._tally()) else math.inf
             try:
                 with Alarm(self._clock, self._clock.wall() + left_s) as alarm:
                     self._sampler.audit_once(alarm.end_s)
@@ -218,10 +219,13 @@ class _UnboundedSearch:
                 is_audited = False
         self._sampler.sort_failures()
         while self._sampler.should_shrink and self._wants_more():
-            self._announce(self._tally())
+            self._collect()
             self._sampler.shrink(self._is_interrupted)
         if self._wants_more():
-            self._workers.finish(0.0 if self._is_interrupted() else min(1.0, OVERTIME_SHARE * self._time_s))
+            self._workers.finish(0.0 if self._is_interrupted() else min(1.0, Share.LAST_STEP * self._time_s))
+        while self._wants_more() and self._workers.are_shrinking and not (self._drafts and self._is_interrupted()):
+            self._collect()
+            time.sleep(TURN_S / 2)
         self._announce(self._tally())
         self._workers.raise_failure()
         return is_audited
@@ -253,10 +257,10 @@ class _UnboundedSearch:
 
     @property
     def _end_s(self) -> float:
-        return self._begin_s + self._time_s - self._writing_s
+        return self._begin_s + self._time_s
 
     def _set_alarm(self) -> None:
-        self._alarm.end_s = self._end_s + OVERTIME_SHARE * self._time_s
+        self._alarm.end_s = self._end_s + Share.LAST_STEP * self._time_s
 
     def _is_interrupted(self) -> bool:
         return self._problem.watch.check_time() == "interrupted"
@@ -305,7 +309,7 @@ class _UnboundedSearch:
         tally = self._sampler.tally(asks_system=False)
         if (self._strategy.ray and not self._samples_here()) or (tally.runs and not tally.moves):
             return 1.0
-        return 0.5 if self._rounds.can_end and not self._sampler.has_more_to_see else COMPLETE_SHARE
+        return Share.DECISIVE if self._rounds.can_end and not self._sampler.has_more_to_see else Share.EXHAUSTIVE
 
     def _take_turn(self) -> None:
         self._workers.raise_failure()
@@ -314,7 +318,7 @@ class _UnboundedSearch:
         if not self._workers.has_started and (spent_s > WORKERS_AFTER_S or self._strategy.runs):
             self._start_workers()
         share = self._complete_share()
-        is_aside = share == COMPLETE_SHARE
+        is_aside = share == Share.EXHAUSTIVE
         is_early = is_aside and spent_s < min(COMPLETE_AFTER_S, self._time_s / 3)
         budget = self._sampler.budget
         allowed_s = min(share * spent_s, rounds.spent_s + budget.spare_s if is_aside and rounds.spent_s else math.inf)
@@ -323,7 +327,7 @@ class _UnboundedSearch:
             self._alarm.end_s = math.inf  # nothing may interrupt the last replay of a finding
             self._sampler.shrink(self._is_interrupted)
         elif self._strategy.runs is None and rounds.has_more and is_due and not self._decisive:
-            with budget.overhead() if is_aside else nullcontext():
+            with ACTIVITY.during(Phase.EXHAUSTIVE), budget.overhead() if is_aside else nullcontext():
                 report = rounds.take_next(self._is_over_or_busy)
             self._decisive += [report] if report.violations or report.reached else []
             self._complete += [found for found in report.violations if not self._is_consequence(found)]
@@ -355,25 +359,30 @@ class _UnboundedSearch:
         self._sampler.sort_failures()
         tally = self._tally()
         self._announce(tally)
+        self._sampler.draft()
+        for seed, drafts in [(seed, one.drafts) for seed, one in self._workers.tallies.items()]:
+            for draft in drafts[self._drafts[seed] :]:
+                self._drafts[seed] += 1
+                self._confirm_draft(draft)
         if len(tally.findings) > self._collected and self._wants_more():
             self._collected = len(tally.findings)
             violations = self._confirmed(self._violations_in(tally))
+            self._offer(violations)
             with self._sampler.budget.overhead():
-                self._confirmed_so_far = (*violations, *self._warnings(tally, violations))
-        if self._strategy.writes_files:
-            self._leave_time_for_files(tally)
+                self._warnings(tally, violations)
         self._problem.watch.check_limits(tally.moves, tally.longest, 0, lambda: 0)
         self._set_alarm()
 
-    def _leave_time_for_files(self, tally: Tally) -> None:
-        """End the search earlier by the time that the caller needs for the files of the findings."""
-        waiting = min(1, tally.pending_failures) if self._problem.stop_at_first else tally.pending_failures
-        needed_s = self._confirmations.writing_s((*self._complete, *self._confirmed_so_far), waiting)
-        further_s = max(0.0, min(needed_s, MOST_WRITING_SHARE * self._time_s) - self._writing_s)
-        self._writing_s += further_s
-        self._sampler.budget.overhead_s += further_s
-        self._sampler.budget.end_s = self._end_s
-        self._workers.hurry(self._end_s - self._clock.wall())
+    def _confirm_draft(self, draft: Finding) -> None:
+        if not draft.is_warning:
+            self._offer(counterexamples_of(self._config, draft))
+
+    def _offer(self, violations: Sequence[Counterexample]) -> None:
+        """Let the caller save *violations* before the search ends."""
+        if self._strategy._on_draft is not None:
+            bounds = search_bounds(self._problem.space, is_pruned=bool(self._problem.predicates.prune))
+            for found in violations:
+                self._strategy._on_draft(evolve(found, search_bounds=bounds))
 
     def _compare(self) -> None:
         """Let a process with another hash seed repeat some recent steps. If one differs, find a run to it."""
@@ -382,7 +391,8 @@ class _UnboundedSearch:
             return
         self._alarm.end_s = math.inf
         try:
-            difference = find_difference(self._system, steps, self._problem.watch.limits.time_s)
+            with ACTIVITY.during(Phase.AUDITS):
+                difference = find_difference(self._system, steps, self._problem.watch.limits.time_s)
         except CannotCompare as error:
             self._comparison |= {"not_compared": str(error)}
             return
@@ -395,13 +405,12 @@ class _UnboundedSearch:
             self._differing = (rule and self._run_to(rule)) or self._differing
 
     def _run_to(self, rule: StepRule) -> list[Finding]:
-        """Take the same runs again, until one violates *rule*. Leave time to replay it and to write its files."""
+        """Take the same runs again, until one violates *rule*."""
         properties = evolve(self._config.properties, step_rules=(*self._config.properties.step_rules, rule))
         task = evolve(self._task, config=evolve(self._config, properties=properties), is_stepped=True)
         task = evolve(task, runs=self._sampler.tally(asks_system=False).runs)
         with closing(Sampler(task, self._strategy.seed, self._clock)) as again:
-            now_s, share = self._clock.wall(), MOST_WRITING_SHARE if self._strategy.writes_files else 0.0
-            again.budget.end_s = now_s + (1 - share) * (self._end_s - now_s)
+            again.budget.end_s = self._end_s
             while again.should_shrink or not (again.is_done or again.is_spent or self._is_interrupted()):
                 again.sample(self._is_interrupted)
                 again.sort_failures()
@@ -439,6 +448,10 @@ class _UnboundedSearch:
         if problem.stop_at_first:
             findings = [] if self._complete else sorted(findings, key=Finding.length)[:1]
         violations = distinct((*self._complete, *self._confirmed(findings)))
+        if problem.stop_at_first and violations:
+            violations = violations[: 2 - violations[0].is_confirmed]
+        if not self._is_forced:
+            self._offer(violations)
         reached = next((report.reached for report in self._decisive if report.reached), None)
         reached = reached or (None if wanted is None or self._is_forced else witness_of(self._config, wanted))
         searched = [report for report in (rounds.report, *self._decisive) if report is not None]
@@ -453,7 +466,7 @@ class _UnboundedSearch:
             "limits_hit": () if limit is None or violations or rounds.is_whole else (limit,),
             "tested_every_step": self._config.tests_every_step and all(one.tested_every_step for one in searched),
             "not_explored": self._not_explored(tally),
-            "violations": violations[:1] if problem.stop_at_first else violations,
+            "violations": violations,
             "departures": self._warnings(tally, violations),
             "reached": reached,
             "sometimes": {one.name: self._sometimes(one.name, tally) for one in problem.predicates.sometimes},
@@ -506,11 +519,13 @@ class _UnboundedSearch:
         return self._confirmed([finding for finding in warnings if finding.stuck or finding.name not in shown])
 
     def _confirmed(self, findings: Sequence[Finding]) -> tuple[Counterexample, ...]:
-        """Return a counterexample for each signature of *findings*, the shortest first."""
+        """Return a counterexample for each signature of *findings*, the shortest first, nondeterminism last."""
         if self._is_forced:
             findings = [one for one in findings if one in self._confirmations]
         confirmed = self._confirmations.of(findings, is_late=self._limit_hit() is not None)
-        return distinct(sorted(confirmed, key=lambda found: len(found.schedule)))
+        return distinct(
+            sorted(confirmed, key=lambda found: (found.property in FOUND_BY_COMPARING, len(found.schedule)))
+        )
 
     def _verdict(self, sampling: Sampling, *, is_broken: bool, is_reached: bool) -> Verdict:
         if is_broken:

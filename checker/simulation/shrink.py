@@ -7,6 +7,7 @@ import sys
 from bisect import bisect_left
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
+from copy import copy
 from itertools import islice
 from random import Random
 from typing import Any, Final, NamedTuple
@@ -23,6 +24,7 @@ from checker.model.live import StaleState, TimeIsUp
 from checker.model.properties import Monitor, StepRule
 from checker.model.state_space import Action
 from checker.model.step_runner import NO_HANDLER_ERROR, StepViolation
+from checker.model.support.activity import ACTIVITY, Phase
 from checker.model.system import ActorId, Event, Local, State, Step
 from checker.runs.moves import ENVIRONMENT, LOCAL, Move
 from checker.runs.replaying import repeat_move
@@ -39,8 +41,9 @@ from checker.runs.shrink import (
 from checker.search.confirm import FOUND_BY_COMPARING
 from checker.search.strategy import SHRINK_TIME_S
 from checker.simulation import RECOVERS
-from checker.simulation.costs import STARTING_COST, STEPPED_FACTOR_ON_THREADS, move_cost
+from checker.simulation.costs import STARTING_COST, STEPPED_FACTOR, STEPPED_FACTOR_ON_THREADS, move_cost
 from checker.simulation.guide import HistoryRule, Inconclusive, Stuck, WarningRule
+from checker.simulation.ledger import Share
 from checker.simulation.recovery import FaultEnding
 from checker.simulation.variants import Mode, Variant, Variants, Variation
 from checker.traces.signature import Signature, text_of_rules
@@ -48,9 +51,7 @@ from checker.traces.signature import Signature, text_of_rules
 MOST_MOVES: Final = 42_000
 """The default budget for all attempts, in the plain moves of `costs.py`. It leaves a part of `SHRINK_TIME_S` for
 confirming. A count, unlike a time, lets a seed repeat its counterexample."""
-CHECK_SHARE: Final = 0.5  # of the budget; a recovery check of that length fits into the time for confirming
-WARNING_SHARE: Final = 0.5  # of the budget for a warning, since the search has to go on
-PATIENCE_SHARE: Final = 0.07  # of the budget; pairs and chunks are given up after so much work without a gain
+DRAFT_AFTER_S: Final = 0.3  # most failures are shrunk by then, and need no draft
 EARLY_CLUSTERS, MOST_CLUSTERS = 2, 10  # subsets of the servers that are tried on the long run, and on the short one
 MOST_UNFOLDED: Final = 4 * SHORT  # moves up to the loop of a stuck system; more rarely shrink to a short run
 SLOT: Final = 1_000  # of the live nodes, beyond those of the sampled runs
@@ -265,6 +266,7 @@ class Shrinker:
     Plainer *variants* are preferred, if they fail too.
 
     confirming_s: the time of the last confirmation, by the clock *now*.
+    on_draft: gets the best run so far, once the attempts have taken `DRAFT_AFTER_S`.
     """
 
     def __init__(
@@ -276,17 +278,19 @@ class Shrinker:
         time_s: float = SHRINK_TIME_S,
     ) -> None:
         self.pending, self._variants, self._stop, self._now = pending, variants, stop, now
-        self.confirming_s, self._time_s, self._end_s = 0.0, time_s, now() + time_s
+        self._time_s, self._end_s, self._draft_at_s = time_s, now() + time_s, now() + DRAFT_AFTER_S
+        self.on_draft: Callable[[Finding], None] | None = None
+        self.confirming_s = 0.0
         self._variant, self._best = pending.variant, pending.moves
         self._counts = MoveCounts()
-        share = WARNING_SHARE if pending.is_warning else 1
+        share = Share.WARNING if pending.is_warning else 1
         self._budget = MOST_MOVES * time_s / SHRINK_TIME_S * share / move_cost(pending.variant.config.space.system)
         # A shrunk run needs another whole recovery check. If that alone exceeds the budget, the run stays as it is.
-        self._budget -= max(0, pending.check_moves - CHECK_SHARE * self._budget)
+        self._budget -= max(0, pending.check_moves - Share.LONG_CHECK * self._budget)
         self._started_nodes = 0
         self._original = _Candidate(pending.variant.variation, pending.moves, pending.ending)
         self._accepted: list[_Candidate] = []
-        self._is_stopped = self._is_cut_short = self._has_given_up = False
+        self._is_stopped = self._is_cut_short = self._has_given_up = self._is_draft = False
         self._broken_rules = set(pending.broken_rules)
         self._ending, self._is_hasty = pending.ending, False
         self._most_moves = math.inf  # up to the end of the loop of a system that is stuck
@@ -315,13 +319,12 @@ class Shrinker:
         pending = self.pending
         for is_hasty in (True, False) if pending.stuck else (False,):
             self._is_hasty = is_hasty
-            with suppress(TimeIsUp):
-                self._minimise()
+            self._minimise_in_time()
             self._is_hasty &= self._best is pending.moves  # The sampled run has had its whole check already.
             begin_s = self._now()
             failure = self._confirm()
+            self.confirming_s = self._now() - begin_s
             if failure is not None and (not self._is_hasty or failure.reason == pending.reason):
-                self.confirming_s = self._now() - begin_s
                 return self._finding(failure)
             if (raising := self._raising_run()) is not None:
                 shrinker = Shrinker(raising, self._variants, self._stop, self._now, self._time_s)
@@ -334,6 +337,32 @@ class Shrinker:
         if failure is None and self._is_misread():
             raise StaleState
         return self._finding(failure or FailedRun(run, pending.reason, len(run.moves)))
+
+    def _minimise_in_time(self) -> None:
+        """Stop within an attempt too, since one recovery check can take minutes."""
+        self._counts.wall, self._counts.end_s = self._has_no_time, False
+        try:
+            if not self._is_draft:
+                self._minimise()
+        except TimeIsUp:
+            self._is_cut_short, self._most_moves = True, math.inf
+            self._restore(self._shortest())
+        finally:
+            self._counts.end_s = math.inf
+
+    def _shortest(self) -> _Candidate:
+        """Return the best run. Within a pass, the variant and the ending may be those of an attempt."""
+        candidates = [*reversed(self._accepted), self._original]
+        return min(candidates, key=lambda candidate: len(candidate.moves))
+
+    def _draft(self) -> Finding:
+        """Confirm the best run so far on a copy, so that the draft changes none of the later attempts."""
+        other = copy(self)
+        other._counts, other._accepted, other._broken_rules = MoveCounts(), [*self._accepted], {*self._broken_rules}
+        other._is_draft = other._is_stopped = other._is_cut_short = True
+        other._stop, other._most_moves = (lambda: True), math.inf
+        other._restore(self._shortest())
+        return other.finding()
 
     def _restore(self, candidate: _Candidate) -> None:
         self._variant, self._best, self._ending = self._variants[candidate.variation], candidate.moves, candidate.ending
@@ -357,7 +386,7 @@ class Shrinker:
         runs = [self._best]
         if "clock" in self._variant.rules.named_environment:
             runs.append((Move(ENVIRONMENT, 0, 0, Local(EXACT_CLOCK)), *self._best))
-        with confirming(self.pending.name):
+        with ACTIVITY.during(Phase.CONFIRMING), confirming(self.pending.name):
             for moves in runs if self.pending.stuck is not None and self._variant.is_live else ():
                 failure = self._failure(moves)
                 if failure is None or failure.stuck is None:
@@ -423,7 +452,14 @@ class Shrinker:
             return self._spent > STEPPED_FACTOR_ON_THREADS * len(self._best) or self._now() > self._end_s
         return self._is_stopped
 
+    def _is_too_long_for_draft(self) -> bool:
+        """Check whether the replay for a draft would take longer than all attempts so far. Further ones shorten it."""
+        return self._spent < STEPPED_FACTOR * len(self._shortest().moves)
+
     def _is_over(self) -> bool:
+        if self.on_draft is not None and self._now() > self._draft_at_s and not self._is_too_long_for_draft():
+            on_draft, self.on_draft = self.on_draft, None
+            on_draft(self._draft())
         return self._spent >= self._budget or self._has_no_time()
 
     def _minimise(self) -> None:
@@ -455,7 +491,7 @@ class Shrinker:
         self._shorten_recovery()
 
     def _polish(self, shrinker: MoveShrinker) -> None:
-        self._has_given_up = not shrinker.polish(PATIENCE_SHARE * self._budget)
+        self._has_given_up = not shrinker.polish(Share.PATIENCE * self._budget)
 
     def _move_shrinker(self) -> MoveShrinker:
         return MoveShrinker(self._best, self._attempt, self._is_over, self._idle_moves)
@@ -576,8 +612,11 @@ class Shrinker:
         taken = tuple(move for move in failure.run.moves[: failure.length] if move.is_needed_to_replay)
         if may_grow or len(taken) <= len(self._best):
             self._best = taken
-            self._accepted.append(_Candidate(self._variant.variation, taken, self._ending))
+            self._accept()
         return AttemptResult(taken, fails=True)
+
+    def _accept(self) -> None:
+        self._accepted.append(_Candidate(self._variant.variation, self._best, self._ending))
 
     def _new_run(self, mode: Mode, name: str = "") -> Run:
         """Return a run that checks only the property *name*, or else that of the suspect."""

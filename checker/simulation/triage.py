@@ -7,10 +7,9 @@ runs of it are shrunk as far as the budget allows.
 
 from __future__ import annotations
 
-import math
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, nullcontext
-from functools import cache
+from contextlib import nullcontext
+from functools import cache, partial
 from pkgutil import resolve_name
 from typing import Final
 
@@ -18,23 +17,13 @@ from attrs import Factory, define, evolve
 
 from checker.engine.watchdog import never_stop
 from checker.model.step_runner import NO_HANDLER_ERROR
-from checker.model.support.activity import ACTIVITY
-from checker.simulation.shrink import Finding, PendingFailure, Shrinker, Symptom
+from checker.model.support.activity import ACTIVITY, Phase
+from checker.simulation.ledger import Share, TimeBudget
+from checker.simulation.shrink import DRAFT_AFTER_S, Finding, PendingFailure, Shrinker, Symptom
 from checker.simulation.variants import Variants
 from checker.traces.signature import Signature
 
-OVERHEAD_SHARE: Final = 0.25  # of the time, for all work beside the runs
-SHRINKING_SHARE: Final = 0.15  # of the sampled moves, while the simulation goes on
 WAITING_MOVES: Final = 20_000  # before a bucket is shrunk: a shorter run may arrive, or a violation may end the search
-WALL_FACTOR: Final = 2  # times the budget of a finding; the processor time of an external program is not counted
-WARNING_WEIGHT: Final = 0.2  # in the sharing of the remaining time, beside 1 for a violation
-RESERVE_SHARE, MOST_RESERVE_SHARE = 0.1, 0.35  # of the time limit, kept for each waiting bucket and for all
-CONFIRMING_SHARE: Final = 0.25  # of the remaining time, at least, for the slow replays through `System.step`
-MOST_CONFIRMING_SHARE: Final = 0.7  # the first attempts remove most moves, and so save more than they cost
-STARTING_MOVES: Final = 30  # a replay also starts its nodes, which would make short runs look slow
-CONFIRMING_REPLAYS: Final = 1.5  # one names the actions of a finding; one records its trace, mostly from known steps
-OVERTIME_SHARE: Final = 0.03  # of the time limit, to finish a step or to shrink a last-minute failure
-MOST_OVERTIME_S: Final = 2.0
 
 
 @define
@@ -54,86 +43,13 @@ class _Bucket:
         return is_shortest or (self.count + 1).bit_count() == 1
 
 
-@define
-class TimeBudget:
-    """The time limit of a search: `total_s` seconds, which end at `end_s` of the clock `now`.
-
-    One finding may take `finding_s` of the clock `cpu`. Without a time limit, no clock decides anything.
-
-    `overhead_s` has gone into audits, timed recovery checks, exhaustive searches, warnings and pages. The first two
-    influence later runs, so they are budgeted in moves. The others get the rest of `OVERHEAD_SHARE`.
-    """
-
-    now: Callable[[], float]
-    cpu: Callable[[], float]
-    finding_s: float
-    total_s: float = math.inf
-    end_s: float = math.inf
-    overhead_s: float = 0.0
-    _begin_s: float = Factory(lambda self: self.now(), takes_self=True)
-    _replayed_s: float = 0.0
-    _replayed_moves: int = 0
-
-    @property
-    def elapsed_s(self) -> float:
-        """The time since the worker has begun."""
-        return self.now() - self._begin_s
-
-    @property
-    def spare_s(self) -> float:
-        """The time that work beside the runs may take now. It is negative if that work has exceeded its share."""
-        return math.inf if self.end_s == math.inf else OVERHEAD_SHARE * self.elapsed_s - self.overhead_s
-
-    @contextmanager
-    def overhead(self) -> Iterator[None]:
-        """Count the time within this context as overhead."""
-        begin_s = self.now()
-        try:
-            yield
-        finally:
-            self.overhead_s += self.now() - begin_s
-
-    def note_replay(self, moves: int, seconds: float) -> None:
-        """Record that `System.step` has taken so many *seconds* for *moves*."""
-        self._replayed_moves += moves + STARTING_MOVES
-        self._replayed_s += seconds
-
-    def _confirming_s(self, waiting: Sequence[PendingFailure]) -> float:
-        moves = CONFIRMING_REPLAYS * sum(pending.length + STARTING_MOVES for pending in waiting)
-        return moves * self._replayed_s / max(1, self._replayed_moves)
-
-    def is_short(self, waiting: Sequence[PendingFailure]) -> bool:
-        """Check whether the remaining time is needed to shrink and confirm the *waiting* runs.
-
-        The first finding shows what confirming costs. Until then, it gets as much time as shrinking.
-        """
-        reserve_s = self.total_s * min(MOST_RESERVE_SHARE, RESERVE_SHARE * max(1, len(waiting)))
-        return self.end_s - self.now() < reserve_s + (
-            self._confirming_s(waiting) if self._replayed_moves else reserve_s
-        )
-
-    def shrinking_deadline(self, waiting: Sequence[PendingFailure]) -> float:
-        """Return the time at which the first of the *waiting* runs has had its share."""
-        if self.end_s == math.inf:
-            return math.inf
-        now_s = self.now()
-        left_s, overtime_s = self.end_s - now_s, min(MOST_OVERTIME_S, OVERTIME_SHARE * self.total_s)
-        left_s += overtime_s if left_s < overtime_s else 0
-        left_s -= min(max(CONFIRMING_SHARE * left_s, self._confirming_s(waiting)), MOST_CONFIRMING_SHARE * left_s)
-        weights = [WARNING_WEIGHT if pending.is_warning else 1 for pending in waiting]
-        return now_s + min(WALL_FACTOR * self.finding_s, left_s * weights[0] / sum(weights))
-
-    def cpu_deadline(self) -> float:
-        """Return the processor time at which a run that is shrunk from now on has to be confirmed."""
-        return math.inf if self.end_s == math.inf else self.cpu() + (1 - CONFIRMING_SHARE) * self.finding_s
-
-
 class Triage:
     """The failing runs of one worker.
 
     sampled_moves: the work of the simulation so far, of which shrinking gets a share.
     false_alarms: the number of runs to which only the fast twin of a property has objected.
     notices: the reason of each violation, by the signature that it has before it is shrunk.
+    on_draft: gets a barely shrunk run for each of those, unless its finding is ready as soon.
     """
 
     def __init__(self, variants: Variants, budget: TimeBudget, *, stop_at_first: bool) -> None:
@@ -146,6 +62,8 @@ class Triage:
         self.notices: dict[Signature, str] = {}
         self._dropped: set[str] = set()  # the properties whose violations on live nodes were not confirmed
         self.is_done = False  # a finding has ended the search
+        self.on_draft: Callable[[Finding], None] | None = None
+        self._undrafted: list[PendingFailure] = []
 
     def findings(self) -> Iterator[Finding]:
         """Yield the shrunk runs. The first of each bucket stands for those that were only counted."""
@@ -174,6 +92,8 @@ class Triage:
             return False
         bucket.samples = sorted([*bucket.samples, pending], key=lambda kept: len(kept.moves))
         if not pending.symptom.may_only_warn and not self._config.is_goal(pending.name):
+            if pending.signature not in self.notices and not self._is_urgent(pending):
+                self._undrafted.append(pending)
             self.notices.setdefault(pending.signature, reason)
         return True
 
@@ -193,7 +113,7 @@ class Triage:
 
     def leave_live_nodes(self, variants: Variants) -> None:
         """Go on with *variants*. Forget the unconfirmed violations of properties that may have misread live nodes."""
-        self._variants = variants
+        self._variants, self._undrafted = variants, []
         for symptom, bucket in list(self._buckets.items()):
             if not bucket.findings and self._is_user_property(symptom.name):
                 del self._buckets[symptom]
@@ -243,9 +163,9 @@ class Triage:
         waiting = self._waiting()
         if urgent := [bucket for bucket in waiting if self._is_urgent(bucket.samples[0])]:
             return urgent[0]
-        if is_last or self.is_done or (self._buckets and self._budget.is_short([b.samples[0] for b in waiting])):
+        if is_last or self.is_done or (self._buckets and self._budget.is_short(len(waiting))):
             return next(iter(waiting), None)
-        if self._shrinking_moves > SHRINKING_SHARE * self.sampled_moves:
+        if self._shrinking_moves > Share.SHRINKING * self.sampled_moves:
             return None
         if waiting and waiting[0].samples[0].is_warning and self._budget.spare_s < 0:
             return None
@@ -263,23 +183,33 @@ class Triage:
         if (bucket := self._next(is_last=is_last)) is None:
             return
         pending, budget = bucket.samples[0], self._budget
-        if self._stop_at_first and not pending.is_warning:
-            end_s = budget.shrinking_deadline([pending])
-        else:
-            others = [other.samples[0] for other in self._waiting() if other is not bucket]
-            end_s = min(budget.shrinking_deadline([pending, *others]), budget.now() + RESERVE_SHARE * budget.total_s)
-            if pending.is_warning:  # it gets a little in any case, because a long run is slow to confirm
-                end_s = min(end_s, budget.now() + max(budget.spare_s, OVERTIME_SHARE * budget.total_s))
+        is_alone = self._stop_at_first and not pending.is_warning
+        others = [] if is_alone else [other.samples[0] for other in self._waiting() if other is not bucket]
+        end_s = budget.shrinking_deadline([one.is_warning for one in (pending, *others)])
+        if not (is_alone or is_last):
+            end_s = min(end_s, budget.now() + Share.BUCKET * budget.total_s)
+        if pending.is_warning:  # it gets a little in any case, because a long run is slow to confirm
+            end_s = min(end_s, budget.now() + max(budget.spare_s, Share.LAST_STEP * budget.total_s))
         cpu_end_s = budget.cpu_deadline()
         shrinker = self._shrinker(pending, lambda: budget.now() > end_s or budget.cpu() > cpu_end_s or stop())
-        with ACTIVITY.task("shrinking a failing run"), budget.overhead() if pending.is_warning else nullcontext():
+        shrinker.on_draft = self.on_draft if self._is_urgent(pending) and pending.signature in self.notices else None
+        with ACTIVITY.during(Phase.SHRINKING), budget.overhead() if pending.is_warning else nullcontext():
             finding = shrinker.finding()
-        budget.note_replay(len(finding.actions), shrinker.confirming_s)
+        budget.replays_s.append(shrinker.confirming_s)
         self._shrinking_moves += shrinker.moves
         del bucket.samples[0]
         if not (bucket.findings and finding.is_cut_short):  # a needless rule would make it look like another bug
             bucket.findings.append(evolve(finding, number=len(bucket.findings)))
         self.is_done |= not finding.is_warning and (self._stop_at_first or self._config.is_goal(finding.name))
+
+    def draft(self) -> None:
+        """Give `on_draft` the new violations that have to wait for their turn, as far as there is spare time."""
+        budget, pending_failures, self._undrafted = self._budget, self._undrafted, []
+        for pending in pending_failures:
+            if self.on_draft is not None and (budget.spare_s > 0 or pending.signature == next(iter(self.notices))):
+                end_s = budget.now() + DRAFT_AFTER_S
+                with ACTIVITY.during(Phase.SHRINKING), budget.overhead():
+                    self.on_draft(self._shrinker(pending, partial(budget.has_passed, end_s)).finding())
 
     def _shrinker(self, pending: PendingFailure, stop: Callable[[], bool] = never_stop) -> Shrinker:
         """Return a shrinker on an open variant. That of *pending* may have been closed."""

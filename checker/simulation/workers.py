@@ -11,10 +11,11 @@ import pickle
 import socket
 import sys
 import threading
-import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Any, Final, Protocol
+
+from attrs import evolve
 
 from checker.engine.garbage import relaxed_gc
 from checker.engine.search_clock import REAL_CLOCK
@@ -26,6 +27,7 @@ from checker.model.support.exit_work import find_exit_work
 from checker.objects.ground.line_coverage import LINES
 from checker.objects.world.refusals import record_lines
 from checker.simulation.sampler import Sampler, Tally, Task
+from checker.simulation.shrink import Finding
 
 SLICE_S: Final = 0.5
 OVERTIME_S: Final = 600.0  # after the time limit, to replay a last failure
@@ -33,7 +35,12 @@ LONGEST_ANSWER_S: Final = 3600.0  # shrinking has no time limit in a search that
 
 
 class RemoteSampler:
-    """A sampler in another process. *packed* is its task, and *path* has the folders of the user's modules."""
+    """A sampler in another process. *packed* is its task, and *path* has the folders of the user's modules.
+
+    exchange: sends an answer from within `work`, which then answers the next request. Without it, there are no drafts.
+    """
+
+    exchange: Callable[[object], object] | None = None
 
     def __init__(self, packed: bytes, path: Sequence[str], seed: int, records_lines: bool = False) -> None:
         if records_lines:
@@ -41,6 +48,7 @@ class RemoteSampler:
         sys.path += [folder for folder in path if folder not in sys.path]
         self._packed, self._seed = packed, seed
         self._sampler: Sampler | None = None
+        self._drafts: list[Finding] = []
 
     def work(self, left_s: float) -> tuple[Tally, bool, str] | str | set[str]:
         """Sample for a slice. Return the tally, whether more is to do, and the machine; or a sentence if it fails.
@@ -51,18 +59,26 @@ class RemoteSampler:
         try:
             if self._sampler is None:
                 self._sampler = Sampler(pickle.loads(self._packed), self._seed)
+                if self.exchange is not None:
+                    self._sampler.send_drafts(self._send_draft)
             self._sampler.budget.end_s = REAL_CLOCK.wall() + left_s
             if left_s <= 0:
                 self._sampler.end()
             with relaxed_gc():
                 tally = self._work(self._sampler)
-            tally.lines = LINES.result()
+            tally.lines, tally.drafts = LINES.result(), self._drafts
         except USER_ERRORS as error:
             return REQUESTS or f"it raised {describe_error(error)}"
         has_more = bool(tally.pending_failures) or not (self._sampler.is_done or self._sampler.is_spent)
         return REQUESTS or (tally, has_more, _machine())
 
+    def _send_draft(self, draft: Finding) -> None:
+        assert self._sampler is not None and self.exchange is not None, "only then are there drafts"
+        self._drafts.append(draft)
+        self.exchange((evolve(self._sampler.tally(), drafts=self._drafts), True, _machine()))
+
     def _work(self, sampler: Sampler) -> Tally:
+        sampler.draft()
         if sampler.should_shrink:
             sampler.shrink()
             return sampler.tally()
@@ -113,13 +129,18 @@ class _WorkerProcess(ChildProcess):
 def serve() -> None:
     """Work as long as requests come."""
     requests, answers = parent_pipes()
+
+    def exchange(answer: object) -> Any:
+        answers.write(pack(answer))
+        answers.flush()
+        return pickle.load(requests)[1]
+
     with suppress(EOFError, BrokenPipeError):
         arguments, left_s = pickle.load(requests)
         sampler = RemoteSampler(*arguments)
+        sampler.exchange = exchange
         while True:
-            answers.write(pack(sampler.work(left_s)))
-            answers.flush()
-            _, left_s = pickle.load(requests)
+            left_s = exchange(sampler.work(left_s))
 
 
 class _RayActor:
@@ -214,10 +235,6 @@ class SamplerPool:
             self.tallies[seed], has_more, machine = answer
             self.machines.add(machine)
 
-    def hurry(self, time_s: float) -> None:
-        """Let the search of the workers end in *time_s* at the latest."""
-        self._end_s = min(self._end_s, REAL_CLOCK.wall() + time_s)
-
     @property
     def are_busy(self) -> bool:
         """True while a worker has more to do."""
@@ -229,13 +246,16 @@ class SamplerPool:
             raise CheckerError(f"{self._failure}. Every machine needs raftframe and the modules of the system")
 
     def finish(self, patience_s: float) -> None:
-        """Ask for no more work, and wait so long for the slices that have begun. Wait for each suspect."""
+        """Ask for no more work, and wait so long for the slices that have begun."""
         self._is_over, end_s = True, REAL_CLOCK.wall() + patience_s
-        self.hurry(0.0)
+        self._end_s = min(self._end_s, REAL_CLOCK.wall())
         for thread in self._threads:
             thread.join(max(0.0, end_s - REAL_CLOCK.wall()))
-        while self.are_busy and not self._failure and any(tally.pending_failures for tally in self.tallies.values()):
-            time.sleep(SLICE_S / 10)
+
+    @property
+    def are_shrinking(self) -> bool:
+        """True while a worker has a failing run whose finding is still to come."""
+        return self.are_busy and not self._failure and any(tally.pending_failures for tally in self.tallies.values())
 
     def close(self) -> None:
         """End all workers, and keep the lines that they have run."""

@@ -246,12 +246,15 @@ def _repeat_search(trace: Trace, options: CheckOptions, subject: Subject) -> tup
     Return the verdict, its reason and the run to show.
     """
     from checker.engine.watchdog import never_stop
+    from scenarios.commands.check.deadlines import CommandClock
+    from scenarios.commands.check.progress import PartialResults
     from scenarios.commands.check.searching import search
 
     name = _violated(trace)
     if not options.eventually:  # the trials of the contract come before the first run
         options = evolve(options, runs=1, limits=(), workers=1, engine="local", ray_address=None)
-    report = search(options, subject, None, never_stop)[1]
+    clock = CommandClock()
+    report = search(options, subject, PartialResults(options, clock, is_text=False), never_stop, clock)[1]
     for found in sorted(report.violations, key=lambda found: found.property != name):
         again = evolve(found.trace, about={**trace.about, **found.trace.about})
         return "fail", _stated(found), again

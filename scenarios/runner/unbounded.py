@@ -78,8 +78,7 @@ def explore(run: AnyRun, statement: tree.Explore) -> None:
     limits = evolve(plan.cuts(), states=plan.limits.get("states"), time_s=milliseconds and milliseconds / 1000)
     if plan.runs() == 0:
         raise ActionError("`limit runs 0` would check nothing: write a number above 0")
-    writes_files = plan.on_violation is not None and plan.on_violation.write is not None
-    strategy = Unbounded(seed=run.setup.header.seed or 0, runs=plan.runs(), writes_files=writes_files)
+    strategy = Unbounded(seed=run.setup.header.seed or 0, runs=plan.runs())
     if RECOVERS in run.instance.ignored:
         strategy = evolve(strategy, recovery=False)
     with as_action_error():

@@ -36,10 +36,16 @@ class ScriptShrinker(Shrinker):
         self._passing: set[object] = set()
         self._move_count = len(pending.moves)
 
+    @property
+    def _is_cheaper_than_confirming(self) -> bool:
+        """True while attempts beyond the budget and the time take less than confirming and drawing a long run."""
+        return self._move_count > LONG_SCRIPT and self._spent <= STEPPED_FACTOR_ON_THREADS * self._move_count
+
+    def _has_no_time(self) -> bool:
+        return not self._is_cheaper_than_confirming and super()._has_no_time()
+
     def _is_over(self) -> bool:
-        """Go beyond the budget while that is cheaper than confirming and drawing a long run."""
-        is_cheaper = self._move_count > LONG_SCRIPT and self._spent <= STEPPED_FACTOR_ON_THREADS * self._move_count
-        return not is_cheaper and super()._is_over()
+        return super()._is_over() and not self._is_cheaper_than_confirming
 
     def _apply(self, run: Run, move: Move, mode: Mode) -> None:
         step = move.wording
@@ -60,6 +66,7 @@ class ScriptShrinker(Shrinker):
         else:
             self._best = _as_moves(_script_in(failure.run.moves[: failure.length]))
             self._move_count = failure.length
+            self._accept()
         return failure is not None
 
     @property

@@ -6,7 +6,6 @@ import logging
 import os
 import shlex
 import sys
-import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, redirect_stdout
 from functools import partial
@@ -18,18 +17,23 @@ from attrs import evolve
 
 from checker.errors import ForcedStop, UsageError
 from checker.model.late_threads import REQUESTS, restarts_for_threads
-from checker.model.support.activity import ACTIVITY
+from checker.model.support.activity import ACTIVITY, Phase
 from scenarios.commands.check.flags import FLAGS, CheckOptions, with_flags
 from scenarios.commands.common import EXIT_CODES, GroupedCommand, print_json, search_progress
-from scenarios.commands.processes.signals import ended_by_ctrl_c, interrupted_at, is_interrupted_here
+from scenarios.commands.processes.signals import ended_by_ctrl_c, ended_when, interrupted_at
 from scenarios.commands.results.formats import OutputFormat, format_option
 
 if TYPE_CHECKING:
+    from checker.search.report import Report
+    from checker.traces.baseline import Baseline
+    from scenarios.commands.check.deadlines import CommandClock
     from scenarios.commands.check.files import WrittenFiles
     from scenarios.commands.check.known_findings import BaselineResult
     from scenarios.commands.check.progress import PartialResults
+    from scenarios.commands.check.subject import Subject
 
 SEARCH_SHARES = 0.45, 0.7  # of the time after Ctrl-C: to end the running step, and to replay the failures that wait
+QUOTING_SHARE = 0.7  # to find the source lines of a report
 
 
 @click.command(
@@ -63,30 +67,33 @@ def command(form: OutputFormat, **values: Any) -> None:
     options = CheckOptions(**values).with_system(values["reference"]).in_project().validated()
     if options.coverage and options.reduce is None:
         options = evolve(options, reduce="none")
-    raise click.exceptions.Exit(EXIT_CODES[_check(options, form, stop)])
+    from scenarios.commands.check.deadlines import CommandClock  # slow to import, and help is not
+
+    clock = CommandClock()
+    click.get_current_context().with_resource(ended_when(clock.is_overdue))
+    raise click.exceptions.Exit(EXIT_CODES[_check(options, form, stop, clock)])
 
 
 @restarts_for_threads
-def _check(options: CheckOptions, form: OutputFormat, stop: Callable[[], bool]) -> str:
+def _check(options: CheckOptions, form: OutputFormat, stop: Callable[[], bool], clock: CommandClock) -> str:
     """Search, write the files and print the report. Return the verdict."""
-    begin_s = time.perf_counter()
-    from checker.traces.baseline import outdated_hint  # these are slow to import, and help is not
-    from scenarios.commands.check.files import validate_files, write_files
-    from scenarios.commands.check.known_findings import baseline_of, compare, findings_for, record_findings
-    from scenarios.commands.check.printing import print_report
+    from scenarios.commands.check.drafts import DraftFiles  # these are slow to import, and help is not
+    from scenarios.commands.check.files import names_no_file, validate_files
+    from scenarios.commands.check.known_findings import baseline_of, findings_for
     from scenarios.commands.check.progress import PartialResults
     from scenarios.commands.check.searching import instead_of_liveness, search
     from scenarios.commands.check.subject import subject_of
-    from scenarios.commands.check.unreached import start_recording, with_unreached
+    from scenarios.commands.check.unreached import start_recording
 
     context = click.get_current_context()
+    clock.begin_loading(options)
     validate_files(options)
     start_recording(options)
     baseline = baseline_of(options)
     if baseline is not None and (baseline.findings or options.record_failures):
         options = evolve(options, keep_going=True)
     printed = _mute_checked_code(options, context)
-    so_far = PartialResults(options, is_text=form.is_text)
+    so_far = PartialResults(options, clock, is_text=form.is_text)
     last_words = partial(_print_without_report, so_far, options, form, context, sys.stdout)
     forced = partial(interrupted_at, last_words=lambda: EXIT_CODES[last_words()])
     try:
@@ -97,35 +104,100 @@ def _check(options: CheckOptions, form: OutputFormat, stop: Callable[[], bool]) 
                 if (sampled := instead_of_liveness(options, subject)) is not None:
                     options, subject = sampled, context.with_resource(subject_of(sampled))
             so_far.known = findings_for(baseline, subject.name)
-            with forced(*SEARCH_SHARES), redirect_stdout(printed):
-                loading_s, ACTIVITY.status = time.perf_counter() - begin_s, "searching"
-                options, report = search(
-                    options,
-                    subject,
-                    so_far.on_progress,
-                    stop,
-                    loading_s=loading_s,
-                    known=so_far.known,
-                    on_finding=so_far.on_finding,
-                )
-                is_forced = is_interrupted_here()
+            so_far.files = DraftFiles(options, subject, saves_reports=form.is_text and names_no_file(options))
+            with forced(*SEARCH_SHARES), redirect_stdout(printed), ACTIVITY.during(Phase.SEARCHING):
+                ACTIVITY.status = Phase.SEARCHING
+                options, report = search(options, subject, so_far, stop, clock)
     except ForcedStop:
         return last_words()
+    except Exception:  # such as a stale probe, which may have caused the failure
+        so_far.withdraw()
+        raise
+    so_far.end_announcing()
     if REQUESTS:  # the search begins again
+        so_far.withdraw()
         return "unknown"
     if (sampled := instead_of_liveness(options, subject, report)) is not None:
-        return _check(sampled, form, stop)
-    report, ACTIVITY.status = evolve(report, system=subject.name), "writing the report"
+        return _check(sampled, form, stop, clock)
+    with ACTIVITY.during(Phase.WRITING):
+        result = _result_of(evolve(report, system=subject.name), options, subject, baseline, form, stop)
+        result = so_far.after_interrupt(result) if stop() else result
+        files = _print_runs_and_write(result, options, subject, so_far, form, printed)
+        return _print_verdict(so_far.with_time(result), files, options, subject, baseline, form)
+
+
+def _result_of(
+    report: Report,
+    options: CheckOptions,
+    subject: Subject,
+    baseline: Baseline | None,
+    form: OutputFormat,
+    stop: Callable[[], bool],
+) -> BaselineResult:
+    """Compare *report* with the *baseline*, after recording its findings there if that is asked for."""
+    from scenarios.commands.check.known_findings import compare, record_findings
+    from scenarios.commands.check.unreached import with_unreached
+
     if baseline is not None and options.record_failures:
         click.echo(record_findings(baseline, report), err=not form.is_text)
-    result = compare(baseline, with_unreached(report, options, subject), options, is_interrupted=stop())
-    result = so_far.with_lost_findings(result) if is_forced else result
-    try:  # The report comes first, because the test of a saved scenario repeats a whole recovery check.
-        if form.is_text:
-            print_report(result, options, subject.system)
+    return compare(baseline, with_unreached(report, options, subject), options, is_interrupted=stop())
+
+
+def _print_runs_and_write(
+    result: BaselineResult,
+    options: CheckOptions,
+    subject: Subject,
+    so_far: PartialResults,
+    form: OutputFormat,
+    printed: TextIO,
+) -> WrittenFiles:
+    """Print the runs before their files are written, because the test of a scenario repeats a whole recovery check."""
+    from checker.views.text import render_brief
+    from scenarios.commands.check.files import names_no_file, write_files
+    from scenarios.commands.check.printing import print_runs
+
+    report, drafts = result.report, so_far.files
+    assert drafts is not None, "the search has begun"
+    try:
+        try:
+            with interrupted_at(QUOTING_SHARE):
+                if form.is_text:
+                    print_runs(report, is_brief=not options.verbose)
+                else:  # a trace keeps the lines that it has found
+                    [render_brief(found.trace) for found in (*report.violations, *report.departures)]
+        except KeyboardInterrupt:
+            _print_bare_runs(report, options, form)
     finally:  # A closed pipe must not cost the files.
         with redirect_stdout(printed):
-            files = write_files(options, subject, result, saves_reports=form.is_text)
+            saves_reports = form.is_text and names_no_file(options)
+            files = write_files(options, subject, result, drafts.path_of, saves_reports=saves_reports)
+        so_far.withdraw(report, files)
+    return files
+
+
+def _print_bare_runs(report: Report, options: CheckOptions, form: OutputFormat) -> None:
+    """Print the runs without the source lines that are not known yet. Finding those repeats steps."""
+    from scenarios.commands.check.printing import print_runs
+
+    for step in (step for found in (*report.violations, *report.departures) for step in found.trace.steps):
+        step.source.skip()
+    if form.is_text:
+        print_runs(report, is_brief=not options.verbose)
+
+
+def _print_verdict(
+    result: BaselineResult,
+    files: WrittenFiles,
+    options: CheckOptions,
+    subject: Subject,
+    baseline: Baseline | None,
+    form: OutputFormat,
+) -> str:
+    from checker.traces.baseline import outdated_hint
+    from scenarios.commands.check.printing import print_verdict
+
+    if form.is_text:
+        print_verdict(result, options, subject.system)
     if baseline is not None and any(one.is_outdated for one in result.report.known):
         click.echo(outdated_hint(baseline.path), err=not form.is_text)
     return _print_rest(result, files, options, form, subject.references)
@@ -148,14 +220,14 @@ def _print_without_report(
     so_far: PartialResults, options: CheckOptions, form: OutputFormat, context: click.Context, stdout: TextIO
 ) -> str:
     """Print the result of a search that was stopped by force, and return the verdict. Any thread may call this."""
-    from scenarios.commands.check.files import WrittenFiles
-
+    so_far.end_announcing()
     result = so_far.without_report()
     with context.scope(cleanup=False), redirect_stdout(stdout):
+        _print_bare_runs(result.report, options, form)
         if form.is_text:
             warnings = (f"  warning: {line}" for line in (result.report.not_explored or "").splitlines())
             click.echo("\n".join([f"{result.verdict}: {result.summary}", *warnings]))
-        return _print_rest(result, WrittenFiles({}, ()), options, form, {})
+        return _print_rest(result, so_far.draft_files(result.report), options, form, {})
 
 
 def _print_rest(

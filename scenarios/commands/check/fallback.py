@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Final, TypeVar
@@ -14,16 +13,15 @@ from checker.errors import UsageError
 from checker.model.live import TimeIsUp
 from checker.objects.ground.redirects import original
 from checker.simulation.alarm import Alarm
+from checker.simulation.ledger import Share
+from scenarios.commands.check.deadlines import time_limit_s
 from scenarios.commands.check.flags import CheckOptions, SearchKind
-from scenarios.commands.common import pairs
 from scenarios.language.loaded import WITHOUT_INFERENCE
 from scenarios.runner.user_code import load_name
 
 T = TypeVar("T")
 
-LEAST_CPU_S: Final = 10.0  # for the inference and the smoke test
-SHARE: Final = 1 / 3  # of a longer time limit
-FALLBACK_FACTOR: Final = 3  # the start without inference may take so much longer, since nothing comes after it
+LEAST_CPU_S: Final = 10.0  # for the inference and the smoke test, also with a short time limit
 _UNREAD: Final = "The types of the messages were not learnt; decode= or message= supplies them"
 _FAILED: Final = "The timers or the messages were not learnt (see `run portable`); events= or message= supplies them"
 _SLOW: Final = "The timers were not learnt in {:g} CPU seconds; a longer --limit time allows more"
@@ -46,7 +44,7 @@ def with_fallback(options: CheckOptions, load: Callable[[CheckOptions], T]) -> T
         return load(options)
     from checker.raft.adapter.errors import AdapterError, UnreadMessagesError
 
-    limit_s = _limit_s(options)
+    limit_s = max(LEAST_CPU_S, Share.INFERENCE * time_limit_s(options, is_sampled=True))
     try:
         return _load_within(limit_s, options, load)
     except UsageError as error:
@@ -60,16 +58,8 @@ def with_fallback(options: CheckOptions, load: Callable[[CheckOptions], T]) -> T
         raft.without_inference.unlearnt = _SLOW.format(limit_s) if is_slow else unlearnt
         with suppress(*() if is_slow else (UsageError,)):
             plain = evolve(options, reference=options.reference + WITHOUT_INFERENCE)
-            return _load_within(FALLBACK_FACTOR * limit_s, plain, load)
+            return _load_within(limit_s * (1 / Share.INFERENCE - 1), plain, load)
         raise
-
-
-def _limit_s(options: CheckOptions) -> float:
-    """Return the CPU time for the start. With `--runs`, the result must not depend on the machine's speed."""
-    with suppress(ValueError):  # the search reports it
-        if time_s := pairs(options.limits, "--limit", "time=60").get("time"):
-            return max(LEAST_CPU_S, SHARE * float(time_s)) if float(time_s) else math.inf
-    return LEAST_CPU_S if options.runs is None else math.inf
 
 
 def _load_within(limit_s: float, options: CheckOptions, load: Callable[[CheckOptions], T]) -> T:

@@ -6,7 +6,7 @@ import os
 import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from functools import partial
+from functools import cache, partial
 from itertools import chain, count
 from pathlib import Path
 from typing import Any, Final
@@ -32,7 +32,7 @@ from scenarios.commands.check.flags import FLAGS, CheckOptions, Source
 from scenarios.commands.check.known_findings import BaselineResult
 from scenarios.commands.check.subject import Subject
 from scenarios.commands.check.unreached import write_coverage
-from scenarios.commands.processes.signals import interrupted_at, keep_failure
+from scenarios.commands.processes.signals import interrupted_at
 from scenarios.language.loaded import WITHOUT_INFERENCE
 from scenarios.runner.importing import folders_of
 from scenarios.runner.own_code import check_reference
@@ -42,6 +42,7 @@ from scenarios.saved_reports import REPORTS, is_saved_report, write_report
 OUTPUT_SHARE, REPLAYING_SHARE, WRITING_SHARE = 0.5, 0.75, 0.85  # of the time after Ctrl-C, by which each must be done
 MOST_STEPS_WITH_OUTPUT: Final = 200  # of a script, whose idle timers no shrinking removes
 _FILES_OF_A_FINDING: Final = ("scenario_file", "html_file", "trace_file")
+_INTERRUPTED: Final = ""  # in place of a path
 
 
 def validate_files(options: CheckOptions) -> None:
@@ -77,32 +78,43 @@ class WrittenFiles:
 
 
 def write_files(
-    options: CheckOptions, subject: Subject, result: BaselineResult, *, saves_reports: bool
+    options: CheckOptions,
+    subject: Subject,
+    result: BaselineResult,
+    draft_of: Callable[[Counterexample], Path | None],
+    *,
+    saves_reports: bool,
 ) -> WrittenFiles:
     """Write the first finding to the files that *options* name. With `--keep-going`, write the others beside them.
 
-    If it *saves_reports* and no file is named, each violation gets a scenario and a page in `REPORTS`. Without
-    a violation, each warning does.
+    If it *saves_reports*, each violation gets a scenario and a page in `REPORTS`. Without a violation, each warning
+    does. If there is no time for a scenario, the one that *draft_of* returns stands for it.
     """
-    saves_reports &= not any(getattr(options, key) for key in _FILES_OF_A_FINDING)
     report, info = result.report, result.report.system_info.labelled()
-    findings = (*report.violations, *report.departures)
-    if report.violations:
-        keep_failure()
+    violations = [found for found in report.violations if found.is_confirmed]
+    findings = (*violations, *report.departures)
     names, written = file_names([found.signature() for found in findings]), list[dict[str, str]]()
     for found, name in zip(findings, names, strict=True):
         failure = evolve(found, trace=evolve(found.trace, about={**found.trace.about, **info}))
         own = evolve(options, seed=options.seed if found.seed is None else found.seed)
         if written:
-            paths: dict[str, Any] = {key: _beside(options, getattr(options, key), name) for key in _FILES_OF_A_FINDING}
+            paths: dict[str, Any] = {key: beside(options, getattr(options, key), name) for key in _FILES_OF_A_FINDING}
             own = evolve(own, **paths)
-        if saves_reports and (len(written) < len(report.violations) or not report.violations):
-            stem = name if options.keep_going or written else re.sub(r"\W+", "_", found.property)[:LONGEST_NAME]
-            written.append(_save_report(own, subject, failure, stem))
+        if saves_reports and (len(written) < len(violations) or not violations):
+            written.append(_save_report(own, subject, failure, name if options.keep_going or written else ""))
         else:
             written.append(_write_failure(own, subject, failure))
+        kind = scenario_kind(own)
+        if written[-1].get(kind) == _INTERRUPTED and (draft := draft_of(found)) is not None:
+            written[-1][kind] = str(draft)
+        for kind in [kind for kind, path in written[-1].items() if path == _INTERRUPTED]:
+            click.echo(f"  no {kind} was written: interrupted", err=True)
+            del written[-1][kind]
     named = dict(written[0]) if written else {}
-    if (index := _beside(options, options.html_file, "index")) and (findings or report.known):
+    for place, found in enumerate(report.violations):
+        if not found.is_confirmed:
+            written.insert(place, {})
+    if (index := beside(options, options.html_file, "index")) and (findings or report.known):
         about = {"command": options.command_line(), **info}
         links = ({kind: os.path.relpath(path, index.parent) for kind, path in files.items()} for files in written)
         write_file(index, render_index(index_entries(report, links), about))
@@ -119,12 +131,23 @@ def write_files(
     return WrittenFiles(named, written)
 
 
-def _save_report(options: CheckOptions, subject: Subject, failure: Counterexample, stem: str) -> dict[str, str]:
+def names_no_file(options: CheckOptions) -> bool:
+    """Check whether no flag names a file for a finding."""
+    return not any(getattr(options, key) for key in _FILES_OF_A_FINDING)
+
+
+def report_paths(found: Counterexample, name: str) -> tuple[Path, Path]:
+    """Return the scenario and the page of *found* in `REPORTS`. Without a *name*, they get that of its property."""
+    stem = name or re.sub(r"\W+", "_", found.property)[:LONGEST_NAME]
+    stems = chain([stem], (f"{stem}_{number}" for number in count(2)))
+    pairs = ((REPORTS / f"{one}.scenario", REPORTS / f"{one}.html") for one in stems)
+    return next(pair for pair in pairs if all(map(_is_free, pair)))
+
+
+def _save_report(options: CheckOptions, subject: Subject, failure: Counterexample, name: str) -> dict[str, str]:
     """Write the scenario and the page of *failure*. Nobody has asked for them, so no problem here is an error."""
     try:
-        stems = chain([stem], (f"{stem}_{number}" for number in count(2)))
-        pairs = ((REPORTS / f"{name}.scenario", REPORTS / f"{name}.html") for name in stems)
-        scenario, page = next(pair for pair in pairs if all(map(_is_free, pair)))
+        scenario, page = report_paths(failure, name)
         options = evolve(options, scenario_file=scenario, html_file=page)
         try:
             validate_files(options)
@@ -140,7 +163,7 @@ def _is_free(path: Path) -> bool:
     return not os.path.lexists(path) or is_saved_report(path)
 
 
-def _beside(options: CheckOptions, path: Path | None, name: str) -> Path | None:
+def beside(options: CheckOptions, path: Path | None, name: str) -> Path | None:
     """Return the path of a further file of `--keep-going`. A device, such as /dev/stdout, has no neighbours."""
     if path is None or not options.keep_going or path.parent == Path("/dev"):
         return None
@@ -153,19 +176,17 @@ def _write_failure(
     from checker.traces.json_format import to_json
     from checker.views import render_html
 
-    command, written = options.command_line(), {}
-    trace = evolve(
-        failure.trace, about={**failure.trace.about, FOUND_BY: command, "signature": str(failure.signature())}
-    )
-    if (options.html_file or options.trace_file) and (options.reference or options.app):
-        trace = _with_output(trace, failure)
-    origin = {"generated": command, "ignore": ", ".join(options.ignore)}
-    is_test = options.scenario_file is not None and options.scenario_file.suffix == ".py"
-    write = partial(_test, options, subject) if is_test else subject.write
+    @cache
+    def trace() -> Trace:
+        about = {**failure.trace.about, FOUND_BY: options.command_line(), "signature": str(failure.signature())}
+        labelled = evolve(failure.trace, about=about)
+        return _with_output(labelled, failure) if options.reference or options.app else labelled
+
+    written = {}
     texts: dict[str, tuple[Path | None, Callable[[Path], str]]] = {
-        "test" if is_test else "scenario": (options.scenario_file, lambda path: write(failure, path, origin)),
-        "html": (options.html_file, lambda _path: render_html(trace)),
-        "trace": (options.trace_file, lambda _path: to_json(trace)),
+        scenario_kind(options): (options.scenario_file, partial(scenario_text, options, subject, failure)),
+        "html": (options.html_file, lambda _path: render_html(trace())),
+        "trace": (options.trace_file, lambda _path: to_json(trace())),
     }
     for kind, (path, render) in texts.items():
         if path is None:
@@ -174,7 +195,7 @@ def _write_failure(
             with interrupted_at(REPLAYING_SHARE if kind in ("test", "scenario") else WRITING_SHARE):
                 text = render(path)
         except KeyboardInterrupt:
-            click.echo(f"  no {kind} was written: interrupted", err=True)
+            written[kind] = _INTERRUPTED
             continue
         except ValueError as error:
             if not is_report:
@@ -183,6 +204,18 @@ def _write_failure(
         (write_report if is_report else write_file)(path, text)
         written[kind] = str(path)
     return written
+
+
+def scenario_kind(options: CheckOptions) -> str:
+    """Return the kind of file that replays a failure."""
+    return "test" if options.scenario_file is not None and options.scenario_file.suffix == ".py" else "scenario"
+
+
+def scenario_text(options: CheckOptions, subject: Subject, failure: Counterexample, path: Path) -> str:
+    """Return the text of the file *path* that replays *failure*. Raise ValueError if no such file can show it."""
+    write = partial(_test, options, subject) if scenario_kind(options) == "test" else subject.write
+    with confirming(failure.property):  # or each step of a node with threads would replay its history
+        return write(failure, path, {"generated": options.command_line(), "ignore": ", ".join(options.ignore)})
 
 
 def _with_output(trace: Trace, failure: Counterexample) -> Trace:

@@ -14,6 +14,7 @@ import click
 from attrs import asdict
 
 from checker.model.abilities import abilities_of
+from checker.model.support.activity import ACTIVITY, Phase
 from checker.model.support.grouping import grouped
 from checker.model.system import System
 from checker.search.known import is_known
@@ -121,6 +122,7 @@ def _counterexample_as_json(failure: Counterexample, files: Mapping[str, str]) -
         "reason": failure.reason,
         "report": table + "".join(f"{line}\n" for line in unfinished_shrink([failure])),  # `go test` prints only this
         "steps": len(failure.schedule),
+        "confirmed": failure.is_confirmed,
         "faults_end": failure.trace.faults_end,
         "count": failure.count,
         "seed": failure.seed,
@@ -132,22 +134,23 @@ def _counterexample_as_json(failure: Counterexample, files: Mapping[str, str]) -
     }
 
 
-def announce(known: Collection[str], signature: Signature, reason: str) -> None:
+def announce(known: Collection[str], signature: Signature, text: str) -> None:
     """Print a violation that a random simulation has just found, unless it is *known*."""
     if not is_known(signature, known):
         # Unlike `err=True`, this follows the progress line's redirection.
-        click.echo(cut_line(one_line(f"found {signature}: {reason}"), report_width()), file=sys.stderr)
+        click.echo(cut_line(one_line(f"found {signature}: {text}"), report_width()), file=sys.stderr)
 
 
-def print_report(result: BaselineResult, options: CheckOptions, system: System) -> None:
-    """Print the counterexamples, the verdict, what it covers, and what to do next."""
+def print_verdict(result: BaselineResult, options: CheckOptions, system: System) -> None:
+    """Print the verdict, what it covers, and what to do next."""
     report = result.report
-    _print_runs(report, is_brief=not options.verbose)
     _print_known(report)
     print_wrapped(
         f"{result.verdict}: {result.summary or report.summary(' '.join(options.bounds))} ({report.seconds:.1f} s)"
     )
     if options.verbose:
+        phases = (f"{phase} {ACTIVITY.seconds(phase):.1f} s" for phase in Phase if ACTIVITY.seconds(phase))
+        print_wrapped(f"  time: {', '.join(phases)}")
         _print_engine(report, options)
         if report.events and (stepper := abilities_of(system).stepper):  # without events, it may not have one yet
             print_wrapped(f"  measured by the adapter: {stepper.facts}")
@@ -182,7 +185,7 @@ def _print_engine(report: Report, options: CheckOptions) -> None:
     _print_reductions(report)
 
 
-def _print_runs(report: Report, *, is_brief: bool) -> None:
+def print_runs(report: Report, *, is_brief: bool) -> None:
     """Print the counterexamples and the run to the goal. A brief failure only names the runs that are warnings."""
     from checker.views import print_text
 

@@ -1,33 +1,44 @@
-"""Keeps the progress and the announced findings of `raftframe check`, for a search that is stopped by force."""
+"""Keeps the progress and the findings of `raftframe check`, for a search that is stopped by force."""
 
 from __future__ import annotations
 
-import time
+import threading
 from collections.abc import Collection
+from typing import Final
 
+import click
 from attrs import evolve
 
 from checker.engine.watchdog import ProgressCallback, SearchProgress
 from checker.model.caveats import join_caveats
 from checker.model.describing.description import shorten
 from checker.model.support.activity import ACTIVITY
-from checker.search.report import Report
+from checker.search.known import entry_of
+from checker.search.report import Counterexample, Report
 from checker.traces.fitting import counted
 from checker.traces.lines import one_line
 from checker.traces.signature import Signature
+from scenarios.commands.check.deadlines import CommandClock
+from scenarios.commands.check.drafts import DraftFiles
+from scenarios.commands.check.files import WrittenFiles, scenario_kind
 from scenarios.commands.check.flags import CheckOptions
 from scenarios.commands.check.known_findings import BaselineResult
 from scenarios.commands.check.printing import announce
-from scenarios.commands.processes.signals import keep_failure
+
+ANNOUNCE_AFTER_S: Final = 1.0  # if the file of a failure takes longer, a line without it comes first
 
 
 class PartialResults:
     """The progress and the findings that a search has told of. Only *is_text* output announces findings."""
 
-    def __init__(self, options: CheckOptions, *, is_text: bool) -> None:
+    def __init__(self, options: CheckOptions, clock: CommandClock, *, is_text: bool) -> None:
         self.known: Collection[str] = ()
         self.show_progress: ProgressCallback | None = None
-        self._options, self._is_text, self._begin_s = options, is_text, time.perf_counter()
+        self.files: DraftFiles | None = None
+        self._options, self._clock, self._is_text = options, clock, is_text
+        self._drafts: dict[str, Counterexample] = {}  # the shortest of each failure
+        self._announced: set[str] = set()  # the properties whose line names a file
+        self._timer: threading.Timer | None = None
         self._progress: SearchProgress | None = None
         self._findings: dict[Signature, str] = {}
 
@@ -42,9 +53,47 @@ class PartialResults:
         """Keep a violation whose run is not replayed yet, and announce it."""
         if not signature.is_among(self.known):
             self._findings[signature] = reason
-            keep_failure()
-        if self._is_text:
-            announce(self.known, signature, reason if self._options.keep_going else "shrinking the run")
+        if self._is_text and self._options.keep_going:
+            announce(self.known, signature, reason)
+        elif self._is_text:
+            self._timer = threading.Timer(ANNOUNCE_AFTER_S, announce, (self.known, signature, "not confirmed yet"))
+            self._timer.daemon = True
+            self._timer.start()
+
+    def on_draft(self, found: Counterexample) -> None:
+        """Save *found*, unless it is known or no shorter than an earlier run of its failure. Announce the file."""
+        name = str(found.signature()) if self._options.keep_going or not found.is_confirmed else ""
+        earlier = self._drafts.get(name)
+        if entry_of(found, self.known) or (earlier is not None and len(earlier.schedule) <= len(found.schedule)):
+            return
+        self._drafts[name] = found
+        path = self.files.save(found) if self.files is not None and found.is_confirmed else None
+        self.end_announcing()
+        if self._is_text and earlier is None and (path or not self._options.keep_going):
+            saved = f"saved in {path}" if path else "shrinking the run"
+            announce((), found.signature(), saved + "; shrinking the run" * bool(path and found.is_cut_short))
+            self._announced |= {found.property} if path else set()
+
+    def end_announcing(self) -> None:
+        """Print no line of a failure that is not confirmed yet."""
+        if self._timer is not None:
+            self._timer.cancel()
+
+    def withdraw(self, report: Report | None = None, files: WrittenFiles | None = None) -> None:
+        """Remove the drafts that are not among the *files* of the final *report*. Say which failures were false."""
+        self.end_announcing()
+        if self.files is not None:
+            self.files.withdraw([path for paths in (files.findings if files else ()) for path in paths.values()])
+        shown = {found.property for found in (report.violations if report else ())}
+        for name in sorted(self._announced - shown):
+            click.echo(one_line(f"withdrawn: the saved run of {name} is no new failure"), err=True)
+        self._announced.clear()
+
+    def draft_files(self, report: Report) -> WrittenFiles:
+        """Return the drafts that stand for the violations of *report*."""
+        paths = [self.files and found.is_confirmed and self.files.path_of(found) for found in report.violations]
+        findings = [{scenario_kind(self._options): str(path)} if path else {} for path in paths]
+        return WrittenFiles(next(filter(None, findings), {}), [*findings, *({} for _ in report.departures)])
 
     def without_report(self) -> BaselineResult:
         """Return the result of a search that has returned no report."""
@@ -56,7 +105,7 @@ class PartialResults:
             limits_hit=("interrupted",),
             states=progress.states if progress else 0,
             depth=progress.depth if progress else 0,
-            seconds=time.perf_counter() - self._begin_s,
+            seconds=self._clock.elapsed_s,
             violations=(),
             reached=None,
             never_enabled=(),
@@ -74,9 +123,33 @@ class PartialResults:
             first_depth={},
         )
         reached = f"after {counted(report.states, 'state')}" if progress else "before the search had a result"
-        return self.with_lost_findings(BaselineResult("unknown", report, f"interrupted {reached}"))
+        return self.with_time(self.after_interrupt(BaselineResult("unknown", report, f"interrupted {reached}")))
 
-    def with_lost_findings(self, result: BaselineResult) -> BaselineResult:
+    def after_interrupt(self, result: BaselineResult) -> BaselineResult:
+        """Return *result* with the failures that the search had no time to report."""
+        return self._with_lost_findings(self._with_drafts(result))
+
+    def with_time(self, result: BaselineResult) -> BaselineResult:
+        """Return *result* with the time that the user has waited, and with the phase in which it has run out."""
+        report = evolve(result.report, seconds=self._clock.elapsed_s)
+        if (phase := self._clock.overdue_in) is None:
+            return evolve(result, report=report)
+        limits = tuple("max_time_s" if limit == "interrupted" else limit for limit in report.limits_hit)
+        flag = "--limit time" if result.verdict == "unknown" else "--shrink-time"
+        caveats = join_caveats([f"the time ran out while {phase}; raise {flag}", report.not_explored])
+        summary = "the time ran out before the search had a result" if result.verdict == "unknown" else result.summary
+        return BaselineResult(result.verdict, evolve(report, limits_hit=limits, not_explored=caveats), summary)
+
+    def _with_drafts(self, result: BaselineResult) -> BaselineResult:
+        report = result.report
+        shown = {found.property for found in (*report.violations, *(one.counterexample for one in report.known))}
+        lost = [found for found in self._drafts.values() if found.property not in shown]
+        if not lost or (report.violations and not self._options.keep_going):
+            return result
+        report = evolve(report, verdict="fail", violations=(*report.violations, *lost))
+        return BaselineResult("fail", report, None if report.sampling else "found by random simulation")
+
+    def _with_lost_findings(self, result: BaselineResult) -> BaselineResult:
         """Return *result* with a warning for each announced violation that the interrupt has left without a trace.
 
         It fails the check, unless a baseline might have accepted it: only a shrunk run has its final signature.
@@ -84,8 +157,7 @@ class PartialResults:
         report = result.report
         shown = {found.property for found in (*report.violations, *(one.counterexample for one in report.known))}
         lost = [
-            "found "
-            + shorten(one_line(f"{signature}, but its run was not replayed before the interrupt: {reason}"), 240)
+            "found " + shorten(one_line(f"{signature}, but its run was not replayed in time: {reason}"), 240)
             for signature, reason in self._findings.items()
             if signature.check not in shown
         ]
@@ -94,5 +166,5 @@ class PartialResults:
         report = evolve(report, not_explored=join_caveats([*lost, report.not_explored]))
         if self.known or result.verdict == "fail":
             return evolve(result, report=report)
-        summary = "interrupted before the counterexample was ready; search again to see it"
+        summary = "stopped before the counterexample was ready, so the failure is not confirmed"
         return BaselineResult("fail", evolve(report, verdict="fail"), summary)

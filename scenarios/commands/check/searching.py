@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Any, Final
 
 import click
 from attrs import evolve
 
-from checker.engine.watchdog import Limits, ProgressCallback
+from checker.engine.watchdog import Limits
 from checker.errors import UsageError, did_you_mean
 from checker.explore import (
     Distributed,
@@ -33,9 +32,9 @@ from checker.model.write_faults import disk_budget_hint
 from checker.runs import CLOCK_BUDGETS, NO_BOUND, RECOVERS
 from checker.search.facts import GapKind
 from checker.search.strategy import RandomWalks, Strategy
-from checker.simulation.search import time_limit_s
-from checker.traces.signature import Signature
+from scenarios.commands.check.deadlines import CommandClock
 from scenarios.commands.check.flags import CheckOptions, SearchKind, Source
+from scenarios.commands.check.progress import PartialResults
 from scenarios.commands.check.subject import Subject
 from scenarios.commands.common import pairs
 from scenarios.dialects import dialect_reference
@@ -52,33 +51,23 @@ LIMITS: Final = {
     "memory": ("memory_bytes", 1 << 20),
 }
 """The field of `Limits` for each name, and its unit."""
-MOST_LOADING_SHARE: Final = 0.2  # of the time of a random simulation; a first build may take longer than all of it
 MOST_DIGITS: Final = 300  # more do not fit into a float
 RECOVERY_LOG: Final = 3  # entries: a new leader appends one, and the storm before may leave others
 
 
 def search(
-    options: CheckOptions,
-    subject: Subject,
-    progress: ProgressCallback | None,
-    stop: Callable[[], bool],
-    *,
-    known: Collection[str] = (),
-    on_finding: Callable[[Signature, str], None] | None = None,
-    loading_s: float = 0.0,
+    options: CheckOptions, subject: Subject, so_far: PartialResults, stop: Callable[[], bool], clock: CommandClock
 ) -> tuple[CheckOptions, Report]:
     """Search until *stop* returns True. Return the options with which one worker repeats the search, and its report."""
     kind = _kind_of(options, subject)
     bounds, sizes, limits = bounds_and_limits(options, subject)
+    time_s = clock.begin_search(options, is_sampled=kind is SearchKind.SAMPLED)
+    limits = evolve(limits, time_s=time_s or limits.time_s)
     if kind is SearchKind.RECOVERY:
         return options, _search_recovery(options, subject, bounds, sizes, limits, stop)
-    strategy, spent_s = _strategy(options, kind), 0.0
+    strategy = _strategy(options, kind)
     if isinstance(strategy, Unbounded):
-        writes_files = any((options.scenario_file, options.html_file, options.trace_file))
-        strategy = evolve(strategy, on_finding=on_finding, writes_files=writes_files)
-        total_s = time_limit_s(limits, strategy)
-        spent_s = min(loading_s, MOST_LOADING_SHARE * total_s)
-        limits = limits if limits.time_s == 0 or total_s == math.inf else evolve(limits, time_s=total_s - spent_s)
+        strategy = evolve(strategy, on_finding=so_far.on_finding, _on_draft=so_far.on_draft)
     arguments: dict[str, Any] = {
         **subject.start,
         "system": subject.system,
@@ -92,7 +81,7 @@ def search(
         "strategy": strategy,
         "test_every_step": options.test_every_step,
         "reuse_steps": options.reuse_steps,
-        "progress": progress,
+        "progress": so_far.on_progress,
         "stop": stop,
     }
     if sizes:
@@ -102,9 +91,9 @@ def search(
     if kind is not SearchKind.SAMPLED and not subject.start:
         expect_events(subject.system, bounds, lambda budget: f"--bound {budget}=2")
     if options.deepen:
-        return _deepen(options, arguments, known)
+        return _deepen(options, arguments, so_far.known)
     report = check(**arguments)
-    report = evolve(report, missed=(*report.missed, *subject.missed), seconds=report.seconds + spent_s)
+    report = evolve(report, missed=(*report.missed, *subject.missed))
     if isinstance(strategy, RandomWalks):  # a later release may have other defaults
         return evolve(options, walk_length=strategy.length, walk_seed=strategy.seed), report
     return options if report.sampling is None else evolve(options, seed=report.sampling.seed), report

@@ -1,11 +1,11 @@
 """Ctrl-C and SIGTERM. Both end a command in order: it prints what it has done so far, and ends its processes.
 
-The first signal starts a countdown: `CTRL_C_S` for Ctrl-C, and `GRACE_S` for SIGTERM. Each part of a command says with
-`interrupted_at` how much of that time it may use before it gets a KeyboardInterrupt. By default, that is none. A thread
-keeps the time. If the checked code swallows the exception, the thread repeats it, and at last ends the process.
+The first signal starts a countdown of `CTRL_C_S`. Each part of a command says with `interrupted_at` how much of that
+time it may use before it gets a KeyboardInterrupt. By default, that is none. A thread keeps the time. If the checked
+code swallows the exception, the thread repeats it, and at last ends the process.
 
-A command that has found a failure gets `SAVING_S` after Ctrl-C, because its report and its files replay the run. The
-time after SIGTERM stays short, because a supervisor sends SIGKILL next.
+`check` saves a failure as soon as it sees it. `run` has none to fall back on, so it gets `SAVING_S` for the page of a
+failure. After SIGTERM that is only `GRACE_S`, because a supervisor sends SIGKILL next.
 """
 
 from __future__ import annotations
@@ -88,9 +88,9 @@ class _Countdown:
 
     @property
     def limit_s(self) -> float:
-        if self.number == signal.SIGTERM:
-            return GRACE_S
-        return SAVING_S if self.has_failure and self.exit_code is None else CTRL_C_S
+        if not self.has_failure or self.exit_code is not None:
+            return CTRL_C_S
+        return GRACE_S if self.number == signal.SIGTERM else SAVING_S
 
     def on_signal(self, number: int, frame: FrameType | None) -> None:
         is_tick, self._is_tick = self._is_tick, False
@@ -122,11 +122,18 @@ class _Countdown:
         elif self.parts[-1].raised_at:  # a finalizer has swallowed it, so it is due again
             self.parts[-1].raised_at.pop()
 
-    def _begin(self, number: int) -> None:
+    def expire_when(self, is_overdue: Callable[[], bool]) -> None:
+        """Start the countdown without a signal, as soon as the command *is_overdue*. This runs in a thread."""
+        while _Current.countdown is self and self.exit_code is None and not self.number:
+            if is_overdue():
+                self._begin(signal.SIGINT, is_silent=True)
+            time.sleep(5 * TICK_S)
+
+    def _begin(self, number: int, *, is_silent: bool = False) -> None:
         self.number, self._begin_s, Stopping.is_wanted = number, time.monotonic(), True
         if self.exit_code is not None:
             return  # `watch_exit` runs already
-        if (self.has_failure or self.parts[-1].shares[:1] != (0.0,)) and not self._is_worker:
+        if (self.has_failure or self.parts[-1].shares[:1] != (0.0,)) and not (self._is_worker or is_silent):
             os.write(2, ENDING)  # not click.echo: the signal may have interrupted one
         _thread.start_new_thread(self._count, ())
 
@@ -234,6 +241,18 @@ def ended_by_ctrl_c(*shares: float) -> Iterator[Callable[[], bool]]:
         signal.signal(signal.SIGINT, before)
 
 
+@contextmanager
+def ended_when(is_overdue: Callable[[], bool]) -> Iterator[None]:
+    """End the block as Ctrl-C would, once it *is_overdue*. Use it within `ended_by_ctrl_c`."""
+    is_open = is_main_thread()
+    if is_open:
+        _thread.start_new_thread(_Current.countdown.expire_when, (lambda: is_open and is_overdue(),))
+    try:
+        yield
+    finally:
+        is_open = False
+
+
 def listen_in_worker() -> None:
     """Handle both signals in a forked worker. It is interrupted only within `interrupted_at`."""
     _Current.countdown = _Countdown(is_worker=True)
@@ -315,11 +334,16 @@ def _is_in_debugger(frame: FrameType | None) -> bool:
     return any(name == "pdb" for name, _ in _frames_from(frame))
 
 
-def _unloaded_clock() -> float:
-    """Return seconds without the main thread's waits for a core, so that a busy machine loses no results."""
+def waits_for_core_s() -> float:
+    """Return the seconds that the main thread has waited for a core."""
     with suppress(OSError, IndexError, ValueError):  # only Linux tells
-        return time.monotonic() - int(Path("/proc/self/schedstat").read_bytes().split()[1]) / 1e9
-    return time.monotonic()
+        return int(Path("/proc/self/schedstat").read_bytes().split()[1]) / 1e9
+    return 0.0
+
+
+def _unloaded_clock() -> float:
+    """Return seconds without those waits, so that a busy machine loses no results."""
+    return time.monotonic() - waits_for_core_s()
 
 
 def _send(thread: int, number: int) -> None:

@@ -17,6 +17,7 @@ from types import MappingProxyType
 from attrs import evolve, field, frozen
 
 from checker.model.describing.description import shorten
+from checker.model.forward import ForwardRun
 from checker.model.properties import Property
 from checker.model.state_space import Action
 from checker.model.support.grouping import grouped
@@ -47,6 +48,8 @@ MOST_REASON_CHARACTERS = 300
 MOST_REMARK_CHARACTERS = 100
 MOST_REPLAYED = 20_000  # events in all replays of one minimisation, whose work grows with the square of the run
 ONLY_IN_SEARCHES = ("deterministic_step", "unchanged_input")
+DRAFTING = ForwardRun()
+"""In this context, a file is neither minimised nor tested. The test would repeat a whole recovery check."""
 
 
 @frozen
@@ -314,6 +317,7 @@ def _minimised_file(
     repeat = partial(replay, setup, looking_for=property_name, properties=checked_properties, signature=signature)
     replayed: list[int] = []
     injections, is_minimal = sum(event.verb == "inject" for event in numbered), is_minimal or not setup.may_shrink()
+    is_minimal |= DRAFTING.is_on
 
     def counted(fewer: Sequence[ReplayableEvent]) -> tuple[ReplayableEvent, ...] | None:
         replayed.append(len(fewer))
@@ -323,16 +327,21 @@ def _minimised_file(
     minimised = None if is_minimal else minimise(numbered, counted, lambda: sum(replayed) > MOST_REPLAYED)
     shortest = tuple(numbered) if minimised is None else minimised.events
     repeated = repeat(shortest)
-    if repeated.failed and (plainer := _with_plain_crashes(repeated.events, attempt)) is not repeated.events:
+    if (
+        repeated.failed
+        and not DRAFTING.is_on
+        and (plainer := _with_plain_crashes(repeated.events, attempt)) is not repeated.events
+    ):
         repeated = repeat(plainer)
     if repeated.violation is None:
         raise ValueError("the run does not fail when it is replayed")
+    how = "partly" if DRAFTING.is_on else "by the search" if is_minimal else str(minimised)
     return CounterexampleFile(
         setup=setup,
         events=repeated.events,
         violation=Violation(property_name, repeated.violation.reason, repeated.violation.step),
         properties=checked_properties,
-        headers={**headers, "minimised": "by the search" if is_minimal else str(minimised)},
+        headers={**headers, "minimised": how},
     )
 
 
@@ -355,6 +364,8 @@ def _free_text(text: str) -> str:
 
 def verify(example: CounterexampleFile, name: str, place: Path | None, handlers: Handlers) -> None:
     """Load and run the text for *place*. Raise ValueError unless the check *name* fails."""
+    if DRAFTING.is_on:
+        return
     loaded = load(place, text=str(example), vocabulary_of=vocabulary_by_import)
     if loaded.errors:
         raise ValueError(f"no scenario can show how {name} is violated: {loaded.errors[0].message}")

@@ -26,7 +26,6 @@ from checker.objects.steps.live import LiveObjects
 from checker.runs.nodes import CheckedNodes
 from checker.search.counterexample import distinct
 from checker.search.known import entry_of
-from checker.simulation.findings import WRITING_S
 from checker.simulation.shrink import Shrinker
 from checker.simulation.workers import RemoteSampler, pack
 from tests.clocks import ticking_clock
@@ -128,7 +127,7 @@ def test_without_a_time_limit_the_speed_of_the_machine_changes_no_finding():
 
 
 @pytest.mark.parametrize("stop_at_first", [True, False])
-def test_the_time_limit_covers_shrinking_and_confirming(stop_at_first):
+def test_the_limit_and_the_shrink_time_cover_shrinking_and_confirming(stop_at_first):
     steps = []
 
     class Deep(Counter):
@@ -141,17 +140,17 @@ def test_the_time_limit_covers_shrinking_and_confirming(stop_at_first):
     report = check(
         Deep(),
         properties=[lambda states: states["a"] < 15],
-        strategy=Unbounded(runs=10**9),
+        strategy=Unbounded(runs=10**9, shrink_time_s=0.2),
         stop_at_first=stop_at_first,
         limits=Limits(time_s=0.6),
         clock=lambda: len(steps) / 1_000,
     )
 
     assert report.violations[0].is_cut_short
-    assert len(steps) <= 600 * 1.05
+    assert len(steps) <= 600 + 200
 
 
-def test_the_time_limit_covers_many_findings_that_are_slow_to_confirm(monkeypatch):
+def test_the_limit_and_the_shrink_time_cover_many_findings_that_are_slow_to_confirm(monkeypatch):
     costs_s = []
     for nodes, cost_s in ((LiveObjects, 0.01), (CheckedNodes, 0.08)):
         monkeypatch.setattr(nodes, "step", lambda *given, step=nodes.step, s=cost_s: costs_s.append(s) or step(*given))
@@ -170,7 +169,7 @@ def test_the_time_limit_covers_many_findings_that_are_slow_to_confirm(monkeypatc
     )
 
     assert len(report.violations) == len(limits)
-    assert report.seconds <= 30 * 1.05
+    assert report.seconds <= 30 + 10
 
 
 @pytest.mark.parametrize(
@@ -256,8 +255,8 @@ def test_a_wrong_baseline_is_refused(given, message):
         check(plain, known_failures=given)
 
 
-@pytest.mark.parametrize(("writes_files", "left_s"), [(False, 0), (True, 3 * WRITING_S)])
-def test_the_time_limit_leaves_time_for_the_files_of_each_finding(writes_files, left_s):
+@pytest.mark.parametrize("writes_files", [False, True])
+def test_a_search_that_keeps_going_uses_its_whole_time_limit(writes_files):
     steps = []
 
     class Timed(Counter):
@@ -269,7 +268,46 @@ def test_the_time_limit_leaves_time_for_the_files_of_each_finding(writes_files, 
     report = check(Timed(), strategy=strategy, stop_at_first=False, limits=limits, clock=lambda: len(steps) / 500)
 
     assert signatures(report) == EXCEPTIONS
-    assert report.seconds == pytest.approx(10 - left_s, abs=0.3)
+    assert report.seconds == pytest.approx(10, abs=0.3)
+
+
+def test_a_failure_at_the_time_limit_still_gets_its_shrink_time():
+    steps = []
+
+    class Late(Counter):
+        def step(self, actor, count, event):
+            steps.append(event)
+            return Step(count + (event.kind == "add"))
+
+    def is_low(states):
+        if states["a"] >= 5 and not jumps:
+            jumps.append(10 - len(steps) / 500)
+        return states["a"] < 5
+
+    jumps, arguments = [], {"strategy": Unbounded(runs=10**9), "limits": Limits(time_s=10)}
+    report = check(Late(), properties=[is_low], clock=lambda: len(steps) / 500 + sum(jumps), **arguments)
+
+    assert [(len(found.schedule), found.is_cut_short) for found in report.violations] == [(5, False)]
+
+
+@pytest.mark.parametrize("stop_at_first", [True, False])
+def test_a_failure_whose_replay_differs_comes_before_the_nondeterminism(stop_at_first):
+    has_failed = []
+
+    class Forgetful(Counter):
+        def step(self, actor, count, event):
+            return Step(count + (not has_failed))
+
+    def is_low(states):
+        has_failed.extend([True] * (states["a"] >= 3))
+        return states["a"] < 3 or "the count is 3"
+
+    report = check(Forgetful(), properties=[is_low], strategy=Unbounded(runs=1), stop_at_first=stop_at_first)
+
+    first, second = report.violations
+    assert (first.property, first.reason, first.is_confirmed) == ("is_low", "the count is 3", False)
+    assert (second.property, second.is_confirmed) == ("deterministic_step", True)
+    assert entry_of(first, ["is_low"]) is None
 
 
 def test_the_index_links_a_page_for_each_finding_and_escapes_reasons(tmp_path):

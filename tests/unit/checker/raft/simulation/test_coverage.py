@@ -15,10 +15,10 @@ from checker.raft.simulation.witnesses import Witnesses
 from checker.search.facts import Shortfall
 from checker.search.wording import main_warnings, warnings
 from checker.simulation import sampler
+from checker.simulation.ledger import TimeBudget
 from checker.simulation.rounds import Rounds
 from checker.simulation.sampler import FIRST_TIMED_RUN, TIMED_CHECKS, Sampler
 from checker.simulation.search import _UnboundedSearch
-from checker.simulation.triage import TimeBudget
 from checker.simulation.workers import SamplerPool
 from examples import small_raft
 from tests.clocks import ticking_clock

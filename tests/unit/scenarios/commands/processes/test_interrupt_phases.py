@@ -168,20 +168,13 @@ def test_check_prints_its_json_without_a_report(number, then, interrupt):
     assert (code, report["verdict"], report["limits_hit"]) == (3, "unknown", ["interrupted"])
 
 
-@pytest.mark.parametrize(
-    ("function", "line", "saved"),
-    [
-        (CONFIRMING, WRONG, "found.scenario"),
-        ("checker.views.pages:write_page", "run wrong.scenario", "reports/wrong.html"),
-    ],
-)
-def test_ctrl_c_waits_for_a_failure_that_is_slow_to_save(function, line, saved, interrupt, tmp_path):
+def test_ctrl_c_waits_for_the_page_of_a_failed_scenario(interrupt, tmp_path):
     (tmp_path / "wrong.scenario").write_text("scenario: wrong\nservers: 3\n\ntimeout s1\nexpect s2 is leader\n")
 
-    _, output, errors = interrupt(function, "1", "lags", *line.split())
+    _, output, errors = interrupt("checker.views.pages:write_page", "1", "lags", "run", "wrong.scenario")
 
-    assert saved in output, output + errors
-    assert (tmp_path / saved).exists()
+    assert "reports/wrong.html" in output, output + errors
+    assert (tmp_path / "reports/wrong.html").exists()
 
 
 def test_an_open_file_of_the_user_is_written_after_ctrl_c(interrupt, tmp_path):

@@ -1,0 +1,64 @@
+"""Saves the scenario of a failing run before it is shrunk and tested, so that a kill leaves a file that replays."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from contextlib import suppress
+from pathlib import Path
+
+from attrs import evolve
+
+from checker.errors import UsageError
+from checker.search.report import Counterexample
+from checker.traces.files import write_file
+from checker.views.index_page import file_names
+from scenarios.commands.check.files import beside, report_paths, scenario_text
+from scenarios.commands.check.flags import CheckOptions
+from scenarios.commands.check.subject import Subject
+from scenarios.saved_reports import write_report
+
+
+class DraftFiles:
+    """The drafts of one search. They lie where `write_files` will put the final scenarios."""
+
+    def __init__(self, options: CheckOptions, subject: Subject, *, saves_reports: bool) -> None:
+        self._options, self._subject, self._saves_reports = options, subject, saves_reports
+        self._paths: dict[str, Path] = {}  # by the name of a failure
+        self._before: dict[Path, bytes | None] = {}  # the content that a draft has replaced
+
+    def _name(self, found: Counterexample) -> str:
+        return file_names([found.signature()])[0] if self._options.keep_going else ""
+
+    def path_of(self, found: Counterexample) -> Path | None:
+        """Return the draft that stands for *found*, if there is one."""
+        return self._paths.get(self._name(found))
+
+    def save(self, found: Counterexample) -> Path | None:
+        """Write the scenario of *found*, if it is to get one. Return its path. `write_files` explains any problem."""
+        from scenarios.runner.counterexamples.counterexample import DRAFTING  # slow to import: the whole runner
+
+        if (path := self.path_of(found) or self._new_path(found)) is None or (path.exists() and not path.is_file()):
+            return None
+        with suppress(Exception):
+            with DRAFTING:
+                text = scenario_text(evolve(self._options, seed=found.seed), self._subject, found, path)
+            before = path.read_bytes() if path.exists() else None
+            self._before.setdefault(path, before)
+            (write_report if self._saves_reports else write_file)(path, text)
+            self._paths[self._name(found)] = path
+            return path
+        return None
+
+    def _new_path(self, found: Counterexample) -> Path | None:
+        options = self._options
+        if self._saves_reports:
+            return report_paths(found, self._name(found))[0]
+        return beside(options, options.scenario_file, self._name(found)) if self._paths else options.scenario_file
+
+    def withdraw(self, kept: Collection[str] = ()) -> None:
+        """Undo all drafts, except for the files that are *kept*."""
+        for path, before in self._before.items():
+            with suppress(OSError, UsageError):
+                if str(path) not in kept:
+                    path.unlink() if before is None else write_file(path, before)
+        self._paths, self._before = {}, {}

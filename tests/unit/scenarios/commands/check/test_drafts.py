@@ -1,0 +1,136 @@
+"""`check` saves a failing run before it shrinks it, and takes the file back if the failure was false."""
+
+import json
+import os
+import signal
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import pytest
+
+from checker.errors import UsageError
+
+SYSTEM = """
+import os, time
+from checker import EventKind, Step
+from checker.simulation import sampler, shrink, triage
+
+if os.environ.get("STUCK"):  # Each worker imports this file.
+    shrink.DRAFT_AFTER_S = triage.DRAFT_AFTER_S = shrink.STEPPED_FACTOR = -1
+    shrink.Shrinker._polish = lambda *_: time.sleep(600)
+if os.environ.get("ONLY_WORKER") == str(os.getppid()):
+    sampler.Sampler.sample = lambda *_: time.sleep(0.05)
+
+class Counters:
+    actors, local_kinds = ("a", "b"), (EventKind("add", "add"), EventKind("wait", "wait"))
+    def initial(self, actor):
+        return 0
+    def step(self, actor, count, event):
+        return Step(count + (event.kind == "add"))
+
+def is_low(counts):
+    return counts["a"] < 6
+"""
+CHECK = ("check", "--system", "own.py:Counters", "--invariant", "own.py:is_low")
+RAFTFRAME = Path(sys.executable).with_name("raftframe")
+
+
+@pytest.fixture(autouse=True)
+def _system(tmp_path, monkeypatch):
+    monkeypatch.setattr("checker.simulation.shrink.DRAFT_AFTER_S", -1)
+    monkeypatch.setattr("checker.simulation.shrink.STEPPED_FACTOR", 0)
+    (tmp_path / "own.py").write_text(SYSTEM)
+
+
+def stop_while_shrinking(folder, number, *flags, **variables):
+    """Send the signal *number* once a line names the file. Return that line, the exit code and the output."""
+    options = {"cwd": folder, "env": os.environ | {"STUCK": "yes", **variables}, "text": True}
+    command = [RAFTFRAME, *CHECK, "--limit", "time=600", *flags]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, **options) as process:
+        line = next(line for line in process.stderr if ".scenario" in line)
+        process.send_signal(number)
+        output, _ = process.communicate(timeout=300)
+    return line, process.returncode, output
+
+
+@pytest.mark.parametrize(
+    ("flags", "file"),
+    [
+        ((), "reports/is_low.scenario"),
+        (("--write", "a.scenario"), "a.scenario"),
+        (("--keep-going",), "reports/is_low_return_counts_a_6.scenario"),
+    ],
+)
+def test_a_kill_leaves_a_file_that_fails(flags, file, call, tmp_path):
+    line, code, _ = stop_while_shrinking(tmp_path, signal.SIGKILL, "--workers", "1", *flags)
+
+    assert code == -signal.SIGKILL
+    assert "is_low" in line
+    assert file in line
+    assert call("run", file)[0] == 1
+
+
+def test_a_worker_sends_its_draft_while_it_shrinks(call, tmp_path):
+    line, _, _ = stop_while_shrinking(tmp_path, signal.SIGKILL, "--workers", "2", ONLY_WORKER=str(os.getpid()))
+
+    assert "reports/is_low.scenario" in line
+    assert call("run", "reports/is_low.scenario")[0] == 1
+
+
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+def test_an_interrupt_reports_the_draft(number, call, tmp_path):
+    _, code, output = stop_while_shrinking(tmp_path, number, "--workers", "1")
+
+    assert code == 1
+    assert output.startswith("is_low violated")
+    assert "raftframe replay reports/is_low.scenario" in output
+    assert call("run", "reports/is_low.scenario")[0] == 1
+
+
+def test_the_draft_changes_nothing_in_the_final_result(call, monkeypatch):
+    def result():
+        code, output, _ = call(*CHECK, "--runs", "50", "--write", "a.scenario", "--json")
+        return code, json.loads(output)["violations"], Path("a.scenario").read_text()
+
+    with_draft = result()
+    monkeypatch.setattr("scenarios.commands.check.progress.PartialResults.on_draft", None)
+
+    assert result() == with_draft
+    assert with_draft[1][0]["steps"] == 6
+
+
+@pytest.mark.parametrize("before", [None, "my notes\n"])
+def test_a_false_failure_is_withdrawn(before, call, monkeypatch):
+    def refuse():
+        assert "expect is_low" in Path("a.scenario").read_text()
+        raise UsageError("a stale probe")
+
+    monkeypatch.setattr("checker.explore.confirm_probes", refuse)
+    if before:
+        Path("a.scenario").write_text(before)
+
+    code, _, errors = call(*CHECK, "--runs", "50", "--write", "a.scenario")
+
+    assert code == 2
+    assert "withdrawn" in errors
+    assert (Path("a.scenario").read_text() if Path("a.scenario").exists() else None) == before
+
+
+def test_a_known_failure_gets_no_draft(call):
+    call(*CHECK, "--runs", "20", "--record-failures", "known.json", "--json")
+
+    code, _, errors = call(*CHECK, "--runs", "20", "--known-failures", "known.json")
+
+    assert (code, errors) == (0, "")
+    assert not Path("reports").exists()
+
+
+def test_a_failure_that_is_slow_to_save_is_announced_as_unconfirmed(call, monkeypatch):
+    monkeypatch.setattr("scenarios.commands.check.progress.ANNOUNCE_AFTER_S", 0)
+    monkeypatch.setattr("checker.simulation.triage.Triage.draft", lambda _: time.sleep(0.2))
+
+    _, _, errors = call(*CHECK, "--runs", "50")
+
+    assert ["not confirmed" in errors.splitlines()[0], ".scenario" in errors.splitlines()[1]] == [True, True]
