@@ -112,7 +112,6 @@ def check(
     limits: Limits = NO_LIMITS,
     strategy: Strategy = ALL_REDUCTIONS,
     test_every_step: bool = False,
-    reuse_steps: bool = False,
     progress: ProgressCallback | None = None,
     stop: Callable[[], bool] = never_stop,
     clock: Callable[[], float] | None = None,
@@ -133,9 +132,8 @@ def check(
     is `Reduced(...)`, `Full(...)`, `RandomWalks(...)`, `Distributed(...)`, or `Unbounded(...)`, for which a budget that
     *bounds* do not name has no bound. In an exhaustive search, the number of workers changes nothing in
     the report but its times. The checker runs a sample of the distinct steps twice, to test that they are
-    deterministic, or all with *test_every_step*. With *reuse_steps*, the search begins with the steps that earlier ones
-    of the same system have kept on disk, and keeps its own (see docs/guides/ci.md). *progress* is called with a
-    `SearchProgress` twice a second. *stop* ends the search when it returns True. *clock* replaces the real time.
+    deterministic, or all with *test_every_step*. *progress* is called with a `SearchProgress` twice a second. *stop*
+    ends the search when it returns True. *clock* replaces the real time.
     """
     limits, strategy = _with_pytest_options(limits, strategy)
     network = _default_network(system, initial, bounds) if network is None else network
@@ -158,7 +156,7 @@ def check(
         space = observed(system=system, bounds=bounds or Bounds(), network=network, start=initial)
         sample, workers = _sample_of(system, test_every_step=test_every_step), strategy.workers or 1
         problem = SearchProblem(space, checked, predicates, watchdog, stop_at_first, workers, sample, liveness=liveness)
-        report = _solve(problem, strategy, reuse_steps=reuse_steps, test_every_step=test_every_step)
+        report = _solve(problem, strategy, test_every_step=test_every_step)
         report = _with_search_bounds(with_scope(_confirmed(report, stop), problem), space, predicates)
     report = without_known(report, known, has_goal=goal is not None, is_interrupted=bool(known) and stop())
     report = report if isinstance(properties, ExactProperties) else _with_replaced_properties(report, system, plain)
@@ -262,7 +260,7 @@ def _known_findings(path: Path | str | None, system: System) -> Mapping[str, str
     return KnownFindings(Baseline.read(Path(path)), lambda name: names_object(name, system, Path(path).parent))
 
 
-def _solve(problem: SearchProblem, strategy: Strategy, *, reuse_steps: bool, test_every_step: bool) -> Report:
+def _solve(problem: SearchProblem, strategy: Strategy, *, test_every_step: bool) -> Report:
     reductions, space = problem.reductions_for(strategy), problem.space
     if not space.initial().channels:  # else the messages in flight are events enough
         expect_events(space.system, space.bounds, lambda budget: f'bounds=Bounds({{"{budget}": 2}})')
@@ -271,18 +269,17 @@ def _solve(problem: SearchProblem, strategy: Strategy, *, reuse_steps: bool, tes
     with relaxed_gc():  # else each pause between two searches ends in a collection
         if isinstance(strategy, Unbounded):
             sample = partial(explore_unbounded, problem, strategy, _explore_reduced, tests_every_step=test_every_step)
-            report = after_application(problem, strategy, sample)
-            return evolve(report, not_reused="a random simulation stores none") if reuse_steps else report
+            return after_application(problem, strategy, sample)
         from checker.search.exhaustive import explore_bounded
 
         def rules() -> list[StepRule]:
             return [one for one in guide_of(problem.space.system).warnings if isinstance(one, StepRule)]
 
-        report = explore_bounded(problem, strategy, reductions, rules, reuse_steps=reuse_steps)
+        report = explore_bounded(problem, strategy, reductions, rules)
         if report.verdict != "pass" or (threaded := _with_job_threads(problem, strategy, report)) is None:
             return report
         with suppress(CannotCheckError):  # The first report warns that the jobs were atomic.
-            report = explore_bounded(threaded, strategy, reductions, rules, reuse_steps=reuse_steps)
+            report = explore_bounded(threaded, strategy, reductions, rules)
         return evolve(report, violations=tuple(with_settings_label(found, _THREADED) for found in report.violations))
 
 

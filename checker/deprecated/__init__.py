@@ -3,6 +3,8 @@
 from checker.deprecated import folders, objects, protocols
 from raftframe.deprecated.aliases import Deprecations, install
 
+NOTHING_STORED = "raftframe stores no steps, so each search begins again"  # the answer to `reuse_steps`
+
 TABLE = Deprecations(
     modules={
         **folders.MODULES,

@@ -21,7 +21,7 @@ _GROUPS: Final = {  # their modules were in the folder above
         calls causes returns statements source_lines tracebacks description pickled message_text step_differences
         logged_errors debugging
     """,
-    "checker.model.determinism": """second_process set_order copies reachable_code source_digest""",
+    "checker.model.determinism": """second_process set_order copies reachable_code""",
     "checker.objects.world.sqlite": """database_disk database_files database_waits databases vfs""",
 }
 

@@ -9,6 +9,7 @@ from typing import Any, Final
 from attrs import evolve, frozen
 
 import checker
+from checker.deprecated import NOTHING_STORED
 from checker.errors import UsageError, did_you_mean, expect
 from raftframe.deprecated.aliases import warn
 
@@ -43,8 +44,8 @@ class Ray:
     address: str | None = None
 
 
-def with_old_search_keywords(check: Callable[..., object]) -> Callable[..., object]:
-    """Return a `check` that also takes the keywords of `LIMITS` and `STRATEGIES`."""
+def with_old_search_keywords(check: Callable[..., checker.Report]) -> Callable[..., object]:
+    """Return a `check` that also takes *reuse_steps*, and the keywords of `LIMITS` and `STRATEGIES`."""
 
     @functools.wraps(check)
     def call(*arguments: object, **keywords: Any) -> object:
@@ -59,6 +60,10 @@ def with_old_search_keywords(check: Callable[..., object]) -> Callable[..., obje
             raise UsageError(f"strategy= replaces {'=, '.join(strategy)}=: give only strategy=")
         if strategy:
             keywords["strategy"] = _strategy(**strategy)
+        if "reuse_steps" in keywords:
+            warn("the keyword reuse_steps= of check", f"check without it: {NOTHING_STORED}")
+        if keywords.pop("reuse_steps", False):
+            return evolve(check(*arguments, **keywords), not_reused=NOTHING_STORED)
         return check(*arguments, **keywords)
 
     return call

@@ -5,7 +5,7 @@
 3. `run_search` runs any search, `confirm` replays what it has found, and `report` has the result. `evidence` and
    `scope` fill in the `facts` about what the verdict covers, and `wording` has every sentence.
 4. `liveness` checks temporal properties on the graph of a full search.
-5. `step_comparison` repeats some steps in another process, and `stored_steps` keeps them for the next run.
-6. `certificate` keeps a search that has passed, so that the next run only asks the properties again.
+5. `step_comparison` repeats some steps in another process.
+6. `resuming` checks that a checkpoint still fits the properties.
 7. `alone` searches a replicated application first, and `phases` is the search without bounds.
 """

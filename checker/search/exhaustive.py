@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable, Sequence
 from contextlib import closing
 from functools import partial
@@ -12,7 +11,6 @@ from attrs import evolve
 
 from checker.engine.interface import Search
 from checker.engine.reductions.choice import ReductionChoice
-from checker.engine.reductions.symmetry import may_derive_images
 from checker.engine.search import FullSearch
 from checker.engine.store.checkpoints import Checkpoint, CheckpointWriter, instead_of_stale
 from checker.engine.store.graph_store import GraphStore
@@ -21,20 +19,16 @@ from checker.engine.walks import ActionClasses, RandomWalkSearch, WalkStore
 from checker.engine.workers import Workers
 from checker.errors import ForcedStop, StaleCheckpointError
 from checker.model.abilities import abilities_of
-from checker.model.determinism.second_process import SWITCH
-from checker.model.determinism.source_digest import NoDigestError, digest_of_system
 from checker.model.properties import Predicate, Property, StepRule
-from checker.model.step_runner import DETERMINISTIC_STEP
 from checker.search.by_rule import with_every_rule
-from checker.search.certificate import CertificateFile, has_same_answers
 from checker.search.hash_seeds import begin
 from checker.search.liveness import check_liveness
 from checker.search.problem import SearchProblem
 from checker.search.reduced import explore_reduced
 from checker.search.report import Report
+from checker.search.resuming import has_same_answers
 from checker.search.run_search import report_after, run_search, shortened
 from checker.search.step_comparison import compared
-from checker.search.stored_steps import StoredSteps, SystemCache
 from checker.search.strategy import (
     Distributed,
     EveryTransition,
@@ -51,13 +45,10 @@ def explore_bounded(
     strategy: Strategy,
     reductions: ReductionChoice,
     rules: Callable[[], Sequence[StepRule]],
-    *,
-    reuse_steps: bool,
 ) -> Report:
     """Return the report of any *strategy* but `Unbounded`. The *rules* tell the violations of one property apart."""
-    explore = _explore_with_cache if reuse_steps else _explore_and_compare
     try:
-        report = explore(problem, strategy, reductions)
+        report = _explore_and_compare(problem, strategy, reductions)
         if problem.stop_at_first or not report.violations:
             return report
         return with_every_rule(report, problem, rules(), explore_by_default)
@@ -70,53 +61,14 @@ def explore_by_default(problem: SearchProblem) -> Report:
     return _explore(problem, Reduced(), problem.reductions_for(Reduced()))
 
 
-def _explore_with_cache(problem: SearchProblem, strategy: Strategy, reductions: ReductionChoice) -> Report:
-    """Return the report of an earlier run if its certificate holds. Else search, beginning with the known steps."""
-    try:
-        _require_reusable_steps(problem, strategy)
-        digest = digest_of_system(problem.space)
-    except NoDigestError as why:
-        return evolve(_explore_and_compare(problem, strategy, reductions), not_reused=str(why))
-    cache, question = SystemCache(problem.space.system, digest), _describe_question(problem, strategy)
-    certificate = CertificateFile(cache, question)
-    report = certificate.check(problem)
-    if report is None:
-        problem = evolve(problem, stored=StoredSteps.load(cache, question))
-        report = _explore_and_compare(problem, strategy, reductions)
-        certificate.save(problem, report)
-    return report
-
-
 def _explore_and_compare(problem: SearchProblem, strategy: Strategy, reductions: ReductionChoice) -> Report:
-    """Return the report of the search, after another process has repeated some steps. Keep the steps if asked."""
-    system, stored = problem.space.system, problem.stored
-    if stored is None or stored.compared is None:
-        begin(system)
+    """Return the report of the search, after another process has repeated some steps."""
+    system = problem.space.system
+    begin(system)
     report = _explore(problem, strategy, reductions)
     has_all = all(tables.sample.has_all for tables in problem.tables)
-    report = evolve(
-        report,
-        not_explored=abilities_of(system).not_explored(),
-        tested_every_step=has_all and (stored is None or stored.tested_all),
-        steps_reused=0 if stored is None else stored.recalled,
-    )
-    report = compared(report, problem, lambda again: _explore(again, _without_files(strategy), reductions))
-    if stored is not None and not any(failure.property == DETERMINISTIC_STEP for failure in report.violations):
-        stored.save(problem.tables, tested_all=has_all)
-    return report
-
-
-def _require_reusable_steps(problem: SearchProblem, strategy: Strategy) -> None:
-    """Raise NoDigestError unless the steps of a search can be kept, and be taken from an earlier one."""
-    abilities = abilities_of(problem.space.system)
-    if abilities.states_per_step is not None or abilities.read:
-        raise NoDigestError("objects and programs depend on more than their source")
-    if not isinstance(strategy, Reduced) and strategy != Full(workers=strategy.workers or 1):
-        raise NoDigestError("this kind of search cannot store them")
-    if problem.space.state_constraint is not None:
-        raise NoDigestError("a state constraint hides the results of some steps")
-    if problem.sample.every:
-        raise NoDigestError("every step is tested")
+    report = evolve(report, not_explored=abilities_of(system).not_explored(), tested_every_step=has_all)
+    return compared(report, problem, lambda again: _explore(again, _without_files(strategy), reductions))
 
 
 def _explore(problem: SearchProblem, strategy: Strategy, reductions: ReductionChoice) -> Report:
@@ -132,7 +84,6 @@ def _explore(problem: SearchProblem, strategy: Strategy, reductions: ReductionCh
         assert isinstance(strategy, Full) and isinstance(strategy.storage, Checkpoint)
         storage, notice = instead_of_stale(strategy.storage, reason)
         problem.tables.clear()  # they have the answers of the old code
-        problem.property_checkers.clear()
         report = _explore(problem, evolve(strategy, storage=storage), reductions)
         return evolve(report, not_resumed=(notice, *report.not_resumed))
     if problem.liveness is None or (report.violations and problem.stop_at_first):
@@ -178,13 +129,6 @@ def _make_search(problem: SearchProblem, strategy: Strategy) -> Search:
     from checker.engine.spilling.store import SpilledStore
 
     return FullSearch(store=SpilledStore(row, fingerprint, storage), **parts)
-
-
-def _describe_question(problem: SearchProblem, strategy: Strategy) -> str:
-    """Return everything that one call of `check` asks, as text."""
-    limits = evolve(problem.watch.limits, time_s=None)  # time does not change a search that ends
-    method = strategy, may_derive_images(problem.space, problem.sample), os.environ.get(SWITCH)
-    return repr((_describe_problem(problem), problem.space.start, limits, problem.stop_at_first, method))
 
 
 def _describe_problem(problem: SearchProblem) -> dict[str, str]:

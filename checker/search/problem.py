@@ -17,7 +17,6 @@ from checker.model.properties import Predicate
 from checker.model.properties import Predicates as Predicates
 from checker.model.sample import Sample
 from checker.model.state_space import StateSpace
-from checker.model.step_runner import Outcomes
 from checker.model.temporal import Strength, TemporalProperty, conditions_of
 from checker.search.report import Report
 from checker.search.strategy import Reduced, Strategy
@@ -27,7 +26,6 @@ if TYPE_CHECKING:
     from checker.engine.property_checks import PropertyChecker
     from checker.engine.search import FullSearch
     from checker.engine.tables.tables import Tables
-    from checker.search.stored_steps import StoredSteps
 
 
 @frozen
@@ -64,8 +62,6 @@ class SearchProblem:
     workers: int
     sample: Sample = field(factory=Sample)  # of the steps that are tested
     tables: list[Tables] = field(factory=list)  # of every search that was made for it
-    stored: StoredSteps | None = None  # the steps of earlier runs
-    property_checkers: list[PropertyChecker] = field(factory=list)  # with `stored`: all, for the certificate
     liveness: LivenessProblem | None = None
     reports: list[Report] = field(factory=list)  # the best of the searches that have ended, for a forced stop
 
@@ -86,8 +82,7 @@ class SearchProblem:
     def make_tables(self) -> tuple[Tables, PropertyChecker]:
         """Return new tables, and a property checker that uses them.
 
-        The tables look steps up in those of all other searches, and among those of earlier runs, before they run the
-        system's code.
+        The tables look steps up in those of all other searches before they run the system's code.
         """
         from checker.engine.property_checks import PropertyChecker, groups_of  # slow to import: numpy
         from checker.engine.tables.known_steps import OtherSearches
@@ -95,23 +90,11 @@ class SearchProblem:
 
         groups = groups_of(self.properties.invariants, self.predicates.watched, self.predicates.prune)
         others = OtherSearches(self.tables, len(self.tables))
-
-        def find_anywhere(state: int, column: int) -> Outcomes | None:
-            """Look a step up in the other searches, and then among the steps of earlier runs."""
-            found = others.find_step(state, column)
-            return self.stored.find(known, state, column) if found is None and self.stored else found
-
-        find_step = others.find_step if self.stored is None else find_anywhere
         interner = self.tables[0].interner if self.tables else None
-        if interner is None and self.stored is not None:
-            interner = self.stored.interner
-        known = Tables(self.space, [group.view for group in groups], find_step, interner, self.sample, others.find_move)
+        views = [group.view for group in groups]
+        known = Tables(self.space, views, others.find_step, interner, self.sample, others.find_move)
         self.tables.append(known)
-        property_checker = PropertyChecker(known, groups)
-        if self.stored is not None:
-            property_checker.log = []
-            self.property_checkers.append(property_checker)
-        return known, property_checker
+        return known, PropertyChecker(known, groups)
 
     def search(self, parts: SearchParts) -> FullSearch:
         """Return a search of the full space, in memory, that stands at the initial state."""

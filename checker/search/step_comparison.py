@@ -35,9 +35,6 @@ def compared(report: Report, problem: SearchProblem, explore: Callable[[SearchPr
     """
     if any(failure.property in FOUND_BY_COMPARING for failure in report.violations):
         return evolve(report, not_compared="the steps differ within this process already")
-    stored = problem.stored
-    if stored is not None and stored.compared is not None:
-        return evolve(report, steps_compared=stored.compared)
     limit = problem.watch.check_time()
     if limit == "interrupted" or (limit and report.verdict != "pass"):
         return evolve(report, not_compared="there was no time left: give the search a longer time limit")
@@ -48,8 +45,6 @@ def compared(report: Report, problem: SearchProblem, explore: Callable[[SearchPr
         return evolve(report, not_compared=str(error))
     if difference is not None:
         report = _report_difference(report, problem, explore, steps[difference.place], difference)
-    elif stored is not None:
-        stored.compared = len(steps)
     return evolve(report, steps_compared=len(steps))
 
 
@@ -111,16 +106,8 @@ def _report_difference(
     if rule is not None:
         space = evolve(problem.space, step_rules=(*problem.space.step_rules, rule))
         properties = evolve(problem.properties, step_rules=(*problem.properties.step_rules, rule))
-        again = explore(
-            evolve(
-                problem,
-                space=space,
-                properties=properties,
-                watch=evolve(problem.watch, level_sizes=[]),
-                tables=[],
-                stored=None,
-            )
-        )
+        watch = evolve(problem.watch, level_sizes=[])
+        again = explore(evolve(problem, space=space, properties=properties, watch=watch, tables=[]))
         if any(failure.property == DETERMINISTIC_STEP for failure in again.violations):
             return again
     failure = CounterexampleReplay(problem.space, problem.properties).failure(

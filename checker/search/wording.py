@@ -317,10 +317,6 @@ def _first_notes(report: ReportFacts, *, is_brief: bool = False) -> Iterator[str
 
 
 def _last_notes(report: ReportFacts, doubts: Iterable[str]) -> Iterator[str]:
-    if report.verdict != "fail" and report.search_reused:
-        yield "this relies on an earlier run of the same code, which made the search; the properties ran again"
-    elif report.verdict != "fail" and report.steps_reused:
-        yield "this relies on an earlier run of the same code, from which the results of steps were taken"
     for run in report.violations:
         if run.sampled_size is not None:
             size = counted(run.sampled_size, "server")
@@ -328,8 +324,6 @@ def _last_notes(report: ReportFacts, doubts: Iterable[str]) -> Iterator[str]:
     yield from unfinished_shrink(report.violations)
     if any(known.counterexample.signature().names_statement for known in report.known):
         yield f"note: {SHARED_SIGNATURE}"
-    if report.not_reused is not None:
-        yield f"no steps were reused or kept, because {report.not_reused}"
     yield from (f"warning: {text}" for text in doubts)
     if (step := next_step(report)) is not None:
         yield f"next: {step}"

@@ -141,7 +141,7 @@ class Rounds:
 
         watch = Watchdog(Limits(memory_bytes=self._most_bytes), should_stop=should_stop, clock=clock)
         space = evolve(problem.space, bounds=Bounds(dict(bounds)))
-        problem = evolve(problem, space=space, watch=watch, workers=1, tables=[], property_checkers=[])
+        problem = evolve(problem, space=space, watch=watch, workers=1, tables=[])
         report = self._explore(problem)
         if self.can_end and report.complete:
             from checker.search.step_comparison import sample_steps  # slow to import: the engine

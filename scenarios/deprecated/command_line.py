@@ -10,6 +10,8 @@ from typing import Any, Final
 
 import click
 
+from checker.deprecated import NOTHING_STORED
+
 FLAGS: Final = {
     "check": {
         "--every": "--checkpoint-every",
@@ -30,6 +32,7 @@ KEYS: Final = {
 }
 _OURS: Final = re.compile(r".* is deprecated; (use|leave it out)|.* overrides no rule, ")
 _WANTS_PROOF: Final = "raftframe.--local"
+_WANTS_REUSE: Final = "raftframe.--reuse-steps"
 
 
 def with_current_flags(context: click.Context, command: click.Command, words: Sequence[str]) -> list[str]:
@@ -45,6 +48,10 @@ def with_current_flags(context: click.Context, command: click.Command, words: Se
         if name == "check" and _selects_the_default(flag, value):
             click.echo(f"warning: {flag} is deprecated; leave it out: the default search replaces it", err=True)
             context.meta[_WANTS_PROOF] = "--local" in given
+        elif name == "check" and flag == "--reuse-steps":  # It stays, because it rules out random simulation.
+            click.echo(f"warning: {flag} is deprecated; leave it out: {NOTHING_STORED}", err=True)
+            context.meta[_WANTS_REUSE] = True
+            current += typed
         elif (new := _current_flag(name, flag, value, given)) != flag:
             new_value = _current_mutant(value) if new == "--mutant" and value else value
             spelled = [new] if new_value is None else [new, new_value]
@@ -128,7 +135,9 @@ def with_old_keys(document: Mapping[str, Any]) -> dict[str, Any]:
         if isinstance(document.get(key), list):
             extended[key] = [with_old_keys(one) if isinstance(one, Mapping) else one for one in document[key]]
     if "never_enabled" in document:
-        extended["local"] = _proof(document) if click.get_current_context().meta.get(_WANTS_PROOF) else None
+        meta = click.get_current_context().meta
+        extended["local"] = _proof(document) if meta.get(_WANTS_PROOF) else None
+        extended["not_reused"] = NOTHING_STORED if meta.get(_WANTS_REUSE) else None
     return extended
 
 

@@ -41,7 +41,7 @@ def old_keywords(thing):
             if resolve(place.removesuffix(".__init__")) is thing:
                 found |= renamed
     if thing is resolve("checker:check"):
-        found |= dict.fromkeys([*searches.LIMITS, *searches.STRATEGIES])
+        found |= dict.fromkeys([*searches.LIMITS, *searches.STRATEGIES, "reuse_steps"])
     if thing is resolve("checker.local_pass:local_pass"):  # it passes these on
         found |= dict.fromkeys({*parameters_of(resolve("checker:check")), "vary", "within"} - {"system"})
     if thing is resolve("raftframe.comms.wire:Codec"):

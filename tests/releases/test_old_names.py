@@ -1,5 +1,6 @@
 """Each old name works, and gives one warning that names today's spelling and the user's line."""
 
+import json
 import pickle
 import subprocess
 import sys
@@ -130,6 +131,28 @@ def test_old_keywords_and_attributes_of_a_search():
         "the keyword max_depth= of check is deprecated; use limits=Limits(depth=...)",
         "Report.never is deprecated; use unmet_sometimes",
     ]
+
+
+def test_reuse_steps_searches_again():
+    code = "reports = [check(system, bounds=bounds, limits=limits, reuse_steps=reuse) for reuse in (True, True, False)]"
+    given = {"system": TwoPhaseCommit(), "bounds": Bounds({"transactions": 1}), "limits": Limits(depth=2)}
+
+    names, told = warnings_of(code, check=checker.check, **given)
+
+    assert {(one.depth, one.steps_reused, one.search_reused) for one in names["reports"]} == {(3, 0, False)}
+    assert [one.not_reused is not None for one in names["reports"]] == [True, True, False]
+    assert len(told) == 3
+
+
+def test_the_flag_reuse_steps_searches_again(tmp_path):
+    command = [BIN / "raftframe", "check", "--reuse-steps", "--bound", "timeouts=1", "--json"]
+
+    done = subprocess.run(command, capture_output=True, text=True, cwd=tmp_path, check=False)
+
+    found = json.loads(done.stdout)
+    assert (found["steps_reused"], found["search_reused"], found["verdict"]) == (0, False, "pass")
+    assert found["not_reused"] is not None
+    assert done.stderr.count("--reuse-steps is deprecated") == 1
 
 
 @pytest.mark.parametrize(

@@ -119,7 +119,7 @@ def test_a_short_check_of_an_adapter_loads_no_compiler_and_no_mutants() -> None:
 
 
 def test_a_check_that_passes_loads_no_runner_of_scenarios() -> None:
-    """Imports are most of the time of a second run with `--reuse-steps`."""
+    """Imports are most of the time of a small search."""
     loaded = _loaded_by("check", "--bound", "timeouts=1")
 
     assert "checker.explore" in loaded

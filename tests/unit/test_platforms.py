@@ -81,7 +81,7 @@ def test_scenarios_searches_and_histories_work_without_the_names_of_linux(system
     commands = [
         "run a.scenario",
         *["show a.scenario --format html --output a.html"] * 2,
-        "check --bound timeouts=1 --reuse-steps",
+        "check --bound timeouts=1",
         "check --bound timeouts=1 --checkpoint kept",
         "check --bound timeouts=1 --spill spilled",
         "linearize writes",

@@ -1,4 +1,4 @@
-"""Files that only save time: machine code, parsers and the results of steps.
+"""Files that only save time: machine code, parsers and the results of probes.
 
 Loading such a file runs code. So a file counts only if it is intact, and if no other user could have written it. Its
 name must identify everything that its content depends on. Every caller also works without the cache.

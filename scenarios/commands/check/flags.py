@@ -205,7 +205,7 @@ class CheckOptions:
         searches=SearchKind.REDUCED | SearchKind.RAY | SearchKind.SPILL | SearchKind.EXACT, sources=NO_SCENARIO,
         repeats=False)
     reuse_steps: bool = _flag(
-        False, "--reuse-steps", METHOD, "Cache step results on disk for the next run (raftframe help ci).",
+        False, "--reuse-steps", METHOD, "Deprecated. It selects an exhaustive search, and stores nothing.",
         searches=BOUNDED, sources=NO_SCENARIO, repeats=False)
     exact: bool = _flag(
         False, "--exact", METHOD, "Compare whole states instead of 64-bit fingerprints.",

@@ -170,8 +170,6 @@ def print_verdict(result: BaselineResult, options: CheckOptions, system: System)
 def _print_engine(report: Report, options: CheckOptions) -> None:
     """Print the speed of the search, its reductions, and its tests of determinism."""
     pace = f"{report.seconds:.2f} s, {report.states_per_second:,.0f} states/s;"
-    if report.search_reused:
-        pace = f"{report.seconds:.2f} s; in an earlier run,"
     if options.seed is not None:
         pace = f"{report.seconds:.2f} s;"
     if options.seed is None or report.distinct_steps:  # only complete searches count them
@@ -228,15 +226,11 @@ def _print_exclusions(report: Report, options: CheckOptions) -> None:
 
 
 def _print_samples(report: Report) -> None:
-    """Print which steps were tested: twice, against an earlier run, and in a process with another hash seed."""
+    """Print which steps were tested: twice, and in a process with another hash seed."""
     from checker.model.determinism.second_process import SWITCH
 
     if not report.tested_every_step:
         click.echo("  a sample of these ran twice, with equal results; --test-every-step runs all twice")
-    if report.steps_reused:
-        click.echo(
-            f"  {counted(report.steps_reused, 'result')} came from an earlier run, and a sample was the same again"
-        )
     if report.not_compared is not None and os.environ.get(SWITCH) != "off":
         print_wrapped(f"  not compared with a process that has another hash seed: {report.not_compared}")
     elif 0 < report.steps_compared < report.distinct_steps:

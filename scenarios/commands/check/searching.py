@@ -80,7 +80,6 @@ def search(
         "limits": limits,
         "strategy": strategy,
         "test_every_step": options.test_every_step,
-        "reuse_steps": options.reuse_steps,
         "progress": so_far.on_progress,
         "stop": stop,
     }

@@ -48,7 +48,7 @@ def with_unreached(report: Report, options: CheckOptions, subject: Subject) -> R
     if isinstance(innermost_system(subject.system), PipeSystem):
         return report
     coverage = LINES.result()
-    if report.steps_reused or report.search_reused or options.resume:
+    if options.resume:
         return evolve(report, lines_not_measured="some steps ran in an earlier command")
     if options.engine == "ray" or coverage.obstacle:
         return evolve(report, lines_not_measured=coverage.obstacle or "the workers of Ray may have other paths")
