@@ -29,7 +29,7 @@ from checker.engine.tables.arrays import Grid
 from checker.engine.tables.tables import Tables
 from checker.errors import USER_ERRORS, CheckerError
 from checker.model.abilities import abilities_of
-from checker.model.determinism.reachable_code import ReachableCode
+from checker.model.determinism.reachable_code import reaches_only_shipped_code
 from checker.model.renaming import Renaming
 from checker.model.sample import Sample
 from checker.model.state_space import GlobalState, StateSpace
@@ -57,7 +57,7 @@ def may_derive_images(space: StateSpace, sample: Sample) -> bool:
     if sample.derives_images is None:
         system, observers = space.system, (space.monitors, space.step_rules, space.state_constraint)
         is_symmetric = not sample.every and abilities_of(system).is_symmetric()
-        sample.derives_images = is_symmetric and ReachableCode(system, observers).is_shipped
+        sample.derives_images = is_symmetric and reaches_only_shipped_code(system, observers)
     return sample.derives_images
 
 

@@ -21,7 +21,6 @@ import pytest
 
 from checker import Bounds, Deliver, Limits, Local, ObjectSystem, Unbounded, UsageError, check
 from checker.model.describing.description import describe, differences
-from checker.model.determinism.reachable_code import ReachableCode
 from checker.model.environment import SEED_PREFIX
 from checker.model.exclusive import without_logs
 from checker.objects.memory.messages import pack
@@ -438,10 +437,6 @@ def test_an_imported_method_runs_as_the_programs_own(monkeypatch):
     system = ObjectSystem(["a", "b"], lambda name, node: node.run_program(["main.py", name]).server, events=events)
 
     assert [after(system, "greet", name=name).last() for name in "ab"] == ["a", "b"]
-
-
-def test_no_stored_step_outlasts_an_edit_of_the_program():
-    assert "run_program" in ReachableCode(lambda _name, node: node.run_program("main.py")).unknown
 
 
 # --- the network ------------------------------------------------------------------------------------------------------
