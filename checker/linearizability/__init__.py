@@ -4,6 +4,5 @@
 
 `judge.py` splits it by keys, decides, and explains a wrong one. `short.py` judges short parts, and `long.py` cuts long
 ones into stretches. `search.py` prepares calls for the compiled search in `kernel.py`, and runs the specification for
-it. That is a class of the user, or one of `models.py`. `plain.py` is a plain search, for the short histories of
-scenarios and for tests of the others.
+it. That is a class of the user, or one of `models.py`.
 """

@@ -6,16 +6,17 @@ outcome is *unknown*, and the client does not retry by itself. Clients follow re
 
 from __future__ import annotations
 
+import math
 from bisect import bisect_left
 from collections.abc import Callable, Hashable, Iterator, Sequence
-from itertools import count
+from operator import attrgetter
 
 from attrs import define, evolve, field, frozen
 
-from checker.errors import USER_ERRORS
 from checker.history import Call, HistoryEvent, PossibleOrders, Return
 from checker.linearizability.calls import ClientCall
-from checker.linearizability.plain import problem_with
+from checker.linearizability.models import SequentialModel
+from checker.linearizability.short import last_return_reached
 from checker.model.describing.debugging import DEBUGGING
 from checker.raft.client_history import orders_after
 from raftframe import Command
@@ -29,11 +30,9 @@ from scenarios.runner.errors import ActionError, Undecided
 RETRY_MS = 20
 """The time that a client without a known leader waits before it asks the next server."""
 MOST_TRIES = 300_000
-"""The limit on the steps of one check for linearizability."""
-
-
-class _NoAnswer:
-    """Stands for an answer that no client can have received."""
+"""The limit on the steps of the application in one turn of the search for an order."""
+_VISITED_PER_TRY = 4  # pairs of completed calls and state, which cost less than a step of the application
+_MOST_SHOWN = 12  # returns before the one that nothing explains
 
 
 @define(eq=False)
@@ -289,20 +288,51 @@ class Clients:
         return self.moment
 
 
+@frozen
+class _AppState:
+    """A state of an application, which need not be hashable. States with the same content are equal."""
+
+    value: object = field(eq=False)
+    key: Hashable
+
+
 def problem_in(history: Sequence[ClientCall], app: AppAPI) -> str | None:
     """Return why *history* is not linearizable for *app*, or None if it is. Raise Undecided after MOST_TRIES."""
-    tries = count(1)
+    mistakes: list[ApplicationError] = []
 
-    def apply(state: object, operation: object) -> tuple[object, object]:
-        if next(tries) > MOST_TRIES:
-            raise Undecided(f"linearizable: no order of the operations was found in {MOST_TRIES:,} tries")
+    def apply(state: _AppState, operation: object) -> tuple[_AppState, object]:
         try:
             with DEBUGGING.quietly():
-                applied = app.apply(copy_of(state), operation)
-        except ApplicationError:
+                applied = app.apply(copy_of(state.value), operation)
+        except ApplicationError as error:
+            mistakes.append(error)  # The search takes any exception for a crash, in which no client got an answer.
             raise
-        except USER_ERRORS:  # a server would have crashed: in this order, no client got an answer
-            return state, _NoAnswer
-        return applied.state, applied.answer
+        return _AppState(applied.state, key_of(applied.state)), applied.answer
 
-    return problem_with(history, app.initial_state(), apply)
+    initial = app.initial_state()
+    model = SequentialModel(_AppState(initial, key_of(initial)), apply)
+    try:
+        return _problem_for(sorted(history, key=attrgetter("called")), model)
+    finally:
+        if mistakes:
+            raise mistakes[0]
+
+
+def _problem_for(calls: Sequence[ClientCall], model: SequentialModel) -> str | None:
+    """Return a sentence that names the first return that no order of *calls* explains, or None."""
+    if last_return_reached(calls, model) == math.inf:  # Most histories pass here, and their runs need no numpy.
+        return None
+    from checker.linearizability.judge import judge
+    from checker.linearizability.search import SearchLimits
+
+    limits = SearchLimits(visited=_VISITED_PER_TRY * MOST_TRIES, steps=MOST_TRIES)
+    judged = judge(calls, lambda given: (list(given), model), limits)
+    if judged.verdict == "unknown":
+        raise Undecided(f"linearizable: no order of the operations was found in {MOST_TRIES:,} tries")
+    if judged.failed is None:
+        return None
+    last = judged.failed.explain().last
+    returns = sorted((call for call in calls if call.returned is not None), key=attrgetter("returned"))
+    earlier = [str(call) for call in returns[: returns.index(last)]]
+    shown = ["...", *earlier[-_MOST_SHOWN:]] if len(earlier) > _MOST_SHOWN else earlier
+    return f"no order explains `{last}`" + (f" after {'; '.join(shown)}" if shown else ", the first call to return")

@@ -13,8 +13,9 @@ from checker.linearizability import long, short
 from checker.linearizability.calls import ClientCall, history_until, without_outcome
 from checker.linearizability.judge import judge
 from checker.linearizability.models import MODELS, Impossible, SequentialModel, as_tuple
-from checker.linearizability.plain import explain
 from tests.example_counts import examples
+
+from .plain_linearizability import explain
 
 Rng = random.Random
 OPERATIONS: dict[str, Callable[[Rng], tuple[object, ...]]] = {

@@ -1,4 +1,4 @@
-"""The linearizability checker against the definition: try every order of every subset."""
+"""The oracle for linearizability against the definition: try every order of every subset."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from checker.linearizability.calls import ClientCall
-from checker.linearizability.plain import explain, problem_with
+from tests.differential.plain_linearizability import explain
 from tests.example_counts import examples
 
 
@@ -67,10 +67,3 @@ def test_many_unknown_operations_take_no_time() -> None:
 
     assert explain([*lost, told], 0, add) is not None
     assert explain([*lost, ClientCall("c9", 0, 100, 101, answer=3)], 0, add) is None
-
-
-def test_the_first_answer_that_nothing_explains_is_named() -> None:
-    """A stale read: the credit had returned before the query was called."""
-    history = [ClientCall("c1", 5, 0, 1, answer=5), ClientCall("c2", 0, 2, 3, answer=0)]
-
-    assert problem_with(history, 0, add) == "no order explains `c2: 0 => 0` after c1: 5 => 5"

@@ -2,7 +2,17 @@
 
 from __future__ import annotations
 
+import random
+from types import SimpleNamespace
+
+import pytest
+
+from checker.linearizability import short
+from checker.linearizability.calls import ClientCall, history_until
+from raftframe.checked_app import ApplicationError
+from scenarios.raft.clients import problem_in
 from scenarios.runner.failure_report import report_lines
+from tests.differential.plain_linearizability import explain
 from tests.unit.scenarios.runner.support import fails, passes
 
 STEADY = "servers: 3\noptions: noop=off\n"
@@ -71,3 +81,63 @@ def test_a_stale_answer_is_not_linearizable() -> None:
     steps = f"ignore invariant applied_states_match\n{steps}"
     fails(steps, "linearizable", "no order explains")
     passes(f"ignore invariant linearizable\n{steps}")
+
+
+class Tally:
+    """Adds numbers to a list in place, and answers with the sum. It raises *error* above the sum 7."""
+
+    def __init__(self, error=OverflowError, wrap=int):
+        self.error, self.wrap = error, wrap
+
+    def initial_state(self):
+        return []
+
+    def apply(self, state, operation):
+        state.append(operation)
+        if sum(state) > 7:
+            raise self.error("too much")
+        return SimpleNamespace(state=state, answer=self.wrap(sum(state)))
+
+
+def random_history(generator, wrap):
+    """Return calls whose answers mostly follow the order of their beginnings."""
+    times, total, calls = generator.sample(range(30), 10), 0, []
+    for number, (called, returned) in enumerate(sorted(map(sorted, zip(times[::2], times[1::2], strict=True)))):
+        operation, is_known = generator.randint(0, 2), generator.random() < 0.7
+        total += operation if is_known or generator.random() < 0.5 else 0
+        answer = wrap(total + (generator.random() < 0.15))
+        calls.append(ClientCall(f"c{number}", operation, called, returned if is_known else None, answer))
+    return calls
+
+
+@pytest.mark.parametrize(
+    ("longest", "wrap"), [(500, int), (0, int), (500, lambda total: [total])], ids=["short", "compiled", "mutable"]
+)
+def test_the_first_unexplained_return_is_that_of_the_plain_search(longest, wrap, monkeypatch):
+    monkeypatch.setattr(short, "LONGEST", longest)
+    generator, verdicts = random.Random(7), set()
+
+    def add(total, operation):
+        return (total, "no answer") if total + operation > 7 else (total + operation, wrap(total + operation))
+
+    for _ in range(100):
+        calls = random_history(generator, wrap)
+        returns = sorted((call for call in calls if call.returned is not None), key=lambda call: call.returned)
+        first = next((call for call in returns if explain(history_until(calls, call.returned), 0, add) is None), None)
+
+        problem = problem_in(calls, Tally(wrap=wrap))
+
+        assert (problem and problem.split("`")[1]) == (first and str(first)), calls
+        verdicts.add(problem is None)
+    assert verdicts == {True, False}
+
+
+def test_a_stale_read_is_named_with_the_returns_before_it():
+    history = [ClientCall("c1", 5, 0, 1, answer=5), ClientCall("c2", 0, 2, 3, answer=0)]
+
+    assert problem_in(history, Tally()) == "no order explains `c2: 0 => 0` after c1: 5 => 5"
+
+
+def test_a_breach_of_the_applications_contract_is_no_violation_of_linearizability():
+    with pytest.raises(ApplicationError):
+        problem_in([ClientCall("c1", 9, 0, 1, answer=9)], Tally(ApplicationError))

@@ -109,10 +109,11 @@ def test_messages_in_flight_have_a_bound(monkeypatch: pytest.MonkeyPatch) -> Non
 def test_clients_that_could_have_seen_too_many_orders(monkeypatch: pytest.MonkeyPatch) -> None:
     """Eight different credits without an answer have 2**8 outcomes: below the bound it is a pass, above it unknown."""
     lost = "".join(f"client c{number} credit {1 << number} to s1\n" for number in range(1, 9))
-    steps = f"elect s1\n{lost}crash s1\nelect s2\nsettle\nclient c9 credit 1 to s2 => ok"
+    steps = f"elect s1\n{lost}settle s1 s2\ncrash s1\nelect s2\nsettle\nclient c9 credit 1 to s2 => ok 511"
 
     assert run(steps).verdict is Verdict.PASS
     monkeypatch.setattr("scenarios.raft.clients.MOST_TRIES", 5)
+    monkeypatch.setattr("checker.linearizability.short.LONGEST", 0)  # that search has a limit of its own
     result = run(steps)
 
     assert (result.verdict, result.reason) == (

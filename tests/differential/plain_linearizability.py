@@ -1,4 +1,4 @@
-"""Linearizability: does some sequential order of the operations explain every answer that clients got?
+"""A plain search for an order that explains every answer of a history. It is the oracle for `judge`.
 
 Each operation must appear to take effect at one instant between its call and its return. `explain` searches for an
 order that respects time and in which a sequential specification gives each client the answer that it got (Wing and Gong
@@ -11,17 +11,14 @@ time after its call, or never.
 
 from __future__ import annotations
 
-from bisect import bisect_left
 from collections.abc import Callable, Hashable, Iterator, Sequence
-from typing import Any, Final, TypeAlias
+from typing import Any, TypeAlias
 
-from checker.linearizability.calls import ClientCall, history_until
+from checker.linearizability.calls import ClientCall
 from raftframe.values import key_of
 
 Apply: TypeAlias = Callable[[Any, Any], tuple[Any, Any]]
 """The sequential specification: apply(state, operation) -> (state after, answer). It changes no state."""
-
-_MAX_SHOWN: Final = 12  # returns before the one that nothing explains
 
 
 def explain(history: Sequence[ClientCall], initial: object, apply: Apply) -> tuple[ClientCall, ...] | None:
@@ -49,31 +46,6 @@ def explain(history: Sequence[ClientCall], initial: object, apply: Apply) -> tup
         if (done, key_of(state)) not in failed:
             stack.append((number, done, state, _choices(calls, done, state, apply)))
     return None
-
-
-def problem_with(history: Sequence[ClientCall], initial: object, apply: Apply) -> str | None:
-    """Return None if *history* is linearizable, else a sentence that names the first return that no order explains."""
-    if explain(history, initial, apply) is not None:
-        return None
-    returns = sorted((call for call in history if call.returned is not None), key=lambda call: call.returned or 0)
-    count = bisect_left(
-        range(len(returns)), True, key=lambda number: not _explained(history, returns[number], initial, apply)
-    )
-    if count == len(returns):
-        return "no order explains the history"
-    shown = [str(call) for call in returns[max(0, count - _MAX_SHOWN) : count]]
-    before = "; ".join((["..."] if count > _MAX_SHOWN else []) + shown)
-    earlier = f" after {before}" if before else ", the first call to return"
-    return f"no order explains `{returns[count]}`{earlier}"
-
-
-def _explained(history: Sequence[ClientCall], last: ClientCall, initial: object, apply: Apply) -> bool:
-    """Check whether an order explains *history* up to the return of *last*.
-
-    If none does, none explains a longer part.
-    """
-    assert last.returned is not None
-    return explain(history_until(history, last.returned), initial, apply) is not None
 
 
 def _choices(calls: Sequence[ClientCall], done: int, state: Any, apply: Apply) -> Iterator[tuple[int, Any]]:
