@@ -7,8 +7,8 @@
 
 Each view depends only on the trace: equal traces give equal bytes.
 
-`history_page` draws recorded histories of clients. `page/` has the scripts and styles of the pages. The explorer
-(`scenarios/explorer`) uses some of them, too.
+`page/` has the scripts and styles of the pages. The explorer (`scenarios/explorer`) and the page of a history
+(`checker/linearizability`) use some of them, too.
 """
 
 from typing import TYPE_CHECKING

@@ -96,7 +96,7 @@ def command(
             click.echo(f"{said} ({counted(len(history.calls), 'call')})")
         raise
     if page is not None:
-        from checker.views.history_page import render_history
+        from checker.linearizability.history_page import render_history
 
         write_file(page, render_history(history, contradiction, judgement.verdict))
         click.echo(f"wrote {page}", err=True)

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 
 from checker.linearizability.formats import read_history
+from checker.linearizability.history_page import MOST_CALLS, render_history
 from checker.linearizability.judge import judge
 from checker.linearizability.models import MODELS
-from checker.views.history_page import MOST_CALLS, render_history
 
 STALE_READ = """
 {"client": "ann", "call": ["write", 1]}
