@@ -26,7 +26,6 @@ from checker.objects.runtimes.aio.event_loop import HandlerTask
 from checker.objects.runtimes.aio.stand_ins import STAND_INS
 from checker.objects.runtimes.aio.turns import STEP
 from checker.objects.runtimes.base import LOOP_TURN, TIMER, Action
-from checker.objects.runtimes.blocking.install import install as install_sockets
 from checker.objects.runtimes.threads import loop, primitives
 from checker.objects.runtimes.threads.deadlocks import raise_for_deadlock
 from checker.objects.runtimes.threads.polling import MOST_POLLS, Fingerprint
@@ -104,7 +103,6 @@ class ThreadRuntime:
         self.with_loop: set[Hashable] = set()
         self.loan = primitives.install()
         loop.install()
-        install_sockets()
 
     def start(self, node: Node, make: Action) -> Any:
         """Return the object that *make* gives. Raise UsageError if that waits for a later event."""
