@@ -248,7 +248,7 @@ def _print_rest(
             click.echo(f"  search again: {options.command_line()}")
         print_files(files)
     if form.annotate is not None:
-        from scenarios.commands.results.annotations import annotations_of_check
+        from scenarios.commands.check.annotations import annotations_of_check
 
         headline = f"raftframe check: {result.verdict}, {result.summary or report.summary(' '.join(options.bounds))}"
         form.annotate(result.verdict, headline, annotations_of_check(report, options, references), [report.system_info])

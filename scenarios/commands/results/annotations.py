@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -15,13 +15,9 @@ from attrs import evolve, frozen
 from scenarios.language.terms import Span
 
 if TYPE_CHECKING:
-    from checker.explore import Counterexample, Report
     from checker.traces.trace import Trace
-    from scenarios.commands.check.flags import CheckOptions
     from scenarios.language.diagnostics import Diagnostic
     from scenarios.runner import FileResult, InstanceResult
-
-MOST_SHOWN_STEPS = 30
 
 
 @frozen(kw_only=True)
@@ -56,9 +52,6 @@ class Annotation:
         return () if self.trace is None else first_departure(related_part(self.trace))
 
 
-# --- raftframe run ---------------------------------------------------------------------------------------------------
-
-
 def annotations_of_run(results: Iterable[FileResult]) -> list[Annotation]:
     """Return an annotation for each failed check, each cut search, each unmet premise, and each file with errors.
 
@@ -82,7 +75,7 @@ def _of_instance(instance: InstanceResult) -> Iterator[Annotation]:
         annotation = _of_diagnostic(failure.diagnostic, failure.check, instance.id, trace)
         # A failed line of the user's own scenario is the best place. A conformance scenario is not in the repository.
         if whole is not None and failure is instance.cause and (failure.is_property or is_in_suite(instance.id)):
-            annotation = evolve(annotation, place=_quoted_line(whole.blamed or whole) or annotation.place)
+            annotation = evolve(annotation, place=quoted_line(whole.blamed or whole) or annotation.place)
         yield annotation
         trace = None  # one picture has all failures of a run
     if instance.unmet_premise is not None:
@@ -95,7 +88,7 @@ def _of_instance(instance: InstanceResult) -> Iterator[Annotation]:
     yield Annotation(rule=rule, subject=instance.id, headline=instance.reason, place=place, is_error=False)
 
 
-def _quoted_line(trace: Trace) -> Span | None:
+def quoted_line(trace: Trace) -> Span | None:
     """Return the line of the repository that raises, that waits, or that is quoted first for the failing step."""
     from checker.model.describing.tracebacks import raising_place
     from checker.model.step_runner import NO_HANDLER_ERROR
@@ -130,60 +123,3 @@ def _of_diagnostic(diagnostic: Diagnostic, rule: str, subject: str, trace: Trace
     place = diagnostic.mark or diagnostic.span
     notes = (*rest, *diagnostic.notes)
     return Annotation(rule=rule, subject=subject, headline=headline, notes=notes, place=place, trace=trace)
-
-
-# --- raftframe check -------------------------------------------------------------------------------------------------
-
-
-def annotations_of_check(report: Report, options: CheckOptions, references: Mapping[str, str]) -> list[Annotation]:
-    """Return an annotation for each violation, a warning for each departure, and one without a verdict.
-
-    *references* has the user's own properties by name.
-    """
-    command = options.command_line()
-    found = [
-        _of_counterexample(one, _code(options, references.get(one.property)), options) for one in report.violations
-    ]
-    found += [evolve(_of_counterexample(one, _code(options), options), is_error=False) for one in report.departures]
-    if report.verdict == "unknown":
-        headline = report.summary(" ".join(options.bounds))
-        found.append(
-            Annotation(rule="unknown", subject=command, headline=headline, place=_code(options), is_error=False)
-        )
-    return found
-
-
-def _of_counterexample(failure: Counterexample, place: Span | None, options: CheckOptions) -> Annotation:
-    from checker.traces.lines import fold_text, folded_steps, loop_text
-
-    command = (options if failure.seed is None else evolve(options, seed=failure.seed)).command_line()
-    trace, folded = failure.trace, folded_steps(failure.trace)
-    steps = [f"  {number}. {step}" for number, step in enumerate(trace.schedule, 1)]
-    if folded:
-        steps[folded.start - 1 :] = [
-            f"  {text}" for text in (fold_text(trace, range(folded.start, len(steps) + 1)), *loop_text(trace))
-        ]
-    shown = steps[-MOST_SHOWN_STEPS:]
-    which = f"the last {len(shown)} of {len(steps)} steps:" if len(shown) < len(steps) else "after these steps:"
-    return Annotation(
-        rule=failure.property,
-        subject=command,
-        headline=failure.reason,
-        notes=(which, *shown, f"reproduce: {command}"),
-        place=_quoted_line(trace) or place,
-        trace=trace,
-        signature=str(failure.signature()),
-        count=failure.count,
-    )
-
-
-def _code(options: CheckOptions, violated: str | None = None) -> Span | None:
-    """Return where the property with the reference *violated* is defined, or else the user's code that was checked.
-
-    Return None if all of it is raftframe's own.
-    """
-    from scenarios.commands.systems import definition_of
-
-    code = (violated, options.reference, options.state_map, options.app)
-    references = (each for each in code if each is not None and ":" in each)
-    return next(filter(None, map(definition_of, references)), None)
