@@ -17,6 +17,8 @@ from contextlib import AbstractContextManager, nullcontext
 from functools import cache
 from typing import TYPE_CHECKING, Any, Final
 
+from checker.model.support.own_code import origin_of
+
 if TYPE_CHECKING:
     from checker.model.describing.description import Description
     from checker.model.environment import Timeout
@@ -321,8 +323,6 @@ def _defines(system: object, name: str) -> bool:
 @cache
 def _is_ours(kind: type, name: str) -> bool:
     """Check whether *kind* is one of raftframe's classes, or inherits the member *name* from one."""
-    from checker.model.determinism.reachable_code import origin_of  # it is slow to import
-
     ours = [base for base in kind.__mro__ if origin_of(base.__module__) == "shipped"]
     return kind in ours or any(_declares(base, name) for base in ours)
 

@@ -23,11 +23,11 @@ from attrs import evolve
 
 from checker.engine.discoveries import Discovery
 from checker.errors import USER_ERRORS
-from checker.model.determinism.reachable_code import origin_of
 from checker.model.properties import Invariant, as_given
 from checker.model.real_types import without_real_types
 from checker.model.state_space import Action, GlobalState, LocalEvent, StateSpace, check_invariant
 from checker.model.step_runner import NO_HANDLER_ERROR
+from checker.model.support.own_code import origin_of
 from checker.model.system import ActorId, Bounds
 from checker.raft import application
 from checker.raft.application_contract import CONTRACT, TRIALS, ContractBreach, ContractCheck

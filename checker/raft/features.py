@@ -11,8 +11,8 @@ from typing import Final
 from attrs import frozen
 
 from checker.model import editions
-from checker.model.determinism.reachable_code import origin_of
 from checker.model.properties import Invariant, Property
+from checker.model.support.own_code import origin_of
 from checker.model.system import Bounds, Feature
 from checker.raft.view import RaftReader
 from raftframe import Options

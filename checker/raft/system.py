@@ -20,9 +20,9 @@ from attrs import evolve, field, frozen
 
 import raftframe
 from checker.model.describing.debugging import DEBUGGING
-from checker.model.determinism.reachable_code import origin_of
 from checker.model.properties import Property
 from checker.model.renaming import rename_actors
+from checker.model.support.own_code import origin_of
 from checker.model.system import (
     ActorId,
     Bounds,

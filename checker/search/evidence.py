@@ -10,11 +10,11 @@ from attrs import frozen
 
 from checker.model.describing.description import type_of_message
 from checker.model.describing.message_text import describe_message, kind_of
-from checker.model.determinism.reachable_code import origin_of
 from checker.model.network import FAULT_EVENTS
 from checker.model.real_types import without_real_types
 from checker.model.state_space import DISCONNECTS, DROPS, DUPLICATES, StateSpace, event_of
 from checker.model.step_runner import event_name
+from checker.model.support.own_code import origin_of
 from checker.model.system import Deliver, Event, System
 from checker.search.facts import Gap, GapKind
 from checker.search.report import Report

@@ -13,11 +13,10 @@ from attrs import evolve
 
 from checker.errors import EmptyPassWarning
 from checker.model.abilities import abilities_of
-from checker.model.determinism.reachable_code import origin_of
 from checker.model.introspection import module_of_frame
 from checker.model.network import FAULT_EVENTS
 from checker.model.state_space import DROPS, DUPLICATES, FAULTS, StateSpace
-from checker.model.support.own_code import package_of
+from checker.model.support.own_code import origin_of, package_of
 from checker.model.system import EventKind, Feature
 from checker.model.system_info import describe_fault_model, record_for_pytest, system_name
 from checker.search import wording

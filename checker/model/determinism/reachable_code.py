@@ -20,7 +20,6 @@ import logging
 import os
 import struct
 import sys
-import sysconfig
 import threading
 import types
 import weakref
@@ -28,17 +27,13 @@ from collections import deque
 from collections.abc import Iterable, Iterator, Mapping, MutableMapping
 from contextlib import suppress
 from contextvars import ContextVar
-from functools import cache
-from pathlib import Path
-from typing import Any, Final, Literal, TypeAlias
+from typing import Any, Final
 
 import attrs
 
 from checker.errors import USER_ERRORS
 from checker.model.introspection import codes_in, read_cell
-from checker.model.support.own_code import PACKAGES, file_of_module, package_of, top_level
-
-Origin: TypeAlias = Literal["standard", "shipped", "foreign"]
+from checker.model.support.own_code import PACKAGES, Origin, origin_of, top_level
 
 MOST_OBJECTS: Final = 200_000
 
@@ -178,24 +173,6 @@ def _content_in_c(thing: Any) -> object:
     if isinstance(made, str):  # a global of its module, such as a function of Cython
         return sys.modules.get(str(getattr(thing, "__module__", None)))
     return (*made[:3], *(tuple(rest or ()) for rest in made[3:5]))
-
-
-def origin_of(module: object) -> Origin:
-    """Return whose code the module with this name is. A module of the user may have the name of one of ours."""
-    name = str(module)
-    package, file = top_level(name), file_of_module(name)
-    if package in PACKAGES and isinstance(file, str):
-        return "shipped" if package_of(name) else "foreign"
-    if package in ("attr", "attrs") or name.startswith("namedtuple_"):
-        return "standard"
-    if package in sys.stdlib_module_names:
-        return "standard" if not isinstance(file, str) or _is_in_standard_library(file) else "foreign"
-    return "foreign"
-
-
-@cache
-def _is_in_standard_library(file: str) -> bool:
-    return Path(file).resolve().is_relative_to(Path(sysconfig.get_path("stdlib")).resolve())
 
 
 def _is_foreign_function(thing: object) -> bool:

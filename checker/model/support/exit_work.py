@@ -21,8 +21,7 @@ from itertools import compress
 from pathlib import Path
 from typing import Any, Final
 
-from checker.model.determinism.reachable_code import origin_of
-from checker.model.support.own_code import file_of_module, top_level
+from checker.model.support.own_code import file_of_module, origin_of, top_level
 
 _ONLY_CLEAN_UP: Final = frozenset(
     {"logging", "weakref", "multiprocessing", "concurrent", "tempfile", "site", "rlcompleter", "readline"}

@@ -8,8 +8,13 @@ from __future__ import annotations
 
 import os
 import sys
+import sysconfig
+from functools import cache
 from pathlib import Path
-from typing import Final
+from typing import Final, Literal, TypeAlias
+
+Origin: TypeAlias = Literal["standard", "shipped", "foreign"]
+"""Whose code a module is: that of the standard library or attrs, that of raftframe, or anyone else's."""
 
 ROOT: Final = Path(__file__).resolve().parents[3]
 PACKAGES: Final = ("raftframe", "checker", "scenarios", "bank_app")
@@ -37,3 +42,21 @@ def package_of(module: object) -> str:
         return package
     file = file_of_module(str(module))
     return package if not isinstance(file, str) or file.startswith(_FOLDERS[package]) else ""
+
+
+def origin_of(module: object) -> Origin:
+    """Return whose code the module with this name is. A module of the user may have the name of one of ours."""
+    name = str(module)
+    package, file = top_level(name), file_of_module(name)
+    if package in PACKAGES and isinstance(file, str):
+        return "shipped" if package_of(name) else "foreign"
+    if package in ("attr", "attrs") or name.startswith("namedtuple_"):
+        return "standard"
+    if package in sys.stdlib_module_names:
+        return "standard" if not isinstance(file, str) or _is_in_standard_library(file) else "foreign"
+    return "foreign"
+
+
+@cache
+def _is_in_standard_library(file: str) -> bool:
+    return Path(file).resolve().is_relative_to(Path(sysconfig.get_path("stdlib")).resolve())
