@@ -46,6 +46,7 @@ from checker.model.properties import (
 from checker.model.sample import Sample
 from checker.model.state_space import FAULTS, NETWORKS, Channel, EventFilter, GlobalState, StateSpace
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT
+from checker.model.support.cached_probes import confirm_probes
 from checker.model.system import (
     ActorId,
     Bounds,
@@ -54,7 +55,6 @@ from checker.model.system import (
     expect_events,
 )
 from checker.model.temporal import Strength, TemporalProperty, split_properties
-from checker.probe_cache import confirm_probes
 from checker.search.counterexample import search_bounds
 from checker.search.known import KnownFindings, entry_of, without_known
 from checker.search.problem import LivenessProblem, Predicates, SearchProblem

@@ -23,7 +23,7 @@ from typing import Any, Final, ParamSpec, TypeVar
 from weakref import WeakKeyDictionary
 
 from checker.model.abilities import abilities_of, innermost_system
-from checker.probe_cache import confirm_probes
+from checker.model.support.cached_probes import confirm_probes
 
 P = ParamSpec("P")
 T = TypeVar("T")

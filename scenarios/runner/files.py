@@ -15,9 +15,9 @@ from checker.model.describing.debugging import DEBUGGING, without_breakpoints
 from checker.model.describing.logged_errors import LOGGED_ERRORS
 from checker.model.late_threads import restarts_for_threads
 from checker.model.step_runner import NO_HANDLER_ERROR
+from checker.model.support.cached_probes import confirm_probes
 from checker.model.support.programs import programs_of
 from checker.model.write_faults import LATE_WRITE
-from checker.probe_cache import confirm_probes
 from checker.traces.files import write_file
 from checker.traces.recorder import print_output_of, stop_before_blamed_step
 from checker.traces.signature import OTHER_BUG

@@ -23,8 +23,8 @@ from typing import Final
 
 from attrs import define, field
 
+from checker.model.support.cached_probes import IMPORTS
 from checker.model.support.own_code import top_level
-from checker.probe_cache import IMPORTS
 
 Folders = tuple[Path, ...]
 

@@ -30,8 +30,8 @@ from checker.model.factories import record_factory
 from checker.model.state_space import initial_state, validate_system
 from checker.model.step_runner import describe_error
 from checker.model.support.activity import ACTIVITY
+from checker.model.support.cached_probes import DATA_FILES, PROBE_CACHE
 from checker.model.system import ActorId, System
-from checker.probe_cache import DATA_FILES, PROBE_CACHE
 from checker.traces.pytest_file import ImportableName
 from raftframe.name_clashes import explain_name_clash
 from scenarios.language.loaded import WITHOUT_INFERENCE

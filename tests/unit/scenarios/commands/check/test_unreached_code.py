@@ -8,8 +8,9 @@ from pathlib import Path
 
 from coverage import CoverageData
 
-from checker import probe_cache
+from checker.model.support import cached_probes
 from checker.objects.ground.line_coverage import LineCoverage, LineRecorder
+from checker.raft import probe_cache
 from scenarios.commands.check.unreached import unreached_in
 
 STORE = """\
@@ -107,7 +108,7 @@ def test_no_data_file_is_written_without_a_measurement(call):
 def test_a_cached_probe_keeps_its_lines(tmp_path, monkeypatch):
     monkeypatch.setenv("RAFTFRAME_CACHE", str(tmp_path))
     monkeypatch.setattr(probe_cache, "_STARTED_NS", float("inf"))
-    monkeypatch.setattr(probe_cache, "_UNCONFIRMED", {})
+    monkeypatch.setattr(cached_probes, "_UNCONFIRMED", {})
     lines, probed = LineCoverage(frozenset({("raft.py", 7)})), []
 
     def probe():

@@ -21,16 +21,17 @@ import pickle
 import sys
 import time
 from collections.abc import Callable, Hashable, Iterable
-from contextlib import AbstractContextManager, nullcontext, suppress
+from contextlib import suppress
+from functools import partial
 from pathlib import Path
-from typing import Any, Final, TypeAlias, TypeVar
+from typing import Any, Final, TypeVar
 
-from checker.errors import UsageError
+from checker.model.support.cached_probes import DATA_FILES, IMPORTS, Imports, confirm_later
 from checker.model.support.disk_cache import cache_folders, delete_oldest, read_cached, write_cached
+from checker.objects.ground.line_coverage import LINES, LineCoverage
 
 T = TypeVar("T")
 
-PROBE_CACHE: Final = "RAFTFRAME_PROBE_CACHE"  # environment variable: `on` or `off`
 MOST_BYTES: Final = 32 << 20  # of all files together
 _PREFIX: Final = "probes-"
 _LINES: Final = "lines"  # with the key of a probe, the key of the lines that it has run first
@@ -38,12 +39,6 @@ _MEASURED_NS: Final = "measured"  # likewise, the key of the time of its result
 _STARTED_NS: Final = time.time_ns()  # before the user's code is loaded
 # Shells and child processes set these variables, and none of them reaches a result.
 _VOLATILE: Final = ("_", "OLDPWD", "SHLVL", "PYTHONHASHSEED", "RAFTFRAME_SECOND_PROCESS", "RAFTFRAME_PROGRESS")
-Imports: TypeAlias = Callable[[], AbstractContextManager[object]]
-IMPORTS: Final[list[Imports]] = [nullcontext]
-"""The last item makes the user's present modules importable again. A scenario unloads them when it ends, and a probe
-without them could not even pickle a message."""
-DATA_FILES: Final = set[str]()  # that were read while the user's code was loaded
-_UNCONFIRMED: Final[dict[tuple[ProbeCache, Hashable], tuple[Callable[[], object], Imports]]] = {}
 
 
 class ProbeCache:
@@ -63,13 +58,11 @@ class ProbeCache:
 
     def get(self, key: Hashable, probe: Callable[[], T], may_keep: Callable[[T], bool]) -> T:
         """Return the result of *probe*, or the one that is stored for *key*. Store a new one if *may_keep* agrees."""
-        from checker.objects.ground.line_coverage import LINES, LineCoverage  # the built-in Raft needs none of it
-
         lines = self._results.get((_LINES, key)) if LINES.is_on else LineCoverage()
         if key in self._results and lines is not None:
             LINES.borrowed += lines  # or the report would call the code unreached that only this probe runs
             if self._results.get((_MEASURED_NS, key), 0) < _STARTED_NS:
-                _UNCONFIRMED.setdefault((self, key), (probe, IMPORTS[-1]))
+                confirm_later((self, key), partial(self._confirm, key, probe, IMPORTS[-1]))
             known: T = self._results[key]
             return known
         before = LINES.result()
@@ -81,6 +74,15 @@ class ProbeCache:
             self._save()
         return result
 
+    def _confirm(self, key: Hashable, probe: Callable[[], object], imports: Imports) -> bool:
+        """Check whether *probe* has the result that is stored for *key*. If not, drop all results."""
+        with imports(), suppress(Exception):  # the next command will show it
+            if probe() == self._results[key]:
+                return True
+        self._results.clear()
+        self._save()
+        return False
+
     def _save(self) -> None:
         modules = (vars(module).get("__file__") for module in [*sys.modules.values()] if type(module) is type(sys))
         stamps, changing = self._stamps, ("/dev/", "/proc/", "/sys/", *(f"{one}{os.sep}" for one in cache_folders()))
@@ -90,23 +92,6 @@ class ProbeCache:
         packed = pickle.dumps((stamps, {} if is_edited else self._results))
         if folder := write_cached(cache_folders(), self._file, packed):
             delete_oldest(folder, _PREFIX, MOST_BYTES)
-
-
-def confirm_probes() -> None:
-    """Repeat each probe whose result has come from an earlier command. Raise UsageError if a result differs."""
-    while _UNCONFIRMED:
-        cache, key = first = next(iter(_UNCONFIRMED))  # later probes rest on earlier ones
-        (probe, imports), is_same = _UNCONFIRMED.pop(first), False
-        with imports(), suppress(Exception):  # the next command will show it
-            is_same = probe() == cache._results[key]
-        if not is_same:
-            _UNCONFIRMED.clear()
-            cache._results.clear()
-            cache._save()
-            raise UsageError(
-                "the Raft behaves differently than in an earlier command, although its code is the same. That "
-                f"command's probes are no longer cached, so run this one again; {PROBE_CACHE}=off avoids the cache"
-            )
 
 
 def _stamp(path: str) -> tuple[int, int]:

@@ -11,7 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from checker import probe_cache
+from checker.model.support import cached_probes
+from checker.raft import probe_cache
 from checker.raft.adapter import ordinary, system
 from checker.raft.adapter.inference.drafter import Drafter
 from checker.raft.adapter.steps import Stepper
@@ -43,7 +44,7 @@ def probes(call, tmp_path, monkeypatch):
     monkeypatch.setenv("RAFTFRAME_PROBE_CACHE", "on")
     monkeypatch.setenv("RAFTFRAME_CACHE", str(tmp_path / "cache"))
     monkeypatch.setattr(probe_cache, "_STARTED_NS", math.inf)
-    monkeypatch.setattr(probe_cache, "_UNCONFIRMED", {})
+    monkeypatch.setattr(cached_probes, "_UNCONFIRMED", {})
     ran = []
     for owner, name in (Drafter, "watch"), (system, "run_trial"):
         probe = getattr(owner, name)
@@ -129,7 +130,7 @@ def test_the_probes_before_the_greetings_are_cached_and_confirmed(call, probes, 
     monkeypatch.setattr(ordinary, "sequences", lambda *given: counts.append(None) or sequences(*given))
     code, before = run(call)[0], len(counts)
 
-    probe_cache.confirm_probes()
+    cached_probes.confirm_probes()
 
     assert (code, before) == (0, 0) and counts
 
@@ -154,7 +155,7 @@ def test_the_results_of_the_same_command_are_not_repeated(probes, monkeypatch):
     cache, probe = probe_cache.ProbeCache("raft", tuple), itertools.count().__next__
 
     results = [cache.get("tick", probe, lambda _: True) for _ in range(2)]
-    probe_cache.confirm_probes()
+    cached_probes.confirm_probes()
 
     assert (results, probe()) == ([0, 0], 1)
 
