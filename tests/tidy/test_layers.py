@@ -216,16 +216,20 @@ def folders_imported_by(parent):
     def folder_of(module):
         return next((folder.rstrip(".") for folder in folders if f"{module}.".startswith(folder)), None)
 
-    pairs = {(folder_of(module), folder_of(name)) for module, path in modules().items() for name in imports(path)}
+    inside = {module: path for module, path in modules().items() if folder_of(module)}
+    pairs = {(folder_of(module), folder_of(name)) for module, path in inside.items() for name in imports(path)}
     return {(source, target) for source, target in pairs if source and target and source != target}
 
 
-@pytest.mark.parametrize("parent", ["checker", "checker.raft", "scenarios"])
-def test_no_two_folders_import_each_other(parent):
-    pairs = folders_imported_by(parent)
+def test_folders_do_not_import_each_other_in_circles():
+    """This holds among the subfolders of every package, at every depth."""
+    parents = [module for module, path in modules().items() if path.name == "__init__.py"]
+    graph = nx.DiGraph([pair for parent in parents for pair in folders_imported_by(parent)])
 
-    assert pairs
-    assert {pair for pair in pairs if pair[::-1] in pairs} == set()
+    circles = [sorted(circle) for circle in nx.strongly_connected_components(graph) if len(circle) > 1]
+
+    assert graph.has_edge("checker.objects.runtimes.blocking", "checker.objects.runtimes.threads")
+    assert not circles, "\n".join(map(", ".join, circles))
 
 
 def test_runs_import_only_the_model_and_traces():
