@@ -130,6 +130,7 @@ lint: $(INSTALLED) ## ruff's checks
 types: $(INSTALLED) ## mypy, strict, on the source; it leaves the processors to the tests that run beside it
 	nice $(BIN)/mypy
 	nice $(BIN)/mypy benchmarks
+	nice $(BIN)/python -m tests.tidy.declared_types
 
 fmt: $(INSTALLED) ## sort imports, fix what ruff can fix, format
 	$(BIN)/ruff check --fix-only .

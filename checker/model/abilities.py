@@ -1,10 +1,10 @@
-"""Everything that a system can offer beyond the four members of `System`.
+"""Reads the optional members of a system, and declares those that only raftframe's own systems have.
 
-`Abilities` declares each optional member with its type and its default. A system offers one by defining a method or an
-attribute of that name. `abilities_of(system)` reads the members, and `delegate_to` passes them through a wrapper.
+`OptionalMembers` in `system.py` has the public members, and `Abilities` adds the others. `abilities_of(system)` reads
+them all, and `delegate_to` passes them through a wrapper.
 
 A user's system is any object, so it may have an attribute `live` or `deadlines` for its own purposes. Only the public
-members are looked up there, and their lists must not grow. The others count on raftframe's own systems, on subclasses
+members are looked up there, and their list must not grow. The others count on raftframe's own systems, on subclasses
 that inherit them from those, and on wrappers that forward with `__getattr__`. So a new member changes nothing for an
 existing system. For the same reason, no system inherits from `Abilities`: its subclasses would lose all these names.
 """
@@ -12,43 +12,54 @@ existing system. For the same reason, no system inherits from `Abilities`: its s
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from functools import cache
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from checker.model.support.own_code import origin_of
+from checker.model.system import (
+    ActorId,
+    Bounds,
+    EventKind,
+    Feature,
+    Message,
+    OptionalMembers,
+    State,
+    System,
+    do_nothing,
+)
 
 if TYPE_CHECKING:
     from checker.model.describing.description import Description
     from checker.model.environment import Timeout
     from checker.model.live import LiveNodes
-    from checker.model.system import ActorId, Bounds, Event, EventKind, Feature, Message, Reference, State, Step, System
 
 
-def _do_nothing(*_arguments: object) -> None:
-    pass
+class NodeRunner(Protocol):
+    """The part of an `ObjectSystem`'s step runner that code for any system reads."""
+
+    @property
+    def has_waiting_code(self) -> bool:
+        """True if code can wait between steps, on an event loop or on threads."""
 
 
-class Abilities:
-    """The optional members of a system. `Any` stands for a user's value, or for a type of a higher layer."""
+class MeasuredStepper(Protocol):
+    """The part of a `RaftAdapter`'s stepper that code for any system reads."""
+
+    @property
+    def facts(self) -> object:
+        """The results of the adapter's probes, which print as one line."""
+
+
+class Abilities(OptionalMembers):
+    """All optional members of a system. `Any` stands for a user's value, or for a type of a higher layer."""
 
     # --- descriptions -------------------------------------------------------------------------------------------------
 
-    describe_state: Callable[[ActorId, State], Mapping[str, str]] | None = None
-    """Return short texts by field name, the most important first. Without it, traces show the state's fields."""
-    describe_message: Callable[[Message], str] | None = None
-    """Return one line: the message's type first, then the fields that distinguish it from others of its type.
-
-    Traces call this and `describe_state` whatever their parameters are, so that they can show a mistake in them.
-    """
-    describe_details: Callable[[ActorId, State], Mapping[str, str]] | None = None
-    """Return the fields that traces show only if a step departs from the `reference` in nothing else."""
     describe_own_state: Callable[[State], Description] | None = None
     describe_own_message: Callable[[Message], Description] | None = None
     """These two return the user's own fields, which an adapter hides."""
-    log_of: Callable[[ActorId, State], Any] | None = None
-    """Return the `ActorLog` that pages draw, or None for an actor without a replicated log."""
     name_in_reports: Callable[[], str] | None = None
     """Return a better name than that of the class. Details of a variant follow it in parentheses."""
     _start_of: str = "the system's initial({!r})"
@@ -58,22 +69,13 @@ class Abilities:
 
     # --- states -------------------------------------------------------------------------------------------------------
 
-    read: Callable[[Any, Callable[[Any], Any]], Any] | None = None
-    """For a state that stands for a changing object: return question(object), while it is as it was in that state."""
     read_description: Callable[[Any, Callable[[Any], Any]], Any] | None = None
     """Do the same as `read`, and keep the answer."""
-    ignored: Collection[str] = ()
-    """The attributes that are no part of a state."""
-    hidden_difference: Callable[[Any], Hashable] | None = None
-    """Return a key for the hidden data in which two ways to reach a state differ, or None if there is none.
-
-    The search repeats all of its first steps from the other history, and later a sample of those with the same key.
-    """
     is_partial: bool = False
     """True if a program prints only a part of its state."""
     visible: Callable[[Any], object] | None = None
     """Return the part of a live state in which a timer's effect would show."""
-    forget_states: Callable[[], None] = _do_nothing
+    forget_states: Callable[[], None] = do_nothing
     """Release the states that were reached so far."""
     adopt_unpickled_states: Callable[[], AbstractContextManager[None]] = nullcontext
     """Return a context in which the states of a checkpoint become those of this system."""
@@ -84,8 +86,6 @@ class Abilities:
     """The events that a run takes only on request."""
     _other_meanings: Callable[[], Mapping[str, str]] = dict
     """Return the event that a saved line may mean instead, for each event that releases have defined differently."""
-    takes_commands: bool = False
-    """True if `step` accepts a `ClientCommand`."""
     _takes_messages: bool = True
     """False if the nodes have no handler for messages."""
     _events: Collection[str] = ()
@@ -98,10 +98,6 @@ class Abilities:
     """Return the parts of the environment, such as the time, that the code may read."""
     deadlines: Mapping[str, float] | None = None
     """The deadlines of a Raft, in election timeouts."""
-    network: str | None = None
-    """The default network."""
-    validate_network: Callable[[str, Bounds], None] = _do_nothing
-    """Raise UsageError if the actors cannot communicate through this network, with the faults in these bounds."""
     crash_effects: Callable[[], Mapping[str, str]] | None = None
     """Return the effect of each event that crashes an actor, such as `{"crash": LOSES_UNSYNCED}`."""
     counts_writes: bool = False
@@ -124,49 +120,20 @@ class Abilities:
     """The system that this one wraps."""
     live: Callable[[], LiveNodes | None] | None = None
     """Return new live nodes, if the system is faster when its actors never go back."""
-    states_per_step: int | None = None
-    """For slow steps: the number of states that a full search expands in the time of one step."""
-    close: Callable[[], None] = _do_nothing
-    """Release the system's processes and files."""
     has_threads: bool = False
     """True if a node can have Python threads."""
     wants_hold: Callable[[Any], bool] | None = None
     """Draw whether the step from a live state looks for a thread to hold."""
     _code_key: Any = None
-    _request_threads_for: Callable[[Iterable[str]], None] = _do_nothing
+    _request_threads_for: Callable[[Iterable[str]], None] = do_nothing
     """These two identify the code under test, and ask for threads if some events need them: see `late_threads.py`."""
-    runner: Any = None
+    runner: NodeRunner | None = None
     wrappers: Mapping[str, Callable[..., Any]] | None = None
     """These two are the step runner of an `ObjectSystem`, and the functions around its events."""
-    stepper: Any = None
+    stepper: MeasuredStepper | None = None
     """The `Stepper` of a `RaftAdapter`."""
     protocol_version: int | None = None
     """The version of the pipe protocol that a program speaks."""
-
-    # --- variants, of which each sampled run draws one ----------------------------------------------------------------
-
-    settings: Mapping[str, Sequence[Any]] = {}
-    """The values of each setting: texts, numbers or bools. The first value is the default."""
-    with_settings: Callable[[Mapping[str, Any]], System] | None = None
-    """Return the same system, whose `settings` have only these values. Raise UsageError for an unknown one."""
-    sizes: Sequence[int] = ()
-    """The numbers of servers to draw from, its own first. A number that stands twice is drawn twice as often."""
-    with_servers: Callable[[int], System] | None = None
-    """Return the same system with this number of servers. Raise UsageError if it cannot have so many."""
-    with_fixed_size: Callable[[], System] | None = None
-    """Return the same system without `sizes`."""
-
-    # --- symmetry (docs/internals/proofs.md) --------------------------------------------------------------------------
-
-    rename: Callable[[Hashable, Mapping[ActorId, ActorId]], Hashable] | None = None
-    """Return a state, a message, a monitor's state or an observation, with the name of each actor replaced.
-
-    `checker.model.renaming.rename_actors` does this for attrs values, if no other text equals the name of an actor.
-    """
-    rename_kind: Callable[[str, Mapping[ActorId, ActorId]], str] | None = None
-    """Return the image of a kind of event, such as `transfer to s2`, or "" if the system has no such kind."""
-    is_symmetric: Callable[[], bool] = bool
-    """Check whether all actors are alike. Unless the system reaches a user's code, only a sample is then tested."""
 
     # --- properties, clients and applications -------------------------------------------------------------------------
 
@@ -174,12 +141,6 @@ class Abilities:
     """The properties that `check` uses if it gets none."""
     complete_properties: Callable[..., Sequence[Any]] | None = None
     """Return the given properties as this system needs them, and with `adds_own` also its own."""
-    reference: Callable[[], Reference | None] = _do_nothing
-    """Return a system that is known to be right. Traces show each step that has another result there."""
-    departure: Callable[[ActorId, State, Event, Step], Any] | None = None
-    """In place of a `reference`: return the `Departure` of a step from the system's own rules, or None."""
-    rules_about_crashes: Collection[str] = ()
-    """The rules whose breach a trace shows only if the actor crashes later."""
     recovered: Any = None
     """The condition that must hold after the faults have ended."""
     success_mark: str | None = None
@@ -199,16 +160,10 @@ class Abilities:
 
     # --- the scope of a verdict ---------------------------------------------------------------------------------------
 
-    not_explored: Callable[[], str | None] = _do_nothing
-    """Return the cases that the steps have left out so far, and how to try them, or None."""
     take_warnings: Callable[[], list[str]] | None = None
     """Return the new warnings about nodes that leave the simulation, as with a real file."""
-    advice: Callable[[], tuple[str, ...]] = tuple
-    """Return sentences on how the next search could be smaller."""
-    features: Callable[[Bounds, Sequence[Any]], Iterable[Feature]] | None = None
-    """Return the commands and options that a report lists as exercised or not, for these bounds and properties."""
     features_to_report: Callable[[Bounds, Sequence[Any]], Iterable[Feature]] | None = None
-    """The same, for a system whose `features` are something else."""
+    """Do the same as `features`, for a system whose `features` are something else."""
     unexplored_races: Callable[[], str] = str
     """Return a phrase for the fault model, if threads or tasks are not preempted wherever real ones can be."""
     _fault_model: Callable[[], str] | None = None
@@ -226,9 +181,8 @@ PUBLIC_METHODS: Final = {
     "departure": 4,
 }
 """The members that a user's system may define as methods, each with its number of arguments."""
-PUBLIC_VALUES: Final = frozenset(
-    {"network", "takes_commands", "states_per_step", "ignored", "settings", "sizes", "rules_about_crashes"}
-)
+PUBLIC_VALUES: Final = frozenset(OptionalMembers.__annotations__.keys() - PUBLIC_METHODS.keys())
+MEMBERS: Final = frozenset({*OptionalMembers.__annotations__, *Abilities.__annotations__})
 _NEEDS: Final = {
     "settings": ("with_settings",),
     "sizes": ("with_servers", "with_fixed_size"),
@@ -256,7 +210,7 @@ def _member(name: str) -> property:
     return property(read)
 
 
-for _name in Abilities.__annotations__:
+for _name in MEMBERS:
     setattr(_AdoptedSystem, _name, _member(_name))
 
 abilities_of: Final[Callable[[object], Abilities]] = _AdoptedSystem
@@ -269,7 +223,7 @@ def delegate_to(attribute: str, *unchanged: str, **translated: str) -> Callable[
     Each *translated* member names the wrapper's method that replaces it. Raise TypeError for an undeclared member.
     """
     names = {*unchanged, *translated}
-    if unknown := names - Abilities.__annotations__.keys():
+    if unknown := names - MEMBERS:
         raise TypeError(f"Abilities has no member {min(unknown)!r}; declare it there")
 
     def find(wrapper: object, name: str) -> Any:

@@ -6,7 +6,7 @@ The checker does not know Raft. A `System` tells it
 * the *local events* (a timeout, a client command, a crash ...) that an actor can have, and the budget that each spends;
 * the reaction of one actor to one event: its next state, and the messages that it sends.
 
-`Abilities` in `abilities.py` lists everything else that a system can offer.
+`OptionalMembers` lists everything else that your system can offer.
 
 The network is not part of the system. Messages in flight, their order and their loss are modelled in `state_space.py`.
 
@@ -24,8 +24,8 @@ Every result of the checker relies on this contract of `System.step`:
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Mapping
-from typing import Final, Protocol, TypeAlias, runtime_checkable
+from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
+from typing import Any, Final, Protocol, TypeAlias, runtime_checkable
 
 from attrs import field, frozen
 
@@ -181,6 +181,100 @@ class System(Protocol):
 
         If several reactions are possible, return all of them, each with a `choice` of its own.
         """
+
+
+def do_nothing(*_arguments: object) -> None:
+    """Stand in for a method that a system does not offer."""
+
+
+class OptionalMembers:
+    """The members that a system can offer beside those of `System`, each with its type and its default.
+
+    To offer one, define a method or an attribute of that name. Do not inherit from this class. A method counts only if
+    it takes the arguments that are declared here. `Any` stands for a value of yours, or for the type that is named.
+    """
+
+    # --- traces -------------------------------------------------------------------------------------------------------
+
+    describe_state: Callable[[ActorId, State], Mapping[str, str]] | None = None
+    """Return short texts by field name, the most important first. Without it, traces show the state's fields."""
+    describe_message: Callable[[Message], str] | None = None
+    """Return one line: the message's type first, then the fields that distinguish it from others of its type.
+
+    Traces call this and `describe_state` whatever their parameters are, so that they can show a mistake in them.
+    """
+    describe_details: Callable[[ActorId, State], Mapping[str, str]] | None = None
+    """Return the fields that traces show only if a step departs from the `reference` in nothing else."""
+    log_of: Callable[[ActorId, State], Any] | None = None
+    """Return the `ActorLog` that pages draw, or None for an actor without a replicated log."""
+    reference: Callable[[], Reference | None] = do_nothing
+    """Return a system that is known to be right. Traces show each step that has another result there."""
+    departure: Callable[[ActorId, State, Event, Step], Any] | None = None
+    """In place of a `reference`: return the `Departure` of a step from the system's own rules, or None."""
+    rules_about_crashes: Collection[str] = ()
+    """The rules whose breach a trace shows only if the actor crashes later. This and `departure` need each other."""
+
+    # --- states -------------------------------------------------------------------------------------------------------
+
+    read: Callable[[Any, Callable[[Any], Any]], Any] | None = None
+    """For a state that stands for a changing object: return question(object), while it is as it was in that state."""
+    ignored: Collection[str] = ()
+    """The attributes that are no part of a state."""
+    hidden_difference: Callable[[Any], Hashable] | None = None
+    """Return a key for the hidden data in which two ways to reach a state differ, or None if there is none.
+
+    The search repeats all of its first steps from the other history, and later a sample of those with the same key.
+    """
+
+    # --- events and execution -----------------------------------------------------------------------------------------
+
+    takes_commands: bool = False
+    """True if `step` accepts a `ClientCommand`."""
+    network: str | None = None
+    """The default network."""
+    validate_network: Callable[[str, Bounds], None] = do_nothing
+    """Raise UsageError if the actors cannot communicate through this network, with the faults in these bounds."""
+    states_per_step: int | None = None
+    """For slow steps: the number of states that a full search expands in the time of one step."""
+    close: Callable[[], None] = do_nothing
+    """Release the system's processes and files."""
+
+    # --- variants, of which each sampled run draws one ----------------------------------------------------------------
+
+    settings: Mapping[str, Sequence[Any]] = {}
+    """The values of each setting: texts, numbers or bools. The first value is the default. It needs `with_settings`."""
+    with_settings: Callable[[Mapping[str, Any]], System] | None = None
+    """Return the same system, whose `settings` have only these values. Raise UsageError for an unknown one."""
+    sizes: Sequence[int] = ()
+    """The numbers of servers to draw from, its own first. A number that stands twice is drawn twice as often.
+
+    It needs `with_servers` and `with_fixed_size`.
+    """
+    with_servers: Callable[[int], System] | None = None
+    """Return the same system with this number of servers. Raise UsageError if it cannot have so many."""
+    with_fixed_size: Callable[[], System] | None = None
+    """Return the same system without `sizes`."""
+
+    # --- symmetry (docs/internals/proofs.md) --------------------------------------------------------------------------
+
+    rename: Callable[[Hashable, Mapping[ActorId, ActorId]], Hashable] | None = None
+    """Return a state, a message, a monitor's state or an observation, with the name of each actor replaced.
+
+    `checker.model.renaming.rename_actors` does this for attrs values, if no other text equals the name of an actor.
+    """
+    rename_kind: Callable[[str, Mapping[ActorId, ActorId]], str] | None = None
+    """Return the image of a kind of event, such as `transfer to s2`, or "" if the system has no such kind."""
+    is_symmetric: Callable[[], bool] = bool
+    """Check whether all actors are alike. Unless the system reaches a user's code, only a sample is then tested."""
+
+    # --- the scope of a verdict ---------------------------------------------------------------------------------------
+
+    not_explored: Callable[[], str | None] = do_nothing
+    """Return the cases that the steps have left out so far, and how to try them, or None."""
+    advice: Callable[[], tuple[str, ...]] = tuple
+    """Return sentences on how the next search could be smaller."""
+    features: Callable[[Bounds, Sequence[Any]], Iterable[Feature]] | None = None
+    """Return the commands and options that a report lists as exercised or not, for these bounds and properties."""
 
 
 @frozen

@@ -30,5 +30,5 @@ def move_cost(system: System) -> int:
     if abilities_of(system).has_threads:
         return THREADS_COST
     if (runner := abilities_of(system).runner) is not None:
-        return WAITING_COST if runner.driver.runtime.kinds else 1
+        return WAITING_COST if runner.has_waiting_code else 1
     return WAITING_COST if abilities_of(system).live else 1

@@ -100,7 +100,7 @@ def hook_names():
     """Return each name that the source looks up on a system, apart from the hooks of the first release."""
     source = "".join(path.read_text() for top in ("checker", "scenarios") for path in (ROOT / top).rglob("*.py"))
     probed = re.findall(r'\b(?:getattr|hasattr)\([\w.]*system, "([a-z]\w*)"', source)
-    members = [name for name in abilities.Abilities.__annotations__ if not name.startswith("_")]
+    members = [name for name in abilities.MEMBERS if not name.startswith("_")]
     return sorted({*probed, *members, *abilities.PUBLIC_METHODS} - {*abilities.PUBLIC_VALUES, *FIRST_HOOKS})
 
 

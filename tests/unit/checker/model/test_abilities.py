@@ -1,12 +1,14 @@
 """A system has an optional ability also if `__getattr__` provides it, on every version of Python."""
 
+from collections.abc import Callable
 from types import SimpleNamespace
+from typing import get_args, get_origin, get_type_hints
 
 import pytest
 
 from checker import RaftAdapter
-from checker.model.abilities import abilities_of, delegate_to
-from checker.model.system import SupportsAdvice, SupportsGaps, SupportsReading, SupportsStepCost
+from checker.model.abilities import PUBLIC_METHODS, PUBLIC_VALUES, Abilities, abilities_of, delegate_to
+from checker.model.system import OptionalMembers, SupportsAdvice, SupportsGaps, SupportsReading, SupportsStepCost
 from checker.model.system_info import SupportsName, system_name
 from examples.small_raft import cluster, server
 
@@ -59,3 +61,16 @@ def test_a_member_that_is_not_public_counts_in_a_subclass_of_its_released_protoc
 
     assert system_name(Plain()).endswith("Plain")
     assert system_name(Declared()) == "mine"
+
+
+def test_the_page_for_users_declares_exactly_the_members_that_count_on_their_systems():
+    counts = {
+        name: len(get_args(option)[0])
+        for name, declared in get_type_hints(OptionalMembers).items()
+        for option in (declared, *get_args(declared))
+        if get_origin(option) is Callable
+    }
+
+    assert counts == PUBLIC_METHODS
+    assert len(PUBLIC_METHODS) + len(PUBLIC_VALUES) == 26  # Another name could be in use in a user's system.
+    assert Abilities.__annotations__.keys().isdisjoint(OptionalMembers.__annotations__)

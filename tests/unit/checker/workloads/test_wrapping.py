@@ -7,7 +7,7 @@ import pytest
 
 import checker
 from checker import Bounds, Full, ObjectSystem, Step, check
-from checker.model.abilities import PUBLIC_VALUES, Abilities, offers
+from checker.model.abilities import MEMBERS, PUBLIC_VALUES, offers
 from checker.model.system import Reference
 from checker.model.system_info import describe_fault_model
 from checker.workloads import AtomicCounter, Service, UniqueIds
@@ -44,7 +44,7 @@ WITHHELD = {
 
 def optional_members():
     """Return each member of `Abilities`, and each name that the source looks up on a system directly."""
-    root, names = Path(checker.__file__).parents[1], {*Abilities.__annotations__}
+    root, names = Path(checker.__file__).parents[1], {*MEMBERS}
     for file in (*root.glob("checker/**/*.py"), *root.glob("scenarios/**/*.py")):
         text = file.read_text()
         names |= {*re.findall(r'\b(?:getattr|hasattr)\([\w.]*system, "(\w+)"', text)}
