@@ -137,6 +137,7 @@ OPT_INS: Final[Mapping[str, OptIn]] = {
     "late_requests": OptIn("0.9", (RAFT,), "a Python server can read a request after its retry, on any connection"),
     "timely_stops": OptIn("0.9", (SERVICE, NODES), "after SIGTERM, a Python node must exit within its grace period"),
     "socket_options": OptIn("0.9", _ALL, "a Python node's socket option that is not modelled is refused"),
+    "timed_restarts": OptIn("0.9", _ALL, "the restart of a Python node advances its clocks by 2 ms"),
     "whole_core": OptIn("0.9", (RAFT,), "a random simulation passes only after all core plans have run"),
 }
 # Release 0.8.0 applied this opt-in to edition 0.7 too. So that edition warns instead, and `opt_out` may name it.

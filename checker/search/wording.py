@@ -13,6 +13,7 @@ from typing import Final
 from checker.model.caveats import WALL_GAP, Caveat, CaveatKind, Remedy, split_caveats
 from checker.model.describing.description import assignments
 from checker.model.determinism.second_process import SWITCHED_OFF
+from checker.model.editions import edition_of
 from checker.model.environment import elapsed_ms
 from checker.model.support.advice import phrase
 from checker.model.write_faults import CRASHED_IN_WRITE, MEDIA_BUDGETS, POWER_FAILURE, REPEAT_START, armed_by
@@ -335,8 +336,9 @@ def _instant_restarts(report: ReportFacts) -> Iterator[str]:
     kinds = {step.name.partition(" (")[0] for step in trace.steps}
     has_restart = kinds & {"restart", POWER_FAILURE} or any(CRASHED_IN_WRITE in step.marks for step in trace.steps)
     is_timed = trace.logs or trace.faults_end is not None or "timer" in kinds or any(map(elapsed_ms, kinds))
+    is_timed = is_timed or "timed_restarts" in edition_of(report.violations[0].space.system).opt_ins
     if has_restart and not is_timed and WALL_GAP in split_caveats(report.not_explored):
-        yield "a restart takes no time: if ids from the wall clock repeat after it, call time.sleep(0.001) in make"
+        yield "a restart takes no time: if ids from the wall clock repeat after it, use `timed_restarts` of edition 0.9"
 
 
 def unfinished_shrink(runs: Sequence[Counterexample]) -> list[str]:

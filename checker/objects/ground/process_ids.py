@@ -8,14 +8,19 @@ from __future__ import annotations
 
 import sys
 import zlib
+from collections.abc import Container
 from typing import Any, Final
 
 from checker.model.introspection import frames_from, module_of_frame
 from checker.model.support.own_code import top_level
-from checker.objects.ground.redirects import RUNNING
+from checker.objects.ground.redirects import RUNNING, real_thread
 
 _GO_BETWEENS: Final = ("checker", "threading", "multiprocessing")
 _IDENTS: Final = 1_000  # of one process
+_IDENT_GAP: Final = (
+    "a node without threads restarted, and unlike on Linux, threading.get_ident stayed the same: with the argument "
+    'interleave="locks", it changes'
+)
 
 
 def _may_be_kept() -> bool:
@@ -61,3 +66,13 @@ def native_id(thread: Any) -> int:
 def thread_ident(number: int, *, is_read: bool = True) -> int:
     """Return what `threading.get_ident` gives to the thread with this *number*. Threads of one process reuse that."""
     return _IDENTS * (1 + (_use_ids_of_process() if is_read else RUNNING.node.memory.earlier_ids)) + number
+
+
+def note_repeated_ident(node: Any, names: Container[str]) -> None:
+    """Warn if *node*, which restarts without threads, has its ident in a file, or `get_ident` among its code's *names*.
+
+    Such a node gets the real ident, because its modules may have stored that one when they were imported.
+    """
+    ident, files = str(real_thread()), node.memory.files.items()
+    if "get_ident" in names or any(ident in path or (file and ident.encode() in file.data) for path, file in files):
+        node._note_run_gap(_IDENT_GAP)

@@ -84,3 +84,25 @@ def test_a_restart_adds_no_state_if_only_the_standard_library_reads_ids(interlea
     system = ObjectSystem(["a"], lambda *_: [logging.makeLogRecord({}).levelno], interleave=interleave)
 
     assert system.state_after("a", [Local("restart")]) == system.state_after("a", [Local("restart")] * 2)
+
+
+def touch(name):
+    Path(f"{name}.lock").touch()
+    return []
+
+
+@pytest.mark.parametrize(
+    ("make", "named", "is_warned"),
+    [
+        (lambda *_: [threading.get_ident()], {}, True),
+        (lambda *_: touch(threading.current_thread().ident), {}, True),
+        (lambda *_: [threading.get_ident()], {"interleave": "locks"}, False),
+        (lambda *_: touch(os.getpid()), {}, False),
+    ],
+)
+def test_an_ident_that_repeats_after_a_restart_causes_a_warning(make, named, is_warned):
+    system = ObjectSystem(["a"], make, **named)
+
+    system.state_after("a", [Local("restart")])
+
+    assert ("get_ident" in (system.not_explored() or "")) == is_warned
