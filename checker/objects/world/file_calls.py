@@ -32,6 +32,7 @@ _UNNAMED: Final = getattr(os, "O_TMPFILE", -1)
 _ONLY_FOLDER: Final = getattr(os, "O_DIRECTORY", 0)
 _SEEK_DATA, _SEEK_HOLE = getattr(os, "SEEK_DATA", None), getattr(os, "SEEK_HOLE", None)
 _DEVICES: Final = ("/dev/null", "/dev/random", "/dev/urandom")
+_SYNC_GAP: Final = "a write with O_SYNC also made earlier writes to its file durable, which Linux need not do"
 _OWNER_GAP: Final = "the code changes a file's owner or group, but all files kept their owner"
 
 
@@ -389,6 +390,8 @@ def write_to(target: OpenFile, data: Any) -> int:
     if written and target.path != os.devnull:
         position = len(file.data) if flags & os.O_APPEND else target.position
         written = written[: accepted_bytes(target, position, len(written), len(file.data))]
+        if flags & _SYNCS and not file.synced.startswith(file.data):
+            note_run_gap(_SYNC_GAP)
         file.write(position, written)
         target.position = position + len(written)
         if flags & os.O_APPEND and RUNNING.node.has_damage_events:

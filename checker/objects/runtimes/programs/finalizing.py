@@ -108,7 +108,7 @@ def flush_files(held: Iterable[Any] = ()) -> None:
 def _flush(things: Iterable[Any]) -> None:
     files = [thing for thing in things if type(thing) in (BinaryWriter, BinaryUpdater)]
     for file in sorted((file for file in files if file.raw and not file.closed), key=lambda file: file.fileno()):
-        file.flush()
+        file.flush(True)
 
 
 def _finalizer_of(thing: Any) -> Callable[[], object] | None:

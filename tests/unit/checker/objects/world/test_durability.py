@@ -317,3 +317,17 @@ def test_a_thread_that_is_held_before_the_sync_of_the_folder_causes_no_warning(s
     report = check(system, bounds=Bounds({"save": 1, "power_failures": 1}))
 
     assert ("but not its folder" in report.not_explored) != syncs_folder
+
+
+@pytest.mark.parametrize("first_flags", [0, os.O_SYNC])
+def test_a_write_with_o_sync_warns_if_it_stores_other_writes_too(first_flags):
+    def make(*_):
+        return [
+            os.write(os.open("log", os.O_WRONLY | os.O_CREAT | os.O_APPEND | flags), b"x")
+            for flags in (first_flags, os.O_SYNC)
+        ]
+
+    system = ObjectSystem(["a"], make)
+    system.initial("a")
+
+    assert ("O_SYNC" in (system.not_explored() or "")) == (not first_flags)
