@@ -1,5 +1,6 @@
 """The sending side of a stream and the options of sockets do in a node what they do on loopback."""
 
+import os
 import socket
 import subprocess
 import sys
@@ -144,9 +145,114 @@ def setting(name, value=1):
     return "one.setsockopt({}, {}, {!r})".format(*option_named(name), value)
 
 
+VALUES = """
+VALUES = -2, -1, 0, 1, 5, 87, 88, 127, 128, 255, 256, 32767, 32768, 1 << 31, "x", b"", b"\\1", bytes(4), bytes(8)
+for family, kind in {kinds}:
+    for value in VALUES:
+        with socket.socket(family, kind) as one:
+            try: one.setsockopt({level}, {number}, value)
+            except (OSError, TypeError) as error:
+                print(kind, value, type(error).__name__, getattr(error, "errno", 0))
+            else: print(kind, value, {is_read} and one.getsockopt({level}, {number}))
+"""
+# Linux adjusts their values, or the result depends on the privileges of the process.
+ADJUSTED = [
+    "SO_PRIORITY",
+    "TCP_QUICKACK",
+    "TCP_MAXSEG",
+    "TCP_LINGER2",
+    "TCP_FASTOPEN",
+    "IP_TOS",
+    "IPV6_TCLASS",
+    "IP_MULTICAST_IF",
+]
+
+
+@pytest.mark.parametrize("name", f"{MODELLED} {WITHOUT_EFFECT}".split())
+def test_each_option_accepts_and_returns_the_values_that_linux_does(name):
+    if name == "SO_PRIORITY" and os.getuid():
+        pytest.skip("most priorities need privileges")
+    kinds = [(2, 1), (2, 2), (1, 1), *[(10, 1)] * (name.startswith("IPV6") and socket.has_ipv6)]
+    kinds = kinds[: {"IP_MULTICAST_IF": 1, "SO_REUSEPORT": 2}.get(name)]  # The others depend on the machine.
+    level, number = option_named(name)
+    is_read = "value != -1" if name not in (*ADJUSTED, "SO_SNDBUF", "SO_RCVBUF") else "False"
+
+    assert simulated_lines(alone(VALUES.format(**locals()))) == real_lines()
+
+
+def warnings_of(text):
+    simulated_lines(system := alone(text))
+    return " ".join(system.take_warnings())
+
+
+@pytest.mark.parametrize("name", [*ADJUSTED[1:-1], "TCP_NODELAY"])
+def test_reading_a_value_that_linux_adjusts_causes_a_warning(name):
+    text = f"one = socket.socket(socket.AF_INET6); {setting(name, 100)}; one.getsockopt{option_named(name)}"
+
+    assert (name in warnings_of(text)) == (name in ADJUSTED)
+
+
+REBIND = """
+def listen(port):
+    one = socket.socket(); {before}; one.bind(("127.0.0.1", port)); {after}; one.listen(); return one
+listener = listen({port})
+for _ in range({clients}):
+    client = socket.create_connection(listener.getsockname()); listener.accept()[0].close()
+    client.recv(1); client.close()
+listener.close(); see(lambda: bool(listen({port})))
+"""
+
+
+@pytest.mark.parametrize("clients", [0, 1])
+@pytest.mark.parametrize("when", ["before", "after", "never"])
+def test_a_bind_that_time_wait_fails_causes_a_warning(when, clients):
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        port = free.getsockname()[1]
+    lines = {"before": "pass", "after": "pass", when: setting("SO_REUSEADDR")}
+
+    warnings = warnings_of(REBIND.format(**lines, port="int(sys.argv[1:] and sys.argv[1] or 7000)", clients=clients))
+
+    real = subprocess.check_output([sys.executable, "-S", "main.py", str(port)], text=True, timeout=60)
+    assert ("TIME_WAIT" in warnings) == ("OSError" in real) == (clients == 1 and when != "before")
+
+
+@pytest.mark.parametrize("reuses", [None, False])
+def test_time_wait_outlasts_the_process_of_an_asyncio_server(reuses):
+    serve = f"await asyncio.start_server(lambda *_: None, '127.0.0.1', 7000, reuse_address={reuses})"
+    text = f"async def main(): {serve}; await asyncio.open_connection('127.0.0.1', 7000); print('end', flush=True)"
+    system = alone(f"{text}; await asyncio.Event().wait()\nasyncio.run(main())")
+
+    with Run(system) as run:
+        run.finish("a", lambda lines: "end" in lines)
+        run.take("a", "restart")
+        run.finish("a", lambda lines: "end" in lines)
+
+    assert ("TIME_WAIT" in " ".join(system.take_warnings())) == (reuses is False)
+
+
+@pytest.mark.parametrize("call", ["send(bytes(60_000))", "send(bytes(200_000))", "sendall(bytes(200_000))"])
+def test_a_send_that_takes_less_than_on_loopback_causes_a_warning(call):
+    system = alone(f"one, other = pair(); one.settimeout(20); print(one.{call})")
+
+    is_equal = simulated_lines(system) == real_lines()
+
+    assert ("64 KiB" in " ".join(system.take_warnings())) == (not is_equal) == (call == "send(bytes(200_000))")
+
+
+@pytest.mark.parametrize("flushes", [False, True])
+def test_bytes_that_overtake_the_text_of_standard_output_cause_a_warning(flushes, monkeypatch):
+    monkeypatch.delenv("PYTHONUNBUFFERED", raising=False)
+    system = alone(f"print('text', flush={flushes}); sys.stdout.buffer.write(b'bytes\\n')")
+
+    is_equal = simulated_lines(system) == real_lines()
+
+    assert ("sys.stdout.buffer" not in " ".join(system.take_warnings())) == is_equal == flushes
+
+
 UNMODELLED = {
     **{name: f"one = socket.socket(); {setting(name)}" for name in OPTIONS["refused"].split()},
     "option (1, 999)": "socket.socket().getsockopt(S, 999)",
+    "to None": "socket.socket().setsockopt(S, socket.SO_REUSEADDR, None, 4)",
     "port twice": f"ends = socket.socket(), socket.socket()\nfor one in ends: {setting('SO_REUSEPORT')}; "
     "see(one.bind, ('127.0.0.1', 7000))",
     "time in SO_LINGER": "one, other = pair(); one.setsockopt(S, socket.SO_LINGER, struct.pack('ii', 1, 5))\n"

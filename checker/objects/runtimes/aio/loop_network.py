@@ -46,6 +46,9 @@ class LoopNetwork:
         if named.get("reuse_port"):
             self.sockets.may_share_ports = True
         server = self._new_server(protocol_factory, sock, (host, port))
+        if sock is None:
+            reuses_address = named.get("reuse_address") is not False or bool(named.get("reuse_port"))
+            self.sockets.note_bind(int(port or 0), reuses_address=reuses_address)
         server.extra = self._tls_info(named.get("ssl"))
         if named.get("start_serving", True):
             server.start()

@@ -47,6 +47,7 @@ _PLAIN_OPTIONS: Final = {  # any other one may ask for ancillary data
 }
 _KERNEL_TIMEOUTS: Final = {(socket.SOL_SOCKET, socket.SO_RCVTIMEO)}
 _NO_UNIX: Final = "calls a Unix socket or opens a raw one, which is not modelled: use TCP or UDP during the test"
+_SHORT_SEND_GAP: Final = "a send took only 64 KiB, as on a new link, but loopback takes more: SO_SNDBUF sets the size"
 _CLOSE_GAP: Final = "close() woke the thread that waited for the socket, which Linux does not do: call shutdown() first"
 
 
@@ -234,7 +235,7 @@ class BlockingSocket(StandIn, VirtualSocket):
             buffer = Port(self._sockets, host, port)
             self._become(buffer)
             port = buffer.address[1]
-        self.local = numeric_host(host), port
+        super().bind((numeric_host(host), port))
 
     def listen(self, _backlog: int = 0) -> None:
         """Accept connections from now on, however many."""
@@ -395,7 +396,7 @@ class BlockingSocket(StandIn, VirtualSocket):
     def sendall(self, data: Any, flags: int = 0) -> None:
         """Send all of *data*."""
         data = _as_bytes(data)
-        while data := data[self._send(data, flags, None) :]:
+        while data := data[self._send(data, flags, None, is_repeated=True) :]:
             pass
 
     def sendto(self, data: Any, *flags_and_address: Any) -> int:
@@ -416,7 +417,7 @@ class BlockingSocket(StandIn, VirtualSocket):
         self.sendall(data := file.read(-1 if count is None else count))
         return len(data)
 
-    def _send(self, data: bytes, flags: int, target: Any) -> int:
+    def _send(self, data: bytes, flags: int, target: Any, *, is_repeated: bool = False) -> int:
         io_point(BEFORE_IO)
         buffer: Buffer
         if self.endpoint and not (self.is_closed or self.endpoint.is_closing()):
@@ -432,7 +433,10 @@ class BlockingSocket(StandIn, VirtualSocket):
             buffer.send(data, target or self.remote)
             self._note_addresses()
         elif isinstance(buffer, TcpConnection) and self._sockets.has_flow_control:
-            data = data[: self._send_with_room(buffer, data, flags)]
+            size = self._send_with_room(buffer, data, flags)
+            if size == HIGH_WATER < len(data) and not is_repeated:
+                self._sockets.node._note_run_gap(_SHORT_SEND_GAP)
+            data = data[:size]
         elif isinstance(buffer, StreamBuffer):
             buffer.put(data)
             if len(data) > HIGH_WATER and isinstance(buffer, PairEnd):

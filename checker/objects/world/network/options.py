@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import errno
 import socket
+import struct
 import sys
 from collections.abc import Mapping
 from typing import Any, Final, TypeAlias
 
 from checker.objects.ground.redirects import RUNNING
+from checker.objects.world.disk import fail
 from checker.objects.world.guard import refuse
 
 Option: TypeAlias = tuple[int, int]  # its level and its number
@@ -18,6 +21,7 @@ SEND_BUFFER: Final = socket.SOL_SOCKET, socket.SO_SNDBUF
 RECEIVE_BUFFER: Final = socket.SOL_SOCKET, socket.SO_RCVBUF
 LINGER: Final = socket.SOL_SOCKET, socket.SO_LINGER
 REUSE_ADDRESS: Final = socket.SOL_SOCKET, socket.SO_REUSEADDR
+REUSE_PORT: Final = socket.SOL_SOCKET, socket.SO_REUSEPORT
 _LEAST_BYTES: Final = {SEND_BUFFER: 4608, RECEIVE_BUFFER: 2304}
 _LEVELS: Final = {"SO": socket.SOL_SOCKET, "TCP": socket.IPPROTO_TCP, "IP": 0, "IPV6": socket.IPPROTO_IPV6}
 
@@ -32,6 +36,19 @@ _DEFAULTS: Final = {
     **{"SO_SNDBUF": 16384, "SO_RCVBUF": RECEIVE_BYTES, "SO_LINGER": bytes(8), "TCP_QUICKACK": 1, "TCP_MAXSEG": 536},
     **{"TCP_KEEPIDLE": 7200, "TCP_KEEPINTVL": 75, "TCP_KEEPCNT": 9, "TCP_SYNCNT": 6, "TCP_LINGER2": 60, "IP_TTL": 64},
     **{"IP_MULTICAST_TTL": 1, "IP_MULTICAST_LOOP": 1, "IPV6_UNICAST_HOPS": 64},
+}
+_READ_ONLY: Final = ("SO_ERROR", "SO_TYPE", "SO_DOMAIN", "SO_PROTOCOL", "SO_ACCEPTCONN")
+_FLAGS: Final = (
+    *("SO_KEEPALIVE", "SO_REUSEADDR", "SO_REUSEPORT", "SO_BROADCAST", "SO_OOBINLINE"),
+    *("TCP_NODELAY", "TCP_CORK", "IP_MULTICAST_LOOP", "IPV6_V6ONLY"),
+)
+_ADJUSTED: Final = ("TCP_MAXSEG", "TCP_FASTOPEN", "IPV6_TCLASS")  # although they are in their range
+_RANGES: Final = {
+    **dict.fromkeys(("TCP_KEEPIDLE", "TCP_KEEPINTVL"), range(1, 1 << 15)),
+    **dict.fromkeys(("TCP_KEEPCNT", "TCP_SYNCNT"), range(1, 128)),
+    **dict.fromkeys(("IP_TTL", "IP_MULTICAST_TTL", "IPV6_TCLASS", "IPV6_UNICAST_HOPS"), range(-1, 256)),
+    "TCP_FASTOPEN": range(1 << 31),
+    "TCP_MAXSEG": range(88, 1 << 15),  # or 0
 }
 
 
@@ -56,6 +73,40 @@ def refuse_option(use: str) -> None:
     if "socket_options" in RUNNING.node.opt_ins:
         refuse(f"{use}, which is not modelled: leave that option out during the test")
     RUNNING.node._note_run_gap(f"a node {use}, which is not modelled, so that option had no effect")
+
+
+def packed(value: Any) -> bytes:
+    """Return the bytes that Python gives to the kernel for the *value* of an option. Raise TypeError as it does."""
+    is_number = hasattr(value, "__index__") and -(1 << 31) <= value < 1 << 31
+    return struct.pack("i", value) if is_number else bytes(memoryview(value))
+
+
+def checked_value(name: str, data: bytes, *, is_stream: bool) -> Any:
+    """Return what the kernel keeps if the option *name* is set to *data*. Raise OSError as Linux does."""
+    is_short = len(data) < (8 if name == "SO_LINGER" else name != "IP_TOS" if name.startswith("IP_") else 4)
+    if is_short or (is_stream and name in ("IP_MULTICAST_TTL", "IP_MULTICAST_IF")):
+        fail(errno.EINVAL)
+    if name in _READ_ONLY:
+        fail(errno.ENOPROTOOPT)
+    number = struct.unpack_from("i", data)[0] if len(data) >= 4 else as_number(data[:1])
+    is_zero_wrong = name == "IP_TTL" and not number
+    if is_zero_wrong or (name in _RANGES and number not in _RANGES[name] and (name, number) != ("TCP_MAXSEG", 0)):
+        fail(errno.EINVAL)
+    if name == "SO_PRIORITY" and number not in range(7):
+        RUNNING.node._note_run_gap(f"a node set SO_PRIORITY to {number}, which Linux allows only with privileges")
+    if name == "SO_LINGER":
+        return struct.pack("i", bool(number)) + data[4:8]
+    return int(bool(number)) if name in _FLAGS else number
+
+
+def note_reading(name: str, value: Any, *, is_new: bool) -> None:
+    """Warn if Linux could return another value for the option *name*. *value* is None unless the program has set it.
+
+    The kernel adjusts some values, and asyncio sets others on its sockets.
+    """
+    is_kept = name in _FLAGS or (name in _RANGES and name not in _ADJUSTED and value != -1)
+    if name not in MODELLED.split() and not (is_new if value is None else is_kept):
+        RUNNING.node._note_run_gap(f"a node read the socket option {name}, whose value may differ on Linux")
 
 
 def value_of(options: Mapping[Option, Any], option: Option) -> Any:

@@ -10,8 +10,21 @@ from collections.abc import Mapping
 from typing import Any, Final, NoReturn
 
 from checker.objects.ground.redirects import RUNNING
+from checker.objects.world.disk import fail
 from checker.objects.world.network.addresses import OWN_PORTS
-from checker.objects.world.network.options import LINGER, Option, as_number, known_name, value_of
+from checker.objects.world.network.options import (
+    LINGER,
+    REUSE_ADDRESS,
+    REUSE_PORT,
+    Option,
+    as_number,
+    checked_value,
+    known_name,
+    note_reading,
+    packed,
+    refuse_option,
+    value_of,
+)
 
 FILE_NUMBER: Final = 1_000_000  # no real file has it
 _RESETS: Final = struct.pack("ii", 1, 0)  # as SO_LINGER
@@ -86,6 +99,9 @@ class VirtualSocket:
     def bind(self, address: Any) -> None:
         """Set the local address. The port is taken when the event loop gets the socket."""
         self.local = address
+        if self.type == socket.SOCK_STREAM and not self.is_unix and (sockets := RUNNING.node.memory.sockets):
+            reuses_address = self.options.get(REUSE_ADDRESS) or self.options.get(REUSE_PORT)
+            sockets.note_bind(self.chosen_port, reuses_address=bool(reuses_address))
 
     def listen(self, _backlog: int = 0) -> None:
         """Only note the call: connections are accepted when the event loop gets the socket."""
@@ -109,11 +125,26 @@ class VirtualSocket:
     def setsockopt(self, level: int, option: int, value: Any, _length: int = 0) -> None:
         """Set an option: see `options.py`."""
         name, sockets = known_name((level, option)), RUNNING.node.memory.sockets
-        if name == "SO_KEEPALIVE" and as_number(value) and sockets:
+        if name and value is None:
+            refuse_option(f"sets {name} to None")
+            return
+        if name:
+            data = packed(value)
+            self._require_level(level, errno.ENOPROTOOPT)
+            value = checked_value(name, data, is_stream=self.type == socket.SOCK_STREAM)
+        if name == "SO_KEEPALIVE" and value and sockets:
             sockets.keep_alive()
         if sockets and (name == "SO_REUSEPORT" or (name == "SO_REUSEADDR" and self.type == socket.SOCK_DGRAM)):
             sockets.may_share_ports = True
         self.add_options({(int(level), int(option)): int(value) if isinstance(value, int) else value})
+
+    def _require_level(self, level: int, error: int) -> None:
+        """Raise OSError if this kind of socket has no options of *level*. That of a transport hides its family."""
+        lacks_ipv6 = level == socket.IPPROTO_IPV6 and self.family == socket.AF_INET and self.local is None
+        if self.is_unix and level != socket.SOL_SOCKET:
+            fail(errno.EOPNOTSUPP)
+        if lacks_ipv6 or (level == socket.IPPROTO_TCP and self.type == socket.SOCK_DGRAM):
+            fail(error)
 
     def add_options(self, options: Mapping[Option, Any]) -> None:
         """Store *options*, and let them take effect."""
@@ -123,11 +154,14 @@ class VirtualSocket:
 
     def getsockopt(self, level: int, option: int, length: int = 0) -> Any:
         """Return an option as a number, or as up to *length* bytes."""
+        if name := known_name((level, option)):
+            self._require_level(level, errno.EOPNOTSUPP)
+            note_reading(name, self.options.get((level, option)), is_new=self.local is None)
         own = {
             **{"SO_TYPE": self.type, "SO_DOMAIN": self.family, "SO_ACCEPTCONN": self.is_listening},
             "SO_PROTOCOL": socket.IPPROTO_UDP if self.type == socket.SOCK_DGRAM else socket.IPPROTO_TCP,
             "SO_SNDBUF": getattr(self.kernel_side, "send_size", None),
-        }.get(known_name((level, option)))
+        }.get(name)
         value = value_of(self.options, (level, option)) if own is None else int(own)
         if not length:
             return as_number(value)
