@@ -37,6 +37,7 @@ from checker.objects.world.clocks import SERIAL_GAP
 from checker.objects.world.node import Node, RunGap
 
 MAX_TIMERS_OF_MAKE: Final = 1_000  # no event can come before the object exists, so only time can end a wait of `make`
+_OVERSLEEP_S: Final = 0.1  # of the later ones, so that a `make` which polls fast outlasts a stale lock file
 MAX_OVERTAKERS: Final = 2  # events without a budget while threads are held: a queue could grow for ever meanwhile
 _SWITCH_GAPS: Final = {
     "lines": "threads were switched at locks, blocking calls and before each line of your code, but not within a line",
@@ -124,7 +125,7 @@ class ThreadRuntime:
         step.may_hold = scheduler.node.interleave != "none"  # to learn whether there are points
         maker = step.maker = self._add_handler(scheduler, partial(loop.make_object, scheduler, make, needs_loop))
         scheduler.switch_to(maker)
-        for _ in range(MAX_TIMERS_OF_MAKE):
+        for fired in range(2 * MAX_TIMERS_OF_MAKE):
             scheduler.run()
             held = [thread for thread in scheduler.threads if thread.is_held]
             if step.awaits_program and all(thread.polls > MOST_POLLS for thread in held):  # those never wait
@@ -138,6 +139,8 @@ class ThreadRuntime:
                 scheduler.switch_to(min(held, key=lambda thread: step.awaits_program and thread.polls > MOST_POLLS))
             else:
                 scheduler.fire(scheduler.timers()[0])
+                if fired >= MAX_TIMERS_OF_MAKE and maker.is_due:
+                    scheduler.node.advance(_OVERSLEEP_S)
         step.maker = None
         if not maker.stack.dead:
             raise_for_deadlock(scheduler)

@@ -204,6 +204,19 @@ def test_a_make_that_waits_for_a_later_event_says_so():
         ObjectSystem(["it"], lambda _name, _node: start(int) or queue.Queue().get()).initial("it")
 
 
+def test_a_make_that_polls_every_millisecond_outlasts_a_stale_lock():
+    def make(_name, _node):
+        start(int)
+        begin_s = time.time()
+        while time.time() < begin_s + 20:
+            time.sleep(0.001)
+        return [time.time() - begin_s]
+
+    system = ObjectSystem(["it"], make)
+
+    assert 20 <= system.read(system.initial("it"), list)[0] < 21
+
+
 def never_gives_up(_log):
     while True:
         try:
