@@ -25,6 +25,10 @@ from checker.objects.world.node import Node
 from checker.objects.world.refusals import REPLACE, refusal
 
 SIGTERM_GAP: Final = untried('a handler of SIGTERM never ran: `graceful_stops` of edition="0.8" runs it', Remedy.CODE)
+BESIDE_HANDLER_GAP: Final = (
+    "the handler of SIGTERM ran beside another handler, and not inside it as on Linux, so it neither shared that one's "
+    "locks nor unwound it at an exit: node.run_program does both"
+)
 _SIGNALS: Final = sys.modules["_signal"]
 
 
@@ -105,3 +109,11 @@ def handle_sigterm(node: Node) -> None:
         call_handler(node)
     except KeyboardInterrupt:
         raise SystemExit from None
+
+
+def note_overlap(node: Node) -> None:
+    """Warn if the running code, which has met another unfinished handler, is that of `handle_sigterm`."""
+    if node.memory.process is None and any(
+        one.f_code is handle_sigterm.__code__ for one in frames_from(sys._getframe())
+    ):
+        node._note_run_gap(BESIDE_HANDLER_GAP)

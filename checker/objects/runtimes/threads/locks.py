@@ -27,6 +27,7 @@ from checker.objects.runtimes.threads.stacks import arguments_of, passes_on
 from checker.objects.runtimes.threads.thread import never
 from checker.objects.runtimes.threads.usage import releases_its_locks
 from checker.objects.world.guard import refuse
+from checker.objects.world.signals import note_overlap
 
 OWN_MODULES: Final = {__name__, loans.__name__}  # between a lock and its caller; `primitives` adds itself
 REAL_THREAD: Final = "{} a real thread, which was started before the search: start it in make="
@@ -57,6 +58,8 @@ def _take(scheduler: Scheduler, lock: Any, blocking: bool, timeout: float, *, is
     if claim is not None and claim.owner == number and type(lock) is not LOCK:
         claims[lock] = Claim(number, claim.depth + 1, True, claim.is_inner)
         return True
+    if claim and scheduler.node.memory.is_stopping and (owner := scheduler.owner_of(lock)) and owner.thread is None:
+        note_overlap(scheduler.node)
     scheduler.poll()
     is_service, is_inner = caller()
     if not blocking or timeout == 0:

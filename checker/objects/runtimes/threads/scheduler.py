@@ -36,6 +36,7 @@ from checker.objects.world.clocks import SERIAL_GAP
 from checker.objects.world.guard import GUARD, refuse
 from checker.objects.world.lifecycle import is_clean_exit, run_exit_hooks, survives
 from checker.objects.world.node import Node
+from checker.objects.world.signals import BESIDE_HANDLER_GAP
 
 DOZE_S: Final = 0.01  # so that a loop which polls the clock sees it move
 MAX_ROUNDS: Final = 1_000  # of one step; threads that keep waking each other are left for `loop_turn` then
@@ -464,6 +465,8 @@ class Scheduler:
             return True
         if memory.process is None and is_clean_exit(self.node, end):
             memory.has_main_exited = True
+            if memory.is_stopping and any(one.stack and one is not self.current for one in self._handlers()):
+                self.node._note_run_gap(BESIDE_HANDLER_GAP)
             if not self.has_only_daemons():
                 self.block(self.has_only_daemons, None)
             run_exit_hooks(self.node)  # here, where they can wait for threads
