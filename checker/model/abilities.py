@@ -94,6 +94,8 @@ class Abilities(OptionalMembers):
     """Return the timers that a node in this state waits for."""
     _clock_s: Callable[[Any], float] | None = None
     """Return the time of a node in this state. A system with `_pending_timers` has it."""
+    _has_seen_time: Callable[[], bool] = bool
+    """Check whether a step has read a clock. The code of a library is no part of `_named_environment`."""
     _named_environment: Callable[[], Collection[str]] = tuple
     """Return the parts of the environment, such as the time, that the code may read."""
     deadlines: Mapping[str, float] | None = None

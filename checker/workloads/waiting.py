@@ -23,7 +23,9 @@ from itertools import islice, takewhile
 from random import Random
 from typing import Final
 
+from checker.model.abilities import abilities_of
 from checker.model.editions import edition_of
+from checker.model.environment import elapse_kind
 from checker.objects.world.network.calls import FAIL_CALL
 from checker.runs.clock import PERIOD_MS, Condition, NodeTimers, VirtualClock
 from checker.runs.run import MOST_MESSAGES, Run
@@ -151,6 +153,7 @@ class ServiceWaits:
         self._settled_steps, self.jumped_ms, self.has_skipped_timers = -1, 0, False
         self.deadline_ms = math.inf
         self.late_results: set[int] = set()
+        self._has_seen_time = abilities_of(service)._has_seen_time
 
     def settle(self, _until: Condition = bool) -> None:
         """Deliver the oldest message, or else do background work, until nothing is left."""
@@ -205,6 +208,7 @@ class ServiceWaits:
     def _rounds_of_a_day(self) -> Iterator[None]:
         count, begin_ms = self._service.recovery_rounds, self.clock.now_ms
         yield from self._with_backlog(count)
+        self.clock.is_polled |= self._has_seen_time()
         has_jumped, waited_ms = self.clock.is_polled, self.clock.now_ms - begin_ms
         if self.clock.is_polled:
             yield from self._after_jumps(growing_jumps_ms(count // 4))
@@ -263,9 +267,13 @@ class ServiceWaits:
         yield from self._with_backlog(count)
 
     def _after_jumps(self, jumps_ms: Iterable[int]) -> Iterator[None]:
-        clock = self.clock
+        clock, run = self.clock, self._run
         for jump_ms in jumps_ms:
             clock.jump(jump_ms)
+            if self._has_seen_time():  # A library can read the clock of a node that has no timer.
+                reached = run.rules.affected_nodes(kind := elapse_kind(jump_ms), run.states)
+                for node in sorted({*run.rules.nodes}.difference(reached)):
+                    run.fire(node, kind)
             clock.tick_ms, self.jumped_ms = jump_ms, self.jumped_ms + jump_ms
             self.has_skipped_timers |= clock.is_polled and (clock.has_ticks or 0 in clock.timers.remaining_ms())
             yield

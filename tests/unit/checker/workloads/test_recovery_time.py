@@ -1,6 +1,8 @@
 """Time in a service: conditions stay true, ticks have a period, and polled clocks advance in every strategy."""
 
 import asyncio
+import importlib
+import sys
 import time
 
 import pytest
@@ -344,3 +346,32 @@ def test_with_an_edition_each_strategy_advances_a_polled_clock(edition, verdict,
     service = Service(system, UniqueIds(), start=ReusesIdsLater.start, nodes=["a"], faults_at=[], edition=edition)
 
     assert check(service, strategy=Unbounded(runs=20, workers=1, recovery=False)).verdict == verdict
+
+
+LEASES = """
+import threading, time
+
+class Lease:
+    def __init__(self, polls):
+        self.end_s = time.time() + 20
+        if polls:
+            threading.Thread(target=self.poll).start()
+
+    def poll(self):
+        while not self.is_over():
+            time.sleep(0.001)
+
+    def is_over(self):
+        return time.time() > self.end_s
+"""
+
+
+@pytest.mark.parametrize("polls", [False, True])
+def test_a_wait_outlasts_a_deadline_that_only_a_library_reads(polls, tmp_path, monkeypatch):
+    (tmp_path / "site-packages").mkdir()
+    (tmp_path / "site-packages" / "leases.py").write_text(LEASES)
+    monkeypatch.syspath_prepend(tmp_path / "site-packages")
+    monkeypatch.setitem(sys.modules, "leases", leases := importlib.import_module("leases"))
+    system = ObjectSystem(["a"], lambda *_: leases.Lease(polls), interleave="none")
+
+    assert recovers(Service(system, recovered=lambda nodes: nodes["a"].is_over(), edition="0.8"))

@@ -7,6 +7,7 @@ import logging.handlers
 import signal
 import sys
 import threading
+import time
 from pathlib import Path
 
 import aiohttp.web  # noqa: F401  # If a program is the first to import it, later searches misread asyncio streams.
@@ -15,7 +16,7 @@ import pytest
 from checker import Bounds, Local, ObjectSystem, Unbounded, UsageError, check
 from checker.model.late_threads import GRANTS_VARIABLE
 from checker.objects.steps.grace_periods import GRACE_GAP
-from checker.objects.world.signals import SIGTERM_GAP
+from checker.objects.world.signals import BESIDE_HANDLER_GAP, SIGTERM_GAP
 from checker.runs.run import Run
 from checker.views.text import render_text
 from checker.workloads import Service
@@ -158,6 +159,51 @@ def test_a_recovery_check_kills_a_process_that_does_not_exit():
 
     assert check(service, strategy=Unbounded(runs=30)).verdict == "pass"
     assert check(service, strategy=Unbounded(runs=30), bounds=Bounds({"restarts": 0})).verdict != "fail"
+
+
+class Slow:
+    def __init__(self, *_):
+        signal.signal(signal.SIGTERM, lambda *_: self.stop())
+
+    def stop(self):
+        time.sleep(5)
+        sys.exit()
+
+
+def test_a_recovery_check_that_may_not_kill_waits_for_the_exit():
+    header = f"scenario: stop\nformat: 3\nsystem: {__name__}:slow\nbounds: restarts=0\n"
+    Path("a.scenario").write_text(f"{header}sigterm a\nrecovers\n")
+
+    result = run_file(Path("a.scenario"))
+
+    assert (result.errors, result.exit_code) == ((), 0)
+
+
+slow = Service(ObjectSystem(["a"], Slow, interleave="lines", edition="0.8"), recovered=lambda _nodes: True)
+
+
+class Waiter:
+    def __init__(self, on_sigterm):
+        self.lock, self.other = threading.RLock(), threading.RLock()
+        signal.signal(signal.SIGTERM, lambda *_: on_sigterm(self))
+
+    def wait(self):
+        with self.lock:
+            threading.Event().wait()
+
+
+@pytest.mark.parametrize(
+    ("on_sigterm", "differs"),
+    [(lambda one: one.lock.acquire(), True), (lambda _: sys.exit(), True), (lambda one: one.other.acquire(), False)],
+)
+@pytest.mark.parametrize("earlier", [["wait"], []], ids=str)
+def test_a_handler_that_would_run_inside_a_waiting_one_causes_a_warning(on_sigterm, differs, earlier):
+    events = {"wait": Waiter.wait}
+    system = ObjectSystem(["a"], lambda *_: Waiter(on_sigterm), events=events, edition="0.8", interleave="locks")
+
+    system.state_after("a", map(Local, [*earlier, "sigterm"]))
+
+    assert (BESIDE_HANDLER_GAP in (system.not_explored() or "")) == bool(differs and earlier)
 
 
 @pytest.mark.parametrize("named", [{}, {"edition": "0.7"}, {"opt_out": ["graceful_stops"]}])
