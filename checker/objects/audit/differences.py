@@ -61,12 +61,11 @@ def _outer_cause(runner: ObjectRunner, history: History, event: NodeEvent) -> st
     """Return what outside of a node may have made a step differ, and the way out.
 
     Raise CannotCheckError if steps have changed a library's global variables, because then the code may be correct.
-    The search of a program then begins again, with that library under control.
+    The search then begins again, with that library under control: a real process has its own copy of every library.
     """
     escaped = [name for name in runner.control.survey.changed() if top_level(name) != UNCOMPARED_PACKAGE]
-    if escaped and runner.driver.new_process is not None:  # A real process has its own copy of every library.
-        REQUESTS.update({f"{runner.driver.program.key}:{top_level(name)}" for name in escaped}.difference(grants()))
     if escaped:
+        REQUESTS.update({f"{runner.driver.program.key}:{top_level(name)}" for name in escaped}.difference(grants()))
         raise CannotCheckError(
             f"raftframe cannot repeat {text_of_event(event)} at {history.actor}, probably because "
             f"state has escaped to {', '.join(escaped[:MAX_SHOWN])}: {runner.control.survey.advice(escaped[0])}"

@@ -164,6 +164,7 @@ def payments(tmp_path, monkeypatch):
         "import itertools\nPAID, NUMBERS = set(), itertools.count()\n"
     )
     monkeypatch.syspath_prepend(tmp_path / "site-packages")
+    monkeypatch.setenv(GRANTS_VARIABLE, "")
     yield importlib.import_module("payments")
     del sys.modules["payments"]
 
@@ -187,24 +188,32 @@ def check_shop(payments, **named):
 
 @needs_fork
 def test_a_fresh_process_finds_state_in_a_library(payments, fresh_process):
+    assert check_shop(payments).verdict == "fail"
+    assert [grant.partition(":")[2] for grant in grants()] == ["payments"]
+
+
+@needs_fork
+def test_a_search_that_cannot_begin_again_names_the_argument(payments, fresh_process, monkeypatch):
+    monkeypatch.setattr("checker.objects.audit.differences.REQUESTS", set())
+
     with pytest.raises(UsageError, match=re.escape("state has escaped to payments.PAID: write control=['payments']")):
         check_shop(payments)
 
 
-def test_a_library_counter_in_a_replayed_node_is_refused_until_it_is_in_control(payments):
+def test_a_library_counter_in_a_replayed_node_comes_under_control_with_a_warning(payments):
     def make(*_):
         return types.SimpleNamespace(number=next(payments.NUMBERS), rows=(row for row in range(9)))
 
     events = {"add": lambda shop: next(shop.rows)}
 
-    with pytest.raises(UsageError, match=re.escape("payments.NUMBERS: write control=['payments']")):
-        check(ObjectSystem(["a"], make, events=events), bounds=TWICE)
-    assert check(ObjectSystem(["a"], make, events=events, control=["payments"]), bounds=TWICE).verdict == "pass"
+    reports = [check(ObjectSystem(["a"], make, events=events, control=one), bounds=TWICE) for one in ((), ["payments"])]
+
+    found = [(report.verdict, "control=['payments']" in (report.not_explored or "")) for report in reports]
+    assert found == [("pass", True), ("pass", False)]
 
 
 def test_each_program_gets_its_own_copy_of_a_library_whose_state_has_escaped(payments, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setenv(GRANTS_VARIABLE, "")
     write(f"import payments\ndef add():\n    global last; last = next(payments.NUMBERS){WAIT}")
     system = programs(names="a", events={"add": lambda s: s.add()})
 
