@@ -105,3 +105,22 @@ def test_a_loop_forgets_a_task_whose_creation_is_interrupted():
 
 def test_a_task_without_a_coroutine_has_no_frames():
     assert output_of(EMPTY) == "[]"
+
+
+CLEARED = """
+import asyncio, contextlib, ctypes, os
+from checker.objects.memory.awaitables import frames_of_task
+from checker.objects.memory.snapshots import Snapshotter
+cleared = asyncio.new_event_loop().create_task(asyncio.sleep(1))
+slot = ctypes.PYFUNCTYPE(ctypes.c_void_p, ctypes.py_object, ctypes.c_int)(("PyType_GetSlot", ctypes.pythonapi))
+ctypes.PYFUNCTYPE(ctypes.c_int, ctypes.py_object)(slot(asyncio.Task, 51))(cleared)  # tp_clear, as the collector does
+for task in cleared, asyncio.Task.__new__(asyncio.Task):
+    with contextlib.suppress(RuntimeError):  # "Future object is not initialized"
+        Snapshotter().take([task])
+    print(list(frames_of_task(task)), end="", flush=True)
+os._exit(0)  # Python's own finalizer does not expect a task that was cleared while it was reachable.
+"""
+
+
+def test_a_snapshot_of_a_cleared_or_empty_task_does_not_kill_the_process():
+    assert output_of(CLEARED) == "[][]"
