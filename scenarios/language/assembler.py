@@ -23,7 +23,7 @@ from attrs import evolve, field, frozen
 
 from checker.model.editions import event_hint
 from checker.model.environment import is_environment
-from checker.model.write_faults import armed_by
+from checker.model.write_faults import REPEAT_START, armed_by
 from scenarios.language import tree
 from scenarios.language.bounds import MOST_LEVELS, Diagnostics, stop
 from scenarios.language.diagnostics import Via, suggest
@@ -148,7 +148,7 @@ class Assembler:
         if event is not None:
             self._refuse_block(event[0], block, scope)
             statement = _event(reader, start, *event)
-        elif word not in known or word == "try":
+        elif word not in known or word == "try" or reader.line.text.startswith(REPEAT_START.name, start):
             self._unknown_verb(reader, word, start, scope)
             return None
         else:
@@ -184,7 +184,9 @@ class Assembler:
             if found is None:
                 continue
             has_servers = words.is_open or _has_only_servers(text, found.end(), words, word not in ORIGINAL_VERBS)
-            if (verb is None and not words.is_open) or (has_servers and reader.fits("actors", found.end())):
+            if ((verb is None or kind == REPEAT_START.name) and not words.is_open) or (
+                has_servers and reader.fits("actors", found.end())
+            ):
                 return kind, found.end()
         return None
 
@@ -299,7 +301,9 @@ class Assembler:
 
     def _unknown_verb(self, reader: LineReader, word: str, start: int, scope: Scope) -> None:
         span = reader.line.span(start, start + len(word))
-        if word == "try":
+        if reader.line.text.startswith(REPEAT_START.name, start):
+            reader.error(f"the system has no event `{REPEAT_START.name}`", span, event_hint(REPEAT_START.name))
+        elif word == "try":
             reader.error("`try` needs a statement", span, "write: try deliver any")
         elif word in self._vocabulary.verbs and scope.options:
             reader.error(f"`{word}` is not a search option", span, "indent it like `explore` or `reach`")

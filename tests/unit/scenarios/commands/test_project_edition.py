@@ -310,6 +310,7 @@ def test_the_edition_reaches_an_installed_system_and_its_workers(tmp_path, named
     [
         ("sigterm a", "graceful_stops"),
         ("try wipe disk a", "media_faults"),
+        ("repeat first start at a", "faults_in_starts"),
         ('event "tear writes" a', "torn_writes"),
         ("explore\n  vary preempt", "preemptions"),
     ],
