@@ -5,6 +5,7 @@ from __future__ import annotations
 import warnings
 from collections import Counter
 from collections.abc import Iterable, Mapping
+from functools import partial
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Final
 
@@ -186,7 +187,13 @@ def search_near(
     steps = schedule.saved_steps()
     space = StateSpace(system=system, network=network, start=run.states[0])
     search = NearbySearch(space=space, properties=checked, steps=steps, matcher=StepMatcher(system), bounds=bounds)
-    found = search.find_violation(names, reason, signature, has_diverged=bool(divergence))
+    found = search.effort.limited(
+        partial(search.find_violation, names, reason, signature, has_diverged=bool(divergence))
+    )
+    if found is None:
+        if violates is None:  # the caller then shows a note only after an impossible step
+            warnings.warn(str(search.effort), stacklevel=4)
+        return run, f"{divergence or 'the violation no longer follows the last step'}; {search.effort}"
     if found.actions is None:
         return run, f"{divergence}; {found}" if divergence else found.other and str(found)
     again = replay_in_space(found.space, checked.only(names), found.actions, signature=signature)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from contextvars import ContextVar
 from enum import Enum
 from typing import Final
 
@@ -76,6 +77,8 @@ LOOP_PAUSES: Final = Preemption()
 """The same for the outcomes in which an event loop pauses, or reads its data later."""
 LATER_CALLS: Final = Preemption()
 """The same for the outcomes of `fail_call` after the first, if the node sends nothing in that one."""
+NAMED_CALL: Final = ContextVar("NAMED_CALL", default="")
+"""If this names a pending call, `fail_call` has only the first outcome that fails it."""
 CRASH_RULES: Final = Preemption()
 """While this is off, a `departure` may leave out the `rules_about_crashes`, which restart the node."""
 MERGING: Final = Preemption()

@@ -13,11 +13,12 @@ the cause of a divergence can lie before the line that shows it. The search has 
 No run has more crashes, disk faults or duplicates than the counterexample, because a system may tolerate only so many.
 Only a repeated retry may lose more messages or connections. All runs stay within the bounds of the search that found
 the counterexample, and only a failure with its signature counts. The search is seeded and counts steps, so its result
-is the same on every machine.
+is the same on every machine, unless a slow system uses up `MOST_CPU_S`.
 """
 
 from __future__ import annotations
 
+import math
 import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -25,16 +26,18 @@ from contextlib import suppress
 from functools import partial
 from itertools import chain, islice, repeat
 from random import Random
-from typing import Final, NamedTuple, TypeAlias, cast
+from typing import Final, NamedTuple, TypeAlias, TypeVar, cast
 
-from attrs import evolve, field, frozen
+from attrs import define, evolve, field, frozen
 
 from checker.deprecated.traces import exception_type
+from checker.engine.search_clock import REAL_CLOCK, SearchClock
 from checker.model.abilities import abilities_of
 from checker.model.describing.debugging import DEBUGGING
 from checker.model.describing.tracebacks import failure_kind
 from checker.model.environment import is_environment
 from checker.model.forward import FORWARD
+from checker.model.live import TimeIsUp
 from checker.model.preemption import HELD, holds_thread
 from checker.model.scripted_events import replayable_kinds, scripted_kinds
 from checker.model.state_space import DISCONNECTS, DROPS, DUPLICATES, Action, StateSpace
@@ -42,16 +45,19 @@ from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCH
 from checker.model.system import Bounds, Event, Local, kinds_by_name
 from checker.model.system_info import crash_effects_of
 from checker.model.write_faults import DAMAGE_BUDGETS
+from checker.objects.ground.redirects import original
 from checker.objects.runtimes.base import LOOP_TURN, TIMER
 from checker.runs.moves import LOCAL, Move
 from checker.runs.nodes import SavedNodes
 from checker.runs.replaying import raising_choice, similar_choices, similar_packets, split_choice
 from checker.runs.run import Found, MoveCounts, Packet, Run, RunEnds
 from checker.simulation import NO_BOUND
+from checker.simulation.alarm import Alarm
 from checker.simulation.guide import Guide, guide_of
 from checker.simulation.strategy import RandomStrategy
 from checker.simulation.variants import Mode, SimulationConfig, Variant, Variation
 from checker.traces.counts import CountVariants
+from checker.traces.fitting import counted
 from checker.traces.matching import (
     DELIVER,
     DISCONNECT,
@@ -66,6 +72,7 @@ from checker.traces.matching import (
 from checker.traces.replay import Properties
 from checker.traces.signature import is_other_bug
 
+MOST_CPU_S: Final = 20  # of one search; the budgets of steps do not bound the time of a step
 GUIDED_STEPS, RANDOM_STEPS = 3_000, 1_000
 UNCHANGED_STEPS: Final = 300  # if every line still applies; the violation may only come a few steps later
 SIMULATED_PHASES: Final = (4, 8, 16)  # one for each run
@@ -94,6 +101,7 @@ _NODE_FAULTS: Final = DAMAGE_BUDGETS.union(
     )
 )
 
+T = TypeVar("T")
 _Strategy: TypeAlias = Callable[[Run], object]  # it chooses the moves of one run
 
 
@@ -110,6 +118,36 @@ _WAIT_PLANS: Final = [
     for kinds in ((TIMER,), (TIMER, LOOP_TURN))
     for most, is_eager in ((1, True), (64, False), (4, True), (32, True))
 ]
+
+
+@define
+class NearbyEffort:
+    """The steps and the finished `runs` of one search. `cut_by` names the limit that has ended it early."""
+
+    counts: MoveCounts = field(factory=MoveCounts)
+    runs: int = 0
+    cut_by: str | None = None
+    _alarm: Alarm = field(init=False)
+
+    def limited(self, search: Callable[[], T]) -> T | None:
+        """Return the result of *search*, or None if a limit ends it. That may happen in the middle of a step."""
+        cpu_s = self.counts.wall = original(REAL_CLOCK.cpu)
+        self.counts.end_s = cpu_s() + MOST_CPU_S
+        self._alarm = Alarm(SearchClock.of(cpu_s), self.counts.end_s)
+        with suppress(TimeIsUp), self._alarm:
+            return search()
+        self.cut_by = self.cut_by or "time"
+        return None
+
+    def set_alarm(self, *, is_on: bool) -> None:
+        """Turn the alarm on or off. It must not ring while a failure is confirmed, or the test would pass."""
+        self._alarm.end_s = self.counts.end_s if is_on else math.inf
+
+    def __str__(self) -> str:
+        return (
+            f"the search near the saved run was cut by its limit of {self.cut_by}, after {self.counts.moves:,} steps "
+            f"and {counted(self.runs, 'finished run')}; `raftframe check` searches further"
+        )
 
 
 @frozen
@@ -144,6 +182,7 @@ class NearbySearch:
     matcher: StepMatcher
     bounds: SavedBounds = field(factory=dict)
     only_waits_longer: bool = False
+    effort: NearbyEffort = field(factory=NearbyEffort)
     actors: SavedNodes = field(init=False)
     fixed_events: frozenset[str] = field(init=False)
 
@@ -167,7 +206,7 @@ class NearbySearch:
 
         An exception must have the type in the saved *reason*.
         """
-        muted, counts, other = self._checked() - {*names}, MoveCounts(), ""
+        muted, other = self._checked() - {*names}, ""
         excused = set[tuple[str, str]]()  # Later runs continue past these failures, which could hide the saved one.
 
         def follow(run: Run) -> None:
@@ -203,6 +242,7 @@ class NearbySearch:
                     )
                 excused.add((found.name, kind := failure_kind(found.reason)))
                 other = f", only {found.name} [{kind}]; if that is the same bug, put it into the file's signature"
+            self.effort.runs += 1
             return False
 
         has_runtime = LOOP_TURN in kinds_by_name(self.space.system)
@@ -217,22 +257,22 @@ class NearbySearch:
         ]
         for strategies, space, budget in stages[:2] if self.bounds == "saved" else stages:
             attempts = (partial(violates, choose) for choose in strategies)
-            if (actions := self._sample(space, attempts, budget, muted, counts, cost)) is not None:
+            if (actions := self._sample(space, attempts, budget, muted, cost)) is not None:
                 break
-        return NearbyResult(actions, counts.moves, space, other)
+        return NearbyResult(actions, self.effort.counts.moves, space, other)
 
     def find_whole_run(self) -> NearbyResult:
         """Search for a run in which every saved step applies, for a check that only the caller can make.
 
         Such a check may rely on a partition, so the run uses only the links of the saved steps.
         """
-        space, counts = self._bounded(1, has_saved_links=True), MoveCounts()
+        space = self._bounded(1, has_saved_links=True)
 
         def applies(run: Run) -> bool:
             return _Follower(run, self.steps, self).follow()
 
-        actions = self._sample(space, repeat(applies), GUIDED_STEPS, self._checked(), counts)
-        return NearbyResult(actions, counts.moves, space)
+        actions = self._sample(space, repeat(applies), GUIDED_STEPS, self._checked())
+        return NearbyResult(actions, self.effort.counts.moves, space)
 
     def closest_runs(self, count: int) -> Iterator[tuple[Run, bool]]:
         """Yield up to *count* runs for the caller to continue, each with whether all saved steps have applied.
@@ -260,9 +300,11 @@ class NearbySearch:
             _Follower(run, steps, self).follow_strictly(is_patient=True)
             return True
 
-        space, counts = self._bounded(NO_BOUND, losses=NO_BOUND), MoveCounts()
+        space = self._bounded(NO_BOUND, losses=NO_BOUND)
         attempts = [partial(follow, steps) for steps in self._likeliest_variants()[number : number + 1]]
-        return NearbyResult(self._sample(space, attempts, COUNT_STEPS, self._checked(), counts), counts.moves, space)
+        return NearbyResult(
+            self._sample(space, attempts, COUNT_STEPS, self._checked()), self.effort.counts.moves, space
+        )
 
     def _likeliest_variants(self) -> list[list[SavedStep]]:
         counts = self._count_variants()
@@ -359,7 +401,6 @@ class NearbySearch:
         attempts: Iterable[Callable[[Run], bool]],
         budget: int,
         muted: set[str],
-        counts: MoveCounts,
         new_step_cost: int = 0,
     ) -> tuple[Action, ...] | None:
         """Return the actions of the first run for which its attempt returns True, within a *budget* of steps.
@@ -378,7 +419,7 @@ class NearbySearch:
         for is_found in attempts:
             if is_spent():
                 break
-            run = variant.new_run(Mode.STEPPED, 0, random, muted, counts)
+            run = variant.new_run(Mode.STEPPED, 0, random, muted, self.effort.counts)
             run.on_step = end_if_spent
             with suppress(RunEnds), DEBUGGING.quietly(), FORWARD:
                 run.begin()

@@ -44,7 +44,7 @@ def check_recovery(run: AnyRun, statement: raft.Recovers) -> None:
 def _failure_of(run: AnyRun, statement: raft.Recovers, plan: Plan, check: RecoveryCheck) -> Counterexample | None:
     try:
         with as_action_error():
-            recheck = Recheck(check, _config(plan))
+            recheck = Recheck(check, _config(plan), run.on_failure)
             found = recheck.counterexample()
     except Inconclusive:
         cause = "a membership change may need a faulty server, or " if check.keeps_faults else ""

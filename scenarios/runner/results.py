@@ -132,6 +132,7 @@ class InstanceResult:
     ignored: tuple[str, ...] = ()
     injected: bool = False
     has_diverged: bool = False  # a line of a saved counterexample could not be followed
+    nearby: _Json | None = None  # how far the search near a saved counterexample has come
     explorations: tuple[Exploration, ...] = ()
     measured: frozenset[str] = frozenset()  # the names of the times that a deadline can limit
     shown: tuple[str, ...] = ()
@@ -263,6 +264,7 @@ class InstanceResult:
             "steps": self.steps,
             "ignored": list(self.ignored),
             "diverged": self.has_diverged,
+            "nearby": self.nearby,
             "injected": self.injected,
             "explorations": [exploration.as_json() for exploration in self.explorations],
             "shown": list(self.shown),

@@ -120,6 +120,7 @@ class ScenarioRun(Generic[ClusterT]):
     tries: dict[Span, tuple[tree.Statement, str | None]] = field(factory=dict)  # each `try`, and why it never applied
     has_stopped: bool = False  # before its last statement
     divergence: tuple[tree.Statement, str] | None = None  # the first saved step that has not applied, and why
+    on_failure: Callable[[], object] = tuple  # it is called as soon as a check sees one, before that is confirmed
     has_checked_temporal: bool = False  # the properties of the header `eventually:`
     loop: EndlessLoop | None = None  # if the run has come to one
     sweep_points: SweepPoints | None = None  # None if nobody repeats the run for the other points
@@ -299,6 +300,7 @@ class ScenarioRun(Generic[ClusterT]):
             return
         if self.cluster.ignored.get(check) == 0 and not isinstance(statement, tree.Explore | tree.Reach):
             return  # `--ignore` also covers a line that only checks this property; a search leaves it out by itself
+        self.on_failure()
         broken = self.cluster.step_count if step is None else step
         details = (*self._sweep_notes(), *details_of(label), *extra)
         diagnostic = self.reporter.failed(

@@ -37,10 +37,13 @@ class _Count(IntEnum):
 
 @frozen
 class Chosen:
-    """An event, and the numbers of the options that the node takes in it. In further choices it takes the first one."""
+    """An event, and the numbers of the options that the node takes in it. In further choices it takes the first one.
+
+    A text selects the option of that name, or the first one if there is none.
+    """
 
     event: Event
-    options: tuple[int, ...]
+    options: tuple[int | str, ...]
 
 
 NodeEvent: TypeAlias = Event | Chosen
@@ -93,7 +96,7 @@ class Choices:
         self.texts: tuple[str, ...] = ()
         self.taken: Taken = ()
         self.missed: int | None = None
-        self._planned: tuple[int, ...] = ()
+        self._planned: tuple[int | str, ...] = ()
         self._points: list[str] = []  # at which a thread could be held
         self._counts = [0, 0]  # of the ordinary points among them, and of the extra ones
         self.listing: tuple[list[str], int] | None = None  # the first names that were listed, and their chosen order
@@ -230,7 +233,10 @@ class Choices:
         """Return the number of the next option. An option without a text leaves no trace in the `choice`."""
         place, chooser = len(self.taken), self.chooser
         if chooser is None:
-            return min(self._planned[place], len(texts) - 1) if place < len(self._planned) else 0
+            planned = self._planned[place] if place < len(self._planned) else 0
+            if isinstance(planned, str):
+                return texts.index(planned) if planned in texts else 0
+            return min(planned, len(texts) - 1)
         if not isinstance(chooser, str):
             return int(_draw(chooser) * len(texts)) if len(texts) > 1 else 0
         rest = f"{chooser}, ".removeprefix("".join(f"{text}, " for text in self.texts))

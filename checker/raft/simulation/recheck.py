@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import closing, nullcontext, suppress
 from random import Random
 from typing import Final, cast
@@ -156,10 +156,10 @@ def stuck_after(steps: Sequence[SavedStep], check: RecoveryCheck, config: Simula
 
 
 class Recheck:
-    """Runs *check* from the start of *config*."""
+    """Runs *check* from the start of *config*. It calls *on_failure* before it confirms a run that is stuck."""
 
-    def __init__(self, check: RecoveryCheck, config: SimulationConfig) -> None:
-        self._check, self._config = check, config
+    def __init__(self, check: RecoveryCheck, config: SimulationConfig, on_failure: Callable[[], object]) -> None:
+        self._check, self._config, self._on_failure = check, config, on_failure
         self.warnings: dict[str, str] = {}  # by their cause
         self.measured: set[str] = set()  # the names of the times
         self.move_count = 0
@@ -211,4 +211,6 @@ class Recheck:
         if failure is not None and failure.stuck is not None and failure.stuck.is_excused:
             self.warnings.setdefault(failure.stuck.demand, f"{failure.reason}; `strictly` makes this a failure")
             return None
+        if failure is not None:
+            self._on_failure()
         return failure

@@ -26,6 +26,7 @@ from checker.raft.adapter.faults import FIRST_MISDIRECTED, MISDIRECTED, MISDIREC
 from checker.raft.adapter.properties import server_of, state_machine_safety
 from checker.raft.adapter.trial import votes_at_once
 from checker.raft.adapter.views import Confirmation
+from checker.raft.features import FAIL_CALL
 from checker.raft.operations.control import no_packet
 from checker.raft.operations.progress import followed_leader, next_timer
 from checker.raft.properties import may_hold
@@ -118,6 +119,10 @@ class AdaptedCluster(RaftCluster):
         self._nodes.may_pause = self._may_pause
         self._nodes.merges = not self._is_program_in_suite or self.step_count >= STEPS_WITHOUT_MERGING
         return super().outcomes(name, event)
+
+    def outcomes_for(self, name: str, event: Event, choice: str | None) -> Outcomes:
+        named = choice and event == Local(FAIL_CALL) and self._nodes.failed_call(name, self.servers[name], choice)
+        return named or super().outcomes_for(name, event, choice)
 
     @property
     def _may_pause(self) -> bool:

@@ -4,19 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from contextlib import nullcontext
+from contextvars import copy_context
 from weakref import WeakKeyDictionary
 
 from checker.model.abilities import abilities_of
 from checker.model.forward import FORWARD
-from checker.model.preemption import LATER_CALLS, LOOP_PAUSES, MERGING, PREEMPTION
+from checker.model.preemption import LATER_CALLS, LOOP_PAUSES, MERGING, NAMED_CALL, PREEMPTION
 from checker.model.step_runner import Outcomes, StepObservers, StepRunner
-from checker.model.system import ActorId, Event, State
+from checker.model.system import ActorId, Event, Local, State
 from checker.objects.world.output import OUTPUT
 from checker.pipes.system import PipeSystem
 from checker.raft.adapter import RaftAdapter
+from checker.raft.features import FAIL_CALL
 from checker.runs.nodes import SavedNodes
 
-_KNOWN_STEPS: WeakKeyDictionary[RaftAdapter, dict[tuple[ActorId, State, Event, bool, bool], Outcomes]] = (
+_KNOWN_STEPS: WeakKeyDictionary[RaftAdapter, dict[tuple[ActorId, State, Event, bool, bool, str], Outcomes]] = (
     WeakKeyDictionary()
 )
 
@@ -35,10 +37,19 @@ class AdaptedNodes(SavedNodes):
         self._shared = _KNOWN_STEPS.setdefault(raft, {}) if abilities_of(raft).states_per_step is not None else None
         self._runner, self._is_program = StepRunner(raft, StepObservers()), isinstance(raft.system, PipeSystem)
 
+    def failed_call(self, actor: ActorId, state: State, name: str) -> Outcomes:
+        """Return only the outcome in which the RPC *name* fails, or nothing. Each other one would cost a replay."""
+        if self._shared is None:  # the cache of `SavedNodes` would keep it as the only outcome
+            return ()
+        context = copy_context()
+        context.run(NAMED_CALL.set, name)
+        found = context.run(self.outcomes, actor, state, Local(FAIL_CALL), may_hold=False)
+        return tuple(one for one in found if one.step.choice == name)
+
     def outcomes(self, actor: ActorId, state: State, event: Event, *, may_hold: bool) -> Outcomes:
         if may_hold or self._shared is None:
             return super().outcomes(actor, state, event, may_hold=may_hold)
-        key = actor, state, event, self.may_pause, self.fails_any_call
+        key = actor, state, event, self.may_pause, self.fails_any_call, NAMED_CALL.get()
         outcomes = self._shared.get(key)
         if outcomes is None:
             silence = nullcontext() if self._is_program else OUTPUT.discarded()  # a program prints to its own log

@@ -6,16 +6,19 @@ run that the search finds, and the file's own checks judge it. So the failure lo
 
 from __future__ import annotations
 
+import time
 from collections.abc import Sequence
+from functools import partial
 from itertools import count
 
 from attrs import define, evolve
 
+from checker.model.live import TimeIsUp
 from checker.model.state_space import StateSpace
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.write_faults import late_write_warning
 from checker.simulation import RECOVERS
-from checker.simulation.nearby import NearbyResult, NearbySearch
+from checker.simulation.nearby import NearbyEffort, NearbyResult, NearbySearch
 from checker.traces.matching import EVENT, SavedStep
 from checker.traces.replay import Properties
 from checker.traces.signature import OTHER_BUG
@@ -40,6 +43,7 @@ from scenarios.runner.run import AnyRun, StopRun
 from scenarios.runner.verbs import HANDLERS
 
 MOST_RESEEDED_STEPS = 10_000
+MOST_JUDGED_STEPS = 20_000  # with those of recovery checks; after so many, the file judges no further run
 
 
 def search_seeds(result: InstanceResult, run: AnyRun, seeds: Sequence[int], overrides: Overrides) -> InstanceResult:
@@ -62,12 +66,20 @@ def search_seeds(result: InstanceResult, run: AnyRun, seeds: Sequence[int], over
 
 def search_nearby(result: InstanceResult, run: AnyRun, overrides: Overrides) -> InstanceResult:
     """Return the result of a saved counterexample whose *run* `needs_search`."""
-    lines = saved_lines(run.instance)
+    lines, effort, begun = saved_lines(run.instance), NearbyEffort(), time.perf_counter()
     if others := other_bugs(run):
         warning = run.reporter.warning(f"{OTHER_BUG}: {result.signature_of(others[0])}", others[0].diagnostic.span)
         result = evolve(result, verdict=Verdict.PASS, failures=(), warnings=(*result.warnings, warning))
         run.failures = []
-    result = _judge_nearby(result, run, lines, overrides)
+    line, why = run.divergence or (lines[-1], "the violation no longer follows this step")
+    judged = effort.limited(partial(_judge_nearby, result, run, line, effort, overrides))
+    seconds = result.seconds + time.perf_counter() - begun
+    result, outcome = judged or (result, str(effort))
+    if outcome:
+        warning = run.reporter.warning(f"the run diverges from the counterexample here ({why}); {outcome}", line.span)
+        result = evolve(result, warnings=(warning, *result.warnings))
+    nearby = {"runs": effort.runs, "steps": effort.counts.moves, "cut_by": effort.cut_by}
+    result = evolve(result, seconds=seconds, nearby=nearby)
     if result.verdict is not Verdict.PASS:
         return result
     for event in map(without_try, lines):
@@ -77,20 +89,19 @@ def search_nearby(result: InstanceResult, run: AnyRun, overrides: Overrides) -> 
 
 
 def _judge_nearby(
-    result: InstanceResult, run: AnyRun, lines: Sequence[tree.Statement], overrides: Overrides
-) -> InstanceResult:
+    result: InstanceResult, run: AnyRun, line: tree.Statement, effort: NearbyEffort, overrides: Overrides
+) -> tuple[InstanceResult, str]:
+    """Return the result of the file after a search at *line*, and the outcome of that search if it needs a warning."""
+    lines = saved_lines(run.instance)
     name = next(map(expected_property, run.instance.statements[len(lines) :]), None)
-    line, why = run.divergence or (lines[-1], "the violation no longer follows this step")
-    search = _ScenarioSearch(lines, name, has_diverged=run.divergence is not None)
+    search = _ScenarioSearch(lines, name, effort, has_diverged=run.divergence is not None)
     again, failures = search.rerun(run, line, overrides)
-    seconds = result.seconds + again.seconds
     fails = any(failure.check == name if name else not failure.is_mistake for failure in failures)
     for number in count():
         if fails or search.has_varied_counts or search.has_broken_off:
             break
-        counted = _ScenarioSearch(lines, name, search.has_diverged, counted_run=number)
+        counted = _ScenarioSearch(lines, name, effort, search.has_diverged, counted_run=number)
         other, other_failures = counted.rerun(run, line, overrides)
-        seconds += other.seconds
         fails = any(_is_saved_failure(failure, run.instance, name) for failure in other_failures)
         if fails or counted.has_broken_off:
             search, again, failures = counted, other, other_failures
@@ -103,17 +114,16 @@ def _judge_nearby(
     elif found is not None and found.other and not has_run:
         outcome = str(found)
     elif run.failures or (run.divergence is None and not search.has_broken_off and not has_run):
-        return evolve(result, seconds=seconds)
+        outcome = ""
     elif found is None or (has_run and search.name is not None):
         problem = failures[0].violation.reason if failures else "no scenario can repeat the run that it has found"
         outcome = f"the search near the saved run has no result: {problem}"
         result = evolve(result, verdict=Verdict.UNKNOWN, reason=outcome)
     elif run.divergence is None:
-        return evolve(result, seconds=seconds)
+        outcome = ""
     else:
         outcome = str(evolve(found, actions=None))
-    warning = run.reporter.warning(f"the run diverges from the counterexample here ({why}); {outcome}", line.span)
-    return evolve(result, warnings=(warning, *result.warnings), seconds=seconds)
+    return result, outcome
 
 
 def _is_saved_failure(failure: Failure, instance: Instance, name: str | None) -> bool:
@@ -134,6 +144,7 @@ class _ScenarioSearch:
 
     lines: Sequence[tree.Statement]
     name: str | None
+    effort: NearbyEffort
     has_diverged: bool
     counted_run: int | None = None
     result: NearbyResult | None = None
@@ -152,18 +163,23 @@ class _ScenarioSearch:
         def case(second: AnyRun, statement: tree.Case) -> None:
             (self.execute if statement is block else HANDLERS[tree.Case])(second, statement)
 
+        self.effort.set_alarm(is_on=True)
         again, second = execute_instance(searching, run.reporter.sources, {**HANDLERS, tree.Case: case}, overrides)
+        if second is not None and not second.has_stopped:
+            self.effort.runs += 1
+            self.effort.counts.moves += second.recovery_moves
         return again, again.failures if second is None else () if other_bugs(second) else second.failures
 
     def execute(self, run: AnyRun, statement: tree.Statement) -> None:
         """Search, and let the cluster take the run that is found. Raise StopRun if there is none."""
         run.divergence = statement, "a search has chosen these steps"
+        run.on_failure = partial(self.effort.set_alarm, is_on=False)
         first, _ = _steps_of(plan_of(run, (), ()), self.lines)
         run.handlers = with_matcher(evolve(run.instance, statements=tuple(self.lines)), run.handlers)
         run.execute_all(self.lines[:first])
         run.current, run.cluster.recorder.line = statement, statement.span.line
         plan, header = plan_of(run, (), ()), run.instance.header
-        search = _search_of(plan, self.lines[first:])
+        search = _search_of(plan, self.lines[first:], self.effort)
         wanted = plan.lines if is_watched(self.lines) and self.name is None else [self.name or ""]
         names = [name for name in wanted if name == NO_HANDLER_ERROR or search.properties.named(name)]
         # Correct code may fail after a `given` state, so no random move may follow it.
@@ -180,10 +196,15 @@ class _ScenarioSearch:
         self.has_broken_off = False
         if self.result is None or self.result.actions is None:
             raise StopRun
+        if self.has_varied_counts:  # the search itself has seen the failure
+            run.on_failure()
+        elif self.effort.counts.moves > MOST_JUDGED_STEPS:
+            self.effort.cut_by = "steps"
+            raise TimeIsUp
         run.setup.replayer_class(run.cluster).follow(self.result.actions)
 
 
-def _search_of(plan: Plan, lines: Sequence[tree.Statement]) -> NearbySearch:
+def _search_of(plan: Plan, lines: Sequence[tree.Statement], effort: NearbyEffort) -> NearbySearch:
     setup, (_, steps) = plan.run.setup, _steps_of(plan, lines)
     plan.temporal.clear()
     plan.local = {(step.kind, step.target) for step in steps if step.verb == EVENT}
@@ -198,6 +219,7 @@ def _search_of(plan: Plan, lines: Sequence[tree.Statement]) -> NearbySearch:
         steps=steps,
         matcher=ScenarioMatcher(setup),
         bounds=plan.run.instance.header.bounds,
+        effort=effort,
     )
 
 
