@@ -23,6 +23,7 @@ of a log. So the size grows with what happens, not with the number of steps time
                 "text": T,                     the event, unless it is "deliver", "drop" or "duplicate" and the message
                 "actor": LANE, "message": M, "sent": [M, ...], "lost": [M, ...],    an M is a place in "messages"
                 "marks": [T, ...], "outputs": [T, ...], "printed": [T, ...], "line": N,
+                "faults": [T, ...],            the marks of a crash or a failed write within the step, in words
                 "source": [[T, [[N, TEXT, T, [T, ...], [[T, STEP], ...]], ...]], ...],    each a `listings.Listing`
                 "unlisted": true,              if the run is too long to have the source of this step
                 "fields": {ACTOR: {T: T or null}}, "logs": {ACTOR: LOG},
@@ -42,12 +43,12 @@ import ast
 import re
 from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
-from itertools import pairwise
 from typing import Final
 
 from checker.model.describing.message_text import kind_of
 from checker.model.describing.pickled import describe_pickled
 from checker.model.describing.tracebacks import details_of
+from checker.model.write_faults import FAULT_MARKS
 from checker.traces.hangs import idle_ranges, looping_steps
 from checker.traces.lines import message_line, messages_of, one_line
 from checker.traces.log_changes import LogChange
@@ -57,7 +58,7 @@ from checker.views.calls import CallBar, call_bars
 from checker.views.columns import Fields
 from checker.views.diagram import Diagram, DrawnStep, opening_step
 from checker.views.listings import Listing, listings_of
-from checker.views.plain_words import exact_marks, plain_change, plain_event, plain_fields
+from checker.views.plain_words import exact_marks, plain_change, plain_event, plain_mark
 
 _BYTES: Final = re.compile(r"\bb'(?:\\.|[^'\\])*'")
 _NOTHING: Final = ActorLog()
@@ -84,6 +85,7 @@ class _Writer:
         self.texts: dict[str, int] = {}
         self.entries: dict[LogEntry, int] = {}
         self.logs: dict[str, ActorLog] = {}
+        self.states: dict[str, Fields] = {}
         self.lanes = {lane: place for place, lane in enumerate(diagram.lanes)}
         self.messages = {number: place for place, number in enumerate(diagram.flights)}
         self.sent = messages_of(diagram.trace)
@@ -101,14 +103,12 @@ class _Writer:
             "violations": [
                 [one.step, one_line(one.property), one.reason, *details_of(one.reason)] for one in trace.violations
             ],
-            "before": {
-                self._lane(actor): self._fields({}, plain_fields(fields)) for actor, fields in trace.before.items()
-            },
+            "before": self._fields(trace.before),
             "logs": self._logs(trace.logs),
             "messages": self._messages(),
             "commands": [self._command(step, command) for step, command in trace.applied],
             "calls": [self._call(bar) for bar in call_bars(trace)],
-            "steps": [self._step(before, after) for before, after in pairwise(self.diagram.steps)],
+            "steps": [self._step(after) for after in self.diagram.steps[1:]],
             "entries": [[entry.term, self._text(entry.text)] for entry in self.entries],
             "texts": list(self.texts),  # last, since all others add to them
             "lanes": list(map(one_line, self.lanes)),
@@ -123,12 +123,17 @@ class _Writer:
     def _all(self, texts: Iterable[str]) -> list[int]:
         return list(map(self._text, texts))
 
-    def _fields(self, before: Fields, after: Fields) -> dict[int, int | None]:
-        """Return the fields that differ. A field that is gone is None."""
-        return {
-            self._text(name): self._text(after[name]) if name in after else None
-            for name in changed_fields(before, after)
-        }
+    def _fields(self, states: Mapping[str, Fields]) -> dict[int, dict[int, int | None]]:
+        """Return the fields of each actor that have changed, with their whole texts. A field that is gone is None."""
+        written = {}
+        for actor, fields in states.items():
+            before = self.states.get(actor, {})
+            after = self.states[actor] = {name: getattr(text, "whole", text) for name, text in fields.items()}
+            written[self._lane(actor)] = {
+                self._text(name): self._text(after[name]) if name in after else None
+                for name in changed_fields(before, after)
+            }
+        return written
 
     def _logs(self, logs: Mapping[str, ActorLog]) -> dict[int, list[object]]:
         written: dict[int, list[object]] = {}
@@ -156,7 +161,7 @@ class _Writer:
             rows.append([*ends, self._text(kind), self._text(rest), flight.sent_at, *self._all([own] * bool(own))])
         return rows
 
-    def _step(self, before: DrawnStep, after: DrawnStep) -> dict[str, object]:
+    def _step(self, after: DrawnStep) -> dict[str, object]:
         """Return one step, without what is empty."""
         step = after.step
         assert step is not None  # only the initial state has none
@@ -168,15 +173,13 @@ class _Writer:
             "sent": [self.messages[message.number] for message in step.sent],
             "lost": [self.messages[number] for number in step.lost if number in self.messages],
             "marks": self._all(exact_marks(step.marks)),
+            "faults": self._all(plain_mark(mark) for mark in step.marks if mark in FAULT_MARKS),
             "outputs": self._all(step.outputs),
             "printed": self._all(step.printed),
             "line": step.line,
             "source": [*map(self._listing, self.sources.get(after.number, ()))],
             "unlisted": (after.number not in self.sources and any(self.sources.values())) or None,
-            "fields": {
-                self._lane(actor): self._fields(before.states.get(actor, {}), after.states[actor])
-                for actor in step.after
-            },
+            "fields": self._fields(step.after),
             "logs": self._logs(step.logs),
             "changed": self._changed(after),
             "parts": self._parts(after),

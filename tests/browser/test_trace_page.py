@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import pytest
 from attrs import evolve
 
-from checker import Bounds, check
+from checker import Bounds, ObjectSystem, check
 from checker.model.describing.tracebacks import with_details
 from checker.traces.trace import Trace, Violation
 from checker.views import render_html
@@ -65,6 +65,49 @@ def test_it_opens_at_the_step_that_broke_the_property(show: Show) -> None:
     assert trace.violation is not None and selected(page) == trace.violation.step
     assert trace.violation.reason in page.locator("h1").inner_text()
     assert "leader_completeness" in page.locator(".reason").inner_text()
+
+
+SAVER = """import time
+from pathlib import Path
+jobs = {f"job{number}": {"note": f"<b>{number}</b>"} for number in range(60)}
+is_torn = Path("index").exists() != Path("data").exists()
+def save():
+    Path("index").touch()
+    Path("data").touch()
+time.sleep(9)
+"""
+
+
+@pytest.fixture
+def torn_save(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Trace:
+    """The run of a program with a large variable, which crashes between two writes."""
+    monkeypatch.chdir(tmp_path)
+    Path("saver.py").write_text(SAVER)
+    events = {"save": lambda program: program.save()}
+    system = ObjectSystem(["a"], lambda _, node: node.run_program("saver.py"), events=events, disk_faults=True)
+
+    def is_whole(nodes: Any) -> bool:
+        return not nodes["a"].is_torn
+
+    return check(system, properties=[is_whole], bounds=Bounds({"save": 1, "tears": 1})).violations[0].trace
+
+
+def test_a_crash_within_a_step_is_shown_at_that_step(show: Show, torn_save: Trace) -> None:
+    page = show(torn_save)
+
+    assert page.locator(".fault").count() == page.locator(f"#step-{len(torn_save.steps)} .fault").count() == 1
+    assert page.locator(".dot.crash").count() == 1
+    assert "index" in page.locator(".faults").inner_text()
+
+
+def test_a_long_variable_of_a_program_can_be_read_whole_and_as_text(show: Show, torn_save: Trace) -> None:
+    page = show(torn_save)
+
+    page.get_by_text("Fields that never change").click()
+    page.locator(".field-table summary").click()
+
+    shown = page.locator(".field-table li").all_inner_texts()
+    assert shown == [f"job{number}: {{note: '<b>{number}</b>'}}" for number in range(60)]
 
 
 def test_keys_move_between_steps(show: Show) -> None:

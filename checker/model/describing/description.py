@@ -29,7 +29,7 @@ from raftframe.values import fields_shown, has_generated_text
 ABSENT: Final = "absent"
 MAX_TEXT: Final = 60  # characters of one value
 _WHOLE: Final = 24  # shorter collections are shown whole, although only a part of them differs
-_LONGEST_WHOLE: Final = 1_000  # characters that a trace keeps for its report
+_LONGEST_WHOLE: Final = 5_000  # characters that a trace keeps for its report
 _CONTEXT: Final = 12  # equal characters before a difference: about one item of a list
 _DEEPEST: Final = 8
 _MOST_PARTS: Final = 10_000

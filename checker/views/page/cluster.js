@@ -218,6 +218,7 @@ function ActorName({ actor: { name, fields, condition } }) {
 }
 
 const LINE = 40; // characters of a collection that stays in one line
+const LONG = 200; // characters of a value that is not folded
 
 /** Return the items of a text such as `{a: [1, 2], b: 3}` with its two ends, or null if it is no whole collection. */
 function splitItems(text) {
@@ -259,11 +260,12 @@ function treeRows(names) {
 
 /** One field of one actor. A changed value is marked, and a short one says what it was. Others link to their step. */
 function Value({ actor: { fields, before, changed, changedAt }, name }) {
-  const step = changedAt?.get(name);
+  const step = changedAt?.get(name), text = fields[name] ?? "", tree = html`<${Tree} text=${text} />`;
   const isChanged = changed.includes(name);
   const saysOld = isChanged && before[name]?.length <= SHORT;
-  return html`<td class=${classNames(isChanged && "changed", fields[name]?.length > SHORT && "long")}>
-    ${saysOld && html`<del>${before[name]}</del> `}<${Tree} text=${fields[name] ?? ""} />
+  return html`<td class=${classNames(isChanged && "changed", text.length > SHORT && "long")}>
+    ${saysOld && html`<del>${before[name]}</del> `}${text.length <= LONG ? tree : html`<details>
+      <summary>${text.slice(0, LINE)}… <small>${text.length.toLocaleString("en")} characters</small></summary>${tree}</details>`}
     ${step && !isChanged && html`<a href=${`#step=${step}`} title="the last change">step ${step}</a>`}</td>`;
 }
 

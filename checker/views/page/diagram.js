@@ -6,7 +6,7 @@ import { html } from "./preact.js";
 import { CallBars } from "./calls.js";
 import { classNames, roleClass } from "./cluster.js";
 import { isFold } from "./folds.js";
-import { hasChanged } from "./run.js";
+import { faultOf, hasChanged } from "./run.js";
 
 const WIDTHS = { follower: 6, candidate: 12, leader: 20, down: 6 }; // so that roles can be told without colour
 const DOT = 4.5;
@@ -88,11 +88,13 @@ function visibleArrows(run, steps) {
   return [...arrows.values()];
 }
 
-/** The event of a step: a full dot if it changed the state, a ring if not, a cross for a crash. */
+/** The event of a step: a full dot if it changed the state, a ring if not, a cross for a crash, also within it. */
 function Dot({ run, step, x, y, isBad }) {
   const { actor, kind } = run.steps[step - 1];
   if (actor === undefined) return null;
-  if (kind === "crash") return html`<path class="dot crash" d=${`M${x(actor) - 5} ${y - 5}l10 10m0 -10l-10 10`} />`;
+  if (kind === "crash" || faultOf(run, step) === "crash") {
+    return html`<path class="dot crash" d=${`M${x(actor) - 5} ${y - 5}l10 10m0 -10l-10 10`} />`;
+  }
   const isChanged = hasChanged(run, step);
   return html`<g>
     <circle class=${classNames("dot", !isChanged && "hollow")} cx=${x(actor)} cy=${y} r=${isChanged ? DOT : DOT - 1} />

@@ -26,7 +26,7 @@ function ranksOf(run, marked) {
   const ranks = [0, ...run.steps.map((step, place) => {
     if (step.kind === "note") return run.text(step.text).startsWith("section") ? 1 : 3;
     const isElected = roles.get(place + 1) === "leader" && !hasFailedApplication(run);
-    if (isElected || ["crash", "restart", "network"].includes(step.kind)) return 2;
+    if (isElected || step.faults || ["crash", "restart", "network"].includes(step.kind)) return 2;
     if (step.outputs || isRequest(run, step) || step.departure || ["pause", "resume"].includes(step.kind)) return CLIENTS;
     if (roles.has(place + 1) || step.logs) return 4;
     return hasChanged(run, place + 1) ? 5 : ROUTINE;

@@ -88,6 +88,8 @@ function Moment({ run, number, actors, varying, hasLandmarks, hasDepartures }) {
   return html`<section class="moment" aria-label="the selected step">
     <h2>${verb && `${verb} `}${kind} ${rest}</h2>
     ${ownMessage && html`<p class="own-message">${ownMessage}</p>`}
+    ${step.faults && html`<p class="faults">
+      ${run.lanes[step.actor]}, within this step: ${step.faults.map(run.text).join("; ")}</p>`}
     <p class="told">${number > 0 && tellStep(run, number, actors)}</p>
     ${broken.map(([, property, reason, ...details]) => html`
       <p class="reason">✗ violates <b>${property}</b>${`: ${reason}`.replace(`: ${run.headline}`, "")}</p>

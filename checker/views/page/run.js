@@ -1,6 +1,7 @@
 /* Reads the data of a page, which `checker/views/page_data.py` describes, and computes the cluster after any step. */
 
 const CONDITION_AFTER = { crash: "down", restart: "up", pause: "paused", resume: "up" };
+const FAULTS = [["crashed_in_write", "crash"], ["write_failed", "I/O error"]]; // as in `write_faults.py`
 
 /** Check whether a field is one of the user's own, which `checker/views/own_fields.py` adds. */
 const isOwn = (name) => name.startsWith("self.");
@@ -118,6 +119,12 @@ function clusterAfter(run, number) {
 /** Check whether step *number* changed the state of an actor. */
 const hasChanged = (run, number) => Boolean(run.steps[number - 1][run.described ? "fields" : "changed"]);
 
+/** Return what has hit a node within step *number*: "crash", "I/O error", or undefined. */
+function faultOf(run, number) {
+  const marks = (run.steps[number - 1]?.marks || []).map(run.text);
+  return FAULTS.find(([mark]) => marks.includes(mark))?.[1];
+}
+
 /** Return the event of step *number* in three parts: the verb, unless it is "deliver", the message's type, the rest. */
 function eventOf(run, number) {
   if (number === 0) return { verb: "", kind: "", rest: "initial state" };
@@ -131,4 +138,4 @@ const messageLine = (run, message) => {
   return { kind, rest: rest.replace(" -> ", " → ") };
 };
 
-export { clusterAfter, eventOf, hasChanged, isOwn, messageLine, readRun };
+export { clusterAfter, eventOf, faultOf, hasChanged, isOwn, messageLine, readRun };

@@ -4,7 +4,7 @@ import { html, useLayoutEffect, useMemo, useRef, useState } from "./preact.js";
 import { classNames, roleClass } from "./cluster.js";
 import { Diagram } from "./diagram.js";
 import { canFold, contentsOf, isFold, ranksOf, rowFinder, rowsOf } from "./folds.js";
-import { eventOf, hasChanged } from "./run.js";
+import { eventOf, faultOf, hasChanged } from "./run.js";
 
 const SPARE = 4; // rows above and below the window
 const FEW_STEPS = 24; // they get higher rows
@@ -12,6 +12,7 @@ const CHARACTER = 6.3; // pixels of a letter of an event, on average
 const BOLD = 7.8; // pixels of a letter of a lane's name, at most
 const LONG_EVENT = 76; // letters; longer events are cut where there is no room
 const WIDE_LETTER = 6.6; // pixels of a letter of the small texts, with some to spare
+const BADGE = 12; // letters that the badge of a fault takes from a row
 const NUMBER = 75; // pixels before and behind an event
 
 /** Return the distance of two lanes. The events come first, then the names of the lanes. */
@@ -53,18 +54,19 @@ function Fold({ run, row, top, letters, open }) {
 function Row({ run, step, top, letters, isSelected, broken, departs, select }) {
   const { verb, kind, rest } = eventOf(run, step);
   const data = run.steps[step - 1] || { kind: "start" };
-  const phase = phaseBegun(run, step);
+  const phase = phaseBegun(run, step), fault = faultOf(run, step);
   const look = classNames("row", data.kind, isSelected && "selected", broken && "broken", departs && "departs",
     ["note", "network"].includes(data.kind) && data.actor === undefined && "heading",
-    data.message !== undefined && !hasChanged(run, step) && !broken && "quiet");
+    data.message !== undefined && !hasChanged(run, step) && !broken && !fault && "quiet");
   return html`<div role="option" id=${`step-${step}`} class=${look} aria-selected=${String(isSelected)}
       aria-posinset=${step + 1} aria-setsize=${run.last + 1}
       style=${{ top }} onClick=${() => select(step)}>
     <span class="number">${broken ? "✗ " : departs ? "≠ " : ""}${step}</span>
     <span class="texts" title=${`${kind} ${rest}`.trim()}>
       <span class="event">${verb && html`<i>${verb} </i>`}${kind && html`<b>${kind}</b> `}${rest}</span>
-      ${data.changes && html`<span class="changes">${fitting(data.changes.map(run.text), letters)}</span>`}
+      ${data.changes && html`<span class="changes">${fitting(data.changes.map(run.text), letters - (fault ? BADGE : 0))}</span>`}
     </span>
+    ${fault && html`<span class="fault" title=${data.faults.map(run.text).join("; ")}>${fault}</span>`}
     ${run.commands.length > 0 && data.outputs && html`<span class="answers">⇒ ${
       data.outputs.length > 1 ? `${data.outputs.length} answers` : run.text(data.outputs[0])}</span>`}
     ${phase && html`<span class=${`phase ${roleClass(phase.role, phase.condition)}`}>
