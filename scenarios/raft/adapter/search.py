@@ -39,7 +39,10 @@ class AdaptedPlan(RaftPlan):
             kind = READ if run.cluster.is_read(parse(run, text)) else "command"
             self.write_count += kind != READ
             for name in self.run.servers_or_all(servers):
-                self.requests.setdefault((kind, name), (item.client, text))  # the Raft cannot tell two writes apart
+                _, first = self.requests.setdefault((kind, name), (item.client, text))
+                if first != text:
+                    why = "a search cannot tell them apart on an adapted Raft; give each its own server or search"
+                    run.warn(f"`{first}` is sent in place of `{text}`, because {why}", item)
         self.kinds.add(kind)
         return super().kinds_of(tree.VaryItem(kind, span=item.span))
 

@@ -7,6 +7,7 @@ from itertools import product, starmap
 from typing import Final
 
 from checker.errors import did_you_mean
+from checker.model.abilities import abilities_of
 from checker.model.editions import event_hint
 from checker.model.environment import elapse_kind
 from checker.model.system import ClientCommand
@@ -81,8 +82,15 @@ def _warn_of_kept_writes(run: AnyRun, statement: tree.Event, name: str) -> None:
 
 
 def advance(run: AnyRun, statement: tree.Advance) -> None:
-    """Let time pass for all servers."""
-    run.cluster.advance(statement.duration.milliseconds)
+    """Let time pass for all servers. Warn if the scheduler, which ignores when timers are due, fires one early."""
+    cluster, duration_ms = run.cluster, statement.duration.milliseconds
+    before, clock_s = [*cluster.run.states], abilities_of(run.setup.system)._clock_s
+    cluster.advance(duration_ms)
+    if clock_s is not None and any(
+        round(1000 * (clock_s(cluster.run.states[node]) - clock_s(before[node]))) > duration_ms
+        for node in cluster.run.rules.nodes
+    ):
+        run.warn(f"this has fired a timer that was not due yet; write `elapse for {duration_ms}ms`", statement)
 
 
 def elapse(run: AnyRun, statement: tree.ElapseFor) -> None:

@@ -1,5 +1,6 @@
 """A check that cannot do its work says so: in searches, with a misspelt word, and behind `known-bug:`."""
 
+import json
 from pathlib import Path
 
 import pytest
@@ -304,3 +305,33 @@ def test_in_format_1_nothing_happens_in_a_search_without_vary():
 @pytest.mark.parametrize("header", ["", "format: 2\n"])
 def test_a_search_without_vary_says_how_to_leave_out_the_events_of_its_failure(header):
     fails(RACE, "never (line 5.1)" if not header else "never (line 6.1)", "`limit timeouts 0`", header=header)
+
+
+SLEEPER = """
+import asyncio
+from checker import ObjectSystem
+from checker.workloads import AtomicCounter, Service
+
+class Sleeper:
+    def __init__(self, name, node):
+        self.is_awake = False
+
+    async def nap(self):
+        await asyncio.sleep(1)
+        self.is_awake = True
+
+system = ObjectSystem(["a"], Sleeper, events={"nap": Sleeper.nap})
+service = Service(system, AtomicCounter(), start=lambda _, request: request.unknown())
+"""
+
+
+@pytest.mark.parametrize("system", ["system", "service"])
+@pytest.mark.parametrize(("duration", "count"), [("999ms", 1), ("1s", 0)])
+def test_advance_warns_if_it_ends_a_longer_sleep(call, system, duration, count):
+    Path("sleeper.py").write_text(SLEEPER)
+    lines = f"nap a\nadvance {duration}\nexpect a.is_awake == true\n"
+    Path("a.scenario").write_text(f"scenario: a nap\nformat: 3\nsystem: sleeper.py:{system}\n\n{lines}")
+
+    (result,) = json.loads(call("run", "a.scenario", "--json")[1])["results"][0]["instances"]
+
+    assert (result["verdict"], len(result["warnings"])) == ("pass", count)

@@ -1,5 +1,6 @@
 """`run` and `lint` warn where an adapted Raft does not do what a line says."""
 
+import json
 from pathlib import Path
 
 import pytest
@@ -67,3 +68,15 @@ def test_lint_checks_a_file_against_the_named_system(call, line, path, code, tex
 
     assert result[0] == code and text in result[1], result
     assert call("lint", path)[0] == 0
+
+
+@pytest.mark.parametrize(
+    ("second", "count"), [("put x 2 to s1", 1), ("put x 2", 1), ("put x 1 to s1", 0), ("put x 2 to s2", 0)]
+)
+def test_a_search_warns_of_a_second_write_for_one_server(call, second, count):
+    lines = f"explore\n  vary client c1 put x 1 to s1\n  vary client c1 {second}\n  limit depth 1"
+    write_scenario(lines, header=f"format: 3\nsystem: {SMALL_RAFT}")
+
+    (result,) = json.loads(call("run", "a.scenario", "--json")[1])["results"][0]["instances"]
+
+    assert sum("`put x 2`" in " ".join(warning.split()) for warning in result["warnings"]) == count
