@@ -7,6 +7,7 @@ import ast
 from .repository import ROOT, python_files, shown, tree
 
 LONGEST_FUNCTION = 70
+LONGEST_README = 200
 MOST_MODULES, MOST_PACKAGES = 30, 13
 
 
@@ -21,6 +22,10 @@ def test_no_function_is_longer_than_a_screen() -> None:
     ]
 
     assert not long, "\n".join(long)
+
+
+def test_the_readme_is_short():
+    assert len((ROOT / "README.md").read_text(encoding="utf-8").splitlines()) <= LONGEST_README
 
 
 def test_no_folder_is_crowded():
