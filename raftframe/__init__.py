@@ -42,7 +42,7 @@ from raftframe.api.app import Applied, RecordingApp
 from raftframe.api.comms import CommsAPI
 from raftframe.configuration import Configuration
 from raftframe.effects import AnswerLost, Done, Expired, Redirected, Refused, Unknown
-from raftframe.entries import NOOP, Command, Entry
+from raftframe.entries import NOOP, Command, Entry, FirstCommand
 from raftframe.events import (
     ClientRequest,
     ElectionTimeout,
@@ -115,6 +115,7 @@ __all__ = [
     "Entry",
     "EventLog",
     "Expired",
+    "FirstCommand",
     "FollowerState",
     "HeartbeatTimeout",
     "InstallSnapshot",

@@ -1,4 +1,4 @@
-"""Tests an adapter on a run without faults: an election, two commands, a restart, and a second election.
+"""Tests an adapter on a run without faults: an election, two commands, a second election, and a restart.
 
 Even a Raft with bugs elects a leader and commits in this run. If the views do not show that, the adapter is to blame,
 and the error says which of its parts. A later step that a bug of the Raft can spoil refuses nothing: the suite has a

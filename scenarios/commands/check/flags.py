@@ -139,10 +139,12 @@ class CheckOptions:
         None, "--servers N", RUNS, "Number of servers (default 3; random simulation samples 2 to 5).",
         type=click.IntRange(1, MOST_SERVERS), sources=NO_SCENARIO, is_common=True)
     network: str | None = _flag(
-        None, "--network KIND", RUNS, "Network model: unordered (default), fifo, ever-sent or tcp.", type=NETWORK,
-        searches=NO_RECOVERY, only_if=lambda kind: kind != "unordered", sources=NO_SCENARIO, is_common=True)
+        None, "--network KIND", RUNS,
+        "Network model: unordered, fifo, ever-sent or tcp (default: the project's, the system's, or unordered).",
+        type=NETWORK, searches=NO_RECOVERY, only_if=lambda kind: kind != "unordered", sources=NO_SCENARIO,
+        is_common=True)
     app: str | None = _flag(
-        None, "--app FILE.py:CLASS", RUNS, "Your application (default: the example bank).",
+        None, "--app FILE.py:CLASS", RUNS, "Your application (default: the project's, or the example bank).",
         sources=NO_SCENARIO, is_common=True)
     operations: tuple[str, ...] = _flag(
         (), "--command TEXT", RUNS, "A client's command, such as 'debit 5'. Several are tried in every order.",
