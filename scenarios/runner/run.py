@@ -359,7 +359,7 @@ class ScenarioRun(Generic[ClusterT]):
         is_watched = any(watcher.statement is statement for watcher in self.watchers)
         return not is_watched and (check in EXPECTATIONS or " (line " in check)
 
-    def warn(self, message: str, statement: tree.Statement) -> None:
+    def warn(self, message: str, statement: tree.Statement | tree.VaryItem) -> None:
         """Add a warning about *statement*."""
         warning = self.reporter.warning(message, statement.span)
         self.warnings += [warning] if warning not in self.warnings else []
