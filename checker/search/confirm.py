@@ -25,10 +25,11 @@ class CounterexampleReplay:
     space: StateSpace
     properties: Properties
 
-    def failure(self, discovery: Discovery, schedule: Iterable[Action]) -> Counterexample:
+    def failure(self, discovery: Discovery, schedule: Iterable[Action], divergence: str = "") -> Counterexample:
         """Return the counterexample of *discovery*, to which *schedule* leads.
 
-        If the violation does not happen again, the counterexample says that the system is nondeterministic.
+        If the violation does not happen again, the counterexample says that the system is nondeterministic. The
+        reason is the *divergence*, if the caller has seen one in the last step.
         """
         silenced = evolve(self.properties, invariants=())
         try:
@@ -37,6 +38,8 @@ class CounterexampleReplay:
             return self._diverged(discovery, error.run, str(error))
         again = all_violations(self.space, self.properties, run)
         if discovery.name not in again and discovery.name not in FOUND_BY_COMPARING:
+            if divergence:
+                return self._failure(DETERMINISTIC_STEP, divergence, run)
             return self._diverged(discovery, run, f"{discovery.name} holds at its end ({discovery.reason})")
         return self._failure(discovery.name, again.get(discovery.name, str(discovery.reason)), run)
 

@@ -89,7 +89,7 @@ def counterexample_of(config: SimulationConfig, finding: Finding) -> Counterexam
             space = evolve(space, monitors=properties.monitors, step_rules=properties.step_rules)
         discovery = Discovery(finding.name, 0, None, finding.reason, depth=1)
         with confirming(finding.name):
-            found = CounterexampleReplay(space, properties).failure(discovery, finding.actions)
+            found = CounterexampleReplay(space, properties).failure(discovery, finding.actions, finding.divergence)
     return evolve(
         with_settings_label(_with_labels(found, {SCRIPT: "; ".join(finding.script)}), finding.variation),
         sampled_size=finding.variation.servers,

@@ -12,7 +12,7 @@ from checker.model.system import EventKind, State, Step, System
 from checker.model.write_faults import DISK_MODES, FINISH_WRITE, REPAIR_DISK, REPEAT_START
 from checker.objects.runtimes.base import LOOP_TURN, TIMER
 from checker.objects.world.network.calls import DEADLINE
-from checker.runs.rules import RunGuide
+from checker.runs.rules import RunGuide, RunRules
 from checker.runs.run import Run
 
 
@@ -55,9 +55,9 @@ class Hints(RunGuide):
         if LOOP_TURN in self.budgets and abilities_of(system).has_threads:
             self.background = (*self.background, LOOP_TURN)  # or the next restart would hide most races
 
-    def prompt_kinds(self, run: Run) -> list[str]:
+    def prompt_kinds(self, rules: RunRules) -> list[str]:
         """Return the `background` events, and those in which a node starts or continues without any delay."""
-        free = (kind.name for kind in run.rules.kinds.values() if kind.budget is None)
+        free = (kind.name for kind in rules.kinds.values() if kind.budget is None)
         return [*dict.fromkeys((*self.background, *(name for name in free if name in ("start", LOOP_TURN))))]
 
     def follow_up(self, kind: EventKind) -> str | None:

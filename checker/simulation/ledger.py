@@ -41,6 +41,7 @@ class Share:
     ATTEMPTS = 0.75  # the rest is for confirming
     LONG_CHECK = 0.5  # a recovery check of that length fits into the time for confirming
     WARNING = 0.5  # since the search has to go on
+    FAULT_LIST = 0.3  # to shrink the faults and requests alone
     PATIENCE = 0.07  # pairs and chunks are given up after so much work without a gain
 
 

@@ -50,7 +50,7 @@ class QuorumStrategy(RandomStrategy):
     def __init__(self, guide: Guide, run: Run) -> None:
         super().__init__(guide, run)
         self._requests, choice = guide.strategy(run), self.random.choice
-        self._timers, self._prompt = [*sorted(guide.deadline_kinds), *guide.ticks], guide.prompt_kinds(run)
+        self._timers, self._prompt = [*sorted(guide.deadline_kinds), *guide.ticks], guide.prompt_kinds(run.rules)
         self._resume_rate, self._timeout_rate = choice(RESUME_RATES), choice(TIMEOUT_RATES)
         self._suspended: list[MessageFlow] = []
         self._coordinator = self._missed = -1  # of the last broadcast

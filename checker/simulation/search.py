@@ -446,7 +446,8 @@ class _UnboundedSearch:
         wanted = next((one for one in every if self._config.is_goal(one.name)), None)
         findings = self._violations_in(tally)
         if problem.stop_at_first:
-            findings = [] if self._complete else sorted(findings, key=Finding.length)[:1]
+            findings.sort(key=lambda finding: (finding.name in FOUND_BY_COMPARING, finding.length()))
+            findings = [] if self._complete else findings[:1]
         violations = distinct((*self._complete, *self._confirmed(findings)))
         if problem.stop_at_first and violations:
             violations = violations[: 2 - violations[0].is_confirmed]

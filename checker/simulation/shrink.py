@@ -8,6 +8,7 @@ from bisect import bisect_left
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
 from copy import copy
+from functools import partial
 from itertools import islice
 from random import Random
 from typing import Any, Final, NamedTuple
@@ -23,12 +24,12 @@ from checker.model.forward import FORWARD
 from checker.model.live import StaleState, TimeIsUp
 from checker.model.properties import Monitor, StepRule
 from checker.model.state_space import Action
-from checker.model.step_runner import NO_HANDLER_ERROR, StepViolation
+from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, StepViolation
 from checker.model.support.activity import ACTIVITY, Phase
 from checker.model.system import ActorId, Event, Local, State, Step
 from checker.runs.moves import ENVIRONMENT, LOCAL, Move
 from checker.runs.replaying import repeat_move
-from checker.runs.run import Found, MoveCounts, Run, RunEnds
+from checker.runs.run import MOST_MESSAGES, Found, MoveCounts, Run, RunEnds
 from checker.runs.shrink import (
     SHORT,
     AttemptResult,
@@ -46,6 +47,7 @@ from checker.simulation.guide import HistoryRule, Inconclusive, Stuck, WarningRu
 from checker.simulation.ledger import Share
 from checker.simulation.recovery import FaultEnding
 from checker.simulation.variants import Mode, Variant, Variants, Variation
+from checker.traces.minimise import minimise
 from checker.traces.signature import Signature, text_of_rules
 
 MOST_MOVES: Final = 42_000
@@ -54,6 +56,8 @@ confirming. A count, unlike a time, lets a seed repeat its counterexample."""
 DRAFT_AFTER_S: Final = 0.3  # most failures are shrunk by then, and need no draft
 EARLY_CLUSTERS, MOST_CLUSTERS = 2, 10  # subsets of the servers that are tried on the long run, and on the short one
 MOST_UNFOLDED: Final = 4 * SHORT  # moves up to the loop of a stuck system; more rarely shrink to a short run
+COMBINATIONS_PER_MOVE: Final = 2  # that are tried without a gain, with the default shrink time
+SPACING: Final = 10_000  # of the numbers in a list of faults
 SLOT: Final = 1_000  # of the live nodes, beyond those of the sampled runs
 
 
@@ -146,6 +150,7 @@ class Finding:
     is_over_budget: bool = False
     script: tuple[str, ...] = ()  # the lines of a scenario from which all actions follow, if the guide has such
     strategy: str = ""
+    divergence: str = ""  # the reason of the nondeterminism that has ended its replay, if that is known
 
     def length(self) -> int:
         """Return the number of actions."""
@@ -197,6 +202,10 @@ def _outline(run: Run, moves: Sequence[Move]) -> list[tuple[object, ...]]:
         (move._replace(event=None), describe_message(system, move.message) if move.has_message else move.event)
         for move in moves
     ]
+
+
+def _do_work(run: Run, kinds: Sequence[str]) -> bool:
+    return any(run.fire(node, kind) for node in run.rules.nodes for kind in kinds)
 
 
 def _is_other_size(variant: Variant, name: str) -> bool:
@@ -287,7 +296,7 @@ class Shrinker:
         self._budget = MOST_MOVES * time_s / SHRINK_TIME_S * share / move_cost(pending.variant.config.space.system)
         # A shrunk run needs another whole recovery check. If that alone exceeds the budget, the run stays as it is.
         self._budget -= max(0, pending.check_moves - Share.LONG_CHECK * self._budget)
-        self._started_nodes = 0
+        self._started_nodes, self._divergence = 0, ""
         self._original = _Candidate(pending.variant.variation, pending.moves, pending.ending)
         self._accepted: list[_Candidate] = []
         self._is_stopped = self._is_cut_short = self._has_given_up = self._is_draft = False
@@ -336,7 +345,8 @@ class Shrinker:
         run, failure = self._replay(pending.moves, Mode.STEPPED)
         if failure is None and self._is_misread():
             raise StaleState
-        return self._finding(failure or FailedRun(run, pending.reason, len(run.moves)))
+        finding = self._finding(failure or FailedRun(run, pending.reason, len(run.moves)))
+        return finding if failure else evolve(finding, divergence=self._divergence)
 
     def _minimise_in_time(self) -> None:
         """Stop within an attempt too, since one recovery check can take minutes."""
@@ -474,6 +484,7 @@ class Shrinker:
             self._move_shrinker().remove_tail()
         self._use_fewer_servers(EARLY_CLUSTERS)
         self._use_plain_choices()
+        self._shrink_fault_list()
         shrinker = self._move_shrinker()
         shrinker.remove_large_parts()
         shrinker.remove_moves()
@@ -490,8 +501,36 @@ class Shrinker:
             self._polish(self._move_shrinker())
         self._shorten_recovery()
 
+    def _shrink_fault_list(self) -> None:
+        """Replay only the faults, requests and timers, deliver each message at once, and shrink that list.
+
+        Most bugs need few of these, and no special order of messages. A recorded delivery often depends on many others,
+        as when requests queue for a lock, so that none of them can go alone.
+        """
+        if len(self._best) <= 2 * SHORT or self._is_over():
+            return
+        work, last = (
+            self._variant.guide.prompt_kinds(self._variant.rules),
+            self._spent + Share.FAULT_LIST * self._budget,
+        )
+        events = [move for move in self._best if not move.has_message and move.kind not in work]
+
+        def attempt(kept: Sequence[Move]) -> tuple[Move, ...] | None:
+            # The deliveries get the numbers in between.
+            spaced = [move._replace(number=SPACING * place) for place, move in enumerate(kept, 1)]
+            taken, fails = self._attempt(spaced, settles=True)
+            numbers = {move.number for move in taken}
+            return (
+                tuple(move for move, new in zip(kept, spaced, strict=True) if new.number in numbers) if fails else None
+            )
+
+        with suppress(ValueError):  # the order of messages matters
+            minimise(events, attempt, lambda: self._spent > last or self._is_over())
+
     def _polish(self, shrinker: MoveShrinker) -> None:
-        self._has_given_up = not shrinker.polish(Share.PATIENCE * self._budget)
+        # The likely combinations come first. Later ones would take a third of all the time, and hardly ever gain.
+        moves = COMBINATIONS_PER_MOVE * len(self._best) ** 2 * self._time_s / SHRINK_TIME_S
+        self._has_given_up = not shrinker.polish(min(moves, Share.PATIENCE * self._budget))
 
     def _move_shrinker(self) -> MoveShrinker:
         return MoveShrinker(self._best, self._attempt, self._is_over, self._idle_moves)
@@ -599,12 +638,12 @@ class Shrinker:
                 merged = moves[earlier]._replace(event=Local(elapse_kind(earlier_ms + last_ms)))
                 self._attempt((*moves[:earlier], merged, *moves[earlier + 1 : later], *moves[later + 1 :]))
 
-    def _attempt(self, moves: Sequence[Move], *, may_grow: bool = False) -> AttemptResult:
+    def _attempt(self, moves: Sequence[Move], *, may_grow: bool = False, settles: bool = False) -> AttemptResult:
         """Replay *moves*, and keep the shortest run that fails."""
         mode = self.pending.mode
-        run, failure = self._replay(moves, mode)
+        run, failure = self._replay(moves, mode, settles=settles)
         if failure is not None and mode is Mode.FAST and self._variant.make_watch and not failure.stuck:
-            failure = self._failure(moves, Mode.LIVE)
+            failure = self._failure(run.moves if settles else moves, Mode.LIVE)
         if failure is None or (failure.stuck is not None and failure.stuck.loop[1] > self._most_moves):
             return AttemptResult(tuple(run.moves), fails=False)
         if failure.stuck is not None and self._most_moves < math.inf:
@@ -630,7 +669,7 @@ class Shrinker:
         return run
 
     def _replay(
-        self, moves: Sequence[Move], mode: Mode, changes: list[bool] | None = None
+        self, moves: Sequence[Move], mode: Mode, changes: list[bool] | None = None, *, settles: bool = False
     ) -> tuple[Run, FailedRun | None]:
         """Return the run of *moves*, and how it fails.
 
@@ -656,8 +695,14 @@ class Shrinker:
             run.begin()
             for move in moves:
                 self._apply(run, move, mode)
+                if settles:
+                    run.settle(
+                        MOST_MESSAGES * len(run.states),
+                        work=partial(_do_work, run, variant.guide.prompt_kinds(run.rules)),
+                    )
             return run, None if pending.name != RECOVERS or changes is not None else self._recovery(run)
         except Found as found:
+            self._divergence = found.reason if found.name == DETERMINISTIC_STEP else self._divergence
             is_same = found.name == pending.name and failure_kind(found.reason) == failure_kind(pending.reason)
             return run, FailedRun(run, found.reason, len(run.moves)) if is_same else None
         except (RunEnds, Inconclusive):

@@ -45,7 +45,7 @@ class TimedStrategy(RandomStrategy):
         self.timeout_ms, self.ticks_per_timeout = self.log_uniform(*UNKNOWN_TIMEOUT_MS), choice((2, 5, 10))
         if guide.tick_period_ms:
             self.timeout_ms = guide.tick_period_ms * self.ticks_per_timeout
-        self.background = guide.prompt_kinds(run)
+        self.background = guide.prompt_kinds(run.rules)
         self.clocked: Collection[str] = {*guide.deadline_kinds, *guide.ticks, *self.background}
         self._latency, self._disk_latency = choice(LATENCIES), choice(LATENCIES)
         self._fault_rate, self._faults = choice(FAULT_RATES), self.random.sample(FAULTS, FAULT_KINDS)

@@ -18,6 +18,7 @@ from attrs import Factory, define, evolve
 from checker.engine.watchdog import never_stop
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.support.activity import ACTIVITY, Phase
+from checker.search.confirm import FOUND_BY_COMPARING
 from checker.simulation.ledger import Share, TimeBudget
 from checker.simulation.shrink import DRAFT_AFTER_S, Finding, PendingFailure, Shrinker, Symptom
 from checker.simulation.variants import Variants
@@ -142,14 +143,16 @@ class Triage:
         return len(self._waiting())
 
     def _waiting(self) -> list[_Bucket]:
-        """Return the buckets without a finding, warnings last. The first violation may make all needless.
+        """Return the buckets without a finding, nondeterminism and warnings last. The first violation may make all needless.
 
         Short runs come first, and leave the rest of their time to the long ones.
         """
         if self.is_done and self._stop_at_first:
             return []
         waiting = [(symptom, bucket) for symptom, bucket in self._buckets.items() if not bucket.findings]
-        waiting.sort(key=lambda pair: (pair[0].may_only_warn, pair[1].samples[0].length))
+        waiting.sort(
+            key=lambda pair: (pair[0].may_only_warn, pair[0].name in FOUND_BY_COMPARING, pair[1].samples[0].length)
+        )
         return [bucket for _, bucket in waiting]
 
     def _is_urgent(self, pending: PendingFailure) -> bool:

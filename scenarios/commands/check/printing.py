@@ -134,11 +134,12 @@ def _counterexample_as_json(failure: Counterexample, files: Mapping[str, str]) -
     }
 
 
-def announce(known: Collection[str], signature: Signature, text: str) -> None:
+def announce(known: Collection[str], signature: Signature, text: str, *, is_whole: bool = False) -> None:
     """Print a violation that a random simulation has just found, unless it is *known*."""
     if not is_known(signature, known):
         # Unlike `err=True`, this follows the progress line's redirection.
-        click.echo(cut_line(one_line(f"found {signature}: {text}"), report_width()), file=sys.stderr)
+        line = one_line(f"found {signature}: {text}")
+        click.echo(line if is_whole else cut_line(line, report_width()), file=sys.stderr)
 
 
 def print_verdict(result: BaselineResult, options: CheckOptions, system: System) -> None:

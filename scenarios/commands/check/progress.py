@@ -70,8 +70,8 @@ class PartialResults:
         path = self.files.save(found) if self.files is not None and found.is_confirmed else None
         self.end_announcing()
         if self._is_text and earlier is None and (path or not self._options.keep_going):
-            saved = f"saved in {path}" if path else "shrinking the run"
-            announce((), found.signature(), saved + "; shrinking the run" * bool(path and found.is_cut_short))
+            text = f"saved in {path}{'; shrinking the run' * found.is_cut_short}" if path else "shrinking the run"
+            announce((), found.signature(), text, is_whole=path is not None)
             self._announced |= {found.property} if path else set()
 
     def end_announcing(self) -> None:
@@ -86,7 +86,7 @@ class PartialResults:
             self.files.withdraw([path for paths in (files.findings if files else ()) for path in paths.values()])
         shown = {found.property for found in (report.violations if report else ())}
         for name in sorted(self._announced - shown):
-            click.echo(one_line(f"withdrawn: the saved run of {name} is no new failure"), err=True)
+            click.echo(one_line(f"withdrawn: the saved run of {name}, which is not among the new failures"), err=True)
         self._announced.clear()
 
     def draft_files(self, report: Report) -> WrittenFiles:

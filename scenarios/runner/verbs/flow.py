@@ -101,7 +101,7 @@ def elapse(run: AnyRun, statement: tree.ElapseFor) -> None:
     ticks = guide.ticks or dict.fromkeys([kind for kind in ("elapse", "tick") if kind in run.setup.kinds][:1], 1)
     if not ticks and run.setup.kind(elapse_kind(1)) is None:
         raise ActionError("this system has no clock; give it an event `tick`, or name the `timers` of a Service")
-    timers = ClusterTimers(cluster, guide.deadline_kinds, guide.prompt_kinds(cluster.run))
+    timers = ClusterTimers(cluster, guide.deadline_kinds, guide.prompt_kinds(cluster.run.rules))
 
     period_ms = guide.tick_period_ms or PERIOD_MS
     earlier_ticks, passed_ms = divmod(cluster.elapsed_ms, period_ms)

@@ -21,7 +21,7 @@ from checker import (
     Unbounded,
     check,
 )
-from checker.errors import UsageError
+from checker.errors import NondeterminismError, UsageError
 from checker.objects.steps.live import LiveObjects
 from checker.runs.nodes import CheckedNodes
 from checker.search.counterexample import distinct
@@ -308,6 +308,25 @@ def test_a_failure_whose_replay_differs_comes_before_the_nondeterminism(stop_at_
     assert (first.property, first.reason, first.is_confirmed) == ("is_low", "the count is 3", False)
     assert (second.property, second.is_confirmed) == ("deterministic_step", True)
     assert entry_of(first, ["is_low"]) is None
+
+
+def test_the_nondeterminism_in_a_replay_keeps_its_reason(monkeypatch):
+    def step(*_):
+        raise NondeterminismError("the resolver is shared")
+
+    monkeypatch.setattr(CheckedNodes, "_step", step)
+    system = ObjectSystem(["a"], LiveCounter, events={"add": LiveCounter.add})
+
+    report = check(
+        system,
+        properties=[Invariant("low", lambda nodes, _: "high" if nodes["a"].count else None)],
+        strategy=Unbounded(runs=9, recovery=False),
+    )
+
+    assert [(found.property, found.reason) for found in report.violations] == [
+        ("low", "high"),
+        ("deterministic_step", "the resolver is shared"),
+    ]
 
 
 def test_the_index_links_a_page_for_each_finding_and_escapes_reasons(tmp_path):
