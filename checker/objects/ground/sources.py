@@ -53,6 +53,8 @@ class SourceFile:
         self.definitions = Counter(code.co_qualname for code in codes)
         ends = _last_calls(tree.body) if name == "__main__" else set()
         self.last_call_offsets = {2 * at for at, place in enumerate(self.code.co_positions()) if place[1::2] in ends}
+        loops = [range(one.lineno, (one.end_lineno or 0) + 1) for one in ast.walk(tree) if isinstance(one, ast.While)]
+        self.while_loops = loops[::-1]  # their lines; an inner loop comes before its outer one
         self.first_copies: dict[str, type] = {}  # by qualified name
         self.enums: dict[str, type] = {}  # that all processes share
         self.real_module: types.ModuleType | None = None  # if the user's test has imported this file too

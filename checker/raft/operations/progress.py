@@ -27,7 +27,7 @@ def exchange(
 
     At least one heartbeat is sent, unless the caller knows that the leader *is_announced* to all.
     """
-    done, log_ends, raft.idle_rounds = until or bool, set(), 0
+    done, log_ends, raft.idle_rounds, may_free = until or bool, set(), 0, True
 
     def fits(packet: Packet) -> bool:
         return packet.source in group and packet.target in group
@@ -38,8 +38,13 @@ def exchange(
     for rounds in range(raft.limits.rounds):
         raft.settle(group, fits, done)
         _finish_campaigns(raft, group, partial(raft.settle, group, fits, done), done)
-        if done() or not (leaders := raft.leaders(group)) or raft.idle_rounds >= raft.limits.idle_rounds:
+        if done() or not (leaders := raft.leaders(group)):
             return
+        if raft.idle_rounds >= raft.limits.idle_rounds:  # A follower's only thread may wait in a call that was lost.
+            if not (may_free and raft.fail_calls(raft.peers_of(leaders[0], group))):
+                return
+            raft.idle_rounds, may_free = 0, False
+            continue
         is_needed = until is not None or not (rounds or is_announced)
         if not is_needed and not any(_has_news(raft, leader, group) for leader in leaders):
             return

@@ -72,6 +72,15 @@ class RunScheduler:
         """Let *server* get past a silent peer. It may call its peers in turn, or wait until all RPCs have ended."""
         return self.run.fire(server, FAIL_CALL) or self._refuse(server)
 
+    def request(self, server: int, kind: str) -> bool:
+        """Give *server* the request *kind*. If it takes none, end its calls first: it may have only one thread."""
+        for _ in self.run.states:
+            if self.run.fire(server, kind):
+                return True
+            if not (self.fail_call(server) and self.settle()):
+                break
+        return False
+
     def _refuse(self, server: int) -> bool:
         """End a `connect` of *server* to a peer that is gone. No `fail_call` ends one that is still in flight."""
         run = self.run

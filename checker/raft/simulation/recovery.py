@@ -362,10 +362,13 @@ class RaftRecoveryCheck(Recovery):
         if answer or (known is not None and answer is None and (known.leader, known.term) == (leader, term)):
             return True
         request = _Request(kind, leader, term, run.used.get(run.rules.kinds[kind].budget, 0), len(run.outputs))
-        if not run.fire(server, kind):
+        if not self._request(server, kind):
             return False
         self._requests[key] = request
         return True
+
+    def _request(self, server: int, kind: str) -> bool:
+        return self._fair.request(server, kind) if self._fair.is_idle else self._run.fire(server, kind)
 
     def _answer(self, key: object) -> bool | None:
         """Return True if the request *key* has succeeded, False if it was refused, and otherwise None."""
@@ -437,7 +440,7 @@ class RaftRecoveryCheck(Recovery):
 
         def lacking(leader: int) -> UnmetCondition | None:
             if guide.reader.voters(self._view(leader)) == before and self._unmet_quiet(leader) is None:
-                run.fire(leader, next(tries))
+                self._request(leader, next(tries))
                 self._fair.settle()
             if guide.reader.voters(self._view(leader)) != before:
                 return None

@@ -20,6 +20,7 @@ from typing import Any, Final, NoReturn
 from checker.objects.ground.redirects import StandIn
 from checker.objects.memory.awaitables import read_only_attributes
 from checker.objects.runtimes.blocking.waiting import bad_descriptor, is_in_own_step, need_scheduler, wait
+from checker.objects.runtimes.threads.idle_waits import CALL, RECEIVE
 from checker.objects.runtimes.threads.thread import always
 from checker.objects.world import file_calls
 from checker.objects.world.callers import is_called_by_service
@@ -189,9 +190,9 @@ class BlockingSocket(StandIn, VirtualSocket):
             refuse(f"gives a socket the flags {flags:#x}, which are not modelled: leave them out during the test")
         buffer, timeout = self._buffer, 0.0 if flags & socket.MSG_DONTWAIT else self.timeout
         if timeout and isinstance(buffer, TcpConnection) and buffer.is_client:
-            is_in_time = self._wait_for_answer(is_ready, f"{name} to {buffer.peer}", timeout)
+            is_in_time = self._wait_for_answer(is_ready, name, buffer.peer, timeout)
         else:
-            is_in_time = wait(is_ready, timeout)
+            is_in_time = wait(is_ready, timeout, self._kind_of_wait(name))
         if not is_in_time:
             raise TimeoutError("timed out") if timeout else os_error(errno.EAGAIN)
         if self._file is None:  # another thread has closed it
@@ -202,17 +203,27 @@ class BlockingSocket(StandIn, VirtualSocket):
         """Check whether `recv` or `accept` would return at once."""
         return self._file is not None and self._file.buffer.can_receive()
 
-    def _wait_for_answer(self, is_ready: Callable[[], Any], name: str, timeout: float) -> bool:
-        deadline = deadline_in(self._sockets.node, timeout)
-        if deadline is None or is_ready():
-            return wait(is_ready)
-        return self._wait_for_call(SocketWait(name, deadline, is_ready))
+    def _kind_of_wait(self, name: str) -> str | None:
+        """Return what a wait in the method *name* is for. A client without a port may be idle in its `recv`."""
+        buffer, sockets = self._buffer, self._sockets
+        if not isinstance(buffer, TcpConnection):
+            return RECEIVE
+        if buffer.peer == sockets.node.name:  # a handler plays a client of its program
+            return None
+        is_rpc = buffer.is_client and bool(sockets.servers or sockets.endpoints)
+        return CALL if name != "recv" or is_rpc else RECEIVE
 
-    def _wait_for_call(self, call: SocketWait) -> bool:
+    def _wait_for_answer(self, is_ready: Callable[[], Any], name: str, peer: object, timeout: float) -> bool:
+        deadline, kind = deadline_in(self._sockets.node, timeout), self._kind_of_wait(name)
+        if deadline is None or is_ready():
+            return wait(is_ready, kind=kind)
+        return self._wait_for_call(SocketWait(f"{name} to {peer}", deadline, is_ready), kind)
+
+    def _wait_for_call(self, call: SocketWait, kind: str | None) -> bool:
         waits = self._sockets.calls.waits
         waits.append(call)
         try:
-            wait(call.is_over)
+            wait(call.is_over, kind=kind)
         finally:
             waits.remove(call)
         return not call.has_failed
@@ -294,7 +305,9 @@ class BlockingSocket(StandIn, VirtualSocket):
             raise os_error(errno.EINPROGRESS)
         if self.timeout is not None or connection.has_answer():
             self._wait(connection.has_answer, "connect")
-        elif not self._wait_for_call(SocketWait(f"connect to {connection.peer}", None, connection.has_answer)):
+        elif not self._wait_for_call(
+            SocketWait(f"connect to {connection.peer}", None, connection.has_answer), self._kind_of_wait("connect")
+        ):
             connection.release()  # a real `connect` always ends, even if the peer is down or cut off
             connection.error = errno.ECONNREFUSED
         self._expect_open()

@@ -22,10 +22,10 @@ def need_scheduler() -> Scheduler:
     return scheduler
 
 
-def wait(is_ready: Callable[[], Any], timeout_s: float | None = None) -> bool:
+def wait(is_ready: Callable[[], Any], timeout_s: float | None = None, kind: str | None = None) -> bool:
     """Wait until is_ready(). Return False if a timer has ended the wait after *timeout_s* seconds."""
     scheduler = need_scheduler()
-    return scheduler.wait(is_ready, scheduler.deadline_in(timeout_s))
+    return scheduler.wait(is_ready, scheduler.deadline_in(timeout_s), kind=kind)
 
 
 def bad_descriptor() -> OSError:

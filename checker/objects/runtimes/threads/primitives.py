@@ -31,6 +31,7 @@ from checker.objects.ground.redirects import (
 from checker.objects.memory.holders import BASIC, read_queue
 from checker.objects.memory.paths import identity
 from checker.objects.runtimes.threads import hashes, locks
+from checker.objects.runtimes.threads.idle_waits import SLEEP
 from checker.objects.runtimes.threads.read_only import LOOKS
 from checker.objects.runtimes.threads.scheduler import Scheduler, running_scheduler
 from checker.objects.runtimes.threads.stacks import passes_on
@@ -188,7 +189,7 @@ def sleep(scheduler: Scheduler, seconds: float) -> None:
     if deadline == scheduler.deadline_in(0):
         scheduler.give_way()
     else:
-        scheduler.block(never, deadline)
+        scheduler.block(never, deadline, kind=SLEEP)
     scheduler.mark()
 
 

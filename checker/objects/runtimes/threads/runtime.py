@@ -161,8 +161,8 @@ class ThreadRuntime:
         is_overtaker = name in self._free_kinds and scheduler.has_held()
         if is_overtaker and not self._may_overtake(scheduler):
             return False
-        is_calling = scheduler.has_one_thread and not scheduler.loops and scheduler.sockets.call_events()
-        if is_calling and (name is not None or len(scheduler.threads) > 1):
+        is_calling = scheduler.is_serial and not scheduler.loops and scheduler.sockets.call_events()
+        if is_calling and (name is not None or len(scheduler.threads) > 1) and scheduler.may_run():
             node.gaps.add(_OVERLAP_GAP)
         return self._step(scheduler, partial(self._react, scheduler, act, name, sender, is_overtaker))
 
@@ -183,23 +183,25 @@ class ThreadRuntime:
             if name != "on_message":
                 return False
             scheduler.queue_behind(self._add_handler(scheduler, act), sender)
+        elif scheduler.timed_worker() is not None:
+            scheduler.run_after_work(self._add_handler(scheduler, act), sender)
         else:
             handler = self._add_handler(scheduler, act)
-            if not scheduler.queue_behind(handler, sender):
-                scheduler.switch_to(handler)
-            elif sender is not None:
-                scheduler.node.gaps.add(_SENDER_GAP)
-            if handler.result is False:
+            if not _start_handler(scheduler, handler, sender):
                 return False
-            if not scheduler.is_threaded and scheduler.node.interleave == "locks":  # the user expects races
-                scheduler.node.gaps.add(SERIAL_GAP)
         scheduler.overtakers += overtakes
         scheduler.run()
         return None
 
     def is_busy(self, node: Node) -> bool:
-        """Check whether the user's events must wait for the only thread of a program. An event loop queues them."""
-        return not node.memory.runtime.may_run() and node.memory.process.loop_for(is_coroutine=False) is None
+        """Check whether the only thread of a program rules out the user's events.
+
+        An event loop queues them instead. If time alone ends the thread's wait, an event lets that time pass first.
+        """
+        scheduler: Scheduler = node.memory.runtime
+        if scheduler.may_run() or scheduler.timed_worker() is not None:
+            return False
+        return node.memory.process.loop_for(is_coroutine=False) is None
 
     def _add_handler(self, scheduler: Scheduler, act: Action) -> NodeThread:
         handler = scheduler.add(partial(_call_handler, scheduler, act))
@@ -277,6 +279,19 @@ class ThreadRuntime:
         finally:
             sys.unraisablehook = hook
         return True
+
+
+def _start_handler(scheduler: Scheduler, handler: NodeThread, sender: Hashable) -> bool:
+    """Run *handler*, unless it waits behind others. Return False if its event is impossible."""
+    if not scheduler.queue_behind(handler, sender):
+        scheduler.switch_to(handler)
+    elif sender is not None:
+        scheduler.node.gaps.add(_SENDER_GAP)
+    if handler.result is False:
+        return False
+    if not scheduler.is_threaded and scheduler.node.interleave == "locks":  # the user expects races
+        scheduler.node.gaps.add(SERIAL_GAP)
+    return True
 
 
 def _call_handler(scheduler: Scheduler, act: Action) -> Any:

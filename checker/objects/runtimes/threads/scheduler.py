@@ -2,7 +2,8 @@
 
 An event runs on a thread too, so its handler can wait for what a later event brings. That is the main thread, or a
 further one while an earlier handler has not returned. If a program has only its main thread, the real process would
-run each event on that one. There, nothing else runs while a handler or the main thread is preempted.
+run each event on that one. There, nothing else runs while a handler or the main thread is preempted, or waits in the
+middle of its work.
 """
 
 from __future__ import annotations
@@ -132,7 +133,7 @@ class Scheduler:
         """Hold the threads that could go on."""
         self.step.is_open = is_any_held = False
         for thread in self.threads:
-            thread.is_held = thread.can_run()
+            thread.is_held = thread.can_run() and not self._waits_for_worker(thread)
             is_any_held |= thread.is_held
         if not is_any_held:
             self.overtakers = 0
@@ -185,10 +186,31 @@ class Scheduler:
 
     def may_run(self, thread: NodeThread | None = None) -> bool:
         """Check whether *thread*, or else a new event, would not run inside other code of a program's only thread."""
-        if not self.has_one_thread or self.node.interleave in ("lines", "locks"):  # these ask for overlapping handlers
+        if not self.is_serial:
             return True
         own = (thread, thread.host) if thread else ()  # the handler of a signal does run inside other code
-        return not any(one.is_preempted and one.is_ready is always for one in self.threads if one not in own)
+        is_preempted = any(one.is_preempted and one.is_ready is always for one in self.threads if one not in own)
+        return not is_preempted and not self._waits_for_worker(thread)
+
+    @property
+    def is_serial(self) -> bool:
+        """True if events take turns with the only thread of a program. These modes ask for overlapping handlers."""
+        return self.has_one_thread and self.node.interleave not in ("lines", "locks")
+
+    def timed_worker(self) -> NodeThread | None:
+        """Return the thread that waits with a deadline in the middle of its work, if there is one."""
+        return next((one for one in self.threads if one.is_working and one.deadline and not one.is_held), None)
+
+    def run_after_work(self, handler: NodeThread, sender: Hashable) -> None:
+        """End the waits of the `timed_worker` until *handler* starts. After a call or a preemption, it starts later."""
+        self.queue_behind(handler, sender)
+        while (worker := self.timed_worker()) and not (handler.stack or handler.stack.dead):
+            self.fire(worker)
+            self.run()
+
+    def _waits_for_worker(self, thread: NodeThread | None) -> bool:
+        is_signal = thread is not None and (thread.host is not None or thread.pending_exit is not None)
+        return any(one.is_working and one is not thread for one in self.threads) and not is_signal
 
     def _handlers(self) -> list[NodeThread]:
         return [] if self.main_loop else [one for one in self.threads if one.thread is None and not one.is_main]
@@ -407,10 +429,16 @@ class Scheduler:
             return None
         return self.node.monotonic_now() + max(0.0, float(timeout_s))
 
-    def wait(self, is_ready: Callable[[], Any] = never, deadline: float | None = None, awaited: object = None) -> bool:
+    def wait(
+        self,
+        is_ready: Callable[[], Any] = never,
+        deadline: float | None = None,
+        awaited: object = None,
+        kind: str | None = None,
+    ) -> bool:
         """Let the running thread wait until is_ready(). Return False if *deadline* has come first.
 
-        The thread can be held before this returns.
+        The thread can be held before this returns. `idle_waits.py` has the values of *kind*.
         """
         self.become_threaded()
         self.poll()
@@ -421,9 +449,11 @@ class Scheduler:
                 return bool(is_ready())
             if is_poll:
                 return self.suspend() and bool(is_ready())
-        return self.block(is_ready, deadline, awaited)
+        return self.block(is_ready, deadline, awaited, kind)
 
-    def block(self, is_ready: Callable[[], Any], deadline: float | None, awaited: object = None) -> bool:
+    def block(
+        self, is_ready: Callable[[], Any], deadline: float | None, awaited: object = None, kind: str | None = None
+    ) -> bool:
         """Do what `wait` does for a condition that is false, or for a thread that was just held."""
         if deadline is not None and not self.is_threaded:
             if self.node.choices.is_open:
@@ -431,6 +461,8 @@ class Scheduler:
             self.node.sleep_until(deadline)
             return False
         self.become_threaded()
+        if self.is_serial and not self.loops and (thread := self.current) and thread.host is None:
+            thread.begin_wait(kind, sys._getframe(), is_timed=deadline is not None, is_over=bool(is_ready()))
         is_in_time = self.suspend(is_ready, deadline, awaited)
         assert self.current is not None, "`suspend` refuses any other caller"
         self.current.polls, self.current.poll_watch = 0, None
@@ -476,7 +508,7 @@ class Scheduler:
         """Stop all threads for ever, as the exit of a process does. No `finally` block runs."""
         for thread in self.threads:
             thread.is_ready, thread.deadline, thread.awaited, thread.condition = never, None, None, None
-            thread.is_due = thread.is_held = thread.is_dozing = False
+            thread.is_due = thread.is_held = thread.is_dozing = thread.is_working = False
         if self.current is not None:
             self.suspend(never)
 
@@ -653,7 +685,7 @@ class Scheduler:
             self._leave(thread)
         is_in_time = not thread.is_due
         thread.is_ready, thread.deadline, thread.awaited, thread.handled = always, None, None, None
-        thread.is_due = False
+        thread.is_due = thread.is_working = False
         if thread.pending_exit is not None:
             raise vars(thread).pop("pending_exit")
         return is_in_time

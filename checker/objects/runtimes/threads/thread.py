@@ -18,6 +18,7 @@ from checker.objects.ground.redirects import RUNNING, real_thread
 from checker.objects.memory.awaitables import read_only_attributes
 from checker.objects.runtimes.aio.turns import name_of
 from checker.objects.runtimes.threads.call_sites import all_service_frames
+from checker.objects.runtimes.threads.idle_waits import CALL, MOST_WORK_WAITS, SLEEP, WaitPlace, place_of_wait
 from checker.objects.runtimes.threads.stacks import read_stack
 from checker.objects.world.lifecycle import is_injected
 
@@ -60,6 +61,9 @@ class NodeThread:
     is_at_line = False  # the event `preempt` holds it there
     is_preempted = False  # it is held in the middle of its work, and not where it has waited
     is_main = False  # of a program
+    is_working = False  # it waits in the middle of its work; see `idle_waits.py`
+    idle_wait: WaitPlace | None = None  # its last one
+    work_waits = 0  # since then, without the calls
     awaits_handler = False  # it stands still while the handler of SIGTERM runs
     pending_exit: BaseException | None = None  # it raises this when it wakes
 
@@ -143,7 +147,25 @@ class NodeThread:
         parts, is_complete = self.stack_contents = self.stack_contents or read_stack(self.stack.gr_frame)
         waits = self.is_ready, self.deadline, self.condition, self.ticket, self.is_due, self.is_held, self.is_dozing
         own = self.pending_exit or self.handled, self.stack.gr_context or None, *self.locals
+        if self.is_working or self.is_preempted:  # any other thread stands at its `idle_wait`
+            own += (self.idle_wait, self.work_waits)
         return self.function, self.number, self.thread, self.sender, waits, own, (*parts,), is_complete or self.stack
+
+    def begin_wait(self, kind: str | None, innermost: types.FrameType, *, is_timed: bool, is_over: bool) -> None:
+        """Note whether the only thread of a program waits in the middle of its work.
+
+        If the wait `is_over` already, the thread is only held. Such a place never becomes its idle wait.
+        """
+        place = place_of_wait(self.own_frames(innermost), is_sleep=kind == SLEEP or (is_over and kind is None))
+        if kind == CALL or is_over:
+            self.is_working = place.depth > 0 and (kind == CALL or not self.is_main or place.lies_below(self.idle_wait))
+            return
+        is_inside = place.lies_below(self.idle_wait) if self.is_main else bool(kind and place.depth and not place.loop)
+        self.is_working = is_inside and is_timed and self.work_waits < MOST_WORK_WAITS
+        if self.is_working:
+            self.work_waits += 1
+        elif self.is_main:
+            self.idle_wait, self.work_waits = place, 0
 
     def can_run(self) -> bool:
         """Check whether its wait is over."""

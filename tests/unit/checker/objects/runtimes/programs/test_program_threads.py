@@ -1,11 +1,13 @@
 """Events and the main thread of a program take turns as the threads of the real process do."""
 
 import logging
+import re
 from contextlib import closing
 
 import pytest
 
 from checker import Bounds, Deliver, Invariant, Local, ObjectSystem, check
+from checker.objects.runtimes.threads.idle_waits import MOST_WORK_WAITS
 from checker.objects.world.guard import GUARD, BlockingCallError
 
 from .launching import after, programs, write
@@ -92,8 +94,65 @@ def test_a_copy_of_the_disk_stands_for_a_crash_unless_a_thread_is_held(is_held, 
         assert (system.runner.driver.copy_for_crash(nodes.node_of(0, "a").node) is None) == is_held
 
 
+BLOCKS = {
+    "sleep": "time.sleep(1)",
+    "sleeps": "for _ in range(3): time.sleep(1)",
+    "send and sleep": "other.sendto(b'x', ('b', 7001)); time.sleep(1)",
+    "lock": "with threading.Lock(): pass",
+    "connect": "socket.socket().connect_ex(('b', 80))",
+    "reply": "with contextlib.suppress(OSError): other.recv(1)",
+}
+OTHER_SOCKET = "import contextlib, time; other = socket.socket(type=socket.SOCK_DGRAM); other.settimeout(1)"
+
+
+def blocking_counter(block, start=""):
+    text = COUNTER.format(start=f"{OTHER_SOCKET}; {start}")
+    write(re.sub(r"with open.*\n.*", BLOCKS[block], text))
+    return programs(events=EVENTS)
+
+
+@pytest.mark.parametrize("block", BLOCKS)
+@pytest.mark.parametrize(
+    ("bounds", "start", "verdict"),
+    [({"add": 1, "send": 1}, "", "pass"), ({"add": 2}, "", "pass"), ({"add": 2}, HELPER, "fail")],
+    ids=["with main", "with an event", "two threads"],
+)
+def test_no_event_runs_while_the_only_thread_is_blocked_in_its_work(block, bounds, start, verdict):
+    system = blocking_counter(block, start)
+
+    assert check(system, properties=[NO_LOST_UPDATE], bounds=Bounds(bounds)).verdict == verdict
+
+
+@pytest.mark.parametrize("block", BLOCKS)
+def test_an_event_runs_after_the_work_that_has_blocked_the_only_thread(block):
+    bounds = Bounds({"add": 1, "send": 1})
+
+    assert check(blocking_counter(block), bounds=bounds, goal=lambda nodes: nodes["a"].count == 2).reached
+
+
+def test_an_event_lets_the_sleep_of_a_handler_pass():
+    assert after(blocking_counter("sleeps"), "add", "add").count == 1
+
+
+def test_a_handler_that_polls_lets_the_main_thread_run():
+    write(COUNTER.format(start="import time\n    def ask():\n        while not count: time.sleep(1)"))
+    system = programs(names="a", events={**EVENTS, "ask": lambda s: s.ask()})
+
+    assert after(system, "ask", "add").count == 1
+
+
+def test_a_branch_of_the_main_loop_that_never_returns_to_its_idle_wait_becomes_idle():
+    lead = "def lead(): time.sleep(1); seen.append(0)"
+    write(f"import time\nseen = []\n{lead}\nwhile True: lead() if seen else (time.sleep(1), lead())")
+    system = programs(names="a", events={"look": lambda s: None})
+
+    state = after(system, *["timer"] * (MOST_WORK_WAITS + 1))
+
+    assert system.step("a", state, Local("look")).state.seen == state.seen
+
+
 @pytest.mark.parametrize(("kinds", "warns"), [(["call", "add"], True), (["add", "call"], False)])
-def test_an_event_during_a_call_of_the_only_thread_is_reported(kinds, warns):
+def test_an_event_during_a_call_of_the_tests_own_code_is_reported(kinds, warns):
     write(COUNTER.format(start=""))
     system = programs(events={**EVENTS, "call": lambda s: s.socket.create_connection(("b", 80))})
 
