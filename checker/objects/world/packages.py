@@ -58,10 +58,20 @@ def _refuse_process(module: Any) -> None:
 
 
 def _replace_resolver(module: Any) -> None:
-    """Let aiohttp ask the simulated loop for addresses. If aiodns is installed, it would ask a real DNS server."""
-    redirect_method(
-        module.AsyncResolver, "resolve", lambda _, *given, **named: module.ThreadedResolver().resolve(*given, **named)
-    )
+    """Let aiohttp ask the simulated loop for addresses.
+
+    If aiodns is installed, it would ask a real DNS server, through a channel that all nodes share.
+    """
+    native, plain = module.AsyncResolver, module.ThreadedResolver
+    redirect_method(native, "__init__", lambda *_given, **_named: None)
+    redirect_method(native, "resolve", lambda _, *given, **named: plain().resolve(*given, **named))
+    redirect_method(native, "close", lambda _: plain().close())
+
+
+def _drop_reloader(module: Any) -> None:
+    """Let uvicorn serve in the node's own process. No source file changes during a search."""
+    real = module.Config.__init__
+    redirect_method(module.Config, "__init__", lambda *given, **named: real(*given, **named | {"reload": False}))
 
 
 def _replace_uvloop(module: Any) -> None:
@@ -108,6 +118,7 @@ HOOKS: Final[dict[str, Callable[[Any], object]]] = {  # by module; each is calle
     "twisted.internet.posixbase": partial(
         _refuse_methods, "Twisted's reactor", PosixReactorBase="run listenTCP listenUDP connectTCP"
     ),
+    "uvicorn.config": _drop_reloader,
     "uvloop": _replace_uvloop,
     "zmq": partial(
         _refuse_methods,

@@ -169,7 +169,7 @@ def refusal(text: str) -> Function:
         modules = map(module_of_frame, frames_from(sys._getframe()))
         of_step = [*itertools.takewhile(lambda name: not name.startswith("checker.objects.runtimes."), modules)]
         if any(name.startswith("uvicorn.supervisors.") for name in of_step):
-            refuse(f"starts a process (uvicorn), {_NO_ANSWER}: give uvicorn reload=False and workers=1")
+            refuse(f"starts a process (uvicorn), {_NO_ANSWER}: give uvicorn workers=1")
         is_for_process = any(name.startswith(("multiprocessing.", "concurrent.futures.process")) for name in of_step)
         refuse(f"starts a process (multiprocessing), {_NO_ANSWER}: {_NO_PROCESS}" if is_for_process else text)
 

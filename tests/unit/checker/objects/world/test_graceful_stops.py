@@ -72,6 +72,14 @@ def test_a_task_of_the_handler_waits_until_the_loop_wakes(timer, real_log):
     assert simulated_log(TASK.format(timer)).strip() == real_log
 
 
+def test_uvicorn_serves_without_its_reloader():
+    pytest.importorskip("uvicorn")
+
+    assert simulated_log(SERVERS["uvicorn"].replace("run(app,", "run('__main__:app', reload=True,")).startswith(
+        "cleanup"
+    )
+
+
 @pytest.mark.parametrize("name", SERVERS)
 def test_a_server_runs_its_cleanup(name):
     assert "cleanup" in simulated_log(SERVERS[name])

@@ -86,11 +86,11 @@ def test_aiodns_is_refused_before_it_asks_a_real_server():
 
 
 def test_aiohttp_resolves_a_name_without_aiodns():
-    native = type("AsyncResolver", (), {"resolve": lambda _self, host, family: 1 / 0})
-    plain = type("ThreadedResolver", (), {"resolve": lambda _self, host, family: host})
+    native = type("AsyncResolver", (), dict.fromkeys(("__init__", "resolve", "close"), lambda *_, **__: 1 / 0))
+    plain = type("ThreadedResolver", (), {"resolve": lambda _self, host, family: host, "close": lambda _self: None})
     packages.HOOKS["aiohttp.resolver"](types.SimpleNamespace(AsyncResolver=native, ThreadedResolver=plain))
 
-    assert report_of(lambda: native().resolve("it", family=0)).startswith("pass")
+    assert report_of(lambda: native().resolve("it", family=0) and native().close()).startswith("pass")
 
 
 def test_lmdb_is_refused_before_its_constructor_runs():

@@ -358,14 +358,13 @@ def test_a_length_is_an_index_only_in_a_one_based_log_without_a_placeholder(firs
     assert [fields["index"] for fields in messages.known(contents).values()] == [index, index]
 
 
-@pytest.mark.parametrize("option", ["reload=True", "workers=2"])
-def test_an_option_of_uvicorn_that_starts_a_process_is_named(option, call):
+def test_an_option_of_uvicorn_that_starts_a_process_is_named(call):
     resource_tracker.ensure_running()  # `Process.start` then begins with a write to its real descriptor
-    Path("node.py").write_text(f"import uvicorn\nuvicorn.run('node:app', {option}, log_config=None)")
+    Path("node.py").write_text("import uvicorn\nuvicorn.run('node:app', workers=2, log_config=None)")
 
     code, _, errors = call("draft", "node.py {count}")
 
-    assert code == 2 and "reload=False" in errors, errors
+    assert code == 2 and "workers=1" in errors, errors
 
 
 def test_without_a_client_call_the_summary_has_the_printed_log(call):
