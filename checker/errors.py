@@ -21,6 +21,8 @@ class UsageError(CheckerError, ValueError):
 class CannotCheckError(UsageError):
     """A step has shown that no verdict on its system would be true. Unlike other errors, it ends the search."""
 
+    needs_run = False  # its message says little without the steps that have led to it
+
 
 class NondeterminismError(CheckerError):
     """A step depends on something outside of its arguments. A `System` that finds this out itself raises it in `step`.

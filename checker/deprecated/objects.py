@@ -9,7 +9,7 @@ _LAYERS: Final = {
     "views": "attributes frozen_copies pictures pure_methods",
     "world": "disk file_calls files guard node output randomness refusals replacements time_jumps",
     "world.sqlite": "databases",
-    "world.network": "addresses packets payloads raw_sockets sockets",
+    "world.network": "addresses packets raw_sockets sockets",
     "runtimes.aio": "event_loop executors loop_network stand_ins transports turns",
     "steps": "control runner state",
     "audit": "differences fresh judge superfluous",
@@ -18,7 +18,9 @@ MODULES: Final = {
     f"checker.objects.{name}": f"checker.objects.{layer}.{name}"
     for layer, names in _LAYERS.items()
     for name in names.split()
-}
+} | dict.fromkeys(
+    ("checker.objects.payloads", "checker.objects.world.network.payloads"), "checker.model.describing.payloads"
+)
 
 # The names that an old module had, by the module that has them now.
 _MOVED_NAMES: Final = {

@@ -291,7 +291,7 @@ def _omissions(report: ReportFacts) -> Iterator[str]:
     options = [missed for missed in report.missed if missed.option]
     names = [_brief_title(missed) for missed in report.missed if missed not in (*unseen, *options)]
     if sampling is not None and sampling.unchecked:
-        names.append(f"recovery ({', '.join(sampling.unchecked)})")
+        names.append(f"recovery ({', '.join(map(_recovery_part, sampling.unchecked))})")
     if report.not_compared not in (None, SWITCHED_OFF):  # the user knows her own setting
         names.append("other hash seeds")
     if names:
@@ -431,7 +431,7 @@ def _sampled_coverage(report: ReportFacts, sampling: Sampling) -> dict[str, list
     sizes = f"{sampling.events:,} events in all", f"{sampling.longest:,} in the longest"
     recovered = [f"{sampling.recoveries:,} times after the faults ended"] * bool(sampling.recoveries)
     recovered += [f"{sampling.inconclusive:,} tries gave no result"] * bool(sampling.inconclusive)
-    events = [one for one in report.missed if one.sort == "event"]
+    events, unchecked = [one for one in report.missed if one.sort == "event"], sampling.unchecked or {}
     return {
         "application alone": _application_coverage(report),
         "exhaustive": [_exhaustive_part(sampling)],
@@ -445,10 +445,15 @@ def _sampled_coverage(report: ReportFacts, sampling: Sampling) -> dict[str, list
         "slow, since it saves each state": [sampling.no_live_nodes] if sampling.no_live_nodes else [],
         "recovered": recovered,
         "longest times, in election timeouts": [*map(_measured, sampling.times)],
-        "not checked in recovery": [f"{name} ({reason})" for name, reason in (sampling.unchecked or {}).items()],
+        "not checked in recovery": [f"{_recovery_part(key)} ({why})" for key, why in unchecked.items()],
         "events that never occurred": [one.name for one in events if _was_tried(one)] or ["none"],
         "rules that never occurred": [*sampling.never_marked],
     }
+
+
+def _recovery_part(key: str) -> str:
+    """Return the words for a key of `Sampling.unchecked`."""
+    return {"time": "its speed", "some times": "its speed after some kinds of faults"}.get(key, key)
 
 
 def _reached(sampling: Sampling) -> list[str]:
@@ -550,7 +555,8 @@ def warnings(report: ReportFacts) -> tuple[str, ...]:
         found.append(f"only one core was used, because {report.sampling.lost_workers}")
     if report.unmet_sometimes:
         found.append(f"never true, although it should be sometimes: {', '.join(report.unmet_sometimes)}")
-    return (*found, *sorted(split_caveats(report.not_explored), key=_urgency))
+    every = *found, *sorted(split_caveats(report.not_explored), key=_urgency)
+    return tuple(sorted(every, key=lambda text: Caveat(text).kind is not CaveatKind.WEAKER_SEARCH))
 
 
 def _urgency(caveat: Caveat) -> tuple[Remedy, bool]:

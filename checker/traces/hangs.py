@@ -7,14 +7,14 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping
-from itertools import groupby
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from itertools import groupby, takewhile
 from typing import Final, TypeAlias
 
 from attrs import evolve
 
 from checker.model.describing.message_text import kind_of
-from checker.model.describing.source_lines import PythonLine
+from checker.model.describing.source_lines import SURVIVED_ERROR, PythonLine
 from checker.model.support.grouping import grouped
 from checker.traces.lines import event_line, message_line, messages_of, one_line
 from checker.traces.quotes import is_hang, quoted_steps
@@ -24,7 +24,8 @@ MOST_FAULTS: Final = 4
 _MOST_NAMED: Final = 3  # lost messages, and waits at each end of a long list
 _LONGEST_WHOLE_LOOP: Final = 12  # steps
 _MOST_DISTINCT: Final = 8  # steps before the loop, or in a long one
-_FAULT_KINDS: Final = (StepKind.CRASH, StepKind.RESTART, StepKind.DROP, StepKind.DUPLICATE, StepKind.NETWORK)
+_STARTS: Final = (StepKind.CRASH, StepKind.RESTART)
+_FAULT_KINDS: Final = (*_STARTS, StepKind.DROP, StepKind.DUPLICATE, StepKind.NETWORK)
 _FAULT_NAME: Final = re.compile(
     r"(?:crash|power_failure|fail write|fail file read|fail_call|refuse connect|time_jump|wipe|flip (?:log )?byte"
     r"|sigterm|short_read)\b"
@@ -76,6 +77,17 @@ def waiting_lines(trace: Trace) -> dict[PythonLine, list[str]]:
     )
 
 
+def _dead_threads(trace: Trace) -> Iterator[str]:
+    """Yield a line for each node whose present process has lost a thread or task to an exception."""
+    for actor in trace.actors:
+        steps = [step for step in trace.steps if step.actor == actor and step.after]
+        own = takewhile(lambda step: step.kind not in _STARTS and "restarted" not in step.marks, reversed(steps))
+        errors = [mark for step in own for mark in step.marks if mark.startswith(SURVIVED_ERROR)]
+        errors += steps[-1].source().dead_tasks if steps else ()
+        if errors:
+            yield f"At {actor}, {errors[0]}, and has not run since"
+
+
 def hang_lines(trace: Trace, event_text: EventText = event_line) -> list[str]:
     """Return a line for each place at which handlers wait, and lines with the latest faults and lost messages."""
     lines = [
@@ -84,6 +96,7 @@ def hang_lines(trace: Trace, event_text: EventText = event_line) -> list[str]:
     ]
     if len(lines) > 2 * _MOST_NAMED:
         lines[_MOST_NAMED:-_MOST_NAMED] = [f"tasks or threads wait at {len(lines) - 2 * _MOST_NAMED} more lines"]
+    lines += _dead_threads(trace)
     if faults := _faults(trace, event_text):
         earlier = [f"{len(faults) - MOST_FAULTS} earlier"] if len(faults) > MOST_FAULTS else []
         lines.append(f"Faults: {'; '.join([*earlier, *faults[-MOST_FAULTS:]])}")

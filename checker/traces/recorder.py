@@ -13,7 +13,7 @@ from checker.model.abilities import abilities_of, innermost_system
 from checker.model.channels import ExactMessage
 from checker.model.describing.debugging import DEBUGGING, HandlerCall, silenced
 from checker.model.describing.message_text import describe_message
-from checker.model.describing.pickled import describe_pickled
+from checker.model.describing.pickled import describe_binary
 from checker.model.describing.source_lines import LazySource, LazyWaits, LineTracer, StepSource
 from checker.model.network import Traffic, segment_kind
 from checker.model.preemption import CRASH_RULES
@@ -81,7 +81,7 @@ def _decoded(text: str, message: Message, own: OwnFields | None) -> str:
     """Return *text* with values in place of bytes. Saved schedules and scenarios name a message by its bytes."""
     if (raw := _BYTES.search(text)) is None:
         return text
-    values = (own and own.description().words) or ("\\x" in text and describe_pickled(message))
+    values = (own and own.description().words) or ("\\x" in text and describe_binary(message))
     return f"{text[: raw.start()]}{values}" if values else text
 
 

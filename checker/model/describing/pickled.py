@@ -40,9 +40,7 @@ class _InertUnpickler(pickle.Unpickler):
 
 def describe_pickled(message: Any) -> str | None:
     """Return the values in bytes, a datagram or a segment as one line. Return None unless all are pickles."""
-    kind = type(message)
-    is_packet = package_of(kind.__module__) == "checker" and kind.__name__ in ("Datagram", "Segment")
-    data, texts = message.data if is_packet else message, []
+    data, texts = _content_of(message), []
     if type(data) is not bytes or len(data) > _MOST_BYTES:
         return None
     while data:
@@ -53,9 +51,24 @@ def describe_pickled(message: Any) -> str | None:
     return " + ".join(texts) or None
 
 
+def describe_binary(message: Any) -> str | None:
+    """Do the same for any known format whose bytes are unreadable, such as msgpack."""
+    if type(data := _content_of(message)) is not bytes or data.isascii():
+        return describe_pickled(message)
+    from checker.model.describing.payloads import describe_payload  # it imports msgpack
+
+    return describe_pickled(message) or describe_payload(data)
+
+
 def show_decoded(thing: object) -> str:
-    """Return the values in *thing* if it is pickled, and else its `repr`."""
-    return describe_pickled(thing) or show(thing)
+    """Return the values in *thing* if it is binary, and else its `repr`."""
+    return describe_binary(thing) or show(thing)
+
+
+def _content_of(message: Any) -> Any:
+    kind = type(message)
+    is_packet = package_of(kind.__module__) == "checker" and kind.__name__ in ("Datagram", "Segment")
+    return message.data if is_packet else message
 
 
 def _first_value(data: bytes) -> tuple[object, bytes] | None:

@@ -90,6 +90,7 @@ class StepSource:
     `executed` has each line that ran, once, and `effects` those that set or send something, both in the order of
     execution. `waits` has the lines at which the node's tasks and threads wait after the step. `disk_fault` is the line
     whose file operation has failed, or was the last before a crash. `work` measures the cost of tracing the step.
+    `dead_tasks` describes each exception that has ended a task, and that nobody has retrieved after the step.
     """
 
     effects: tuple[PythonLine, ...] = ()
@@ -98,6 +99,7 @@ class StepSource:
     executed: tuple[PythonLine, ...] = ()
     disk_fault: PythonLine | None = None
     work: int = 0
+    dead_tasks: tuple[str, ...] = ()
 
 
 class LazySource:
@@ -169,6 +171,7 @@ class LineTracer:
         self._expects_error = expects_error
         self.has_crashed: Callable[[], bool] = bool  # The code that the simulator unwinds then would never run.
         self.waits: tuple[PythonLine, ...] = ()
+        self.dead_tasks: tuple[str, ...] = ()
         self.disk_fault: PythonLine | None = None
         self._writes: dict[str, PythonLine] = {}
         self._effects: dict[PythonLine, None] = {}
@@ -210,14 +213,15 @@ class LineTracer:
         """Return what was traced. After too much work, the last writer of a variable is unknown."""
         work = _MOST_WORK - self._work_left
         if self._work_left <= 0:
-            return StepSource(waits=self.waits, work=work)
+            return StepSource(waits=self.waits, work=work, dead_tasks=self.dead_tasks)
         effects = []
         for line in self._effects:
             names = tuple(name for name, writer in self._writes.items() if writer == line)
             if names or line in self._senders:
                 effects.append(evolve(line, sets=names, sends=line in self._senders, caller=self._senders.get(line)))
         last = None if self._expects_error else self._last  # That would be a line that only cleans up.
-        return StepSource(tuple(effects), last, self.waits, tuple(self._executed), self.disk_fault, work)
+        executed = tuple(self._executed)
+        return StepSource(tuple(effects), last, self.waits, executed, self.disk_fault, work, self.dead_tasks)
 
     def __call__(self, frame: FrameType, event: str, argument: object) -> LineTracer | None:
         """Handle one event of `sys.settrace`."""

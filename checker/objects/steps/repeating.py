@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
 from types import FrameType
+from typing import Any
 
 from checker.model.describing.debugging import DEBUGGING
 from checker.model.describing.source_lines import LineTracer, PythonLine, checked_frames, is_checked_code
@@ -15,7 +16,7 @@ from checker.objects.ground.choices import NodeEvent
 from checker.objects.memory.awaitables import frames_of_task
 from checker.objects.memory.messages import unpack
 from checker.objects.steps.runner import History, ObjectRunner
-from checker.objects.world.node import Node
+from checker.objects.world.node import Node, survival_mark
 from checker.objects.world.shown_step import ShownStep
 
 
@@ -48,6 +49,7 @@ def trace_lines(
         tracer.run(handle, lambda: len(node.sends) + len(node.replies), resumed)
         stacks = (*_thread_stacks(node), *_task_stacks(node))
         tracer.waits = tuple(PythonLine.of_stack(stack) for stack in stacks if stack)
+        tracer.dead_tasks = tuple(survival_mark(task._exception) for task in _tasks(node) if task._log_traceback)
 
     outer = sys.gettrace()
     try:
@@ -74,7 +76,11 @@ def _thread_stacks(node: Node) -> list[list[FrameType]]:
 
 def _task_stacks(node: Node) -> Iterator[list[FrameType]]:
     """Yield the user's frames of each waiting task, the innermost first."""
+    for task in _tasks(node):
+        yield [frame for _, frame, _ in frames_of_task(task) if is_checked_code(frame)][::-1]
+
+
+def _tasks(node: Node) -> Iterator[Any]:
     runtime = node.memory.runtime
     for loop in getattr(runtime, "loops", [runtime]):
-        for task in sorted(getattr(loop, "tasks", ()), key=hash):
-            yield [frame for _, frame, _ in frames_of_task(task) if is_checked_code(frame)][::-1]
+        yield from sorted(getattr(loop, "tasks", ()), key=hash)

@@ -8,7 +8,7 @@ from contextlib import suppress
 from typing import Any, Final
 
 from checker.model.describing.description import Description, describe, describe_as_message, shorten, show
-from checker.model.describing.pickled import describe_pickled
+from checker.model.describing.pickled import describe_binary
 from checker.model.describing.step_differences import describe_fields
 from checker.model.forward import FORWARD
 from checker.model.system import Disconnected, Message, State, System
@@ -81,8 +81,8 @@ def own_message(message: Message, decode: Callable[[Any], Any] | None = None) ->
             return Description(text, words=text)
     if isinstance(message, Disconnected):
         return Description("")
-    if pickled := describe_pickled(message):
-        return Description(shorten(pickled, _MOST_CHARACTERS))
+    if decoded := describe_binary(message):
+        return Description(shorten(decoded, _MOST_CHARACTERS))
     if type(message) in PACKETS:
         return Description(shorten(describe_packet(message) or repr(message), _MOST_CHARACTERS))
     content = unpack(message)

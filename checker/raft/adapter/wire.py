@@ -18,7 +18,7 @@ from urllib.parse import parse_qsl, urlsplit
 
 import msgpack
 
-from checker.objects.world.network.payloads import HTTP_REQUEST
+from checker.model.describing.payloads import HTTP_REQUEST
 
 _LENGTHS: Final = ((4, "big"), (4, "little"), (8, "big"), (8, "little"), (2, "big"))
 _MOST_HEADER_BYTES: Final = 32

@@ -14,7 +14,7 @@ from typing import Any, Final, cast
 
 from attrs import evolve
 
-from checker.model.caveats import join_caveats
+from checker.model.caveats import Caveat, CaveatKind, join_caveats
 from checker.model.forward import FORWARD
 from checker.model.live import LiveNodes
 from checker.model.state_space import StateSpace
@@ -100,8 +100,9 @@ class UninferredRaft(RaftAdapter):
 
     def not_explored(self) -> str | None:
         """Also say what was not learnt, and what that costs."""
-        cost = "only the clock drove these runs: no core, no scenario, and no rule that reads messages"
-        return join_caveats([f"{cost}. {cast(UninferredRaft, self._original).unlearnt}", super().not_explored()])
+        cost = "only the clock drove these runs: no core plan or scenario ran, and no rule that reads messages"
+        first = Caveat(f"{cost}. {cast(UninferredRaft, self._original).unlearnt}", CaveatKind.WEAKER_SEARCH)
+        return join_caveats([first, super().not_explored()])
 
     def name_in_reports(self) -> str:
         """Return the name of the whole adapter."""

@@ -104,9 +104,9 @@ def _check_adapter(reference: str) -> None:
 
 
 def declared_habits(instances: Iterable[Instance]) -> list[str]:
-    """Return a line for each habit that the adapters of *instances* declare."""
+    """Return a line for each habit that the adapters of *instances* declare. The use of RPCs is no news to anyone."""
     words = {word for instance in instances for word in instance.vocabulary.built}
-    return [f"deviation {name}: {habit}" for name, habit in HABITS.items() if name in words]
+    return [f"deviation {name}: {habit}" for name, habit in HABITS.items() if name in words - {"calls"}]
 
 
 def _merged(reasons: Counter[str]) -> Counter[str]:

@@ -7,9 +7,9 @@ from typing import Any, Final, TypeAlias
 from attrs import frozen
 
 from checker.model.describing.description import describe, shorten
+from checker.model.describing.payloads import describe_payload
 from checker.objects.world.network.addresses import Address
 from checker.objects.world.network.fields import NO_FIELDS, Fields, words_of
-from checker.objects.world.network.payloads import describe_payload
 
 Metadata: TypeAlias = tuple[tuple[str, str | bytes], ...]
 

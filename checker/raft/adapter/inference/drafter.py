@@ -79,7 +79,8 @@ _METHODS: Final = {
 }
 _CONFIGURATION: Final = re.compile(r"conf|setting|cluster|peers|nodes|servers|hosts|\.(ini|cfg|toml|ya?ml|env)$")
 _SILENT: Final = (
-    "it sent nothing. Check the addresses of its peers: each host must be 127.0.0.1 or a server's name, such as s2. "
+    "it sent nothing. Check the addresses of its peers: each host must be 127.0.0.1, a server's name such as s2, or "
+    "the host that the peer binds. "
     f"If it polls more than {MOST_TICKS:,} times before its election, let it poll less often. "
     "If it has no timer of its own, write tick(s)"
 )
@@ -445,7 +446,10 @@ class Drafter:
         def is_hopeless() -> bool:
             is_slow = time.process_time() > begin_s + BLOCKED_CPU_S
             if is_slow and not has_committed() and (place := cluster.read(0, blocked_request)):
-                raise UsageError(f"s1 commits no command, and the call of command= is still blocked at {place}")
+                raise UsageError(
+                    f"s1 commits no command, and the call of command= is still blocked at {place}. If it holds a lock "
+                    "there which the commit needs, the program has a deadlock: fix that first"
+                )
             return gives_up()
 
         for number in numbers:

@@ -44,7 +44,9 @@ class ReturnedFields:
             if RUNNING.is_here and RUNNING.node.memory.has_failed_write:
                 fact += ", which has gone on after a simulated write failed"
                 way_out += ', or write opt_out=["disk_faults"] to test without such failures'
-            raise AdapterError(f"{fact}; {way_out}") from error
+            blame = AdapterError(f"{fact}; {way_out}")
+            blame.needs_run = argument == "server"
+            raise blame from error
         given = self.given
         is_mapping = isinstance(given, (dict, Mapping))  # the test for a dict is much faster
         self.get: Callable[[str], Any] = given.get if is_mapping else lambda name: getattr(given, name, None)

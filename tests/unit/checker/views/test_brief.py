@@ -7,8 +7,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from checker import Bounds, ObjectSystem, check
 from checker.model.describing.description import describe, differences
 from checker.model.describing.pickled import describe_pickled
+from checker.model.describing.source_lines import SURVIVED_ERROR
 from checker.objects.ground.clock import Instant
 from checker.traces.hangs import hang_lines, idle_ranges
 from checker.traces.lines import fold_text
@@ -35,6 +37,40 @@ def test_a_hang_folds_no_fault_operator_event_or_step_of_its_loop():
         "Faults: drop Ping a -> b (step 5)",
         "Messages that the network lost: Ack a -> b (sent in step 1)",
     ]
+
+
+@pytest.mark.parametrize("later", [StepKind.LOCAL, StepKind.RESTART])
+def test_a_hang_names_a_dead_thread_unless_its_node_has_restarted(later):
+    mark, after = f"{SURVIVED_ERROR}OSError at node.py:7", {"a": {"count": "0"}}
+    steps = (
+        TraceStep(StepKind.LOCAL, "timer", "a", marks=(mark,), after=after),
+        TraceStep(later, "go", "a", after=after),
+    )
+    trace = Trace("", ("a",), {}, steps, Violation("recovers", "stuck", 2), {FAULTS_END: "1"})
+
+    assert any(mark in line for line in hang_lines(trace)) == (later is StepKind.LOCAL)
+
+
+class KeepsItsTask:
+    async def start(self):
+        self.is_done, self.asked = False, asyncio.Event()
+        self.worker, self.closer = asyncio.create_task(self.work()), asyncio.create_task(self.close())
+        return self
+
+    async def work(self):
+        await self.asked.wait()
+        raise KeyError
+
+    async def close(self):
+        await asyncio.Event().wait()
+        await self.worker
+
+
+def test_a_hang_names_a_dead_task_that_nobody_has_awaited_yet():
+    system = ObjectSystem(["a"], lambda *_: KeepsItsTask().start(), events={"ask": lambda node: node.asked.set()})
+    trace = check(system, bounds=Bounds({"ask": 1}), goal=lambda nodes: nodes["a"].asked.is_set()).reached.trace
+
+    assert any(f"{SURVIVED_ERROR}KeyError at test_brief.py:" in line for line in hang_lines(trace))
 
 
 def test_a_hang_names_a_signal_among_its_faults():

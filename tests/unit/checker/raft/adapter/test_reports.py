@@ -3,13 +3,18 @@
 import pickle
 import random
 import threading
+from types import SimpleNamespace
 
+import msgpack
 import pytest
 from attrs import evolve
 
-from checker import Bounds, Deliver, ObjectSystem, RaftAdapter, Unbounded, check
+from checker import AdapterError, Bounds, Deliver, ObjectSystem, RaftAdapter, Unbounded, check
 from checker.model.step_runner import HandlerError
 from checker.objects.world.network.packets import Segment
+from checker.objects.world.randomness import FIXED_GAP
+from checker.runs.run import Run
+from checker.search.wording import main_warnings, warnings
 from checker.traces.quotes import blamed_step
 from checker.traces.signature import FIGURE_2
 from checker.traces.trace import (
@@ -85,6 +90,51 @@ def test_a_headline_decodes_a_pickled_message():
     message = Segment("data", 0, True, b"  42" + pickle.dumps({"type": "vote", "term": 7}))
 
     assert HandlerError.of("s1", Deliver("s2", message), KeyError()).endswith("on vote term=7 from s2")
+
+
+@pytest.mark.parametrize("wrap", [bytes, lambda data: Segment("data", 0, True, data)])
+def test_a_headline_decodes_msgpack(wrap):
+    message = wrap(msgpack.packb({"type": "vote", "term": 7}))
+
+    assert HandlerError.of("s1", Deliver("s2", message), KeyError()).endswith("on vote term=7 from s2")
+
+
+def test_a_trace_decodes_msgpack():
+    events = {"ask": lambda node: node.send("a", msgpack.packb({"type": "vote", "term": 7}))}
+    system = ObjectSystem(["a"], lambda _name, node: SimpleNamespace(send=node.send), lambda *_: 1 / 0, events=events)
+
+    text = render_text(check(system, bounds=Bounds({"ask": 1})).violations[0].trace)
+
+    assert "term=7" in text and "\\x" not in text
+
+
+def test_an_exception_of_server_comes_with_the_steps_of_that_server():
+    def read(s):
+        return server(s) if s.term < 4 else s.missing
+
+    raft = RaftAdapter(cluster, server=read, servers=3)
+    run = Run.of(raft)
+
+    with pytest.raises(AdapterError) as caught:
+        for _ in range(4):
+            run.fire(1, "timeout")
+
+    assert str(caught.value).split()[-5:] == ["s2:", *["timeout"] * 4]
+
+
+class DrawsInEachStep(NeverCommitsAsFollower):
+    def tick(self):
+        random.random()
+        super().tick()
+
+
+def test_a_pass_warns_once_of_random_numbers():
+    report = check(adapt(DrawsInEachStep), bounds=Bounds({"timeouts": 1}))
+
+    shown = main_warnings(warnings(report))
+
+    assert report.not_explored.count("random numbers") == 2
+    assert [text for text in shown if "random numbers" in text] == [FIXED_GAP]
 
 
 def test_a_brief_table_names_the_segments_of_a_connection():

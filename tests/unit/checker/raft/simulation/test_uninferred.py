@@ -42,7 +42,7 @@ OPAQUE = [
     ("json.dumps(message).encode()", "json.dumps(message).encode()[::-1]"),
     ("json.loads(data)", "json.loads(data[::-1])"),
 ]
-ONLY_THE_CLOCK = "only the clock drove these runs: no core, no scenario, and no rule that reads messages"
+ONLY_THE_CLOCK = "only the clock drove these runs: no core plan or scenario ran, and no rule that reads messages"
 MAJORITY = "2 * count > len(self.peers) + 1"
 WINS_WITH_TWO_VOTES = MAJORITY, f"count >= 2 if self.role == 'candidate' else {MAJORITY}"
 ANY_LOG_WINS = "return (log_term, index) >= (self.term_at(len(self.log)), len(self.log))", "return True"
@@ -96,6 +96,8 @@ def test_only_the_clock_drives_the_runs_and_no_property_needs_a_message(call):
     report = json.loads(call("check", "--system", "form.py:raft", "--workers", "1", "--runs", "3", "--json")[1])
 
     assert [*report["sampling"]["strategies"]] == ["timed"] and report["sampling"]["recoveries"]
+    assert (report["verdict"], report["sampling"]["core"]) == ("pass", None)
+    assert report["warnings"][0].startswith(ONLY_THE_CLOCK)
     assert report["events"].keys().isdisjoint({"timeout", "heartbeat", "timer"})
     assert {"one_vote_per_term", "promises_kept", "monotonic_log_terms"} & {*report["properties"]} == {
         "monotonic_log_terms"

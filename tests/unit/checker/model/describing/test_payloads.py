@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from checker.objects.world.network.payloads import describe_payload
+from checker.model.describing.payloads import describe_payload
 
 VOTE = {"type": "vote", "term": 4711}
 JSON = json.dumps(VOTE).encode()
