@@ -342,8 +342,9 @@ class Shrinker:
             if is_hasty:
                 self._undo_hasty_attempts()
         self._restore(self._original)
+        self._divergence = ""
         run, failure = self._replay(pending.moves, Mode.STEPPED)
-        if failure is None and self._is_misread():
+        if failure is None and not self._divergence and self._is_misread():
             raise StaleState
         finding = self._finding(failure or FailedRun(run, pending.reason, len(run.moves)))
         return finding if failure else evolve(finding, divergence=self._divergence)

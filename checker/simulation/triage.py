@@ -143,9 +143,10 @@ class Triage:
         return len(self._waiting())
 
     def _waiting(self) -> list[_Bucket]:
-        """Return the buckets without a finding, nondeterminism and warnings last. The first violation may make all needless.
+        """Return the buckets without a finding, nondeterminism and warnings last.
 
-        Short runs come first, and leave the rest of their time to the long ones.
+        The first violation may make all needless. Short runs come first, and leave the rest of their time to
+        the long ones.
         """
         if self.is_done and self._stop_at_first:
             return []
