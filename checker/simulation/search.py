@@ -331,6 +331,7 @@ class _UnboundedSearch:
                 report = rounds.take_next(self._is_over_or_busy)
             self._decisive += [report] if report.violations or report.reached else []
             self._complete += [found for found in report.violations if not self._is_consequence(found)]
+            self._offer(self._complete)
         elif self._samples_here():
             self._sampler.sample(lambda: self._clock.wall() > now_s + TURN_S or self._is_interrupted())
         else:

@@ -40,8 +40,9 @@ class DraftFiles:
         if (path := self.path_of(found) or self._new_path(found)) is None or (path.exists() and not path.is_file()):
             return None
         with suppress(Exception):
+            options = self._options if found.seed is None else evolve(self._options, seed=found.seed)
             with DRAFTING:
-                text = scenario_text(evolve(self._options, seed=found.seed), self._subject, found, path)
+                text = scenario_text(options, self._subject, found, path)
             before = path.read_bytes() if path.exists() else None
             self._before.setdefault(path, before)
             (write_report if self._saves_reports else write_file)(path, text)
