@@ -85,6 +85,31 @@ MERGING: Final = Preemption()
 """While this is off, equal nodes with threads may be different states. The caller must not search for a cycle then."""
 
 
+class OutcomeLimit:
+    """Serves the steps that leave out outcomes because they have too many. `cuts` counts those steps.
+
+    A live node can take any outcome. To replay its run, such a step also returns the outcome that is `named`.
+    """
+
+    IS_ENVIRONMENT = True
+
+    def __init__(self) -> None:
+        self.cuts = 0
+        self.named = ContextVar("NAMED_OUTCOME", default="")
+
+    @contextmanager
+    def keeping(self, choice: object) -> Iterator[None]:
+        """Let no step within this context leave out the outcome *choice*, if that is a text."""
+        token = self.named.set(choice if isinstance(choice, str) else "")
+        try:
+            yield
+        finally:
+            self.named.reset(token)
+
+
+OUTCOME_LIMIT: Final = OutcomeLimit()
+
+
 def is_interrupted(state: object) -> bool:
     """Check whether the opt-in has stopped the code of a node where even a correct update may be half finished."""
     method = getattr(type(state), "_is_interrupted", None)

@@ -13,7 +13,7 @@ from checker.model.channels import ExactMessage
 from checker.model.determinism.second_process import RecordedStep
 from checker.model.forward import EXACT_TIMES, FORWARD
 from checker.model.live import Chooser, LiveNodes, choose
-from checker.model.preemption import LOOP_PAUSES, PREEMPTION, holds_thread
+from checker.model.preemption import LOOP_PAUSES, OUTCOME_LIMIT, PREEMPTION, holds_thread
 from checker.model.state_space import StateSpace
 from checker.model.step_runner import (
     DETERMINISTIC_STEP,
@@ -101,14 +101,16 @@ class CheckedNodes(LiveNodes):
 
     def step(self, run: int, actor: ActorId, state: State, event: Event, chooser: Chooser) -> Step | None:
         """Return one outcome of `System.step`. Those that hold a thread are computed only if one may be taken."""
-        with PREEMPTION.only_if(not isinstance(chooser, str) or holds_thread(chooser)):
+        with PREEMPTION.only_if(not isinstance(chooser, str) or holds_thread(chooser)), OUTCOME_LIMIT.keeping(chooser):
             return self._step(actor, state, event, chooser)
 
     def _step(self, name: ActorId, state: State, event: Event, chooser: Chooser) -> Step | None:
         sort = event.kind if type(event) is Local else type(event.message if type(event) is Deliver else event).__name__
         if self._sample.is_due(sort):
+            cuts = OUTCOME_LIMIT.cuts
             outcomes = StepRunner(self._system, self._observers).run_twice((0, -1), name, (state, event))
-            self._record(sort, (name, state, event), outcomes)
+            if OUTCOME_LIMIT.cuts == cuts:  # without the holds, the other process would leave out other outcomes
+                self._record(sort, (name, state, event), outcomes)
         else:
             if self._observers.state_constraint is None and type(event) in (Local, Deliver):
                 try:
@@ -179,16 +181,21 @@ class SavedNodes(LiveNodes):
         if slot not in self._known or self._known[slot][0] is not state:
             self._known[slot] = state, {}
         known, key = self._known[slot][1], (ExactMessage(event), may_hold)
-        if key not in known:
-            self.computed += 1
-            with PREEMPTION.only_if(may_hold), self._times:
-                known[key] = run_step(self.system, actor, state, event, self._observers)
-        return known[key]
+        if key in known:
+            return known[key]
+        self.computed += 1
+        cuts = OUTCOME_LIMIT.cuts
+        with PREEMPTION.only_if(may_hold), self._times:
+            outcomes = run_step(self.system, actor, state, event, self._observers)
+        if OUTCOME_LIMIT.cuts == cuts:  # else the next caller may name an outcome that is left out
+            known[key] = outcomes
+        return outcomes
 
     def step(self, run: int, actor: ActorId, state: State, event: Event, chooser: Chooser) -> Step | None:
         """Return the outcome that *chooser* selects. Only a named one holds a thread."""
         may_hold = isinstance(chooser, str) and holds_thread(chooser)
-        return _choose(self.outcomes(actor, state, event, may_hold=may_hold), chooser)
+        with OUTCOME_LIMIT.keeping(chooser):
+            return _choose(self.outcomes(actor, state, event, may_hold=may_hold), chooser)
 
 
 class UncheckedNodes(LiveNodes):

@@ -7,9 +7,11 @@ from collections.abc import Callable, Iterable, Sequence
 from attrs import evolve, frozen
 
 from checker.engine.discoveries import Discovery
+from checker.errors import CannotCheckError
 from checker.model.describing.tracebacks import failure_kind
+from checker.model.preemption import OUTCOME_LIMIT
 from checker.model.state_space import Action, StateSpace
-from checker.model.step_runner import DETERMINISTIC_STEP, UNCHANGED_INPUT
+from checker.model.step_runner import DETERMINISTIC_STEP, MAX_OUTCOMES, UNCHANGED_INPUT
 from checker.search.report import Counterexample, Witness
 from checker.traces.minimise import minimise
 from checker.traces.replay import Execution, Properties, ReplayError, all_violations, first_violations, replay_in_space
@@ -30,17 +32,18 @@ class CounterexampleReplay:
 
         If the violation does not happen again, the counterexample says that the system is nondeterministic. The
         reason is the *divergence*, if the caller has seen one in the last step.
+        Raise CannotCheckError instead if a step of the replay has left out outcomes.
         """
-        silenced = evolve(self.properties, invariants=())
+        silenced, cuts = evolve(self.properties, invariants=()), OUTCOME_LIMIT.cuts
         try:
             run = replay_in_space(self.space, silenced, [*schedule], stop_at_first=False)
         except ReplayError as error:
-            return self._diverged(discovery, error.run, str(error))
+            return self._diverged(discovery, error.run, str(error), cuts)
         again = all_violations(self.space, self.properties, run)
         if discovery.name not in again and discovery.name not in FOUND_BY_COMPARING:
             if divergence:
                 return self._failure(DETERMINISTIC_STEP, divergence, run)
-            return self._diverged(discovery, run, f"{discovery.name} holds at its end ({discovery.reason})")
+            return self._diverged(discovery, run, f"{discovery.name} holds at its end ({discovery.reason})", cuts)
         return self._failure(discovery.name, again.get(discovery.name, str(discovery.reason)), run)
 
     def shorter(self, failure: Counterexample, stop: Callable[[], bool]) -> Counterexample:
@@ -77,7 +80,12 @@ class CounterexampleReplay:
         run = replay_in_space(self.space, self.properties, [*schedule], stop_at_first=False)
         return Witness(discovery.name, run.schedule, run.trace(f"reach {discovery.name}", self._about()))
 
-    def _diverged(self, discovery: Discovery, run: Execution, how: str) -> Counterexample:
+    def _diverged(self, discovery: Discovery, run: Execution, how: str, cuts: int) -> Counterexample:
+        if OUTCOME_LIMIT.cuts != cuts:
+            raise CannotCheckError(
+                f"a run broke {discovery.name} ({discovery.reason}), but raftframe cannot replay it, because one of "
+                f"its steps has more than {MAX_OUTCOMES} outcomes: test with fewer unsynced files, timers or threads"
+            )
         reason = (
             f"nondeterministic implementation: the run that breaks {discovery.name} does not happen again when it is "
             f"replayed: {how}. Likely causes: the clock, randomness, iteration over a set, an object or class "

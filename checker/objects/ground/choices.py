@@ -6,13 +6,14 @@ import _random
 import itertools
 import math
 import random
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from enum import IntEnum
-from typing import Final, TypeAlias, TypeVar
+from typing import Any, Final, TypeAlias, TypeVar
 
 from attrs import frozen
 
 from checker.errors import UsageError
+from checker.model.caveats import untried
 from checker.model.describing.description import describe, shorten
 from checker.model.live import Chooser
 from checker.model.preemption import LOOP_PAUSES, PREEMPTION, holds_thread
@@ -25,6 +26,10 @@ MAX_POINTS: Final = 16  # at which one step can hold a thread; the step that con
 MAX_ARMED_POINTS: Final = 64  # the same after the event `preempt`
 ARMED_SCALE: Final = 8  # half of those steps hold a thread within so many points
 HOLD_RATE: Final = 1 / 8  # of a live node, at each point
+LEFT_OUT_GAP: Final = untried(
+    f"a step had more than {MAX_OUTCOMES} outcomes, and only those with the fewest faults and holds were tried: "
+    "random simulation can take the others"
+)
 _HOLD_OR_GO: Final = -2  # in place of the number of options: there are two, if threads are to be held
 
 T = TypeVar("T")
@@ -35,11 +40,15 @@ class _Count(IntEnum):
     PAUSE_OR_GO = 2  # the second option is left out unless `LOOP_PAUSES` is on
 
 
+class _OwnCount(int):
+    """The number of options of a choice that the user's code makes."""
+
+
 @frozen
 class Chosen:
     """An event, and the numbers of the options that the node takes in it. In further choices it takes the first one.
 
-    A text selects the option of that name, or the first one if there is none.
+    A single text selects the options that this `choice` names, as far as they exist.
     """
 
     event: Event
@@ -69,11 +78,30 @@ def next_choice(event: Event, taken: Taken) -> Chosen | None:
     """Return *event* with the options that follow those *taken*, or None after the last ones."""
     while taken:
         *before, (number, count) = taken
-        is_wanted = count is not _Count.PAUSE_OR_GO or LOOP_PAUSES.is_on
-        if is_wanted and number + 1 < (abs(count) if PREEMPTION.is_on else count):
+        if number + 1 < _wanted(count):
             return Chosen(event, (*(one for one, _ in before), number + 1))
         taken = tuple(before)
     return None
+
+
+def deviations(chosen: NodeEvent, taken: Taken) -> Iterator[Chosen]:
+    """Yield *chosen* with one more choice in which the node does not take the first option."""
+    for place in range(len(chosen.options) if isinstance(chosen, Chosen) else 0, len(taken)):
+        before = [number for number, _ in taken[:place]]
+        for number in range(1, _wanted(taken[place][1])):
+            yield Chosen(without_options(chosen), (*before, number))
+
+
+def _wanted(count: int) -> int:
+    """Return how many options of a choice in `Taken` the caller of the step wants now."""
+    if count is _Count.PAUSE_OR_GO and not LOOP_PAUSES.is_on:
+        return 1
+    return abs(count) if PREEMPTION.is_on else count
+
+
+def own_options(taken: Taken) -> tuple[int, ...]:
+    """Return the options among *taken* that the user's code has chosen."""
+    return tuple(number for number, count in taken if type(count) is _OwnCount)
 
 
 class Choices:
@@ -96,7 +124,8 @@ class Choices:
         self.texts: tuple[str, ...] = ()
         self.taken: Taken = ()
         self.missed: int | None = None
-        self._planned: tuple[int | str, ...] = ()
+        self._planned: tuple[Any, ...] = ()
+        self._named: str | None = None  # the text of `Chosen`
         self._points: list[str] = []  # at which a thread could be held
         self._counts = [0, 0]  # of the ordinary points among them, and of the extra ones
         self.listing: tuple[list[str], int] | None = None  # the first names that were listed, and their chosen order
@@ -106,6 +135,7 @@ class Choices:
         self.is_open, self.texts, self.taken = True, (), ()
         self.listing, self._points, self._counts = None, [], [0, 0]
         self._planned = event.options if isinstance(event, Chosen) else ()
+        self._named = self._planned[0] if self._planned and isinstance(self._planned[0], str) else None
 
     @property
     def text(self) -> str:
@@ -113,26 +143,30 @@ class Choices:
         return ", ".join(self.texts)
 
     def choose(self, options: Iterable[T]) -> T:
-        """Return one of *options*. They are numbered in the order of their texts, since they may come from a set."""
+        """Return one of the *options* of the user's code. Raise UsageError if it chooses too much."""
         if not self.is_open:
             raise UsageError("node.choose() works while a node handles an event, not in make and not in a property")
         given = list(itertools.islice(options, MAX_OUTCOMES + 1))
         if not given:
             raise UsageError("node.choose() got no options: return False if the event is impossible now")
-        if len(given) > MAX_OUTCOMES or len(self.taken) - len(self._points) >= MAX_CHOICES:
+        if len(given) > MAX_OUTCOMES or len(own_options(self.taken)) >= MAX_CHOICES:
             raise too_many_choices()
-        texts = option_texts(given)
-        order = sorted(range(len(given)), key=texts.__getitem__)
-        return given[order[self._take([texts[place] for place in order])]]
+        return self.pick(given, _OwnCount)
+
+    def pick(self, options: Sequence[T], kind: type[int] = int) -> T:
+        """Return one of *options*. They are numbered in the order of their texts, since they may come from a set."""
+        texts = option_texts(options)
+        order = sorted(range(len(options)), key=texts.__getitem__)
+        return options[order[self._take([texts[place] for place in order], kind)]]
 
     def select(self, texts: list[str]) -> int:
         """Return the place of one of *texts*, whose order is the same in every run."""
         return self._take(_distinct(texts))
 
-    def _take(self, texts: list[str]) -> int:
+    def _take(self, texts: list[str], kind: type[int] = int) -> int:
         """Select one of the distinct *texts*, record that choice, and return its number."""
         number = self._select(texts)
-        self.taken += ((number, len(texts)),)
+        self.taken += ((number, kind(len(texts))),)
         self.texts += (texts[number],)
         return number
 
@@ -173,7 +207,8 @@ class Choices:
         if not self.is_open or count >= most or (rivals and place > len(points) and self._is_crowded(rivals)):
             return False
         self._counts[is_extra] += 1
-        if chooser is None and place >= len(self._planned) and self.passed_points is None:  # no text is needed
+        needs_text = chooser is not None or self._named or place < len(self._planned)
+        if not needs_text and self.passed_points is None:
             points.append("")
             self.taken += ((0, _HOLD_OR_GO),)
             return False
@@ -231,11 +266,9 @@ class Choices:
 
     def _select(self, texts: Sequence[str | None]) -> int:
         """Return the number of the next option. An option without a text leaves no trace in the `choice`."""
-        place, chooser = len(self.taken), self.chooser
+        place, chooser = len(self.taken), self._named or self.chooser
         if chooser is None:
-            planned = self._planned[place] if place < len(self._planned) else 0
-            if isinstance(planned, str):
-                return texts.index(planned) if planned in texts else 0
+            planned: int = self._planned[place] if place < len(self._planned) else 0
             return min(planned, len(texts) - 1)
         if not isinstance(chooser, str):
             return int(_draw(chooser) * len(texts)) if len(texts) > 1 else 0

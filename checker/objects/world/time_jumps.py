@@ -82,7 +82,7 @@ def jump(node: Node) -> None:
         node.gaps.add(
             untried(f"a time jump could pass more than {MAX_AMOUNTS} deadlines; the later ones were not tried")
         )
-    seconds = node.choose([Amount(seconds) for seconds in (*amounts[:MAX_AMOUNTS], LONG_S)]).seconds
+    seconds = node.choices.pick([Amount(seconds) for seconds in (*amounts[:MAX_AMOUNTS], LONG_S)]).seconds
     node.advance(seconds)
     node.memory.jumped_s = round(node.memory.jumped_s + seconds, 6)
 

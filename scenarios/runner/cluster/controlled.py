@@ -25,7 +25,7 @@ from attrs import frozen
 
 from checker.model.describing.tracebacks import failure_kind
 from checker.model.network import avoids_reset, segment_kind
-from checker.model.preemption import LOOP_TURN, holds_thread
+from checker.model.preemption import LOOP_TURN, OUTCOME_LIMIT, holds_thread
 from checker.model.properties import Property
 from checker.model.state_space import initial_state
 from checker.model.step_runner import Outcomes, StepOutcome, StepViolation, describe_event, marks_of_errors
@@ -256,9 +256,10 @@ class Cluster:
 
     def outcomes_for(self, name: str, event: Event, choice: str | None) -> Outcomes:
         """Return the steps among which *choice* selects. Only a line that asks for it gets more than `outcomes`."""
-        if not choice or not (holds_thread(choice) or MESSAGES_ARRIVE in choice or avoids_reset(choice)):
-            return self.outcomes(name, event)
-        return self.run.peek(self.indexes[name], event, may_hold=holds_thread(choice))
+        with OUTCOME_LIMIT.keeping(choice):
+            if not choice or not (holds_thread(choice) or MESSAGES_ARRIVE in choice or avoids_reset(choice)):
+                return self.outcomes(name, event)
+            return self.run.peek(self.indexes[name], event, may_hold=holds_thread(choice))
 
     def outcomes_to_choose(self, name: str, event: Event) -> Outcomes:
         """Return the outcomes of which a line must select one. A cluster whose steps have only one returns none."""

@@ -289,7 +289,7 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
 
         It is the next timer if they fire *in_order*. Otherwise the search chooses.
         """
-        self.node.choose(map(self._timer_option, range(1 if in_order else len(self.timers)))).finish()
+        self.node.choices.pick([*map(self._timer_option, range(1 if in_order else len(self.timers)))]).finish()
 
     def _timer_option(self, place: int) -> Unfinished:
         return Unfinished(_name_of(self.timers[place]), partial(self._fire_at, place))
@@ -308,7 +308,7 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
         work = [*self._threads.unfinished(), *self.sockets.unfinished()]
         if self._ready or self._due:
             work.append(Unfinished(self._name_of_next_turn(), _continue))
-        self.node.choose(work).finish()
+        self.node.choices.pick(work).finish()
 
     def _name_of_next_turn(self) -> str:
         handles: list[Any] = [*self._ready, *self._due]

@@ -384,7 +384,7 @@ class Calls:
         return [(call.name, call.deadline.left_s) for call in calls if call.deadline is not None]
 
     def _fail_one(self, calls: list[CallEnd | SocketWait]) -> None:
-        self.node.choose([Unfinished(call.name, call.fail) for call in calls]).finish()
+        self.node.choices.pick([Unfinished(call.name, call.fail) for call in calls]).finish()
 
     def _accept(self, source: ActorId, frame: CallFrame) -> None:
         server = self.servers.get(frame.port)

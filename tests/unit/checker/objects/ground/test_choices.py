@@ -3,19 +3,29 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import random
 import threading
 from collections.abc import Callable, Mapping
+from pathlib import Path
 from typing import Any
 
 import pytest
 
-from checker import Bounds, Full, check
+from checker import Bounds, Full, Invariant, Unbounded, check
+from checker.engine.discoveries import Discovery
+from checker.errors import CannotCheckError
+from checker.model.caveats import split_caveats
 from checker.model.determinism.second_process import SWITCH
 from checker.model.preemption import holds_thread
+from checker.model.state_space import LocalEvent, StateSpace
+from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.system import Local, as_steps
 from checker.objects import Node, ObjectSystem
-from checker.traces.replay import replay
+from checker.objects.ground.choices import LEFT_OUT_GAP
+from checker.search.confirm import CounterexampleReplay
+from checker.traces.replay import Properties, replay
+from scenarios import check_scenario
 from tests.unit.checker.objects.toys import Toy, system_of
 
 
@@ -264,3 +274,85 @@ def test_a_step_of_many_choosing_threads_ends_before_it_has_too_many_outcomes() 
 
     assert {len(step.state.chosen) for step in rung if not holds_thread(step.choice)} == {2}
     assert {step.state.chosen[2] for step in ends if not holds_thread(step.choice)} == set(range(7))
+
+
+FILES = [f"f{number}" for number in range(9)]  # a power failure has 512 outcomes
+ONE_FAILURE = Bounds({"save": 1, "power_failures": 1})
+
+
+class Shelf:
+    """`lost` has the files that the start has found with their old contents."""
+
+    def __init__(self, raises_for: list[str] | None) -> None:
+        found = [name for name in FILES if Path(name).read_text() == "old"]
+        self.lost = found if Path("saved").read_text() else []
+        if self.lost == raises_for:
+            raise EOFError
+
+    def save(self, synced: list[str]) -> None:
+        for name in (*FILES, "saved"):
+            with Path(name).open("w") as file:
+                file.write("new")
+                file.flush()
+                if name in (*synced, "saved"):
+                    os.fsync(file.fileno())
+
+
+def shelf(synced: tuple[str, ...] = (), raises_for: list[str] | None = None) -> ObjectSystem:
+    files = dict.fromkeys(FILES, "old") | {"saved": ""}
+    return ObjectSystem(["a"], lambda *_: Shelf(raises_for), events={"save": lambda one: one.save(synced)}, files=files)
+
+
+SHELF = shelf()
+
+
+def test_a_step_with_too_many_outcomes_passes_without_claiming_the_whole_space() -> None:
+    report = check(shelf(), bounds=ONE_FAILURE)
+
+    assert report.verdict == "pass"
+    assert LEFT_OUT_GAP in split_caveats(report.not_explored)
+
+
+def test_a_step_with_just_enough_outcomes_has_all_of_them() -> None:
+    report = check(shelf(("f0",)), bounds=ONE_FAILURE)
+
+    assert report.verdict == "pass"
+    assert LEFT_OUT_GAP not in split_caveats(report.not_explored)
+
+
+@pytest.mark.parametrize("name", [FILES[0], FILES[-1]])
+def test_a_step_with_too_many_outcomes_keeps_the_loss_of_each_file(name: str) -> None:
+    (failure,) = check(shelf(raises_for=[name]), bounds=ONE_FAILURE).violations
+
+    assert "EOFError" in failure.reason
+
+
+def test_random_simulation_confirms_a_failure_in_an_outcome_that_is_left_out() -> None:
+    keeps_most = Invariant(
+        "keeps_most",
+        view=lambda _actor, state: len(state.lost),
+        check=lambda lost, _: "too many" if lost["a"] >= 7 else None,
+    )
+
+    report = check(shelf(), properties=[keeps_most], bounds=ONE_FAILURE, strategy=Unbounded(runs=400, workers=1))
+
+    (failure,) = report.violations
+    assert failure.property == "keeps_most"
+    assert failure.schedule[-1].choice.count("loses") >= 7
+
+
+def test_an_exception_in_an_outcome_that_is_left_out_is_not_called_nondeterministic() -> None:
+    system = shelf(raises_for=FILES)
+    space = StateSpace(system=system, bounds=ONE_FAILURE)
+    found = Discovery(NO_HANDLER_ERROR, 0, None, "a raised EOFError", 2)
+    actions = [LocalEvent("a", "save"), LocalEvent("a", "power_failure")]
+
+    with pytest.raises(CannotCheckError):
+        CounterexampleReplay(space, Properties()).failure(found, actions)
+
+
+def test_a_scenario_can_name_an_outcome_that_is_left_out() -> None:
+    choice = ", ".join(f"loses writes to {name}" for name in FILES)
+    lines = f"save at a\npower_failure at a ({choice})\nexpect a.lost.length == 9\n"
+
+    check_scenario(f"scenario: losses\nsystem: {__name__}:SHELF\n\n{lines}", beside=__file__)
