@@ -54,6 +54,7 @@ MOST_MOVES: Final = 42_000
 """The default budget for all attempts, in the plain moves of `costs.py`. It leaves a part of `SHRINK_TIME_S` for
 confirming. A count, unlike a time, lets a seed repeat its counterexample."""
 DRAFT_AFTER_S: Final = 0.3  # most failures are shrunk by then, and need no draft
+DRAFT_LIMIT_S: Final = 3.0  # for its replay; a slower one is tried again when the run is half as long
 EARLY_CLUSTERS, MOST_CLUSTERS = 2, 10  # subsets of the servers that are tried on the long run, and on the short one
 MOST_UNFOLDED: Final = 4 * SHORT  # moves up to the loop of a stuck system; more rarely shrink to a short run
 COMBINATIONS_PER_MOVE: Final = 2  # that are tried without a gain, with the default shrink time
@@ -289,7 +290,7 @@ class Shrinker:
         self.pending, self._variants, self._stop, self._now = pending, variants, stop, now
         self._time_s, self._end_s, self._draft_at_s = time_s, now() + time_s, now() + DRAFT_AFTER_S
         self.on_draft: Callable[[Finding], None] | None = None
-        self.confirming_s = 0.0
+        self.confirming_s, self._longest_draft = 0.0, math.inf
         self._variant, self._best = pending.variant, pending.moves
         self._counts = MoveCounts()
         share = Share.WARNING if pending.is_warning else 1
@@ -349,12 +350,19 @@ class Shrinker:
         finding = self._finding(failure or FailedRun(run, pending.reason, len(run.moves)))
         return finding if failure else evolve(finding, divergence=self._divergence)
 
+    def draft(self) -> Finding | None:
+        """Return the run after a few attempts, or None if it is still too slow to confirm."""
+        self._is_hasty, self._end_s = self.pending.stuck is not None, self._now() + DRAFT_LIMIT_S
+        self._minimise_in_time()
+        return self._draft()
+
     def _minimise_in_time(self) -> None:
         """Stop within an attempt too, since one recovery check can take minutes."""
+        if self._is_draft:
+            return
         self._counts.wall, self._counts.end_s = self._has_no_time, False
         try:
-            if not self._is_draft:
-                self._minimise()
+            self._minimise()
         except TimeIsUp:
             self._is_cut_short, self._most_moves = True, math.inf
             self._restore(self._shortest())
@@ -363,17 +371,20 @@ class Shrinker:
 
     def _shortest(self) -> _Candidate:
         """Return the best run. Within a pass, the variant and the ending may be those of an attempt."""
-        candidates = [*reversed(self._accepted), self._original]
+        candidates: list[_Candidate] = [*reversed(self._accepted), self._original]
         return min(candidates, key=lambda candidate: len(candidate.moves))
 
-    def _draft(self) -> Finding:
+    def _draft(self) -> Finding | None:
         """Confirm the best run so far on a copy, so that the draft changes none of the later attempts."""
         other = copy(self)
-        other._counts, other._accepted, other._broken_rules = MoveCounts(), [*self._accepted], {*self._broken_rules}
+        other._counts = MoveCounts(self._now, self._now() + DRAFT_LIMIT_S)
+        other._accepted, other._broken_rules = [*self._accepted], {*self._broken_rules}
         other._is_draft = other._is_stopped = other._is_cut_short = True
         other._stop, other._most_moves = (lambda: True), math.inf
         other._restore(self._shortest())
-        return other.finding()
+        with suppress(TimeIsUp):
+            return other.finding()
+        return None
 
     def _restore(self, candidate: _Candidate) -> None:
         self._variant, self._best, self._ending = self._variants[candidate.variation], candidate.moves, candidate.ending
@@ -463,14 +474,18 @@ class Shrinker:
             return self._spent > STEPPED_FACTOR_ON_THREADS * len(self._best) or self._now() > self._end_s
         return self._is_stopped
 
-    def _is_too_long_for_draft(self) -> bool:
-        """Check whether the replay for a draft would take longer than all attempts so far. Further ones shorten it."""
-        return self._spent < STEPPED_FACTOR * len(self._shortest().moves)
+    def _offer_draft(self, on_draft: Callable[[Finding], None]) -> None:
+        """Make the draft, unless its replay would take longer than all attempts so far. Further ones shorten it."""
+        length = len(self._shortest().moves)
+        if length <= self._longest_draft and self._spent >= STEPPED_FACTOR * length:
+            self._longest_draft = length // 2
+            if (draft := self._draft()) is not None:
+                self.on_draft = None
+                on_draft(draft)
 
     def _is_over(self) -> bool:
-        if self.on_draft is not None and self._now() > self._draft_at_s and not self._is_too_long_for_draft():
-            on_draft, self.on_draft = self.on_draft, None
-            on_draft(self._draft())
+        if self.on_draft is not None and self._now() > self._draft_at_s:
+            self._offer_draft(self.on_draft)
         return self._spent >= self._budget or self._has_no_time()
 
     def _minimise(self) -> None:

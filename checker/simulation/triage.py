@@ -213,7 +213,8 @@ class Triage:
             if self.on_draft is not None and (budget.spare_s > 0 or pending.signature == next(iter(self.notices))):
                 end_s = budget.now() + DRAFT_AFTER_S
                 with ACTIVITY.during(Phase.SHRINKING), budget.overhead():
-                    self.on_draft(self._shrinker(pending, partial(budget.has_passed, end_s)).finding())
+                    if (draft := self._shrinker(pending, partial(budget.has_passed, end_s)).draft()) is not None:
+                        self.on_draft(draft)
 
     def _shrinker(self, pending: PendingFailure, stop: Callable[[], bool] = never_stop) -> Shrinker:
         """Return a shrinker on an open variant. That of *pending* may have been closed."""

@@ -336,8 +336,9 @@ def test_a_finding_that_does_not_repeat_is_shown_and_called_so():
     def fails_once(states):
         return "only this once" if next(calls) == 9 else None
 
-    found = check(Ledger(), properties=[fails_once], strategy=Unbounded(runs=20)).violations[0]
+    first, found = check(Ledger(), properties=[fails_once], strategy=Unbounded(runs=20)).violations
 
+    assert (first.property, first.is_confirmed) == ("fails_once", False)
     assert "the run that breaks fails_once does not happen again" in found.reason
     assert "only this once" in found.reason
     assert found.schedule

@@ -118,6 +118,16 @@ def test_a_false_failure_is_withdrawn(before, call, monkeypatch):
     assert (Path("a.scenario").read_text() if Path("a.scenario").exists() else None) == before
 
 
+@pytest.mark.parametrize("flags", [(), ("--keep-going",)])
+def test_a_draft_that_is_slow_to_replay_is_left_out(flags, call, monkeypatch):
+    monkeypatch.setattr("checker.simulation.shrink.DRAFT_LIMIT_S", -1)
+
+    code, _, errors = call(*CHECK, "--runs", "50", *flags)
+
+    assert code == 1
+    assert errors.splitlines()[-1].endswith(".scenario")
+
+
 def test_a_known_failure_gets_no_draft(call):
     call(*CHECK, "--runs", "20", "--record-failures", "known.json", "--json")
 
