@@ -20,7 +20,7 @@ from typing import Any, Final
 
 from checker.model.introspection import module_of_frame
 from checker.model.support.own_code import PACKAGES, package_of
-from checker.objects.ground.installation import is_user_file
+from checker.objects.ground.installation import is_library_file, is_user_file
 from checker.objects.ground.raw_memory import MISMATCH, disable_vectorcall
 from checker.objects.ground.redirects import Function, change_of
 
@@ -73,12 +73,12 @@ class ForcedOrder:
         # A main module is no import. In a worker of pytest-xdist, its name is `__channelexec__`.
         calls = (one.f_code for one, _ in traceback.walk_stack(frame) if not _package(one).startswith("__"))
         importing = next((code.co_filename for code in calls if code.co_name == "<module>"), None)
-        if (importing and not is_user_file(importing)) or _is_orderless(frame.f_code, frame.f_lasti):
+        if (importing and is_library_file(importing)) or _is_orderless(frame.f_code, frame.f_lasti):
             return None
         texts = [(self._text_of(member), member) for member in _ITERATORS[isinstance(members, set)](members)]
         if len(texts) < 2 or not any("'" in text for text, _ in texts):  # Numbers have one order in all processes.
             return None
-        is_descending = is_user_file(frame.f_code.co_filename) and self._is_descending
+        is_descending = not is_library_file(frame.f_code.co_filename) and self._is_descending
         if is_descending is None:
             return None
         self.use = max(self.use, SeedUse.FORCED_ORDER)

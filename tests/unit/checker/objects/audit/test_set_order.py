@@ -172,9 +172,20 @@ system = ObjectSystem(["a"], Greeter, events={"greet": greet, "choose": choose})
 """
 
 
-@pytest.mark.parametrize(("choices", "verdict"), [(0, "pass"), (1, "fail")])
-def test_the_order_of_a_library_fails_no_step_and_hides_no_choice(tmp_path, choices, verdict):
-    (library := tmp_path / "site-packages").mkdir()
+@pytest.mark.parametrize(
+    ("folder", "records", "choices", "verdict"),
+    [
+        ("site-packages", [], 0, "pass"),
+        ("site-packages", [], 1, "fail"),
+        ("target", ["RECORD"], 0, "pass"),
+        ("target", ["RECORD", "direct_url.json"], 0, "fail"),  # the user's own project
+    ],
+)
+def test_the_order_of_a_library_fails_no_step_and_hides_no_choice(tmp_path, folder, records, choices, verdict):
+    (library := tmp_path / folder).mkdir()
+    (metadata := library / "greetings-1.dist-info").mkdir()
+    for name in records:
+        (metadata / name).write_text("greetings.py,,\n")
     (library / "greetings.py").write_text("def encode(names):\n    return [name for name in names]\n")
     (tmp_path / "greeter.py").write_text(WITH_LIBRARY)
     # This process always has the descending order.
