@@ -33,6 +33,7 @@ PURE = {
 IMPURE_BUILTINS = {"open", "print", "input", "exec", "eval", "breakpoint", "id", "hash"}  # hash: of texts, it varies
 
 
+@pytest.mark.always  # as the first test, it pays for parsing the source
 @pytest.mark.parametrize("package", PACKAGES)
 def test_only_drawn_arrows_are_imported(package: str) -> None:
     """A package imports no other of the four than ARCHITECTURE.md draws an arrow to."""
