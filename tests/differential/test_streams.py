@@ -281,3 +281,19 @@ def test_edition_0_8_warns_of_a_difference(text, words):
     simulated_lines(system)
 
     assert any(words in warning for warning in system.take_warnings())
+
+
+BACKLOG = """
+listener = socket.socket(); listener.bind(("127.0.0.1", 0)); listener.listen(1)
+see(lambda: len([socket.create_connection(listener.getsockname(), 0.2) for _ in range({clients})]))
+"""
+
+
+@pytest.mark.parametrize("clients", [2, 3])
+def test_a_connection_beyond_the_backlog_causes_a_warning(clients):
+    system = alone(BACKLOG.format(clients=clients))
+
+    is_equal = simulated_lines(system) == real_lines()
+
+    assert is_equal == (clients == 2)
+    assert ("backlog" in (system.not_explored() or "")) != is_equal

@@ -8,12 +8,15 @@ from __future__ import annotations
 
 import sys
 import zlib
-from collections.abc import Container
+from collections.abc import Container, Iterable
+from functools import cache
+from pathlib import Path
 from typing import Any, Final
 
+from checker.model.caveats import Remedy, untried
 from checker.model.introspection import frames_from, module_of_frame
-from checker.model.support.own_code import top_level
-from checker.objects.ground.redirects import RUNNING, real_thread
+from checker.model.support.own_code import file_of_module, top_level
+from checker.objects.ground.redirects import RUNNING, outside, real_thread
 
 _GO_BETWEENS: Final = ("checker", "threading", "multiprocessing")
 _IDENTS: Final = 1_000  # of one process
@@ -68,11 +71,22 @@ def thread_ident(number: int, *, is_read: bool = True) -> int:
     return _IDENTS * (1 + (_use_ids_of_process() if is_read else RUNNING.node.memory.earlier_ids)) + number
 
 
-def note_repeated_ident(node: Any, names: Container[str]) -> None:
+def note_repeated_ident(node: Any, names: Container[str], libraries: Iterable[str]) -> None:
     """Warn if *node*, which restarts without threads, has its ident in a file, or `get_ident` among its code's *names*.
 
-    Such a node gets the real ident, because its modules may have stored that one when they were imported.
+    Such a node gets the real ident, because its modules may have stored that one when they were imported. A library
+    may only compare it, so its warning is a minor one.
     """
     ident, files = str(real_thread()), node.memory.files.items()
     if "get_ident" in names or any(ident in path or (file and ident.encode() in file.data) for path, file in files):
         node._note_run_gap(_IDENT_GAP)
+    else:
+        for name in filter(_mentions_ident, libraries):
+            node.gaps.add(untried(f"{name} may send or hash the id of its thread; {_IDENT_GAP}", Remedy.NONE))
+
+
+@cache
+def _mentions_ident(package: str) -> bool:
+    files = (file_of_module(name) for name in list(sys.modules) if top_level(name) == package)
+    with outside():
+        return any(path.is_file() and b"get_ident" in path.read_bytes() for path in map(Path, filter(None, files)))

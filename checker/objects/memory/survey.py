@@ -51,6 +51,11 @@ class Survey:
                 with suppress(Exception):  # a foreign object may refuse to be read
                     self._undo.setdefault(package, []).extend(_undo_steps(package))
 
+    @property
+    def packages(self) -> Iterable[str]:
+        """The libraries that the code uses."""
+        return self._first
+
     def calling_library(self) -> str | None:
         """Return the package that has made the running call, if it is one of these."""
         modules = (frame.f_globals.get("__name__") for frame in frames_from(sys._getframe()))

@@ -13,6 +13,7 @@ import stat as modes
 from functools import partial
 from typing import Any, Final
 
+from checker.model.caveats import Remedy, untried
 from checker.model.write_faults import FAIL_READ
 from checker.objects.ground.installation import is_installed
 from checker.objects.ground.redirects import RUNNING, note_run_gap, original, outside, redirect
@@ -32,6 +33,7 @@ _UNNAMED: Final = getattr(os, "O_TMPFILE", -1)
 _ONLY_FOLDER: Final = getattr(os, "O_DIRECTORY", 0)
 _SEEK_DATA, _SEEK_HOLE = getattr(os, "SEEK_DATA", None), getattr(os, "SEEK_HOLE", None)
 _DEVICES: Final = ("/dev/null", "/dev/random", "/dev/urandom")
+FOLDER_CRASH_GAP: Final = untried("no fault came directly at mkdir or rmdir", Remedy.NONE)
 _SYNC_GAP: Final = "a write with O_SYNC also made earlier writes to its file durable, which Linux need not do"
 _OWNER_GAP: Final = "the code changes a file's owner or group, but all files kept their owner"
 
@@ -81,6 +83,12 @@ def mkdir(path: Any, mode: int = 0o777, *, dir_fd: int | None = None) -> None:
     _expect_parent(name, path)
     disk.add(name, None)
     set_mode(name, None, mode & ~RUNNING.node.memory.umask)
+    _note_spared_change()
+
+
+def _note_spared_change() -> None:
+    if RUNNING.node.memory.armed_fault is not None:
+        RUNNING.node.gaps.add(FOLDER_CRASH_GAP)
 
 
 def _expect_parent(name: str, given: Any) -> None:
@@ -100,6 +108,7 @@ def rmdir(path: Any, *, dir_fd: int | None = None) -> None:
         fail(errno.ENOTEMPTY, path)
     del names()[name]
     set_mode(name, None, FOLDER_MODE)
+    _note_spared_change()
 
 
 def unlink(path: Any, *, dir_fd: int | None = None) -> None:

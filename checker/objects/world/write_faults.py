@@ -44,6 +44,9 @@ MAP_SYNC_GAP: Final = untried(
     "the data: that is not modelled",
     Remedy.CODE,
 )
+FOLDER_SYNC_GAP: Final = untried(
+    "after a failed sync of a folder, a retry would store its changes, but Linux may have dropped them", Remedy.NONE
+)
 RESTART_GAP: Final = untried(
     "a node writes while it restarts, and no fault reached those writes: "
     'edition="0.8" tries that, and so does an ObjectSystem with faults_in_restarts=True'
@@ -140,6 +143,8 @@ def sync_point(file: disk.File | None, path: str) -> None:
             file.drop_dirty_pages()
         elif file is not None:
             node.memory.has_failed_sync = True
+        else:
+            node.gaps.add(FOLDER_SYNC_GAP)
         disk.fail(errno.EIO, hint=INJECTED)
     if node.memory.has_failed_sync and file is not None and node.crash_image is None:
         node.gaps.add(MAP_SYNC_GAP if is_mapped or node.failed_sync_loses_data else SYNC_GAP)

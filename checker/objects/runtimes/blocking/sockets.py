@@ -248,15 +248,15 @@ class BlockingSocket(StandIn, VirtualSocket):
             port = buffer.address[1]
         super().bind((numeric_host(host), port))
 
-    def listen(self, _backlog: int = 0) -> None:
-        """Accept connections from now on, however many."""
+    def listen(self, backlog: int = 128, /) -> None:
+        """Accept connections from now on. More than *backlog* can wait, with a warning."""
         io_point(BEFORE_IO)
         if type(self._buffer) is Buffer:
             self.bind(("", 0))
         port = self._buffer
         if not isinstance(port, Port):
             raise os_error(errno.EOPNOTSUPP if isinstance(port, Mailbox) else errno.EINVAL)
-        port.is_listening = True
+        port.is_listening, port.most_waiting = True, max(backlog, 0)
 
     def accept(self) -> tuple[BlockingSocket, Any]:
         """Return the socket and the address of the next client."""

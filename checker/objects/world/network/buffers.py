@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Any, Final
 
+from checker.model.caveats import Remedy, untried
 from checker.model.preemption import HELD_DATA
 from checker.model.system import ActorId
 from checker.objects.world.guard import refuse
@@ -22,6 +23,11 @@ from checker.objects.world.network.sockets import Sockets, StreamEnd
 READABLE, WRITABLE, FAILED, HUNG_UP = 0x1, 0x4, 0x8, 0x10  # POLLIN, POLLOUT, POLLERR and POLLHUP
 _FIRST_NUMBER: Final = 1_000_001  # no real file has it
 _MOST_UNREAD: Final = 1 << 24  # bytes; the buffers of Linux grow to 10 MiB for both sides together
+_BACKLOG_GAP: Final = untried(
+    "more connections waited than the backlog of listen() allows, and none was delayed or timed out as on Linux: "
+    "raise the backlog, or accept sooner",
+    Remedy.CODE,
+)
 _NO_FLOW_CONTROL: Final = (
     "gets more data while 16 MiB are unread, and a sender that waits for a full buffer is not modelled: send less"
 )
@@ -253,7 +259,8 @@ class TcpConnection(StreamBuffer, StreamEnd):
 class Port(Buffer):
     """A stream socket that is bound. Once it listens, connections wait in `accepted`."""
 
-    LATER_FIELDS = "options"
+    LATER_FIELDS = "options most_waiting"
+    most_waiting = 128  # the argument of `listen`
     is_listening = False
     options: Mapping[Option, Any] = MappingProxyType({})  # for its connections
 
@@ -282,6 +289,8 @@ class Port(Buffer):
     def take(self, connection: TcpConnection) -> None:
         """Keep a connection for `accept`."""
         connection.configure(self.options)
+        if len(self.accepted) > self.most_waiting:  # Linux has room for one more than it is asked for
+            self.sockets.node.gaps.add(_BACKLOG_GAP)
         self.accepted.append(connection)
 
     def stop(self) -> None:

@@ -37,6 +37,9 @@ from checker.objects.world.sqlite.database_waits import BUSY_WAIT
 from checker.objects.world.write_faults import crash_point, write_fails
 
 NAME: Final = "raftframe"
+FAULT_GAP: Final = untried(
+    "only the syncs of SQLite could fail, a retry stored their data, and its files never tore", Remedy.NONE
+)
 WAIT_GAP: Final = untried(
     "an SQLite connection waited for a lock, and nothing else of its node ran in the meantime: a thread that frees "
     "the lock in time was not tried",
@@ -66,6 +69,12 @@ def _read(handle: Handle, target: int, size: int, offset: int) -> int:
     return OK if len(data) == size else _SHORT_READ
 
 
+def _write(handle: Handle, data: int, size: int, offset: int) -> int:
+    if RUNNING.node.memory.armed_fault is not None:
+        RUNNING.node.gaps.add(FAULT_GAP)
+    return handle.write(read_bytes(data, size), offset)
+
+
 def _sync(handle: Handle, _flags: int) -> int:
     store_copies()  # a later process reads the writes even if the sync fails
     RUNNING.node.writes += 1
@@ -89,7 +98,7 @@ def _answer(target: Any, value: int | None) -> int:
 _FILE_CALLS: Final[tuple[tuple[Any, ...], ...]] = (  # each function with its arguments in C, in SQLite's order
     (Handle.close,),
     (_read, c_void_p, c_int, c_int64),
-    (lambda handle, data, size, offset: handle.write(read_bytes(data, size), offset), c_void_p, c_int, c_int64),
+    (_write, c_void_p, c_int, c_int64),
     (lambda handle, size: handle.truncate(size), c_int64),
     (_sync, c_int),
     (lambda handle, size: _answer(size, handle.size()), _INT64),

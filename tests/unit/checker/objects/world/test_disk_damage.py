@@ -11,9 +11,12 @@ import pytest
 from click.testing import CliRunner
 
 from checker import Bounds, ObjectSystem, RaftAdapter, StepRule, check
+from checker.model.caveats import split_caveats
 from checker.model.system import Local, as_steps
 from checker.model.system_info import describe_edition
 from checker.model.write_faults import DAMAGE_BUDGETS, DISK_MODES, NOT_ON_EXT4
+from checker.objects.world import disk, file_calls, write_faults
+from checker.objects.world.sqlite import vfs
 from checker.runs.run import Run
 from checker.simulation.hints import Hints
 from checker.simulation.write_faults import WriteFaults
@@ -432,3 +435,45 @@ def test_a_service_takes_these_events_for_faults(kind):
     service = Service(system_of(), faults_at=[])
 
     assert (outcomes(service, kind), [*service.timers]) == ([], ["act"])
+
+
+def make_folder():
+    Path("data").mkdir()
+
+
+def sync_database():
+    with closing(sqlite3.connect("db")) as database, suppress(sqlite3.Error):
+        database.execute("create table t (x)")
+
+
+def sync_folder():
+    with suppress(OSError):
+        sync(".")
+
+
+def fail_sync():
+    write(b"new")
+    with suppress(OSError):
+        sync()
+
+
+@pytest.mark.parametrize(
+    ("gap", "act", "fault", "twin"),
+    [
+        (disk.HOLE_GAP, lambda: write(b"n" * 600), ("tear writes", "act", "power_failure"), lambda: write(b"n")),
+        (disk.FOLDER_GAP, make_folder, ("act", "power_failure"), lambda: write(b"n")),
+        (disk.FOLDER_GAP, lambda: [write(b"", name=name) for name in "ab"], ("act", "power_failure"), sync),
+        (disk.EVICTION_GAP, fail_sync, ("fail write 2", "act", "restart"), sync),
+        (file_calls.FOLDER_CRASH_GAP, make_folder, ("crash after write 1", "act"), sync),
+        (write_faults.FOLDER_SYNC_GAP, sync_folder, ("fail write", "act"), tuple),
+        (vfs.FAULT_GAP, sync_database, ("fail write", "act"), tuple),
+    ],
+)
+def test_a_limit_of_the_disk_causes_a_warning_only_if_a_run_meets_it(gap, act, fault, twin):
+    meets, avoids = system_of(act), system_of(twin)
+
+    outcomes(meets, *fault)
+    outcomes(avoids, *fault)
+
+    assert gap in split_caveats(meets.not_explored())
+    assert gap not in split_caveats(avoids.not_explored())

@@ -1,5 +1,6 @@
 """Each process of a node has new ids for itself and its threads."""
 
+import importlib
 import logging
 import multiprocessing
 import os
@@ -106,3 +107,16 @@ def test_an_ident_that_repeats_after_a_restart_causes_a_warning(make, named, is_
     system.state_after("a", [Local("restart")])
 
     assert ("get_ident" in (system.not_explored() or "")) == is_warned
+
+
+@pytest.mark.parametrize("call", ["get_ident", "active_count"])
+def test_a_library_that_may_use_a_repeated_ident_causes_a_warning(call, tmp_path, monkeypatch):
+    (folder := tmp_path / "site-packages").mkdir()
+    (folder / f"with_{call}.py").write_text(f"import threading\ndef token():\n    return threading.{call}() % 7\n")
+    monkeypatch.syspath_prepend(folder)
+    monkeypatch.setitem(globals(), "library", importlib.import_module(f"with_{call}"))
+    system = ObjectSystem(["a"], lambda *_: [library.token()])  # noqa: F821  # the line above sets it
+
+    system.state_after("a", [Local("restart")])
+
+    assert (f"with_{call}" in (system.not_explored() or "")) == (call == "get_ident")
