@@ -170,7 +170,7 @@ class Sampling:
     """The coverage of a search without bounds.
 
     seed: the seed with which one worker finds the counterexample again; without one, that of the first worker.
-    complete_within: the largest bounds within which every run was searched, or None if no such search has ended.
+    complete_within: the bounds within which every run was searched, or None if no such search has ended.
     runs, events, longest: the runs that were only sampled, their events in all, and the events of the longest.
     recoveries, inconclusive: the runs after which the faults ended, with and without a result.
     times, unchecked: what recovery checks have measured, and their parts that were off, each with the reason.

@@ -111,8 +111,8 @@ def _is_callback(_strategy: object, _field: Attribute[Any], callback: object) ->
 class Unbounded:
     """Run a random simulation until `Limits.time_s`, by default for 30 s.
 
-    Exhaustive searches of growing bounds take turns with deep random runs. A budget that `bounds` names keeps
-    its bound; all others have none.
+    A budget that `bounds` names keeps its bound; all others have none. If an exhaustive search can cover every run, it
+    takes turns with the random ones.
 
     seed: decides which runs are sampled. Further workers take the seeds that follow.
     runs: ends the search after so many random runs of each worker, and leaves out the exhaustive searches. The result

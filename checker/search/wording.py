@@ -236,8 +236,6 @@ def brief_notes(report: ReportFacts, details: str) -> Iterator[str]:
     if sampling is not None and sampling.coverage:
         yield f"reached: {', '.join(_reached(sampling))}"
     yield from _core_lines(report)
-    if sampling is not None and sampling.complete_within and not report.complete:
-        yield f"exhaustive: {_exhaustive_part(sampling)}"
     shown = main_warnings(every := warnings(report))
     hidden = [counted(len(every) - len(shown), "further warning" if shown else "minor warning")]
     if omissions := "; ".join([*_omissions(report), *hidden * (len(every) > len(shown))]):

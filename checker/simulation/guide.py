@@ -76,7 +76,7 @@ class Guide(Hints):
         step rule, the others are no part of the signature of a later failure.
     portfolio: names a subclass of `RunPortfolio` as `module:Class`, if the system has several strategies.
     shrinker: names a subclass of `Shrinker` in the same way, if single moves must not be left out.
-    has_exhaustive_part: every order of events is legal, so exhaustive searches take turns with the runs.
+    has_exhaustive_part: every order of events is legal, so an exhaustive search could cover the runs.
     begins_with_short_runs: the first runs have few phases, and no slow recovery check.
     polling_factor: how many times the idle timers of threads raise the cost of an audit, which replays them.
     moot_gaps: those warnings of the nodes that do not apply to these runs.

@@ -22,8 +22,7 @@ class Share:
     INFERENCE = 1 / 3  # and the smoke test of an adapter; a start without inference then gets the rest
     LOADING = 0.2  # that the runs make up for, as far as the limit's grace allows
     APPLICATION = 0.05  # alone, before the cluster; the sequences that its bugs need are mostly short
-    EXHAUSTIVE = 0.1  # beside the runs; it buys the part of the answer that is certain
-    DECISIVE = 0.5  # the same, if those searches can cover every run
+    EXHAUSTIVE = 0.5  # for searches beside the runs, if those can cover every run
     FIRST_SLICE = 0.05  # for one of them
     OVERHEAD = 0.25  # for all work beside the runs
     BUCKET = 0.1  # to shrink one of several failures; the search keeps so much for each that waits
@@ -56,7 +55,7 @@ class TimeBudget:
 
     One finding may take `finding_s` of the clock `cpu`. Without a time limit, no clock decides anything.
 
-    `overhead_s` has gone into audits, timed recovery checks, exhaustive searches, warnings and drafts. The first two
+    `overhead_s` has gone into audits, timed recovery checks, warnings and drafts. The first two
     are budgeted in moves. The others get the rest of `Share.OVERHEAD`.
     """
 

@@ -7,7 +7,7 @@ import os
 import time
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import closing, nullcontext, suppress
+from contextlib import closing, suppress
 from typing import Any, Final
 
 from attrs import evolve
@@ -55,9 +55,6 @@ from checker.simulation.shrink import Finding
 from checker.simulation.variants import SimulationConfig
 from checker.simulation.workers import SamplerPool
 
-# Unless they can end the simulation, complete searches wait so long, or for a third of the time limit. The first one
-# has to load the engine, and random runs find nearly all bugs sooner.
-COMPLETE_AFTER_S: Final = 10.0
 COMPARE_AFTER_S: Final = 10.0  # the other process takes seconds to start, and most bugs are found earlier
 WORKERS_AFTER_S: Final = 1.0  # unless they were asked for; they take a second to start, and many searches less
 TURN_S: Final = 0.1
@@ -284,15 +281,11 @@ class _UnboundedSearch:
 
     def _is_over(self) -> bool:
         is_spent = self._strategy.runs is not None and not self._workers.are_busy and not self._samples_here()
-        return self._is_decided() or is_spent or self._is_whole() or self._limit_hit() is not None
+        return self._is_decided() or is_spent or self._rounds.is_whole or self._limit_hit() is not None
 
     def _is_over_or_busy(self) -> bool:
         """Check whether there is no time for a long task, because the search ends or a failure has to be shrunk."""
         return self._is_over() or self._sampler.should_shrink
-
-    def _is_whole(self) -> bool:
-        """Check whether a complete search has covered every run that could be sampled."""
-        return self._rounds.is_whole and not self._sampler.has_more_to_see
 
     def _samples_here(self) -> bool:
         """With Ray, this process takes only the runs whose steps another process is to repeat."""
@@ -304,30 +297,19 @@ class _UnboundedSearch:
             )
         return not self._sampler.is_spent
 
-    def _complete_share(self) -> float:
-        """Return the share of the complete searches. It is large if they can cover every run, and so end it all."""
-        tally = self._sampler.tally(asks_system=False)
-        if (self._strategy.ray and not self._samples_here()) or (tally.runs and not tally.moves):
-            return 1.0
-        return Share.DECISIVE if self._rounds.can_end and not self._sampler.has_more_to_see else Share.EXHAUSTIVE
-
     def _take_turn(self) -> None:
         self._workers.raise_failure()
         rounds, now_s = self._rounds, self._clock.wall()
         spent_s = now_s - self._begin_s
         if not self._workers.has_started and (spent_s > WORKERS_AFTER_S or self._strategy.runs):
             self._start_workers()
-        share = self._complete_share()
-        is_aside = share == Share.EXHAUSTIVE
-        is_early = is_aside and spent_s < min(COMPLETE_AFTER_S, self._time_s / 3)
         budget = self._sampler.budget
-        allowed_s = min(share * spent_s, rounds.spent_s + budget.spare_s if is_aside and rounds.spent_s else math.inf)
-        is_due = not is_early and rounds.is_due(allowed_s, is_aside=is_aside)
+        may_exhaust = self._strategy.runs is None and not (self._sampler.has_more_to_see or self._decisive)
         if self._sampler.should_shrink:
             self._alarm.end_s = math.inf  # nothing may interrupt the last replay of a finding
             self._sampler.shrink(self._is_interrupted)
-        elif self._strategy.runs is None and rounds.has_more and is_due and not self._decisive:
-            with ACTIVITY.during(Phase.EXHAUSTIVE), budget.overhead() if is_aside else nullcontext():
+        elif may_exhaust and rounds.is_due(Share.EXHAUSTIVE * spent_s):
+            with ACTIVITY.during(Phase.EXHAUSTIVE):
                 report = rounds.take_next(self._is_over_or_busy)
             self._decisive += [report] if report.violations or report.reached else []
             self._complete += [found for found in report.violations if not self._is_consequence(found)]
@@ -387,7 +369,7 @@ class _UnboundedSearch:
 
     def _compare(self) -> None:
         """Let a process with another hash seed repeat some recent steps. If one differs, find a run to it."""
-        steps = self._sampler.take_recorded() + self._rounds.steps * self._rounds.is_whole
+        steps = self._sampler.take_recorded() + self._rounds.steps
         if "not_compared" in self._comparison or self._differing or not steps:
             return
         self._alarm.end_s = math.inf
@@ -622,7 +604,7 @@ class _UnboundedSearch:
 
 
 def _counts_of(report: Report | None) -> dict[str, Any]:
-    """Return the fields that the report of the largest complete search passes on."""
+    """Return the fields that the report of the exhaustive search passes on."""
     counts = ("states", "transitions", "depth", "deadlocks", "pruned", "visited_bytes", "disk_bytes", "distinct_steps")
     others: dict[str, Any] = {"compile_seconds": 0.0, "collision_probability": 0.0, "first_depth": {}}
     fields = dict.fromkeys(counts, 0) | others | {"reduced_by": (), "decided_by": None}

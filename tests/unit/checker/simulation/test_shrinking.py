@@ -24,14 +24,12 @@ from checker.runs.shrink import (
 from checker.search.problem import Predicates
 from checker.simulation import sampler
 from checker.simulation.guide import Guide, Stuck
-from checker.simulation.rounds import Rounds
 from checker.simulation.shrink import PendingFailure, Shrinker
 from checker.simulation.variants import Mode, SimulationConfig, Variants, Variation
 from checker.traces.replay import Properties
 from scenarios.commands.check import read_command_line
 from scenarios.commands.check.flags import SearchKind
 from scenarios.commands.check.searching import _strategy
-from tests.clocks import ticking_clock
 from tests.unit.checker.two_bugs import live
 
 
@@ -297,18 +295,3 @@ def test_only_the_first_audit_may_exceed_the_share(monkeypatch, factor, count):
     check(live, strategy=Unbounded(runs=10), stop_at_first=False)
 
     assert len(audits) == count
-
-
-def test_a_side_search_that_completes_no_bound_gets_one_slice_of_a_default_check(monkeypatch):
-    slices_s = []
-
-    def run_out(rounds, *_):
-        slices_s.append(rounds.slice_s)
-        rounds.spent_s += rounds.slice_s
-        return SimpleNamespace(complete=False, states=5, violations=(), reached=None)
-
-    monkeypatch.setattr(Rounds, "_search", run_out)
-
-    check(Counters(), strategy=Unbounded(), clock=ticking_clock(0.02))
-
-    assert slices_s == [1.0]

@@ -24,6 +24,7 @@ from checker.raft.adapter import RaftAdapter
 from checker.raft.adapter.builtin import adapt
 from checker.simulation.guide import Inconclusive
 from checker.simulation.recovery import FaultEnding
+from checker.simulation.rounds import Rounds
 from raftframe import Options, StandardStateMap
 from raftframe.api.app import RecordingApp
 from raftframe.states import CandidateState, FollowerState
@@ -89,6 +90,26 @@ def test_a_pass_names_what_was_searched_and_what_never_occurred():
     assert report.sampling.complete_within == {"payments": 2, "refunds": 1}
     assert "exhaustive: every run within payments=2 refunds=1" in report.notes()
     assert "events that never occurred: refund" in "\n".join(report.notes())
+
+
+@pytest.mark.parametrize(
+    ("budgets", "slices_s"),
+    [({"duplicates": 0, "payments": 2}, []), ({"duplicates": 0, "payments": 2, "refunds": 1}, [1, 2, 4, 8])],
+)
+def test_an_exhaustive_search_runs_only_if_it_can_cover_every_run(budgets, slices_s, monkeypatch):
+    taken, search = [], Rounds.take_next
+
+    def run_out(rounds, _is_over):
+        taken.append(rounds.slice_s)
+        rounds.spent_s += rounds.slice_s
+        return search(rounds, lambda: True)
+
+    monkeypatch.setattr(Rounds, "take_next", run_out)
+
+    report = check(Ledger(), bounds=Bounds(budgets), strategy=Unbounded(), clock=ticking_clock(0.01))
+
+    assert taken == slices_s
+    assert (report.complete, report.sampling.complete_within) == (False, None)
 
 
 def test_an_interrupted_search_does_not_pass():

@@ -16,13 +16,10 @@ from checker.search.facts import Shortfall
 from checker.search.wording import main_warnings, warnings
 from checker.simulation import sampler
 from checker.simulation.ledger import TimeBudget
-from checker.simulation.rounds import Rounds
 from checker.simulation.sampler import FIRST_TIMED_RUN, TIMED_CHECKS, Sampler
 from checker.simulation.search import _UnboundedSearch
 from checker.simulation.workers import SamplerPool
 from examples import small_raft
-from tests.clocks import ticking_clock
-from tests.unit.checker.ledgers import Ledger
 
 
 def adapted(**arguments):
@@ -108,16 +105,6 @@ def test_overhead_may_take_a_quarter_of_the_time():
         pass
 
     assert budget.spare_s == 20 / 4 - 3
-
-
-def test_an_exhaustive_search_happens_once_although_other_overhead_has_used_up_the_share(monkeypatch):
-    take_next, taken = Rounds.take_next, []
-    monkeypatch.setattr(Rounds, "take_next", lambda *given: taken.append(given) or take_next(*given))
-    monkeypatch.setattr(TimeBudget, "spare_s", -1)
-
-    check(Ledger(), strategy=Unbounded(workers=1), clock=ticking_clock(0.002))
-
-    assert len(taken) == 1
 
 
 @pytest.mark.parametrize("verdict", ["pass", "unknown"])
