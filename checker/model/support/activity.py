@@ -21,7 +21,7 @@ class Phase(StrEnum):
     EXHAUSTIVE = "searching exhaustively"
     AUDITS = "testing determinism"
     SHRINKING = "shrinking a failing run"
-    CONFIRMING = "confirming a failure"
+    CONFIRMING = "confirming a finding"
     WRITING = "writing the report"
 
 
