@@ -63,6 +63,7 @@ class InputPipe(_ByteQueue):
     def feed(self, data: bytes) -> None:
         """Add *data* at the other end."""
         self.data, self.idle_polls, self._is_input_due = self.data + data, 0, False
+        self.scheduler.has_input = True
         self._wake_reader()
 
     def poll_timeout_s(self) -> float:

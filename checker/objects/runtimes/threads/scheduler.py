@@ -100,6 +100,7 @@ class Scheduler:
     next_hash = 0  # see `hashes.py`
     failed_tasks: tuple[Any, ...] = ()  # of loops that have stopped; a thread may still read their exceptions
     has_started_thread = False  # only noted for a program or a `line_chooser`, since it tells states apart
+    has_input = False  # something was written to the standard input of its program
     is_armed = False  # by the event `preempt`
 
     def __init__(self, node: Node, step: SchedulerStep) -> None:
@@ -461,7 +462,8 @@ class Scheduler:
             self.node.sleep_until(deadline)
             return False
         self.become_threaded()
-        if self.is_serial and not self.loops and (thread := self.current) and thread.host is None:
+        # The events of a program with input only fill its pipe, which they can do at any time.
+        if self.is_serial and not (self.loops or self.has_input) and (thread := self.current) and thread.host is None:
             thread.begin_wait(kind, sys._getframe(), is_timed=deadline is not None, is_over=bool(is_ready()))
         is_in_time = self.suspend(is_ready, deadline, awaited)
         assert self.current is not None, "`suspend` refuses any other caller"

@@ -116,7 +116,7 @@ def test_a_cached_probe_keeps_its_lines(tmp_path, monkeypatch):
         recorder.borrowed = lines
 
     for is_on in False, True, True:
-        monkeypatch.setattr("checker.objects.ground.line_coverage.LINES", recorder := LineRecorder())
+        monkeypatch.setattr("checker.raft.probe_cache.LINES", recorder := LineRecorder())
         recorder.is_on = is_on
         probe_cache.ProbeCache("raft", tuple).get("timers", probe, lambda _: True)
 
