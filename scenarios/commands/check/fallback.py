@@ -12,6 +12,7 @@ from checker.engine.search_clock import REAL_CLOCK, SearchClock
 from checker.errors import UsageError
 from checker.model.live import TimeIsUp
 from checker.objects.ground.redirects import original
+from checker.objects.world.guard import GUARD
 from checker.simulation.alarm import Alarm
 from checker.simulation.ledger import Share
 from scenarios.commands.check.deadlines import time_limit_s
@@ -62,9 +63,26 @@ def with_fallback(options: CheckOptions, load: Callable[[CheckOptions], T]) -> T
         raise
 
 
+def _without_imports(cpu_s: Callable[[], float]) -> Callable[[], float]:
+    """Return a clock that begins at 0, and stands still if it is read during the first import of a library.
+
+    A search without inference needs those imports too. An alarm reads its clock many times a second.
+    """
+    start_s = last_s = cpu_s()
+
+    def read() -> float:
+        nonlocal start_s, last_s
+        now_s = cpu_s()
+        if GUARD.is_paused:
+            start_s += now_s - last_s
+        last_s = now_s
+        return now_s - start_s
+
+    return read
+
+
 def _load_within(limit_s: float, options: CheckOptions, load: Callable[[CheckOptions], T]) -> T:
-    cpu_s = original(REAL_CLOCK.cpu)
-    with suppress(TimeIsUp), Alarm(SearchClock.of(cpu_s), cpu_s() + limit_s) as alarm:
+    with suppress(TimeIsUp), Alarm(SearchClock.of(_without_imports(original(REAL_CLOCK.cpu))), limit_s) as alarm:
         return load(options)
     place, _ = alarm.slowest() or ("its start", 0)
     raise _TooSlow(f"a run without faults takes over {limit_s:g} CPU seconds, mostly in {place}; raise --limit time")

@@ -1,15 +1,16 @@
 """If the inference of a command line fails, `check` goes on with the runs that only the clock drives."""
 
 import json
-import math
 import pickle
 import runpy
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from checker import AdapterError, RaftAdapter
 from checker.model.system import Local
+from checker.objects.world.guard import GUARD
 from examples.small_raft import cluster, server
 from scenarios.commands.check import fallback
 from scenarios.runner.user_code import load_system
@@ -157,13 +158,24 @@ def test_a_bug_is_saved_as_a_scenario_that_passes_after_the_fix(call, check, mon
 
 def test_the_search_goes_on_after_a_slow_inference(check, monkeypatch):
     write(("main(*sys", "for _ in range(1_000_000): pass\nmain(*sys"))
-    monkeypatch.setattr(fallback, "_limit_s", lambda _options: 1e-9)
-    monkeypatch.setattr(fallback, "FALLBACK_FACTOR", math.inf)
+    monkeypatch.setattr(fallback, "LEAST_CPU_S", 1e-9)
+    monkeypatch.setattr(fallback, "time_limit_s", lambda *_, **__: 0)
+    monkeypatch.setattr(fallback, "Share", SimpleNamespace(INFERENCE=1e-15))
 
     code, text = check(runs=1)
 
     assert code == 0, text
     assert "were not learnt in 1e-09 CPU seconds" in text
+
+
+def test_the_first_import_of_a_library_does_not_count_against_the_inference():
+    read = fallback._without_imports(iter([10.0, 11.0, 18.0, 20.0]).__next__)
+
+    before = read()
+    with GUARD.paused():
+        during = read()
+
+    assert (before, during, read()) == (1, 1, 3)
 
 
 @pytest.mark.parametrize(
