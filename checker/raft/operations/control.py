@@ -78,6 +78,7 @@ class RaftControl(ABC):
         self.run, self.traits, self.limits = run, traits, limits
         self.names, self.servers = traits.reader.names, range(len(run.states))
         self.idle_rounds = self.timeouts = self._send_count = 0
+        self.ended_calls = 0  # of blocked leaders, since the last round of heartbeats
         self.restarted_leaders: set[int] = set()  # these lead on after a restart
         self.heard_leader: set[int] = set()  # since they last campaigned or started
         self.campaigned: set[int] = set()  # since they started
@@ -166,6 +167,10 @@ class RaftControl(ABC):
         """Check whether *server* is up, and a leader."""
         return self.view(server).role == LEADER and self.is_up(server)
 
+    def is_blocked(self, server: int) -> bool:
+        """Check whether the only thread of *server* waits in a call. It then reads nothing, and fires no timer."""
+        return False
+
     def leaders(self, group: Iterable[int]) -> list[int]:
         """Return the running leaders in *group*, the one of the latest term first."""
         found = [server for server in group if self.view(server).role == LEADER and self.is_running(server)]
@@ -244,6 +249,7 @@ class RaftControl(ABC):
             (min(self.idle_rounds, PATIENCE), self.timeouts % (2 * math.lcm(*range(1, len(self.names) + 1)))),
             (len(self._sent), len(self.asked), sum(self.ended_waits.values()), self._has_blocked),  # these only grow
             tuple(map(frozenset, (self.heard_leader, self.campaigned, self.timer_is_off))),
+            self.ended_calls,
             (
                 frozenset(self._refused),
                 self.connects and self.connects.state(),
@@ -318,6 +324,7 @@ class RaftControl(ABC):
     def beat(self, group: Collection[int]) -> None:
         """Let every leader in *group* send a heartbeat."""
         self.idle_rounds += 1
+        self.ended_calls = 0
         if self.idle_rounds >= PATIENCE:
             self.fail_calls(group)
         for leader in self.leaders(group):

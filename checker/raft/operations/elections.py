@@ -43,7 +43,10 @@ def elect(raft: RaftControl, server: int, voters: Collection[int], *, is_refused
                 if raft.view(voter).role == CANDIDATE and raft.view(voter).term < raft.view(server).term:
                     raft.try_fire(voter, "timeout")
         if number > REFUSALS:  # a voter that is still in an older term may hold its lock during RPCs of its own
-            raft.fail_calls([voter for voter in voters if raft.view(voter).term < raft.view(server).term])
+            behind = [voter for voter in voters if raft.view(voter).term < raft.view(server).term]
+            raft.fail_calls(behind)
+            for voter in behind if raft.traits.has_threads and raft.traits.asks_in_turn() else ():
+                raft.try_fire(voter, "timer")  # its only thread may wait for the request of a rival that has connected
         _run_election(raft, server, voters, VOTE_TYPES, partial(raft.leads, server))
         if raft.leads(server):
             return True
@@ -57,6 +60,9 @@ def campaign(raft: RaftControl, server: int, voters: Collection[int]) -> bool:
     def is_candidate() -> bool:
         return raft.leads(server) or (raft.view(server).role == CANDIDATE and raft.view(server).term > term)
 
+    for _ in raft.servers:  # otherwise it would go on with its last campaign, and could win that
+        if raft.view(server).role == CANDIDATE and raft.is_blocked(server):
+            raft.fail_calls([server])
     for _ in range(REFUSALS):
         _run_election(raft, server, voters, (PRE_VOTE, PRE_VOTE_RESPONSE), is_candidate)
         if is_candidate():

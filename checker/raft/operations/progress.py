@@ -27,7 +27,7 @@ def exchange(
 
     At least one heartbeat is sent, unless the caller knows that the leader *is_announced* to all.
     """
-    done, log_ends, raft.idle_rounds, may_free = until or bool, set(), 0, True
+    done, log_ends, raft.idle_rounds, freed = until or bool, set(), 0, 0
 
     def fits(packet: Packet) -> bool:
         return packet.source in group and packet.target in group
@@ -41,9 +41,10 @@ def exchange(
         if done() or not (leaders := raft.leaders(group)):
             return
         if raft.idle_rounds >= raft.limits.idle_rounds:  # A follower's only thread may wait in a call that was lost.
-            if not (may_free and raft.fail_calls(raft.peers_of(leaders[0], group))):
+            peers = raft.peers_of(leaders[0], group)
+            if freed > len(raft.servers) * any(map(raft.is_blocked, peers)) or not raft.fail_calls(peers):
                 return
-            raft.idle_rounds, may_free = 0, False
+            raft.idle_rounds, freed = 0, freed + 1
             continue
         is_needed = until is not None or not (rounds or is_announced)
         if not is_needed and not any(_has_news(raft, leader, group) for leader in leaders):
@@ -98,6 +99,8 @@ def next_timer(raft: RaftControl) -> Callable[[], object] | None:
     lonely = [] if leaders and raft.idle_rounds < PATIENCE else _without_leader(raft, leaders)
     if waiting := [server for server in servers if waits_for_call(raft, server, servers)]:
         return partial(end_wait, raft, waiting[0])
+    if raft.ended_calls < len(servers) and (blocked := [*filter(raft.is_blocked, leaders)]):
+        return partial(_end_calls, raft, blocked)
     if lonely:
         return partial(_time_out, raft, lonely)
     if leaders:
@@ -105,6 +108,12 @@ def next_timer(raft: RaftControl) -> Callable[[], object] | None:
     if any(raft.can(server, FAIL_CALL) for server in servers):  # no timer may fire during an RPC
         return partial(raft.fail_calls, servers)
     return None
+
+
+def _end_calls(raft: RaftControl, leaders: Collection[int]) -> None:
+    """Let *leaders* turn to their next peer. That is part of one round of heartbeats, so it is no idle round."""
+    raft.ended_calls += 1
+    raft.fail_calls(leaders)
 
 
 def _without_leader(raft: RaftControl, leaders: Collection[int]) -> list[int]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Any, Final
 
 from checker.model.system import EVENT_IGNORED, Local
 from checker.objects.world.network.packets import Segment
@@ -10,6 +10,7 @@ from checker.objects.world.output import OUTPUT
 from checker.raft.adapter import RaftAdapter
 from checker.raft.adapter.properties import server_of
 from checker.raft.adapter.traits import AdapterTraits
+from checker.raft.features import FAIL_CALL
 from scenarios.raft.cluster import RaftCluster
 from scenarios.raft.control import ScenarioControl
 
@@ -34,6 +35,11 @@ class AdaptedControl(ScenarioControl):
             EVENT_IGNORED not in step.marks and (violations or step.sends or step.outputs or step.state != state)
             for step, violations, _ in cluster.outcomes(self.names[server], cluster.local_event(kind))
         )
+
+    def is_blocked(self, server: int) -> bool:
+        raft: Any = self._raft
+        idle = raft.system.idle_kinds(server_of(self.run.states[server]).state) if raft.has_threads else ()
+        return raft.stepper.events["command"] in idle and self.can(server, FAIL_CALL)
 
     def may_time_out(self, server: int) -> bool:
         """With `forward_only`, only the turn of *server* fires its timer."""

@@ -259,6 +259,8 @@ class AdaptedRaft(RaftDialect):
             return "requires a link that works in one direction, where these servers cannot open their connection"
         if run.cluster.control.has_lost_delayed_message:
             return "requires a slow link, and these servers send nothing behind a pending connect"
+        if {one.check for one in run.failures} == {"hold"} and self.system.facts.asks_in_turn:
+            return "requires a message that these servers have not sent yet, since they call one peer after the other"
         return ""
 
     def own_state(self, state: State) -> Plain:
