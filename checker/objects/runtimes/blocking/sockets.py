@@ -81,6 +81,12 @@ def _as_bytes(data: Any) -> bytes:
         raise TypeError(f"a bytes-like object is required, not {type(data).__name__!r}") from None
 
 
+def _has_no_timers() -> bool:
+    """Check whether no timer would end a wait of the only thread. `fail_call` then ends that for a silent client."""
+    scheduler = need_scheduler()
+    return scheduler.step.is_ticked and scheduler.is_serial
+
+
 def _has_bytes(stream: StreamBuffer, size: int) -> bool:
     return len(stream.data) >= size or stream.has_ended or stream.is_dead
 
@@ -189,7 +195,7 @@ class BlockingSocket(StandIn, VirtualSocket):
         if flags & ~_FLAGS:
             refuse(f"gives a socket the flags {flags:#x}, which are not modelled: leave them out during the test")
         buffer, timeout = self._buffer, 0.0 if flags & socket.MSG_DONTWAIT else self.timeout
-        if timeout and isinstance(buffer, TcpConnection) and buffer.is_client:
+        if timeout and isinstance(buffer, TcpConnection) and (buffer.is_client or _has_no_timers()):
             is_in_time = self._wait_for_answer(is_ready, name, buffer.peer, timeout)
         else:
             is_in_time = wait(is_ready, timeout, self._kind_of_wait(name))

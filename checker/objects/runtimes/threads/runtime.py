@@ -56,8 +56,8 @@ _SENDER_GAP: Final = untried(
     "request in a thread, let on_message start it"
 )
 _OVERLAP_GAP: Final = (
-    "an event could overlap other code while one of them waited for a peer, although the program has one thread: to "
-    "rule that out, let the event send the program a message"
+    "an event could overlap other code while {}, although the program has one thread: to rule that out, let the event "
+    "send the program a message"
 )
 _BOUND_GAP: Final = (
     "{} is a method of a lock, a condition or a queue that was looked up before the search, so the node's threads did "
@@ -92,13 +92,14 @@ class ThreadRuntime:
         free_kinds: frozenset[str],
         shown: Callable[[Any], object] | None,
         has_serial_handlers: bool,
+        is_ticked: bool,
     ) -> None:
         self._finder, self._timers_in_order, self._free_kinds = finder, timers_in_order, free_kinds
         follower = Follower(finder.is_tracked)
         gap = _SWITCH_GAPS.get(interleave, LOCK_GAP if shown is None else ADAPTER_GAP)
         usage = ThreadUsage(finder.code.initial)
         self._new_step = partial(
-            SchedulerStep, gap, fingerprint, follower, shown, usage, finder.statics, has_serial_handlers
+            SchedulerStep, gap, fingerprint, follower, shown, usage, finder.statics, has_serial_handlers, is_ticked
         )
         self.is_threaded = interleave == "lines"
         self.with_loop: set[Hashable] = set()
@@ -161,9 +162,11 @@ class ThreadRuntime:
         is_overtaker = name in self._free_kinds and scheduler.has_held()
         if is_overtaker and not self._may_overtake(scheduler):
             return False
-        is_calling = scheduler.is_serial and not scheduler.loops and scheduler.sockets.call_events()
-        if is_calling and (name is not None or len(scheduler.threads) > 1) and scheduler.may_run():
-            node.gaps.add(_OVERLAP_GAP)
+        may_overlap = scheduler.is_serial and not scheduler.loops and (name is not None or len(scheduler.threads) > 1)
+        if may_overlap and scheduler.may_run():
+            waits = [thread.describe_wait() for thread in scheduler.threads if thread.may_be_working]
+            waits += ["one of them waited for a peer"] * bool(scheduler.sockets.call_events())
+            node.gaps.update(map(_OVERLAP_GAP.format, waits))
         return self._step(scheduler, partial(self._react, scheduler, act, name, sender, is_overtaker))
 
     def _react(self, scheduler: Scheduler, act: Action, name: str | None, sender: Hashable, overtakes: bool) -> Any:

@@ -28,6 +28,7 @@ from checker.objects.ground.clock import NEVER_S
 from checker.objects.ground.redirects import RUNNING, real_thread
 from checker.objects.memory.paths import identity
 from checker.objects.runtimes.threads.call_sites import caller, is_logging, is_preemptible, service_frames
+from checker.objects.runtimes.threads.idle_waits import RECEIVE, SLEEP
 from checker.objects.runtimes.threads.polling import MAX_POLLS, Fingerprint, PollVerdict, PollWatch
 from checker.objects.runtimes.threads.silence import are_constant, lookups_since, only_returns
 from checker.objects.runtimes.threads.thread import NodeThread, always, never, place_of
@@ -73,6 +74,7 @@ class SchedulerStep:
     usage: ThreadUsage
     statics: Container[int]  # the addresses of the user's objects that exist before the search
     has_serial_handlers: bool  # the node has threads only for its jobs, so each handler waits for the last one
+    is_ticked: bool  # an adapter fires the user's events in place of the node's timers
 
     line_visits: Counter[Hashable] = Factory(Counter)
     is_open: bool = False  # else the node is read, or its process is over
@@ -445,6 +447,8 @@ class Scheduler:
         self.poll()
         is_poll = deadline is not None and deadline <= self.node.monotonic_now()
         if is_poll or is_ready():
+            if kind == RECEIVE and not is_poll and self.current:
+                self.current.work_waits = 0  # each message of a backlog may bring its own sleeps
             is_held = self.step.may_hold and caller()[0] and self.is_held_here()
             if not is_held:
                 return bool(is_ready())
@@ -465,6 +469,10 @@ class Scheduler:
         # The events of a program with input only fill its pipe, which they can do at any time.
         if self.is_serial and not (self.loops or self.has_input) and (thread := self.current) and thread.host is None:
             thread.begin_wait(kind, sys._getframe(), is_timed=deadline is not None, is_over=bool(is_ready()))
+            if self.step.is_ticked and thread.is_working and kind == SLEEP and deadline:
+                thread.is_working = False  # no timer would end this sleep, and nothing else may run during it
+                self.node.sleep_until(deadline)
+                return False
         is_in_time = self.suspend(is_ready, deadline, awaited)
         assert self.current is not None, "`suspend` refuses any other caller"
         self.current.polls, self.current.poll_watch = 0, None
@@ -510,7 +518,7 @@ class Scheduler:
         """Stop all threads for ever, as the exit of a process does. No `finally` block runs."""
         for thread in self.threads:
             thread.is_ready, thread.deadline, thread.awaited, thread.condition = never, None, None, None
-            thread.is_due = thread.is_held = thread.is_dozing = thread.is_working = False
+            thread.is_due = thread.is_held = thread.is_dozing = thread.is_working = thread.may_be_working = False
         if self.current is not None:
             self.suspend(never)
 
@@ -687,7 +695,7 @@ class Scheduler:
             self._leave(thread)
         is_in_time = not thread.is_due
         thread.is_ready, thread.deadline, thread.awaited, thread.handled = always, None, None, None
-        thread.is_due = thread.is_working = False
+        thread.is_due = thread.is_working = thread.may_be_working = False
         if thread.pending_exit is not None:
             raise vars(thread).pop("pending_exit")
         return is_in_time

@@ -62,6 +62,8 @@ class NodeThread:
     is_preempted = False  # it is held in the middle of its work, and not where it has waited
     is_main = False  # of a program
     is_working = False  # it waits in the middle of its work; see `idle_waits.py`
+    may_be_working = False  # its wait counts as idle, but looks like work
+    doubtful_wait: WaitPlace | None = None  # the last such one
     idle_wait: WaitPlace | None = None  # its last one
     work_waits = 0  # since then, without the calls
     awaits_handler = False  # it stands still while the handler of SIGTERM runs
@@ -160,11 +162,15 @@ class NodeThread:
         if kind == CALL or is_over:
             self.is_working = place.depth > 0 and (kind == CALL or not self.is_main or place.lies_below(self.idle_wait))
             return
-        is_inside = place.lies_below(self.idle_wait) if self.is_main else bool(kind and place.depth and not place.loop)
+        is_inside = place.lies_below(self.idle_wait) if self.is_main else bool(kind and place.depth and not place.loops)
         self.is_working = is_inside and is_timed and self.work_waits < MOST_WORK_WAITS
         if self.is_working:
             self.work_waits += 1
-        elif self.is_main:
+            return
+        is_pause = not self.is_main or len(place.loops) > 1 or (self.idle_wait and not self.idle_wait.is_sleep)
+        if (is_inside and is_timed) or (is_pause and kind == SLEEP and place.depth) or place == self.doubtful_wait:
+            self.may_be_working, self.doubtful_wait = True, place
+        if self.is_main:
             self.idle_wait, self.work_waits = place, 0
 
     def can_run(self) -> bool:

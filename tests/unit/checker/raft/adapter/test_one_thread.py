@@ -12,6 +12,18 @@ from checker.runs.run import Run
 from examples import small_raft
 from tests.unit.checker.raft.adapter import one_thread_raft
 
+SLEEPS_AFTER_EACH_DATAGRAM = """import time
+def post(peer, message):
+    node.save()
+    udp.sendto(json.dumps([node.name, message]).encode(), (peer, PORT))
+    time.sleep(0.001)
+udp = socket.socket(type=socket.SOCK_DGRAM)
+udp.bind(("", PORT))
+node = Blocking(sys.argv[2], sys.argv[3].split(","), post)
+while True:
+    node.receive(*json.loads(udp.recv(65000)))
+"""
+
 
 @pytest.fixture(autouse=True)
 def _with_program(tmp_path, monkeypatch):
@@ -22,13 +34,13 @@ def _with_program(tmp_path, monkeypatch):
     Path("node.py").write_text(inspect.getsource(one_thread_raft).replace("examples.small_raft", "small"))
 
 
-def adapt(program, *, is_ticked=False):
+def adapt(program, *, is_ticked=False, servers=3):
     return RaftAdapter(
         f"python node.py {program} {{name}} {{all:{{name}}}} {'tick' if is_ticked else 'timer'}",
         command=lambda s, number: s.node.propose(number),
         server=lambda s: small_raft.server(s.node),
         events={"tick": lambda s: s.node.tick()} if is_ticked else {},
-        servers=3,
+        servers=servers,
         edition="0.9",
         opt_out=["power_failures", "disk_faults", "crash_points"],
     )
@@ -37,6 +49,42 @@ def adapt(program, *, is_ticked=False):
 @pytest.mark.parametrize("is_ticked", [False, True])
 def test_the_suite_ends_the_lost_call_of_a_follower(result_of, is_ticked):
     result = result_of(adapt("Blocking", is_ticked=is_ticked), "replication/lost_acknowledgements")
+
+    assert result.verdict == "pass", (result.reason, result.failure_texts())
+
+
+@pytest.mark.parametrize(
+    ("name", "is_ticked", "verdict"),
+    [
+        ("elections/candidate_stands_again", False, "pass"),
+        ("elections/forgetting_the_leader_keeps_the_vote", False, "skip"),
+        ("elections/forgetting_the_leader_keeps_the_vote", True, "skip"),
+        ("elections/conceding_with_a_gap_keeps_the_vote", True, "pass"),
+        ("commit/different_majorities", True, "pass"),
+        ("persistence/restarted_voter_refuses_a_rival", True, "skip"),
+    ],
+)
+def test_the_suite_allows_for_a_server_that_calls_its_peers_in_turn(result_of, name, is_ticked, verdict):
+    result = result_of(adapt("Blocking", is_ticked=is_ticked, servers=None), name)
+
+    assert result.verdict == verdict, (result.reason, result.failure_texts())
+
+
+def test_a_ticked_server_gives_up_a_client_that_connects_and_sends_nothing(call):
+    Path("twin.py").write_text(f"from {__name__} import adapt\nraft = adapt('Blocking', is_ticked=True, servers=4)\n")
+    head = "scenario: s4 is cut off after its connect\nformat: 3\nsystem: twin.py:raft\nservers: 4\n"
+    Path("cut.scenario").write_text(f"{head}\ntimeout s4\nrecovers keeping faults losing messages seed 2139544248\n")
+
+    code, output, _ = call("run", "cut.scenario")
+
+    assert code == 0, output
+
+
+def test_a_ticked_server_wakes_from_a_sleep_in_its_work(result_of):
+    head, _ = Path("node.py").read_text().split("def post")
+    Path("node.py").write_text(head + SLEEPS_AFTER_EACH_DATAGRAM)
+
+    result = result_of(adapt("Blocking", is_ticked=True), "replication/lost_acknowledgements")
 
     assert result.verdict == "pass", (result.reason, result.failure_texts())
 

@@ -151,6 +151,33 @@ def test_a_branch_of_the_main_loop_that_never_returns_to_its_idle_wait_becomes_i
     assert system.step("a", state, Local("look")).state.seen == state.seen
 
 
+@pytest.mark.parametrize(
+    "block",
+    [
+        "naps = [0, 0]\n        while naps: time.sleep(1 + naps.pop())",
+        f"for _ in range({MOST_WORK_WAITS + 1}): time.sleep(1)",
+    ],
+    ids=["while", "many sleeps"],
+)
+@pytest.mark.parametrize("bounds", [{"add": 1, "send": 1}, {"add": 2}], ids=["with main", "with an event"])
+def test_a_failure_names_the_sleep_that_an_event_may_have_overlapped(monkeypatch, block, bounds):
+    monkeypatch.setitem(BLOCKS, "doubtful", block)
+
+    result = check(blocking_counter("doubtful"), properties=[NO_LOST_UPDATE], bounds=Bounds(bounds))
+
+    assert result.verdict == "fail"
+    assert re.search(r"could overlap other code while .* waits at \w+\.py:\d+", " ".join(str(result).split()))
+
+
+def test_each_message_of_a_backlog_may_bring_its_own_sleeps():
+    start = "import socket, time\nown, other = socket.socketpair(); seen = []"
+    write(f"{start}\nwhile True: own.recv(1); time.sleep(1); seen.append(0)")
+    events = {"burst": lambda s: s.other.sendall(bytes(MOST_WORK_WAITS + 2)), "look": lambda s: s.seen.append(1)}
+    system = programs(names="a", events=events)
+
+    assert after(system, "burst", "look").seen == [*[0] * (MOST_WORK_WAITS + 2), 1]
+
+
 @pytest.mark.parametrize(("kinds", "warns"), [(["call", "add"], True), (["add", "call"], False)])
 def test_an_event_during_a_call_of_the_tests_own_code_is_reported(kinds, warns):
     write(COUNTER.format(start=""))
