@@ -297,6 +297,11 @@ class _UnboundedSearch:
             )
         return not self._sampler.is_spent
 
+    def _awaits_worker(self) -> bool:
+        """Check whether a worker shrinks a violation that will end the search. It should not wait for a core."""
+        has_violation = any(tally.notices for tally in self._workers.tallies.values())
+        return self._problem.stop_at_first and has_violation and self._workers.are_shrinking
+
     def _take_turn(self) -> None:
         self._workers.raise_failure()
         rounds, now_s = self._rounds, self._clock.wall()
@@ -314,7 +319,7 @@ class _UnboundedSearch:
             self._decisive += [report] if report.violations or report.reached else []
             self._complete += [found for found in report.violations if not self._is_consequence(found)]
             self._offer(self._complete)
-        elif self._samples_here():
+        elif self._samples_here() and not self._awaits_worker():
             self._sampler.sample(lambda: self._clock.wall() > now_s + TURN_S or self._is_interrupted())
         else:
             time.sleep(TURN_S / 2)

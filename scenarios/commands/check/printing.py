@@ -293,7 +293,7 @@ def _print_reductions(report: Report) -> None:
 
 def print_files(files: WrittenFiles) -> None:
     """Print how to replay each finding, and the names of its other files."""
-    for paths in (files.named, *files.findings[1:]):
+    for paths in (files.named, *[*filter(None, files.findings)][1:]):
         for kind, path in paths.items():
             click.echo(f"  {_FILE_LABELS.get(kind, f'{kind}:')} {shlex.quote(path)}")
 

@@ -7,7 +7,7 @@ from collections.abc import Collection
 from typing import Final
 
 import click
-from attrs import evolve
+from attrs import asdict, evolve
 
 from checker.engine.watchdog import ProgressCallback, SearchProgress
 from checker.model.caveats import join_caveats
@@ -15,13 +15,15 @@ from checker.model.describing.description import shorten
 from checker.model.support.activity import ACTIVITY
 from checker.search.known import entry_of
 from checker.search.report import Counterexample, Report
+from checker.simulation.report import Sampling
+from checker.simulation.search import report_without_runs
 from checker.traces.fitting import counted
 from checker.traces.lines import one_line
 from checker.traces.signature import Signature
 from scenarios.commands.check.deadlines import CommandClock
 from scenarios.commands.check.drafts import DraftFiles
 from scenarios.commands.check.files import WrittenFiles, scenario_kind
-from scenarios.commands.check.flags import CheckOptions
+from scenarios.commands.check.flags import CheckOptions, SearchKind
 from scenarios.commands.check.known_findings import BaselineResult
 from scenarios.commands.check.printing import announce
 
@@ -29,7 +31,7 @@ ANNOUNCE_AFTER_S: Final = 1.0  # if the file of a failure takes longer, a line w
 
 
 class PartialResults:
-    """The progress and the findings that a search has told of. Only *is_text* output announces findings."""
+    """The progress and the findings of a search. Unless the output *is_text*, only saved ones are announced."""
 
     def __init__(self, options: CheckOptions, clock: CommandClock, *, is_text: bool) -> None:
         self.known: Collection[str] = ()
@@ -69,8 +71,8 @@ class PartialResults:
         self._drafts[name] = found
         path = self.files.save(found) if self.files is not None and found.is_confirmed else None
         self.end_announcing()
-        if self._is_text and earlier is None and (path or not self._options.keep_going):
-            text = f"saved in {path}{'; shrinking the run' * found.is_cut_short}" if path else "shrinking the run"
+        if earlier is None and (path or (self._is_text and not self._options.keep_going)):
+            text = f"saved in {path}{', not fully shrunk yet' * found.is_cut_short}" if path else "shrinking the run"
             announce((), found.signature(), text, is_whole=path is not None)
             self._announced |= {found.property} if path else set()
 
@@ -98,30 +100,11 @@ class PartialResults:
     def without_report(self) -> BaselineResult:
         """Return the result of a search that has returned no report."""
         progress = self._progress if self._options.bounds else None  # random simulation counts events instead
-        report = Report(
-            verdict="unknown",
-            system=self._options.reference or "",
-            complete=False,
-            limits_hit=("interrupted",),
-            states=progress.states if progress else 0,
-            depth=progress.depth if progress else 0,
-            seconds=self._clock.elapsed_s,
-            violations=(),
-            reached=None,
-            never_enabled=(),
-            transitions=0,
-            distinct_steps=0,
-            deadlocks=0,
-            pruned=0,
-            visited_bytes=0,
-            disk_bytes=0,
-            compile_seconds=0,
-            collision_probability=0,
-            sometimes={},
-            marks={},
-            events={},
-            first_depth={},
-        )
+        empty = report_without_runs(Sampling(seed=self._options.seed or 0), self._clock.elapsed_s)
+        report: Report = evolve(empty, system=self._options.reference or "", limits_hit=("interrupted",))
+        if SearchKind.SAMPLED not in self._options.searches:
+            counts = {"states": progress.states, "depth": progress.depth} if progress else {}
+            report = Report(**asdict(report, recurse=False) | {"sampling": None, **counts})
         reached = f"after {counted(report.states, 'state')}" if progress else "before the search had a result"
         return self.with_time(self.after_interrupt(BaselineResult("unknown", report, f"interrupted {reached}")))
 
@@ -147,7 +130,7 @@ class PartialResults:
         if not lost or (report.violations and not self._options.keep_going):
             return result
         report = evolve(report, verdict="fail", violations=(*report.violations, *lost))
-        return BaselineResult("fail", report, None if report.sampling else "found by random simulation")
+        return BaselineResult("fail", report, result.summary and "found by random simulation")
 
     def _with_lost_findings(self, result: BaselineResult) -> BaselineResult:
         """Return *result* with a warning for each announced violation that the interrupt has left without a trace.
@@ -166,5 +149,5 @@ class PartialResults:
         report = evolve(report, not_explored=join_caveats([*lost, report.not_explored]))
         if self.known or result.verdict == "fail":
             return evolve(result, report=report)
-        summary = "stopped before the counterexample was ready, so the failure is not confirmed"
+        summary = one_line(f"found {next(iter(self._findings)).check}, but stopped before its run was confirmed")
         return BaselineResult("fail", evolve(report, verdict="fail"), summary)

@@ -411,18 +411,18 @@ class Scheduler:
 
     def end(self) -> None:
         """Unwind all threads, and close the tasks of their loops. A greenlet of another real thread is left alone."""
-        self.step.is_open, self.step.is_over, is_interrupted = False, True, False
+        self.step.is_open, self.step.is_over, interrupt = False, True, None
         while self.threads:
             thread = self.threads.pop()
             if thread.stack and thread.real_thread == real_thread():
                 with GUARD.unwinding(), suppress(BaseException):
                     self._enter(thread, partial(_unwind, thread))
-                is_interrupted |= isinstance(thread.error, KeyboardInterrupt)
+                interrupt = thread.error if isinstance(thread.error, KeyboardInterrupt) else interrupt
         while self.loops:
             self.loops.pop().close_tasks()
         self.step.is_over = False  # a snapshot from before the first thread may bring this object back
-        if is_interrupted:
-            raise KeyboardInterrupt
+        if interrupt is not None:
+            raise interrupt  # its class tells a command to print its results
 
     # --- what the threads call ----------------------------------------------------------------------------------------
 

@@ -15,6 +15,7 @@ from pathlib import Path
 import pytest
 
 from checker import Bounds, Full, Local, ObjectSystem, check
+from checker.errors import ProgramInterrupt
 from checker.model.system import as_steps
 from checker.objects.ground.redirects import original
 from checker.objects.world.guard import GUARD
@@ -192,3 +193,18 @@ def test_code_that_spins_after_its_crash_is_no_hang_of_the_new_process(start, mo
 
     assert run.fire(0, "restart")
     run.nodes.close()
+
+
+def test_an_interrupt_while_threads_unwind_keeps_its_class():
+    def wait():
+        try:
+            threading.Event().wait()
+        finally:
+            raise ProgramInterrupt
+
+    system = ObjectSystem(["a"], lambda name, node: threading.Thread(target=wait).start(), interleave="locks")
+
+    with pytest.raises(KeyboardInterrupt) as interrupt:
+        system.initial("a")
+
+    assert interrupt.type is ProgramInterrupt
