@@ -352,7 +352,11 @@ class Control:
         """
         with outside(), GUARD.paused():
             if not _is_user_module(top_level(name)):
-                module = load()
+                sys.meta_path.insert(0, finder := _GeventRefusal())
+                try:
+                    module = load()
+                finally:
+                    sys.meta_path.remove(finder)
                 boundary.LIBRARY_HOOKS.run()
                 self.imported.append(name)
                 if self.finder.is_tracked(name, None):
@@ -382,6 +386,15 @@ class Control:
             self.variables.adopt()
             self.variables.was_reconfigured = was_reconfigured
             self.variables.write(changes)
+
+
+class _GeventRefusal:
+    """A finder of modules that keeps gevent from patching the process of the search."""
+
+    def find_spec(self, name: str, *_given: Any) -> None:
+        if name == "gevent.events":  # each patch imports it first; a library that only imports gevent does not
+            sys.modules["gevent.monkey"].saved.clear()  # or the next start would take the patch for done
+            refuse("patches Python for gevent, which is not modelled: use threads, and leave the patch out of the test")
 
 
 @cache

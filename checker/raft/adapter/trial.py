@@ -133,6 +133,8 @@ class TrialError(AdapterError):
 class Trial(FaultFreeRun):
     """The checks, and what they have seen. `sent` has each message, with its sender before and after the step."""
 
+    may_be_bootstrapped = False  # s1 may lead from its start, so that the others can join it
+
     def __init__(
         self,
         stepper: Stepper,
@@ -349,7 +351,7 @@ class Trial(FaultFreeRun):
     def check_start(self) -> None:
         self.settle()
         self.greetings = self.types
-        for name in self.names if len(self.names) > 1 else ():
+        for name in self.names[self.may_be_bootstrapped :] if len(self.names) > 1 else ():
             role = self.view(name).role
             self.expect(role != LEADER, f"{name} begins as a {role}; check `role` {IN_SERVER}")
 

@@ -1,7 +1,8 @@
 """Searches a command line whose inference has failed, with nothing but its fields and its clock.
 
 No message is read, and no event looks for the timer of an election or a heartbeat. So the smoke test, the runs and the
-recovery check only let time pass. A wrong field would still blame a correct Raft, so the smoke test stays a condition.
+recovery check only let time pass. A wrong field or command would still blame a correct Raft, so the smoke test refuses
+those. The search reports anything else as the behaviour of the Raft.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ from checker.objects.steps.timed_event import TimedEvent
 from checker.raft.adapter import AdapterError, RaftAdapter
 from checker.raft.adapter.clock import ServerClock
 from checker.raft.adapter.facts import Facts
-from checker.raft.adapter.inference.values import hinted_path
+from checker.raft.adapter.inference.guesses import shows_leader
 from checker.raft.adapter.inference.watching import UnknownServers
 from checker.raft.adapter.programs import Conventions
 from checker.raft.adapter.rules import RULES
@@ -40,7 +41,7 @@ from checker.raft.simulation.leader_terms import freshness
 from checker.raft.simulation.recovery import COMMAND, LEADERLESS, LOGS
 from checker.raft.simulation.timed import TimedRaftStrategy
 from checker.raft.simulation.witnesses import Witnesses
-from checker.raft.view import FOLLOWER, LEADER
+from checker.raft.view import CANDIDATE, FOLLOWER, LEADER
 from checker.runs.run import Found, Run
 from checker.simulation.guide import Inconclusive, Stuck
 from checker.simulation.portfolio import TIMED, Recipe, RunPortfolio
@@ -52,6 +53,7 @@ SHORTEST_TIMEOUT_S, LONGEST_TIMEOUT_S = 0.1, 60
 CALM_TIMEOUTS, HASTY_TIMEOUTS = 60, 12  # after the faults, until a cluster is stuck
 MOST_MOVES: Final = 20_000  # of one recovery check, whose messages never cease
 _NEED_MESSAGES: Final = {*RULES, "one_vote_per_term", "promises_kept"} - {"one_vote", "applying"}
+_MAJORITY: Final = "commit_on_majority"
 _ATTRIBUTE: Final = "without_inference"
 
 
@@ -61,7 +63,7 @@ class UninferredRaft(RaftAdapter):
     GUIDE = f"{__name__}:ClockGuide"
     whole: RaftAdapter
     unlearnt = "without_inference reads only the fields of server="
-    timeout_s = 0.0  # until the first campaign
+    timeout_s = 0.0  # until the first campaign, or else that of a follower
     _probe_cache = None  # a cached inference would lack that time
 
     def _infer(self, by_clock: Callable[..., Any] | None = None) -> Conventions:
@@ -92,7 +94,7 @@ class UninferredRaft(RaftAdapter):
 
     @property
     def _unchecked(self) -> set[str]:
-        return super()._unchecked | _NEED_MESSAGES
+        return super()._unchecked | _NEED_MESSAGES | {_MAJORITY}.intersection(self.trial.doubts)
 
     def _run_trial(self) -> TrialResult:
         with FORWARD, closing(cast(LiveNodes, self.live(self.facts.original))) as nodes:
@@ -102,7 +104,8 @@ class UninferredRaft(RaftAdapter):
         """Also say what was not learnt, and what that costs."""
         cost = "only the clock drove these runs: no core plan or scenario ran, and no rule that reads messages"
         first = Caveat(f"{cost}. {cast(UninferredRaft, self._original).unlearnt}", CaveatKind.WEAKER_SEARCH)
-        return join_caveats([first, super().not_explored()])
+        doubts = (Caveat(text, CaveatKind.WEAKER_SEARCH) for text in self.trial.doubts.values())
+        return join_caveats([first, *doubts, super().not_explored()])
 
     def name_in_reports(self) -> str:
         """Return the name of the whole adapter."""
@@ -134,14 +137,27 @@ class _ClockedServers(UnknownServers):
     def __init__(self, raft: UninferredRaft, *arguments: Any) -> None:
         super().__init__(*arguments)
         self._raft, raft.timeout_s, self._may_poll = raft, 0.0, False
+        self.is_bootstrapped, self._has_beaten = shows_leader(self.history[0]), False
 
     def pass_time(self, actor: ActorId, kind: str, number: int) -> bool:
-        raft, term = self._raft, hinted_path("term")
-        if self.history[-1].get(term) == self.history[0].get(term):  # until then, each tick is longer than the last
+        raft, known = self._raft, len(self.messages)
+        if not (self.has_new_term or self._has_beaten):  # until then, each tick is longer than the last
             raft.timeout_s = min(LONGEST_TIMEOUT_S, raft.timeout_s + raft.tick_s())
         for place, other in enumerate(self.system.actors if number % 2 else [actor]):
             self._elapse(place, raft.tick_s()) if kind == TIMER else super().pass_time(other, kind, number)
+        self._has_beaten |= self.is_bootstrapped and len(self.messages) > known
         return True
+
+    def time_follower(self) -> None:
+        """Take the silence of a follower as the timeout, if the first server has led or campaigned at once."""
+        raft, known, first_s = self._raft, len(self.messages), self._raft.timeout_s
+        if self.is_bootstrapped or first_s < SHORTEST_TIMEOUT_S:
+            raft.timeout_s = 0.0
+            while len(self.messages) == known and raft.timeout_s < 2 * LONGEST_TIMEOUT_S:  # it may sleep through one
+                raft.timeout_s += raft.tick_s()
+                self._elapse(1, raft.tick_s())
+            if len(self.messages) == known:  # a run will show that bug
+                raft.timeout_s = max(first_s, SHORTEST_TIMEOUT_S)
 
     def _elapse(self, place: int, left_s: float) -> None:
         for _ in range(MOST_TICKS):
@@ -154,12 +170,27 @@ class _ClockedServers(UnknownServers):
 class _ClockTrial(Trial):
     """The smoke test, in which time passes in place of each timeout and heartbeat."""
 
+    may_be_bootstrapped = True
+
     def __init__(self, stepper: Stepper, features: frozenset[str], live: LiveNodes) -> None:
         super().__init__(stepper, features, live)
         self.background, self.reads_messages, self._election_ticks = stepper.untimed_kinds, False, 0
 
     def result(self) -> TrialResult:
-        return evolve(super().result(), election_ticks=self._election_ticks)
+        return evolve(super().result(), election_ticks=self._election_ticks or TICKS_PER_TIMEOUT)
+
+    def check_election(self) -> None:
+        """Elect s1, unless it leads. If it asks for no vote, it may be the only member until the others join."""
+        self._is_bootstrapped = self.first.role == LEADER
+        if not self._is_bootstrapped:
+            super().check_election()
+        has_asked = any(after.role == CANDIDATE for _, _, after in self.sent)
+        if not has_asked and self.first.members is None:
+            self.doubts[_MAJORITY] = f"s1 leads without votes, and so may commit alone: {_MAJORITY} needs `members`"
+
+    def check_restart(self) -> None:
+        """Only note a server that forgets everything. The search shows the harm."""
+        self.try_feature("persistence", super().check_restart)
 
     def try_failover(self) -> None:
         """Time a follower's timeout too. That of a new server may be much shorter, and no measure for recovery."""
@@ -168,22 +199,23 @@ class _ClockTrial(Trial):
             self._tick(self.names[1:])
             if any((view.role, view.term) != (FOLLOWER, term) for view in map(self.view, self.names[1:])):
                 self._election_ticks = max(self._election_ticks, ticks)
-                return
-        length_s = cast(ServerClock, self.stepper.clock).length_s
-        is_a_bug = length_s is None or length_s() >= SHORTEST_TIMEOUT_S / TICKS_PER_TIMEOUT  # a run will show it
-        self.expect(is_a_bug, "s1 campaigns at once, so the length of an election timeout is unknown")
+                break
+        if self._is_bootstrapped:  # no election has tested `term` yet
+            self.take("s2", "timeout")
+            view = self.view("s2")
+            self.expect(view.role != LEADER or view.term > term, "s2 was elected in the term of s1; check `term`")
 
     def finish_election(self) -> None:
         """Do nothing, since the timeout includes the election."""
 
     def take(self, name: str, kind: str) -> bool:
         if kind == "heartbeat":
-            for _ in range(self._election_ticks):
+            for _ in range(max(self._election_ticks, TICKS_PER_TIMEOUT)):
                 self._tick(self.names)
         elif kind == "timeout":
             term = self.first.term
             for number in range(MOST_TICKS):
-                if self.first.role == LEADER:
+                if self.view(name).role == LEADER:
                     break
                 self._election_ticks += (self.first.role, self.first.term) == (FOLLOWER, term)
                 self._tick(self.names if number % 2 else [name])  # the voters are slower, so that it wins

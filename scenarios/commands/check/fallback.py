@@ -35,7 +35,7 @@ class _TooSlow(UsageError):
 def with_fallback(options: CheckOptions, load: Callable[[CheckOptions], T]) -> T:
     """Return the subject that *load* makes of *options*, or else that of the adapter without inference.
 
-    If that fails too, the adapter is likely to be wrong, and the first error says more. An error also stands if the
+    If that fails too, its error names what prevents any search, unless it is only slow. The first error stands if the
     adapter says how to read its messages: they may be the mistake.
     """
     assert options.reference is not None
@@ -57,7 +57,7 @@ def with_fallback(options: CheckOptions, load: Callable[[CheckOptions], T]) -> T
             raise
         unlearnt = _UNREAD if isinstance(cause, UnreadMessagesError) else _FAILED
         raft.without_inference.unlearnt = _SLOW.format(limit_s) if is_slow else unlearnt
-        with suppress(*() if is_slow else (UsageError,)):
+        with suppress(*() if is_slow else (_TooSlow,)):
             plain = evolve(options, reference=options.reference + WITHOUT_INFERENCE)
             return _load_within(limit_s * (1 / Share.INFERENCE - 1), plain, load)
         raise

@@ -92,10 +92,11 @@ class AddressBook:
         aliases = [actors for (bound, at), actors in self._bound.items() if at == port and bound in _THIS_HOST]
         return list(dict.fromkeys(actor for actors in aliases for actor in actors))
 
-    def find(self, own: ActorId, host: Any, port: Any) -> ActorId | None:
+    def find(self, own: ActorId, host: Any, port: Any, *, may_drop: bool = False) -> ActorId | None:
         """Return the node at an address, as *own* sees it. Return None if there is none, or if it may still start.
 
         Raise UsageError for an address of several nodes, and for an unknown local port: a node may bind that later.
+        If the caller *may_drop* its message, such a port is unreachable instead.
         """
         if str(host) in self.names:
             return self.names[str(host)]
@@ -112,6 +113,8 @@ class AddressBook:
             raise UsageError(f"{host}:{port} may be {' or '.join(map(str, found))}: {advice}")
         unknown = f"the address {host}:{port}, which no node had bound at its start"
         if is_this_host(host):
-            raise UsageError(f"{own} uses {unknown}: {advice}, or let a node bind it when it starts")
+            advice += ", or let a node bind it when it starts"
+            if not may_drop:
+                raise UsageError(f"{own} uses {unknown}: {advice}")
         note_run_gap(f"nothing could reach {unknown}: if that is a node, {advice}")
         return None

@@ -329,7 +329,7 @@ class Mailbox(Buffer):
 
     def send(self, data: bytes, target: Any) -> None:
         """Send one datagram."""
-        self.sockets.peer_at(target)
+        self.sockets.peer_at(target, is_datagram=True)
         self.sockets.send(data, self.address or self.bind(None), target)
         if self.is_own_port:
             self.unanswered = min(self.unanswered + 1, 2)

@@ -48,6 +48,7 @@ from checker.raft.adapter.inference.guesses import (
     guess_server,
     has_replicated,
     roles_in,
+    shows_leader,
 )
 from checker.raft.adapter.inference.messages import sample_of
 from checker.raft.adapter.inference.source import NO_COMMAND, AdapterSource
@@ -78,11 +79,13 @@ _METHODS: Final = {
     "heartbeat": r"(on|handle|send|broadcast)?(heartbeats?(timeout|timer)?)|broadcastappendentries",
 }
 _CONFIGURATION: Final = re.compile(r"conf|setting|cluster|peers|nodes|servers|hosts|\.(ini|cfg|toml|ya?ml|env)$")
+_UNHEARD: Final = (
+    "it sent nothing, although its term rose. Check the addresses of its peers: each host must be 127.0.0.1, a "
+    "server's name such as s2, or the host that the peer binds. If it connects to them only later, raise start_wait_s"
+)
 _SILENT: Final = (
-    "it sent nothing. Check the addresses of its peers: each host must be 127.0.0.1, a server's name such as s2, or "
-    "the host that the peer binds. "
-    f"If it polls more than {MOST_TICKS:,} times before its election, let it poll less often. "
-    "If it has no timer of its own, write tick(s)"
+    f"it sent nothing, and kept its term. If it polls more than {MOST_TICKS:,} times before its election, skip that "
+    "time with start_wait_s, or let it poll less often. If it has no timer of its own, write tick(s)"
 )
 _LEADS_AT_START: Final = "it leads from its start. If that is intended, give the adapter trial=False"
 _SLOW_START: Final = "the servers start slowly, and have shown no role and no term; the hint server(s) lifts this limit"
@@ -171,9 +174,12 @@ class Drafter:
         server = self._guess_fields(cluster, start, elected)
         if server.first_index == 0:
             source.options["first_index"] = Guess("0", "the commit index of the first entry is 0")
-        if has_fields := all(guess.code for guess in source.fields.values()):
+        if has_fields := cluster.is_bootstrapped or all(guess.code for guess in source.fields.values()):
             self.missing_guard = _missing_guard(cluster, self.command, server.log_path)
             self._guess_timer_work(cluster)
+        if self.timeout == TIMER:
+            with suppress(UsageError):  # a run will show it
+                cluster.time_follower()
         spare = cluster if self.infers else cluster.fork()
         source.messages.learn([*cluster.contents], server, partial(self._request_of_follower, spare))
         if has_fields and not self.infers:
@@ -347,7 +353,8 @@ class Drafter:
         def leads() -> bool:
             if APPEND in source.messages.known(cluster.contents) or guess_role(cluster.history).code:
                 return True
-            return _shows_leader({path: value for path, value in cluster.history[-1].items() if path not in start[0]})
+            new = {path: value for path, value in cluster.history[-1].items() if path not in start[0]}
+            return cluster.is_bootstrapped or shows_leader(new)
 
         try:
             if is_retry:
@@ -359,12 +366,14 @@ class Drafter:
             if cluster.contents and self._is_blind(cluster):  # the draft asks for hints
                 return cluster, start
             if is_retry or not cluster.contents:
-                sent = f"the last message was {sample_of(cluster.contents[-1])}" if cluster.contents else _SILENT
-                sent = _LEADS_AT_START if _shows_leader(start[0]) else sent
+                sent = _UNHEARD if cluster.has_new_term else _SILENT
+                sent = f"the last message was {sample_of(cluster.contents[-1])}" if cluster.contents else sent
+                sent = _LEADS_AT_START if shows_leader(start[0]) else sent
                 is_certain = not cluster.contents or roles_in(cluster.history[-1:])
                 result = "was not elected by" if is_certain else "showed no known role and no AppendEntries after"
                 raise UsageError(f"s1 {result} the event {self.timeout!r}; {sent}")
         except UsageError:
+            self._guess_network(cluster)
             self._guess_fields(cluster, start, cluster.everybody())
             source.messages.guess_aliases(cluster.contents)
             source.messages.keep_samples(cluster.contents)
@@ -552,10 +561,6 @@ def _missing_guard(cluster: UnknownServers, kind: str, log: str) -> str:
 
 def _synced_data(_server: Any) -> set[bytes]:
     return {file.synced for file in RUNNING.node.memory.files.values() if file is not None and file.synced}
-
-
-def _shows_leader(values: Values) -> bool:
-    return any(plain_name(role) == "leader" for (role,) in roles_in([values]).values())
 
 
 def _has_role_or_term(server: Any) -> bool:

@@ -159,6 +159,11 @@ def roles_in(history: Sequence[Values]) -> dict[str, list[str]]:
     return found
 
 
+def shows_leader(values: Values) -> bool:
+    """Check whether one of *values* names the role of a leader."""
+    return any(plain_name(role) == "leader" for (role,) in roles_in([values]).values())
+
+
 def guess_role(history: Sequence[Values]) -> Guess:
     """Return the value that names a leader now, or else one that has had three values."""
     paths = _by_name([path for path in history[-1] if path in history[0]], "role", "state", "status", "mode")

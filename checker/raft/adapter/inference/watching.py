@@ -77,6 +77,7 @@ class UnknownServers:
         self.late_answers = 0  # messages that a server has left to its next timer
         self._connects_later = False  # the first server began its election before the step of its first `connect`
         self.is_quiet = self._may_poll = True
+        self.is_bootstrapped = False  # the first server leads from its start, and needs no election
         self.gives_up: Callable[[], bool] = bool
         self._owing: set[ActorId] = set()  # these have sent nothing since they got a message with content
         kinds = [kind.name for kind in system.local_kinds if kind.budget is None]
@@ -130,8 +131,7 @@ class UnknownServers:
     def _observe(self, index: int, _before: State, event: Event, step: Step) -> None:
         actor, messages = self.system.actors[index], [send.message for send in step.sends]
         if messages and not self.messages and segment_kind(messages[0]) == "connect":
-            start, last = self.history[0], self.history[-1]
-            self._connects_later = any("term" in path.lower() and last.get(path) != start[path] for path in start)
+            self._connects_later = self.has_new_term
         self.messages += messages
         self.contents += _contents(messages)
         if messages:
@@ -172,6 +172,15 @@ class UnknownServers:
     @property
     def _has_clock(self) -> bool:
         return self.system.runner.driver.has_read_clock
+
+    @property
+    def has_new_term(self) -> bool:
+        """True if the first server has left the term of its start."""
+        start, last = self.history[0], self.history[-1]
+        return any("term" in path.lower() and last.get(path) != start[path] for path in start)
+
+    def time_follower(self) -> None:
+        """Do nothing. Only servers that the clock drives need the length of a timeout."""
 
     def time_out_voters(self, kind: str) -> None:
         """Let the others campaign unheard. Until then, a new server may ignore candidates (dissertation §4.2.3)."""

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import pytest
 
 from checker import AdapterError, RaftAdapter
-from checker.model.system import Local
+from checker.model.system import Deliver, Local, as_steps
 from checker.objects.world.guard import GUARD
 from examples.small_raft import cluster, server
 from scenarios.commands.check import fallback
@@ -60,6 +60,23 @@ LATE_INBOX = [
         "            while inbox and inbox[0][0] <= now: server.receive(*inbox.pop(0)[1:])",
     ),
 ]
+FOUNDER = 'port == "8001" and not server.term'
+LEADS_TERM_ONE = (
+    "    while True:",
+    f"""    if {FOUNDER}:
+        server.role, server.term, server.vote = "candidate", 1, port
+        server.save()
+        for voter in ports: server.on_vote_reply(voter, True)
+    server.term, server.vote = (server.term, server.vote) if server.term else (1, "8001")
+    while True:""",
+)
+ONLY_VOTER = [
+    (MAJORITY, "True"),
+    ("elif self.ticks >= ELECTION_TICKS:", 'elif self.ticks >= ELECTION_TICKS and self.name == "8001":'),
+    ("            self.votes = set()\n", "            self.votes = set()\n            self.save()\n"),
+]
+POLLS_OFTEN = [("_TICKS = 3, 1", "_TICKS = 1100, 200"), ("settimeout(0.1)", "settimeout(0.001)")]
+SAVES_NO_POLL = "grant=True)\n        self.save()", "grant=True)\n            self.save()"
 
 
 def write(*edits, **arguments):
@@ -195,6 +212,96 @@ def test_a_wrong_adapter_is_still_an_error(check, mistake):
     code, text = check()
 
     assert code == 2, text
+
+
+def report_of(call, runs):
+    return json.loads(call("check", "--system", "form.py:raft", "--workers", "1", "--runs", str(runs), "--json")[1])
+
+
+@pytest.mark.parametrize("design", [[], ONLY_VOTER], ids=["three voters", "one voter"])
+def test_a_raft_whose_first_server_leads_from_its_start_passes(call, design):
+    write(LEADS_TERM_ONE, *design)
+
+    report = report_of(call, runs=4)
+
+    assert report["verdict"] == "pass" and report["sampling"]["recoveries"]
+    assert "commit_on_majority" not in report["properties"] and "leader_completeness" in report["properties"]
+
+
+def test_a_server_that_elects_itself_at_once_may_commit_alone(call):
+    write(*OPAQUE, *ONLY_VOTER, ("_TICKS = 3, 1", "_TICKS = 1, 1"), ("settimeout(0.1)", "settimeout(0.05)"))
+
+    assert report_of(call, runs=2)["verdict"] == "pass"
+
+
+@pytest.mark.parametrize(
+    "server",
+    [
+        "lambda s: dict(role=s.server.role, term=1, log=s.server.log, commit=s.server.commit)",
+        FORM["server"].replace("s.server.role", '"leader"'),
+    ],
+    ids=["term", "role"],
+)
+def test_a_wrong_field_is_an_error_without_a_first_election(check, server):
+    write(LEADS_TERM_ONE, server=server)
+
+    code, text = check()
+
+    assert code == 2, text
+
+
+def test_a_raft_that_forgets_everything_in_a_restart_gets_a_verdict(call):
+    write(("if self.file.exists()", "if False"))
+
+    report = report_of(call, runs=30)
+
+    assert report["verdict"] == "fail"
+    assert any('events={"restart": None}' in warning for warning in report["warnings"])
+
+
+def test_the_error_without_inference_is_shown_if_both_starts_fail(check):
+    write(*OPAQUE, command="lambda s, n: s.server.propose(0)")
+
+    code, text = check()
+
+    assert code == 2 and "put the event's number into the command" in text, text
+
+
+def test_a_raft_that_polls_over_a_thousand_times_before_its_election_starts(call):
+    write(*POLLS_OFTEN, SAVES_NO_POLL)
+    raft = runpy.run_path("form.py")["raft"].without_inference
+
+    raft.validate()
+
+    assert raft.trial.is_whole
+
+
+def test_the_network_is_tcp_although_the_inference_has_failed(call):
+    listens = "    while True:", '    door = socket.create_server(("127.0.0.1", int(port) + 100))\n    while True:'
+    write(listens, ("            server.tick()", "            pass"), trial="False")
+
+    assert runpy.run_path("form.py")["raft"].network == "tcp"
+
+
+def test_a_reply_to_an_absent_client_is_lost_with_a_warning(call):
+    write(*OPAQUE, ("self.commit = index", 'self.commit = index; self.send("7000", "done")'))
+
+    report = report_of(call, runs=1)
+
+    assert report["verdict"] == "pass"
+    assert any("127.0.0.1:7000" in warning for warning in report["warnings"])
+
+
+def test_an_unread_vote_is_not_called_a_missing_one(call):
+    write(*OPAQUE, trial="False")
+    raft = runpy.run_path("form.py")["raft"]
+    campaign = as_steps(raft.step("s1", raft.initial("s1"), Local("timeout")))[0]
+    [vote] = as_steps(raft.step("s2", raft.initial("s2"), Deliver("s1", campaign.sends[0].message)))[0].sends
+    event = Deliver("s2", vote.message)
+
+    departure = raft.departure("s1", campaign.state, event, as_steps(raft.step("s1", campaign.state, event))[0])
+
+    assert "not read as a vote" in str(departure) and "without a majority" not in str(departure)
 
 
 def test_the_conformance_suite_needs_the_inference(call):

@@ -13,6 +13,7 @@ import pytest
 from checker import Deliver, ObjectSystem, UsageError, check
 from checker.model.describing.description import describe
 from checker.model.forward import FORWARD
+from checker.objects.world.guard import RefusedCallError
 
 from .launching import WAIT, after, programs, write
 
@@ -142,6 +143,37 @@ def private(own):
     table = client.HTTPStatus; table = dict(); table[1] = 1{WAIT}""")
 
     assert warned_names("main.py", "standard library") == {"http.client.responses", "json.JSONEncoder.default", "queue"}
+
+
+@pytest.fixture
+def _gevent(tmp_path, monkeypatch):
+    """Install a library that begins its patches as gevent does."""
+    (tmp_path / "site-packages").mkdir()
+    patch_all = "saved = {}\ndef patch_all():\n    if not saved: saved['all'] = 1; from gevent import events"
+    for name, text in {"__init__": "", "events": "", "monkey": patch_all}.items():
+        write(text, f"site-packages/gevent/{name}.py")
+    write("from gevent import monkey\nmonkey.patch_all()", "site-packages/patching.py")
+    monkeypatch.syspath_prepend(tmp_path / "site-packages")
+    yield
+    for name in ("gevent", "gevent.monkey", "gevent.events", "patching"):
+        sys.modules.pop(name, None)
+
+
+@pytest.mark.usefixtures("_gevent")
+@pytest.mark.parametrize("patch", ["monkey.patch_all()", "import patching"])
+def test_the_patches_of_gevent_are_refused_at_each_start(patch):
+    write(f"from gevent import monkey\n{patch}{WAIT}")
+
+    for _ in range(2):
+        with pytest.raises(RefusedCallError, match="gevent"):
+            after(programs())
+
+
+@pytest.mark.usefixtures("_gevent")
+def test_a_program_may_import_gevent():
+    write(f"from gevent import monkey\nseen = monkey.saved{WAIT}")
+
+    assert after(programs()).seen == {}
 
 
 @pytest.fixture

@@ -103,7 +103,7 @@ def test_a_bug_of_the_program_is_found(run):
         ({"system": repr(LINE.replace("node", "absent"))}, "absent.py"),
         ({"decode": "lambda data: {}"}, "message_aliases"),
         ({"edits": [("if self.file.exists()", "if False")]}, 'events={"restart": None}'),
-        ({"edits": [("_TICKS = 3, 1", "_TICKS = 3000, 1")]}, "poll less often"),
+        ({"edits": [("_TICKS = 3, 1", "_TICKS = 3000, 1")]}, "skip that time with start_wait_s"),
         (
             {"server": FORM["server"].replace("s.server.role", '"leader"'), "decode": "lambda _: {}"},
             "leads from its start",
