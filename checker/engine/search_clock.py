@@ -15,6 +15,7 @@ class ColdTime:
     """The total of `cold_seconds`, to which `native/compiled.py` adds."""
 
     seconds = 0.0
+    is_running = False  # that part is added when it ends
 
 
 def cold_seconds() -> float:

@@ -82,11 +82,12 @@ class _Cold:
 @contextlib.contextmanager
 def _cold() -> Iterator[None]:
     with _COMPILER_LOCK:
-        begin_s = time.perf_counter()
+        begin_s, was_running, ColdTime.is_running = time.perf_counter(), ColdTime.is_running, True
         try:
             yield
         finally:
             ColdTime.seconds += time.perf_counter() - begin_s
+            ColdTime.is_running = was_running
 
 
 class NativeCall:

@@ -43,7 +43,7 @@ class CommandClock:
         ACTIVITY.restart()
         self._wall = search_clock.REAL_CLOCK.wall
         self._begin_s, self._waits_s, self._cold_s = self._wall(), waits_for_core_s(), search_clock.cold_seconds()
-        self._end_s, self._is_loading, self._is_sampled = math.inf, True, True
+        self._end_s, self._is_loading = math.inf, True
         self.overdue_in: Phase | None = None
 
     @property
@@ -52,7 +52,7 @@ class CommandClock:
         return self._wall() - self._begin_s
 
     def _counted_s(self, *, is_unloaded: bool = False) -> float:
-        cold_s = 0 if self._is_sampled else search_clock.cold_seconds() - self._cold_s
+        cold_s = search_clock.cold_seconds() - self._cold_s
         waits_s = waits_for_core_s() - self._waits_s if is_unloaded else 0
         return self.elapsed_s - ACTIVITY.seconds(Phase.BUILDING) - cold_s - waits_s
 
@@ -64,7 +64,7 @@ class CommandClock:
     def begin_search(self, options: CheckOptions, *, is_sampled: bool) -> float | None:
         """Return the time limit of a search that begins now, or None. The runs make up for a slow start."""
         limit_s, shrink_s = time_limit_s(options, is_sampled=is_sampled), options.shrink_time_s or SHRINK_TIME_S
-        self._end_s, self._is_loading, self._is_sampled = limit_s + shrink_s + GRACE_S, False, is_sampled
+        self._end_s, self._is_loading = limit_s + shrink_s + GRACE_S, False
         if limit_s == math.inf:
             return None
         least_s = min((1 - Share.LOADING) * limit_s, limit_s + GRACE_S - self._counted_s(is_unloaded=True))
@@ -72,6 +72,7 @@ class CommandClock:
 
     def is_overdue(self) -> bool:
         """Check whether the command has to end now. Any thread may call this."""
-        if self.overdue_in is None and self._counted_s() > self._end_s < self._counted_s(is_unloaded=self._is_loading):
+        is_late = not search_clock.ColdTime.is_running and self._counted_s(is_unloaded=self._is_loading) > self._end_s
+        if is_late and self.overdue_in is None:
             self.overdue_in = ACTIVITY.phase
         return self.overdue_in is not None

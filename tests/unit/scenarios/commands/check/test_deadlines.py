@@ -5,10 +5,12 @@ import os
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
-from checker.engine.search_clock import SearchClock
+from checker.engine.native import compiled
+from checker.engine.search_clock import ColdTime, SearchClock
 from checker.model.support.activity import ACTIVITY, Phase
 from scenarios.commands.check import read_command_line
 from scenarios.commands.check.deadlines import CommandClock
@@ -120,6 +122,19 @@ def test_a_build_stops_the_clock(times, monkeypatch):
         assert not clock.is_overdue()
 
     assert (clock.begin_search(options, is_sampled=True), clock.elapsed_s) == (30, 100)
+
+
+def test_compiling_the_kernels_stops_the_clock(times, monkeypatch):
+    monkeypatch.setattr(compiled, "time", SimpleNamespace(perf_counter=lambda: sum(times)))
+    monkeypatch.setattr(ColdTime, "seconds", 0.0)
+    clock = CommandClock()
+    clock.begin_search(read_command_line("raftframe check --bound timeouts=1 --limit time=1"), is_sampled=False)
+
+    with compiled._cold():
+        times.append(60)
+        assert not clock.is_overdue()
+
+    assert not clock.is_overdue()
 
 
 def test_the_report_has_the_time_of_all_phases(call, times, monkeypatch):
