@@ -361,10 +361,11 @@ class RaftRecoveryCheck(Recovery):
         answer = self._answer(key)
         if answer or (known is not None and answer is None and (known.leader, known.term) == (leader, term)):
             return True
-        request = _Request(kind, leader, term, run.used.get(run.rules.kinds[kind].budget, 0), len(run.outputs))
+        first_output = len(run.outputs)
         if not self._request(server, kind):
             return False
-        self._requests[key] = request
+        number = run.used[run.rules.kinds[kind].budget] - 1  # the server may have ignored earlier tries
+        self._requests[key] = _Request(kind, leader, term, number, first_output)
         return True
 
     def _request(self, server: int, kind: str) -> bool:

@@ -11,6 +11,7 @@ from checker.errors import UsageError
 from checker.raft.adapter import builtin
 from checker.raft.adapter.tick_lengths import election_ticks, why_untimed
 from checker.raft.simulation.adapted import AdapterGuide
+from checker.raft.simulation.recovery import RaftRecoveryCheck
 from checker.runs.run import Run
 from checker.simulation.recovery import FaultEnding
 from examples import small_raft, threaded_raft
@@ -228,3 +229,15 @@ def test_run_is_unknown_if_no_scenario_measures_the_deadline_of_its_flag(tmp_pat
     assert text.exit_code == data.exit_code == (3 if unmeasured else 0), text.output
     assert ("no scenario measured step_down" in text.output) == bool(unmeasured)
     assert json.loads(data.stdout)["unmeasured_deadlines"] == unmeasured
+
+
+def test_a_request_is_confirmed_although_the_leader_has_ignored_its_first_try(monkeypatch):
+    request = RaftRecoveryCheck._request
+
+    def second_try(check, server, kind):
+        check._run._spend(check._run.rules.kinds[kind].budget)  # an ignored event uses up its number
+        return request(check, server, kind)
+
+    monkeypatch.setattr(RaftRecoveryCheck, "_request", second_try)
+
+    assert recover_after_faults(small_raft.raft, 0)[0] is None
