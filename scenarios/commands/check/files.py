@@ -104,12 +104,8 @@ def write_files(
             written.append(_save_report(own, subject, failure, name if options.keep_going or written else ""))
         else:
             written.append(_write_failure(own, subject, failure))
-        kind = scenario_kind(own)
-        if written[-1].get(kind) == _INTERRUPTED and (draft := draft_of(found)) is not None:
-            written[-1][kind] = str(draft)
-        for kind in [kind for kind, path in written[-1].items() if path == _INTERRUPTED]:
-            click.echo(f"  no {kind} was written: interrupted", err=True)
-            del written[-1][kind]
+        draft = draft_of(found) if len(written) <= len(violations) else None
+        written[-1] = _with_draft(written[-1], scenario_kind(own), draft)
     named = dict(written[0]) if written else {}
     for place, found in enumerate(report.violations):
         if not found.is_confirmed:
@@ -129,6 +125,17 @@ def write_files(
         except KeyboardInterrupt:
             click.echo("  no graph was written: interrupted", err=True)
     return WrittenFiles(named, written)
+
+
+def _with_draft(files: dict[str, str], kind: str, draft: Path | None) -> dict[str, str]:
+    """Return the *files* that were written, with the *draft* if there was no time for its *kind*. Name the others."""
+    if draft is not None and kind not in files:
+        click.echo(f"  withdrawn: {draft}, which has not repeated the failure in its test", err=True)
+    elif draft is not None and files[kind] == _INTERRUPTED:
+        files = {**files, kind: str(draft)}
+    for missing in (name for name, path in files.items() if path == _INTERRUPTED):
+        click.echo(f"  no {missing} was written: interrupted", err=True)
+    return {name: path for name, path in files.items() if path != _INTERRUPTED}
 
 
 def names_no_file(options: CheckOptions) -> bool:

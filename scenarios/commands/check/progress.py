@@ -66,12 +66,14 @@ class PartialResults:
         """Save *found*, unless it is known or no shorter than an earlier run of its failure. Announce the file."""
         name = str(found.signature()) if self._options.keep_going or not found.is_confirmed else ""
         earlier = self._drafts.get(name)
-        if entry_of(found, self.known) or (earlier is not None and len(earlier.schedule) <= len(found.schedule)):
+        # The replay of a long run may have met another exception than that of the shrunk one.
+        is_new = earlier is None or earlier.signature().exception != found.signature().exception
+        if entry_of(found, self.known) or (earlier and not is_new and len(earlier.schedule) <= len(found.schedule)):
             return
         self._drafts[name] = found
         path = self.files.save(found) if self.files is not None and found.is_confirmed else None
         self.end_announcing()
-        if earlier is None and (path or (self._is_text and not self._options.keep_going)):
+        if is_new and (path or (self._is_text and not self._options.keep_going)):
             text = f"saved in {path}{', not fully shrunk yet' * found.is_cut_short}" if path else "shrinking the run"
             announce((), found.signature(), text, is_whole=path is not None)
             self._announced |= {found.property} if path else set()

@@ -7,6 +7,7 @@ import subprocess
 import sys
 import time
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -126,6 +127,19 @@ def test_a_draft_that_is_slow_to_replay_is_left_out(flags, call, monkeypatch):
 
     assert code == 1
     assert errors.splitlines()[-1].endswith(".scenario")
+
+
+def test_a_draft_that_fails_its_test_is_withdrawn_with_a_message(call, monkeypatch):
+    def execute_instance(*_):
+        return SimpleNamespace(failures=(), verdict="pass"), None
+
+    monkeypatch.setattr("scenarios.runner.counterexamples.counterexample.execute_instance", execute_instance)
+
+    code, _, errors = call(*CHECK, "--runs", "50")
+
+    assert code == 1
+    assert "withdrawn: reports/is_low.scenario" in errors
+    assert not Path("reports/is_low.scenario").exists()
 
 
 def test_a_known_failure_gets_no_draft(call):
