@@ -24,6 +24,8 @@ from checker.engine.tables.tables import Tables
 from checker.engine.watchdog import never_stop
 from checker.raft.system import RaftSystem
 from scenarios.commands.check import read_command_line, searching
+from scenarios.commands.check.deadlines import CommandClock
+from scenarios.commands.check.progress import PartialResults
 from scenarios.commands.check.subject import subject_of
 
 ENOUGH_S = 10.0  # a search is repeated until all its runs together took as long
@@ -46,7 +48,8 @@ def search(options: str) -> tuple[float, Report]:
     gc.collect()  # else a search pays for the garbage of the one before
     begin_s = time.process_time()
     with subject_of(chosen) as subject:
-        _options, report = searching.search(chosen, subject, None, never_stop)
+        clock = CommandClock()
+        _, report = searching.search(chosen, subject, PartialResults(chosen, clock, is_text=False), never_stop, clock)
     return time.process_time() - begin_s, report
 
 

@@ -9,7 +9,9 @@ from pathlib import Path
 import pytest
 
 from checker import Bounds, ObjectSystem, check
+from checker.model.caveats import split_caveats
 from checker.model.editions import missing_opt_ins
+from checker.objects.world.disk import EVICTION_GAP
 from checker.objects.world.write_faults import MAP_SYNC_GAP, SYNC_GAP
 from checker.workloads import Service
 from scenarios.runner import run_file
@@ -150,7 +152,9 @@ def test_code_that_stops_or_writes_again_passes(store, argument):
     report = search(system_of(store, argument, failed_sync_loses_data=True), saves=2 if argument is stops else 1)
 
     assert report.verdict == "pass" and report.marks["write_failed"]
-    assert "failed sync" not in (report.not_explored or "")
+    # Only a program that stops is restarted with the data of that sync, which Linux could still lose.
+    caveats = [one for one in split_caveats(report.not_explored) if "failed sync" in one]
+    assert caveats == [EVICTION_GAP] * (argument is stops)
 
 
 @pytest.mark.parametrize(("on_error", "warns"), [(syncs_again, True), (stops, False)])

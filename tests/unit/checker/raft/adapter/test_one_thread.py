@@ -50,7 +50,7 @@ def adapt(program, *, is_ticked=False, servers=3):
 def test_the_suite_ends_the_lost_call_of_a_follower(result_of, is_ticked):
     result = result_of(adapt("Blocking", is_ticked=is_ticked), "replication/lost_acknowledgements")
 
-    assert result.verdict == "pass", (result.reason, result.failure_texts())
+    assert result.verdict == "pass", "\n".join([result.reason, *result.failure_texts()])
 
 
 @pytest.mark.parametrize(
@@ -86,7 +86,7 @@ def test_a_ticked_server_wakes_from_a_sleep_in_its_work(result_of):
 
     result = result_of(adapt("Blocking", is_ticked=True), "replication/lost_acknowledgements")
 
-    assert result.verdict == "pass", (result.reason, result.failure_texts())
+    assert result.verdict == "pass", "\n".join([result.reason, *result.failure_texts()])
 
 
 def test_a_leader_takes_a_request_only_after_its_call_has_ended():
