@@ -7,6 +7,9 @@ from pathlib import Path
 import pytest
 
 from checker import RaftAdapter
+from checker.objects.memory.snapshots import Snapshotter
+from checker.objects.runtimes.threads.scheduler import Scheduler
+from checker.objects.steps.driver import NodeDriver
 from checker.raft.operations.scheduler import RunScheduler
 from checker.runs.run import Run
 from examples import small_raft
@@ -51,6 +54,16 @@ def test_the_suite_ends_the_lost_call_of_a_follower(result_of, is_ticked):
     result = result_of(adapt("Blocking", is_ticked=is_ticked), "replication/lost_acknowledgements")
 
     assert result.verdict == "pass", "\n".join([result.reason, *result.failure_texts()])
+
+
+def test_a_lost_connection_that_waits_for_the_thread_brings_no_driver_into_the_state(result_of, monkeypatch):
+    kinds, take = set(), Snapshotter.take
+    monkeypatch.setattr(Snapshotter, "take", lambda one, *given: (take(one, *given), kinds.update(one.kinds))[0])
+
+    result_of(adapt("Blocking", is_ticked=True), "replication/lost_acknowledgements")
+
+    assert Scheduler in kinds
+    assert NodeDriver not in kinds
 
 
 @pytest.mark.parametrize(
