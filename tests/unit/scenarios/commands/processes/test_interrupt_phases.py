@@ -29,6 +29,9 @@ class Plain:
         driver.point()
         return Step(state + 1)
 
+class Free(Plain):
+    local_kinds = (EventKind("go"),)
+
 class Model:
     def write(self, value):
         driver.point()
@@ -91,7 +94,7 @@ CASES = [
     case("threads", STEP, 100, "hangs", f"{RUNS} threads.py:system", 3, STOPPED),
     case("program", ASK, 20, "hangs", f"{RUNS} kinds.py:piped", 3, STOPPED),
     case("two workers", STEP, 100, "hangs", "check --runs 100000 --workers 2 --system kinds.py:plain", 3, STOPPED),
-    case("side search", SIDE_SEARCH, 1, "hangs", f"{SAMPLED} kinds.py:plain", 3, STOPPED),
+    case("side search", SIDE_SEARCH, 1, "hangs", f"{SAMPLED} own.py:Free --seed 1 --without duplicates", 3, STOPPED),
     case("recovery", RECOVERY, 2, "hangs", f"{RUNS} kinds.py:plain", 3, STOPPED),
     case("audit", AUDIT, 7, "hangs", f"{RUNS} kinds.py:plain", 3, "unknown: "),
     case("shrinking", SHRINKING, 2, "goes", WRONG, 1, "replay found.scenario"),
