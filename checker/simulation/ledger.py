@@ -1,4 +1,4 @@
-"""How a random simulation shares its time: one table, and the ledger of one worker.
+"""Shares the time of a random simulation between its activities: one table, and the ledger of one worker.
 
 The search ends at its time limit. A failure then still has its shrink time, so one that comes late is shrunk as well as
 an early one. `raftframe check` enforces the sum, also inside a step (`scenarios/commands/check/deadlines.py`).
