@@ -15,13 +15,18 @@ from typing import Final, Self
 
 
 class CaveatKind(Enum):
-    """The subject of a warning. The report of a failure shows all kinds but UNTRIED."""
+    """The subject of a warning. The report of a failure shows all kinds but those of untried runs."""
 
     OTHER = auto()  # This includes each warning of a user's own system or program.
     UNTRIED = auto()  # Some runs were not tried. That limits a pass, and cannot explain a failure.
+    WALL_CLOCK = auto()  # The code reads the wall clock, and no run has tried to change that.
     MISSED_FILE = auto()  # A node looked for a file that only the real disk has.
     WEAKER_SEARCH = auto()  # The usual search was impossible. No other warning may take this one's place in a report.
     SURVIVED_ERROR = auto()  # A thread or task raised an exception, and its process went on.
+
+    @property
+    def is_untried(self) -> bool:
+        return self in (CaveatKind.UNTRIED, CaveatKind.WALL_CLOCK)
 
 
 class Remedy(IntEnum):
@@ -73,8 +78,8 @@ def split_caveats(text: str | None) -> tuple[Caveat, ...]:
     return (text,) if isinstance(text, Caveat) else tuple(map(Caveat, (text or "").splitlines()))
 
 
-WALL_GAP: Final = untried(
+WALL_GAP: Final = Caveat(
     "the code reads the wall clock, which no fault changed, but a real one can be set back: time.monotonic() "
     "suits only readings that are never stored or sent, since each boot has its own",
-    Remedy.CODE,
+    CaveatKind.WALL_CLOCK,
 )

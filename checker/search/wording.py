@@ -10,7 +10,7 @@ import textwrap
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
-from checker.model.caveats import WALL_GAP, Caveat, CaveatKind, Remedy, split_caveats
+from checker.model.caveats import Caveat, CaveatKind, Remedy, split_caveats
 from checker.model.describing.description import assignments
 from checker.model.determinism.second_process import SWITCHED_OFF
 from checker.model.editions import edition_of
@@ -226,7 +226,7 @@ def brief_notes(report: ReportFacts, details: str) -> Iterator[str]:
     """
     yield from _first_notes(report, is_brief=True)
     if report.violations:
-        clues = [caveat for caveat in split_caveats(report.not_explored) if caveat.kind is not CaveatKind.UNTRIED]
+        clues = [caveat for caveat in split_caveats(report.not_explored) if not caveat.kind.is_untried]
         yield from _last_notes(report, [*report.not_resumed, *clues])
         yield from _instant_restarts(report)
         return
@@ -335,7 +335,8 @@ def _instant_restarts(report: ReportFacts) -> Iterator[str]:
     has_restart = kinds & {"restart", POWER_FAILURE} or any(CRASHED_IN_WRITE in step.marks for step in trace.steps)
     is_timed = trace.logs or trace.faults_end is not None or "timer" in kinds or any(map(elapsed_ms, kinds))
     is_timed = is_timed or "timed_restarts" in edition_of(report.violations[0].space.system).opt_ins
-    if has_restart and not is_timed and WALL_GAP in split_caveats(report.not_explored):
+    reads_wall_clock = any(caveat.kind is CaveatKind.WALL_CLOCK for caveat in split_caveats(report.not_explored))
+    if has_restart and not is_timed and reads_wall_clock:
         yield "a restart takes no time: if ids from the wall clock repeat after it, use `timed_restarts` of edition 0.9"
 
 
@@ -558,7 +559,7 @@ def warnings(report: ReportFacts) -> tuple[str, ...]:
 
 
 def _urgency(caveat: Caveat) -> tuple[Remedy, bool]:
-    return caveat.remedy, caveat.kind is CaveatKind.UNTRIED  # an observed fault precedes a possible one
+    return caveat.remedy, caveat.kind.is_untried  # an observed fault precedes a possible one
 
 
 def main_warnings(texts: Iterable[str]) -> list[str]:
