@@ -23,7 +23,7 @@ class NeverCommits(Server):
 
 def stuck_run():
     raft = RaftAdapter(lambda names: cluster(names, NeverCommits), server=server, servers=3, trial=False)
-    return check(raft, properties=raft.properties, strategy=Unbounded(runs=1)).violations[0]
+    return check(raft, properties=raft.properties, strategy=Unbounded(runs=2)).violations[0]  # the first is a plan
 
 
 def replay_fully(monkeypatch):
