@@ -46,7 +46,6 @@ from checker.model.properties import (
 from checker.model.sample import Sample
 from checker.model.state_space import FAULTS, NETWORKS, Channel, EventFilter, GlobalState, StateSpace
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT
-from checker.model.support.cached_probes import confirm_probes
 from checker.model.system import (
     ActorId,
     Bounds,
@@ -157,17 +156,10 @@ def check(
         sample, workers = _sample_of(system, test_every_step=test_every_step), strategy.workers or 1
         problem = SearchProblem(space, checked, predicates, watchdog, stop_at_first, workers, sample, liveness=liveness)
         report = _solve(problem, strategy, test_every_step=test_every_step)
-        report = _with_search_bounds(with_scope(_confirmed(report, stop), problem), space, predicates)
+        report = _with_search_bounds(with_scope(report, problem), space, predicates)
     report = without_known(report, known, has_goal=goal is not None, is_interrupted=bool(known) and stop())
     report = report if isinstance(properties, ExactProperties) else _with_replaced_properties(report, system, plain)
     return _flag_empty_pass(system, bounds, report)
-
-
-def _confirmed(report: Report, stop: Callable[[], bool]) -> Report:
-    """Return *report*. Raise UsageError if its failure may come from a stale probe of an adapter."""
-    if report.verdict == "fail" and not stop():
-        confirm_probes()
-    return report
 
 
 def _with_replaced_properties(report: Report, system: System, checked: Iterable[AnyProperty]) -> Report:

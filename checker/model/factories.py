@@ -43,11 +43,6 @@ def reduce_by_factory(system: object) -> tuple[Callable[..., Any], tuple[Any, ..
     return None
 
 
-def factory_name(system: object) -> str:
-    """Return the call that has made *system*, as a text that is the same in every process, or an empty one."""
-    return next((repr(call._replace(number=0)) for call, made in list(_SYSTEMS.items()) if made is system), "")
-
-
 def _parts_of(system: object, path: tuple[str, ...], seen: set[int]) -> Iterator[tuple[tuple[str, ...], object]]:
     """Yield *system*, and the systems that it wraps or is a variant of. Each comes with the attributes on the way."""
     if system is not None and id(system) not in seen:

@@ -23,7 +23,6 @@ from typing import Any, Final, ParamSpec, TypeVar
 from weakref import WeakKeyDictionary
 
 from checker.model.abilities import abilities_of, innermost_system
-from checker.model.support.cached_probes import confirm_probes
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -93,7 +92,6 @@ def restarts_for_threads(function: Callable[P, T]) -> Callable[P, T]:
                         return result
                 except Exception:
                     if not (may_restart and REQUESTS):
-                        confirm_probes()  # a stale one may have caused the error
                         raise
         finally:
             _CALLERS.pop(get_ident(), None)

@@ -15,7 +15,6 @@ from checker.model.describing.debugging import DEBUGGING, without_breakpoints
 from checker.model.describing.logged_errors import LOGGED_ERRORS
 from checker.model.late_threads import restarts_for_threads
 from checker.model.step_runner import NO_HANDLER_ERROR
-from checker.model.support.cached_probes import confirm_probes
 from checker.model.support.programs import programs_of
 from checker.model.write_faults import LATE_WRITE
 from checker.traces.files import write_file
@@ -180,8 +179,6 @@ def execute_guarded(
             result, run = execute_guarded(instance, sources, handlers, overrides, to_line=to_line)
             return result.detached(keeps_trace=True), run
     result, run = execute_instance(instance, sources, handlers, overrides, to_line=to_line)
-    if result.verdict is not Verdict.PASS:
-        confirm_probes()
     if result.verdict is Verdict.FAIL and instance.header.signature:
         _ = result.trace  # It repeats steps. Like the search that has saved the file, they may request a library.
     if run is None or to_line is not None or result.verdict is Verdict.SKIP:

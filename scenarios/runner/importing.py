@@ -16,14 +16,13 @@ import sys
 import sysconfig
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
-from functools import lru_cache, partial
+from functools import lru_cache
 from pathlib import Path
 from types import ModuleType
 from typing import Final
 
 from attrs import define, field
 
-from checker.model.support.cached_probes import IMPORTS
 from checker.model.support.own_code import top_level
 
 Folders = tuple[Path, ...]
@@ -72,11 +71,9 @@ def importing_from(folders: Folders) -> Iterator[None]:
     """Search *folders* first for modules. Modules that were imported from them before are available again."""
     before = _current
     _switch(folders)
-    IMPORTS.append(again := partial(importing_from, folders))
     try:
         yield
     finally:
-        IMPORTS.remove(again)
         _switch(before)
 
 

@@ -46,7 +46,6 @@ from scenarios.runner.user_code import (
     folders_of_files,
     load_name,
     load_system,
-    load_system_name,
     located,
     module_of,
     reported_name,
@@ -160,7 +159,7 @@ def _load_system(header: Header, path: str) -> System:
             f"{header.system} would get the module `{name}` from beside the scenario, and not its own: rename one of "
             "the two, or move the scenario to the system"
         )
-    named = load_system_name(reference)
+    named = load_name(reference, "a system")
     is_maker = callable(named) and not all(hasattr(named, member) for member in ("initial", "step"))
     file = str(getattr(inspect.getmodule(named), "__file__", "<"))
     if (
@@ -186,7 +185,7 @@ def _shadowed_imports(reference: str, folders: Folders, _searched: Folders) -> l
     if not _is_here(reference) or folders[0] in folders_of_files([reference]):
         return []
     unloaded = common_modules(folders) - sys.modules.keys()
-    load_system_name(reference)
+    load_name(reference, "a system")
     return imported_from(folders[0], unloaded)
 
 

@@ -18,10 +18,10 @@ import os
 import signal
 import sys
 from collections.abc import Iterable, Iterator
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextlib import contextmanager
 from operator import attrgetter
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
 from checker.errors import USER_ERRORS, UsageError, did_you_mean
 from checker.model.abilities import abilities_of
@@ -30,12 +30,13 @@ from checker.model.factories import record_factory
 from checker.model.state_space import initial_state, validate_system
 from checker.model.step_runner import describe_error
 from checker.model.support.activity import ACTIVITY
-from checker.model.support.cached_probes import DATA_FILES, PROBE_CACHE
 from checker.model.system import ActorId, System
 from checker.traces.pytest_file import ImportableName
 from raftframe.name_clashes import explain_name_clash
 from scenarios.language.loaded import WITHOUT_INFERENCE
 from scenarios.runner.importing import Folders
+
+_ADAPTERS: Final[dict[tuple[int, int | None], tuple[object, object]]] = {}  # each with its factory, whose id must last
 
 
 def load_name(reference: str, expected: str) -> Any:  # a user's object of any kind
@@ -55,21 +56,6 @@ def load_name(reference: str, expected: str) -> Any:  # a user's object of any k
     if variable != name and not hasattr(type(getattr(module, variable)), WITHOUT_INFERENCE[1:]):
         raise UsageError(f"{variable} has no {WITHOUT_INFERENCE[1:]}; leave that out")
     return attrgetter(name)(module)
-
-
-def load_system_name(reference: str, expected: str = "a system") -> Any:
-    """Do `load_name` for a system or its factory, whose cached probes may depend on the files that the import reads."""
-    with _noting_data_files():
-        return load_name(reference, expected)
-
-
-def _noting_data_files() -> AbstractContextManager[None]:
-    """Return a context in which the cache of probes learns which files the user's code reads."""
-    if os.environ.get(PROBE_CACHE) != "on":
-        return nullcontext()
-    from checker.objects.world.refusals import recording_reads  # slow to import
-
-    return recording_reads(DATA_FILES)
 
 
 @contextmanager
@@ -141,7 +127,7 @@ def load_system(reference: str, servers: int | None) -> System:
 
     With *servers*, sampled runs draw no other number.
     """
-    named = load_system_name(reference)
+    named = load_name(reference, "a system")
     try:
         system = _system(reference, named, servers)
         return fix_size() if servers is not None and (fix_size := abilities_of(system).with_fixed_size) else system
@@ -151,16 +137,28 @@ def load_system(reference: str, servers: int | None) -> System:
         raise UsageError(f"{reference} makes no system: it raised {describe_error(error)}") from error
 
 
+def _call_factory(reference: str, factory: Any, servers: int | None) -> Any:
+    """Return the system that *factory* makes. The scenarios of a command share a Raft adapter, and so its probes.
+
+    Only the command line turns that on, because a test in Python may patch the factory's inputs between two calls.
+    """
+    if (id(factory), servers) in _ADAPTERS:
+        return _ADAPTERS[id(factory), servers][0]
+    arguments = {"servers": servers} if servers is not None else {}
+    made = factory(**arguments)
+    record_factory(made, *module_and_name(reference), arguments)
+    if os.environ.get("RAFTFRAME_PROBE_CACHE") == "on" and hasattr(type(made), WITHOUT_INFERENCE[1:]):
+        _ADAPTERS[id(factory), servers] = made, factory
+    return made
+
+
 def _system(reference: str, found: Any, servers: int | None) -> System:
     if inspect.isclass(found) or not isinstance(found, System):
         if not callable(found):
             raise UsageError(f"{reference} is neither a system nor a function that makes one: {show(found)}")
         if servers is not None and "servers" not in inspect.signature(found).parameters:
             raise UsageError(f"{reference} takes no `servers`: leave --servers out")
-        arguments = {"servers": servers} if servers is not None else {}
-        with _noting_data_files():
-            found = found(**arguments)
-        record_factory(found, *module_and_name(reference), arguments)
+        found = _call_factory(reference, found, servers)
     elif servers is not None and (with_servers := abilities_of(found).with_servers):
         # If only this size cannot start, that fails the runs of this size, and no others.
         _system(reference, found, None)

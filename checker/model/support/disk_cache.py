@@ -53,17 +53,6 @@ def write_cached(folders: Iterable[Path], name: str, content: bytes) -> Path | N
     return None
 
 
-def delete_oldest(folder: Path, prefix: str, most_bytes: int) -> None:
-    """Delete the oldest files whose names have *prefix*, until the others are small enough."""
-    with suppress(OSError):
-        files = sorted(folder.glob(f"{prefix}*.bin"), key=lambda path: path.stat().st_mtime_ns, reverse=True)
-        total = 0
-        for path in files:
-            total += path.stat().st_size
-            if total > most_bytes:
-                path.unlink()
-
-
 def _replace_file(path: Path, content: bytes) -> None:
     """Write *content* to *path* in one step, since other processes may read the file at any time. Leave nothing behind
     after an error.

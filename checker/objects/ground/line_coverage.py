@@ -61,7 +61,7 @@ class LineRecorder:
     def __init__(self) -> None:
         self.events: set[str] = set()
         self.is_on = False
-        self.borrowed = LineCoverage()  # of workers, and of the probes of an earlier command
+        self.borrowed = LineCoverage()  # of workers
         self._codes: defaultdict[str, dict[int, CodeType]] = defaultdict(dict)
         self._reported: defaultdict[str, set[int]] = defaultdict(set)
         self._unknown: set[str] = set()

@@ -104,11 +104,6 @@ def source_named(module_name: object) -> SourceFile | None:
     return _BY_NAME.get(_identity(module_name))
 
 
-def source_paths() -> list[str]:
-    """Return the files that any program has loaded."""
-    return [source.path for source in _BY_NAME.values() if source.text]
-
-
 def is_copy(kind: type) -> bool:
     """Check whether the process of a program has defined a class."""
     return _identity(kind.__module__) in _BY_NAME

@@ -13,8 +13,7 @@ import socket
 import sys
 import threading
 import types
-from collections.abc import Callable, Collection, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Collection
 from functools import cache, partial
 from multiprocessing.process import BaseProcess
 from typing import Any, Final, NoReturn
@@ -59,7 +58,6 @@ _SOCKET_METHODS: Final = (
     *("send", "sendall", "shutdown"),
 )
 _EXCEPTIONS: Final[dict[str, Callable[..., bool]]] = {}
-_READERS: Final[list[set[str]]] = []
 
 
 class _Verdicts(dict[str, bool]):
@@ -75,15 +73,13 @@ class _Verdicts(dict[str, bool]):
 def _add_audit_hook() -> None:
     """Add the only hook. A second one for `LINES` would double the cost of each event."""
     verdicts, running, recorded = _Verdicts(), RUNNING, LINES.events
-    lines, readers = LINES, _READERS  # The hook outlives this module's variables when Python exits.
+    lines = LINES  # The hook outlives this module's variables when Python exits.
 
     def on_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
         if running.thread is not None and verdicts[event] and running.is_here:  # every `id()` comes here
             _check(event, arguments)
         if event in recorded:
             lines.on_audit_event(event, arguments)
-        elif readers and event == "open" and type(arguments[0]) is not int and not arguments[2] & os.O_WRONLY:
-            readers[-1].add(os.fsdecode(arguments[0]))
 
     sys.addaudithook(on_audit_event)
 
@@ -92,17 +88,6 @@ def record_lines() -> None:
     """Let `LINES` record the user's files that are loaded from now on."""
     LINES.start()
     _add_audit_hook()
-
-
-@contextmanager
-def recording_reads(paths: set[str]) -> Iterator[None]:
-    """Add to *paths* each file that is opened for reading within this context."""
-    _add_audit_hook()
-    _READERS.append(paths)
-    try:
-        yield
-    finally:
-        _READERS.pop()
 
 
 def install() -> None:

@@ -9,11 +9,12 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
-from functools import cached_property, partial, wraps
+from functools import cached_property, wraps
 from typing import Any, NamedTuple, TypeVar, cast
 
 from checker.model.abilities import abilities_of
 from checker.model.network import segment_kind
+from checker.model.preemption import PREEMPTION
 from checker.model.step_runner import describe_error
 from checker.model.system import State, Step
 from checker.objects.runtimes.base import TIMER
@@ -46,33 +47,35 @@ class _Campaign(NamedTuple):
     connects_later: bool = False
 
 
+@contextmanager
+def probing() -> Iterator[None]:
+    """Discard the servers' output, and preempt no thread. A probe measures the usual behaviour, and is in no report."""
+    with OUTPUT.discarded(), PREEMPTION.only_if(False):
+        yield
+
+
 def _probe(*on_error: object, shared_from: int | None = 3) -> Callable[[Callable[[Facts], T]], cached_property[T]]:
-    """Return a decorator for a fact of plain data, which an earlier command may have cached.
+    """Return a decorator for a fact, which is measured when it is first needed.
 
     A cluster with at least *shared_from* founders takes the result of three servers. If the probe raises, the fact is
     *on_error*, because a checked run will show the error. Without that argument, its reader gets the error.
     """
 
     def decorate(measure: Callable[[Facts], T]) -> cached_property[T]:
+        @wraps(measure)
         def take(facts: Facts) -> Any:
             if facts.three and shared_from is not None and len(facts.stated.reader.founders) >= shared_from:
                 return getattr(facts.three(), measure.__name__)
             try:
-                return measure(facts)
+                with probing():
+                    return measure(facts)
             except Exception as error:
                 facts.errors[measure.__name__] = describe_error(error)
                 if not on_error:
                     raise
                 return on_error[0]
 
-        @wraps(measure)
-        def cached(facts: Facts) -> T:
-            name = f"{measure.__name__} after {sorted(facts.timed_greetings)}"
-            with OUTPUT.discarded():
-                result: T = facts.probed(name, partial(take, facts)) if facts.probed else take(facts)
-            return result
-
-        return cached_property(cached)
+        return cached_property(take)
 
     return decorate
 
@@ -80,7 +83,6 @@ def _probe(*on_error: object, shared_from: int | None = 3) -> Callable[[Callable
 class Facts:
     """The measured behaviour of the Raft that is *stated*.
 
-    probed: see `RaftAdapter.probed`.
     three: returns the facts of the same Raft with three founders, unless it has them itself.
     working_timers: returns that field of `TrialResult`.
     timed_greetings: the types of the messages that a timer sends before a server can campaign.
@@ -91,12 +93,11 @@ class Facts:
     def __init__(
         self,
         stated: StatedRaft,
-        probed: Callable[[str, Callable[[], Any]], Any] | None = None,
         three: Callable[[], Facts] | None = None,
         working_timers: Callable[[], Collection[tuple[str, str]]] = tuple,
         timed_greetings: frozenset[str] = frozenset(),
     ) -> None:
-        self.stated, self.probed, self.three = stated, probed, three
+        self.stated, self.three = stated, three
         self.working_timers, self.timed_greetings = working_timers, timed_greetings
         self.errors: dict[str, str] = {}
         known = cast(KnownFacts, self)  # mypy takes the probes for read-only attributes
@@ -110,7 +111,7 @@ class Facts:
 
     def assuming(self, **results: object) -> Facts:
         """Return the known facts with *results*. All that is measured under this assumption stays with it."""
-        other = Facts(self.stated, None, self.three, self.working_timers, self.timed_greetings)
+        other = Facts(self.stated, self.three, self.working_timers, self.timed_greetings)
         vars(other).update(self.known(), **results)
         return other
 

@@ -202,17 +202,14 @@ def _tick(length_s: float, node: Node, act: Callable[[], Any]) -> Any:
     return None if result is False else result  # nothing was due, but the time has passed
 
 
-def begin_after_greetings(stepper: Stepper, probed: Callable[[str, Callable[[], int]], int]) -> frozenset[str]:
-    """Let runs begin after the greetings that timers send, if no server campaigns before them. Return their types.
-
-    *probed* is `RaftAdapter.probed`.
-    """
+def begin_after_greetings(stepper: Stepper) -> frozenset[str]:
+    """Let runs begin after the greetings that timers send, if no server campaigns before them. Return their types."""
     system = stepper.system
     if not isinstance(system, ObjectSystem) or not stepper.times_out_by_timer or system.opening:
         return frozenset()
     with suppress(Exception), OUTPUT.discarded(), FORWARD, PREEMPTION.only_if(False):  # validation will show it
         if not stepper.facts.timers_to_campaign and not _campaigns_after_start(stepper):
-            system.opening, types = _greetings(stepper, probed)
+            system.opening, types = _greetings(stepper)
             return types
     return frozenset()
 
@@ -223,24 +220,19 @@ def _campaigns_after_start(stepper: Stepper) -> bool:
         return _campaigns(cluster, live)
 
 
-def _greetings(
-    stepper: Stepper, probed: Callable[[str, Callable[[], int]], int]
-) -> tuple[dict[ActorId, list[Event]], frozenset[str]]:
+def _greetings(stepper: Stepper) -> tuple[dict[ActorId, list[Event]], frozenset[str]]:
     """Return the events of each server until it can campaign, and the types of their messages."""
     system, timer = stepper.system, stepper.events["timeout"]
     run = Run.on(UncheckedNodes(system), RunRules(system))
 
-    def count_ticks(server: int, history: list[Event], happens: StepperTest) -> int:
+    def ticks_until(server: int, happens: StepperTest) -> int:
+        history = events_by_actor(run)[system.actors[server]]
         with live_leader(stepper, (), may_be_live=stepper.counts_timers_live) as (cluster, live):
             actor, state = system.actors[server], cluster.server(stepper.names[server]).state
             for event in history:
                 state = cast(Step, UncheckedNodes(live.system).step(0, actor, state, event, "")).state
             found = sequences(live.system, actor, state, timer, partial(happens, live), MOST_TICKS)
             return next((count for count, _, _ in found), 0)
-
-    def ticks_until(server: int, happens: StepperTest) -> int:
-        history = events_by_actor(run)[system.actors[server]]
-        return probed(f"{happens.__name__} {server} {len(history)}", partial(count_ticks, server, history, happens))
 
     for server in [*range(len(system.actors))] * _MOST_GREETING_ROUNDS:
         if not ticks_until(server, Stepper.campaigns):

@@ -8,6 +8,7 @@ from weakref import WeakKeyDictionary
 
 from checker.objects.system import ObjectSystem
 from checker.raft.adapter.clock import NO_CLOCK
+from checker.raft.adapter.facts import probing
 from checker.raft.adapter.settings import OUTSIDERS
 from checker.raft.adapter.timers import MOST_TICKS
 from checker.raft.deadlines import DEADLINE_SETTINGS
@@ -37,7 +38,8 @@ def election_ticks(raft: RaftAdapter) -> int:
         return raft.trial.election_ticks
     plain = raft.without_settings(OUTSIDERS, "seed", *DEADLINE_SETTINGS).with_servers(3)
     if plain not in _TICKS:
-        _TICKS[plain] = plain.probed("election_ticks", lambda: _measure_election_ticks(plain))
+        with probing():
+            _TICKS[plain] = _measure_election_ticks(plain)
     return _TICKS[plain]
 
 

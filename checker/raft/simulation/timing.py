@@ -133,7 +133,7 @@ class TimeCheck:
             edition = edition_of(self._raft)
             is_warning = edition.warns_of("split_votes")
             is_checked = is_warning or "split_votes" in edition.opt_ins
-            if is_checked and self._raft.shows(has_equal_timeouts, is_verdict=True):
+            if is_checked and self._raft.shows(has_equal_timeouts):
                 self._split_votes(is_warning=is_warning)
             return (REPAIR, math.inf) not in self._times
         return bool(self._run.cut) or not all(self._view(server).is_up for server in members)

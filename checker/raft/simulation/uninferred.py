@@ -64,7 +64,6 @@ class UninferredRaft(RaftAdapter):
     whole: RaftAdapter
     unlearnt = "without_inference reads only the fields of server="
     timeout_s = 0.0  # until the first campaign, or else that of a follower
-    _probe_cache = None  # a cached inference would lack that time
 
     def _infer(self, by_clock: Callable[..., Any] | None = None) -> Conventions:
         return super()._infer(partial(_ClockedServers, self))._replace(message=lambda _: None)
@@ -72,7 +71,7 @@ class UninferredRaft(RaftAdapter):
     @cached_property
     def facts(self) -> Facts:
         """The facts, without the probes for greetings."""
-        return self._unpinned.facts if self._is_pinned else Facts(self._stated_raft(), self.probed)
+        return self._unpinned.facts if self._is_pinned else Facts(self._stated_raft())
 
     @cached_property
     def local_kinds(self) -> tuple[EventKind, ...]:

@@ -89,10 +89,10 @@ def is_in_suite(instance_id: str) -> bool:
 def _check_adapter(reference: str) -> None:
     from checker.raft.adapter import RaftAdapter
     from scenarios.runner.importing import importing_from
-    from scenarios.runner.user_code import folders_of_files, load_system, load_system_name
+    from scenarios.runner.user_code import folders_of_files, load_name, load_system
 
     with importing_from(folders_of_files([reference])):
-        named = load_system_name(reference, "a RaftAdapter")
+        named = load_name(reference, "a RaftAdapter")
         adapter = named if isinstance(named, RaftAdapter) else load_system(reference, None)
         if not isinstance(adapter, RaftAdapter):
             raise UsageError(

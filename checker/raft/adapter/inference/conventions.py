@@ -46,7 +46,7 @@ def infer(
     Unless it *is_strict*, the servers need only start. If it *is_guarded*, a follower must refuse a command.
     *by_clock* makes servers that only the clock drives. Their messages need no meaning.
     """
-    from checker.raft.adapter.inference.drafter import Drafter  # slow to import, and needless if the result is cached
+    from checker.raft.adapter.inference.drafter import Drafter  # slow to import
 
     source = _source_of(stated)
     source.size, source.size_reason = size or LEAST_SERVERS, "" if size is None else "the adapter's size"

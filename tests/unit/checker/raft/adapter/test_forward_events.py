@@ -14,6 +14,7 @@ from checker.model.system import EVENT_IGNORED, Local, as_steps
 from checker.objects.runtimes.programs.running import RunningProgram
 from checker.objects.steps.driver import NodeDriver
 from checker.raft.adapter import trial
+from checker.raft.adapter.facts import probing
 from checker.raft.adapter.fault_free import first_leader
 from checker.raft.adapter.live import _MomentSystem
 from checker.raft.features import PARTIAL_TIMER, PREEMPTIBLE_EVENTS
@@ -184,7 +185,8 @@ def test_a_probe_runs_live_and_agrees_with_saved_states(name, on_asyncio, monkey
 
     assert not saved_steps
     monkeypatch.setattr(stepper, "make_live", None)
-    assert on_asyncio.probed(name, lambda: probe(stepper)) == live
+    with probing():
+        assert probe(stepper) == live
     assert saved_steps
 
 

@@ -239,7 +239,7 @@ def probed(facts):
 @pytest.mark.parametrize("program", [TaskPerFollower, ThreadPerFollower, PollsForEachFollower, CallsInTurn])
 def test_shared_probes_on_live_nodes_agree_with_those_on_saved_states(program, servers):
     fast, other = (adapt(program).with_servers(servers).facts for _ in range(2))
-    slow = Facts(evolve(other.stated, make_live=None), other.probed)
+    slow = Facts(evolve(other.stated, make_live=None))
 
     assert probed(fast) == probed(slow)
     assert fast.beats_in_turn == (program is CallsInTurn and servers > 2)

@@ -58,7 +58,7 @@ SERVICES = (
 def test_the_time_ends_a_phase_that_hangs(function, system, verdict, phase, files, tmp_path):
     (tmp_path / "own.py").write_text(SERVICES)
     flags = f"check --system {system} --runs 100 --limit time=900 --write a.scenario --json".split()
-    environment = os.environ | {"PYTHONPATH": str(ROOT), "RAFTFRAME_PROBE_CACHE": "off"}
+    environment = os.environ | {"PYTHONPATH": str(ROOT)}
 
     done = subprocess.run(
         [sys.executable, "-c", PROGRAM, function, *flags],

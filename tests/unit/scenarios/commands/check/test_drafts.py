@@ -104,11 +104,11 @@ def test_the_draft_changes_nothing_in_the_final_result(call, monkeypatch):
 
 @pytest.mark.parametrize("before", [None, "my notes\n"])
 def test_a_false_failure_is_withdrawn(before, call, monkeypatch):
-    def refuse():
+    def refuse(*_):
         assert "expect is_low" in Path("a.scenario").read_text()
-        raise UsageError("a stale probe")
+        raise UsageError("the system is invalid")
 
-    monkeypatch.setattr("checker.explore.confirm_probes", refuse)
+    monkeypatch.setattr("checker.explore.with_scope", refuse)
     if before:
         Path("a.scenario").write_text(before)
 

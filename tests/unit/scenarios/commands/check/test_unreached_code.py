@@ -8,9 +8,6 @@ from pathlib import Path
 
 from coverage import CoverageData
 
-from checker.model.support import cached_probes
-from checker.objects.ground.line_coverage import LineCoverage, LineRecorder
-from checker.raft import probe_cache
 from scenarios.commands.check.unreached import unreached_in
 
 STORE = """\
@@ -103,24 +100,6 @@ def test_no_data_file_is_written_without_a_measurement(call):
     code, _, errors = call("check", "--runs", "1", "--workers", "1", "--coverage-file", "data")
 
     assert (code, "data was not written" in errors, Path("data").exists()) == (0, True, False)
-
-
-def test_a_cached_probe_keeps_its_lines(tmp_path, monkeypatch):
-    monkeypatch.setenv("RAFTFRAME_CACHE", str(tmp_path))
-    monkeypatch.setattr(probe_cache, "_STARTED_NS", float("inf"))
-    monkeypatch.setattr(cached_probes, "_UNCONFIRMED", {})
-    lines, probed = LineCoverage(frozenset({("raft.py", 7)})), []
-
-    def probe():
-        probed.append(recorder.is_on)
-        recorder.borrowed = lines
-
-    for is_on in False, True, True:
-        monkeypatch.setattr("checker.raft.probe_cache.LINES", recorder := LineRecorder())
-        recorder.is_on = is_on
-        probe_cache.ProbeCache("raft", tuple).get("timers", probe, lambda _: True)
-
-    assert (probed, recorder.result()) == ([False, True], lines)
 
 
 def test_only_whole_statements_within_functions_are_listed():
