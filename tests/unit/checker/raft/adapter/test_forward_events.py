@@ -94,7 +94,10 @@ def spy(monkeypatch, kind, name):
 @pytest.mark.parametrize("opt_out", [[], ["brief_timers"]])
 def test_random_runs_try_background_timers_without_a_replay(opt_out, monkeypatch):
     raft, strategy = ticking(opt_out=opt_out), Unbounded(runs=10, workers=1, recovery=False)
-    check(raft, strategy=strategy)  # its probes may look ahead
+    monkeypatch.setattr(
+        "checker.raft.operations.timers._try_expiries", lambda *_: False
+    )  # a plan's `expire` looks ahead
+    check(raft, strategy=strategy)  # and so may the probes
     replays = spy(monkeypatch, _MomentSystem, "return_to")
 
     assert check(raft, strategy=strategy).verdict == "pass"
@@ -250,6 +253,7 @@ def with_apply_task():
 @pytest.mark.parametrize("kind", [AppliesInTicks, CommitsRarely, None])
 def test_a_cluster_that_recovers_takes_no_replay(seed, kind, with_apply_task, monkeypatch):
     raft = ticking(kind, opt_out=["split_votes"]) if kind else with_apply_task
+    monkeypatch.setattr("checker.raft.simulation.recovery.RaftRecoveryCheck._return", lambda _: None)  # it may not poll
 
     def problem():
         run = Run.of(raft)
