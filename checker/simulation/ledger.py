@@ -44,7 +44,7 @@ class Share:
     PATIENCE = 0.07  # pairs and chunks are given up after so much work without a gain
 
 
-WALL_FACTOR: Final = 2  # times the shrink time; the processor time of an external program is not counted
+WALL_FACTOR: Final = 2  # times a limit in CPU seconds, since those of an external program are not counted
 CONFIRMING_REPLAYS: Final = 1.5  # one names the actions of a finding; one records its trace, mostly from known steps
 WARNING_WEIGHT: Final = 0.2  # in the sharing of the remaining time, beside 1 for a violation
 

@@ -54,6 +54,7 @@ from checker.runs.run import Found, MoveCounts, Packet, Run, RunEnds
 from checker.simulation import NO_BOUND
 from checker.simulation.alarm import Alarm
 from checker.simulation.guide import Guide, guide_of
+from checker.simulation.ledger import WALL_FACTOR
 from checker.simulation.strategy import RandomStrategy
 from checker.simulation.variants import Mode, SimulationConfig, Variant, Variation
 from checker.traces.counts import CountVariants
@@ -131,9 +132,11 @@ class NearbyEffort:
 
     def limited(self, search: Callable[[], T]) -> T | None:
         """Return the result of *search*, or None if a limit ends it. That may happen in the middle of a step."""
-        cpu_s = self.counts.wall = original(REAL_CLOCK.cpu)
-        self.counts.end_s = cpu_s() + MOST_CPU_S
-        self._alarm = Alarm(SearchClock.of(cpu_s), self.counts.end_s)
+        cpu, wall = original(REAL_CLOCK.cpu), original(REAL_CLOCK.wall)
+        cpu_s, wall_s = cpu(), wall()
+        self.counts.wall = lambda: max(cpu() - cpu_s, (wall() - wall_s) / WALL_FACTOR)
+        self.counts.end_s = MOST_CPU_S
+        self._alarm = Alarm(SearchClock.of(self.counts.wall), MOST_CPU_S)
         with suppress(TimeIsUp), self._alarm:
             return search()
         self.cut_by = self.cut_by or "time"

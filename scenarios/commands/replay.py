@@ -385,17 +385,19 @@ def _check_recovery(
     from checker.model.properties import as_property
     from checker.raft.simulation.recheck import RecoveryCheck, recovery_config, stuck_after
     from checker.simulation.guide import Inconclusive, guide_of
+    from checker.simulation.nearby import NearbyEffort
 
     if not guide_of(faults.system).tests_recovery:
         raise UsageError("the trace is about a Raft that does not recover, and this system is no Raft: name an adapter")
     question = recovery_config(faults.system, map(as_property, properties), **space)
-    check = RecoveryCheck.of(trace)
+    check, effort = RecoveryCheck.of(trace), NearbyEffort()
     try:
-        found = stuck_after(faults.saved_steps(), check, question)
+        found = stuck_after(faults.saved_steps(), check, question, effort)
     except Inconclusive:
         return "unknown", "the cluster never settles after the saved faults: search again", None
     if found is None:
-        return "pass", "; ".join(check.other_bugs.values()) or "the cluster recovers from the saved faults", None
+        reason = "; ".join(check.other_bugs.values()) or "the cluster recovers from the saved faults"
+        return "pass", f"{reason}; {effort}" if effort.cut_by else reason, None
     return "fail", _stated(found), found.trace
 
 

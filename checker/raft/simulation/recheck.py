@@ -23,7 +23,7 @@ from checker.search.report import Counterexample
 from checker.simulation import RECOVERS
 from checker.simulation.findings import counterexample_of
 from checker.simulation.guide import Inconclusive
-from checker.simulation.nearby import NearbySearch
+from checker.simulation.nearby import NearbyEffort, NearbySearch
 from checker.simulation.recovery import FaultEnding
 from checker.simulation.search import without_bounds
 from checker.simulation.shrink import FailedRun, Finding, confirming
@@ -129,27 +129,38 @@ def recovery_config(
     return SimulationConfig(space=space, properties=checked)
 
 
-def stuck_after(steps: Sequence[SavedStep], check: RecoveryCheck, config: SimulationConfig) -> Counterexample | None:
-    """Return a run near the saved *steps* that fails *check*, or None. Raise Inconclusive if no run has a result."""
-    space, has_result = config.space, False
-    search = NearbySearch(space=space, properties=config.properties, steps=steps, matcher=StepMatcher(space.system))
+def stuck_after(
+    steps: Sequence[SavedStep], check: RecoveryCheck, config: SimulationConfig, effort: NearbyEffort
+) -> Counterexample | None:
+    """Return a run near the saved *steps* that fails *check*, or None. Raise Inconclusive if no run has a result.
 
-    def attempts() -> Iterator[tuple[Run, RecoveryCheck]]:
-        for attempt in check.attempts():
-            run, is_whole = next(search.closest_runs(1))
-            yield run, attempt
-        if not is_whole:
+    *effort* limits all runs but those of the saved steps themselves.
+    """
+    space, has_result = config.space, False
+    matcher = StepMatcher(space.system)
+    search = NearbySearch(space=space, properties=config.properties, steps=steps, matcher=matcher, effort=effort)
+
+    def first_failure(attempts: Iterable[tuple[Run, RecoveryCheck]]) -> Finding | None:
+        nonlocal has_result
+        try:
+            for run, attempt in attempts:
+                with suppress(Inconclusive):
+                    failure, has_result = attempt.failure_after(run), True
+                    effort.runs += 1
+                    if failure is not None and not (finding := failure.finding(RECOVERS)).is_warning:
+                        return finding
+        except Found as found:
+            return FailedRun(found.run, found.reason, len(found.run.moves)).finding(found.name)
+        return None
+
+    def nearby() -> Iterator[tuple[Run, RecoveryCheck]]:
+        if not next(search.closest_runs(1))[1]:
             yield from ((run, check) for run, _ in search.closest_runs(NEARBY_RUNS))
         yield from ((run, check) for run in search.runs_with_other_counts())
 
-    try:
-        for run, attempt in attempts():
-            with suppress(Inconclusive):
-                failure, has_result = attempt.failure_after(run), True
-                if failure is not None and not (finding := failure.finding(RECOVERS)).is_warning:
-                    return counterexample_of(config, finding)
-    except Found as found:
-        return counterexample_of(config, FailedRun(found.run, found.reason, len(found.run.moves)).finding(found.name))
+    saved = ((next(search.closest_runs(1))[0], attempt) for attempt in check.attempts())
+    if finding := first_failure(saved) or effort.limited(lambda: first_failure(nearby())):
+        return counterexample_of(config, finding)
     if not has_result:
         raise Inconclusive
     return None

@@ -59,7 +59,7 @@ def clock(monkeypatch):
         clock.is_late |= any(frame.f_code.co_name == "spin" for stack in stacks for frame, _ in stack)
         return 1e6 * clock.is_late
 
-    monkeypatch.setattr(nearby, "REAL_CLOCK", SimpleNamespace(cpu=cpu))
+    monkeypatch.setattr(nearby, "REAL_CLOCK", SimpleNamespace(cpu=cpu, wall=float))
     return clock
 
 
@@ -90,6 +90,25 @@ def test_the_limit_of_time_ends_a_step(call, tmp_path, clock, flags):
 
     assert (result["verdict"], result["nearby"]["cut_by"], len(result["warnings"])) == ("pass", "time", 1)
     assert result["steps"] == 2
+
+
+def test_real_time_ends_the_search_of_a_program_whose_cpu_time_is_not_counted(call, tmp_path, clock):
+    nearby.REAL_CLOCK.wall, nearby.REAL_CLOCK.cpu = nearby.REAL_CLOCK.cpu, float
+
+    with edited(call, tmp_path, INVARIANT, spins_at=3):
+        result = result_of(call)
+
+    assert (result["verdict"], result["nearby"]["cut_by"]) == ("pass", "time")
+
+
+@pytest.mark.parametrize(
+    ("edit", "code", "is_cut"), [({}, 0, False), ({"spins_at": 3}, 0, True), ({"fails_at": 3}, 1, False)]
+)
+def test_the_replay_of_a_trace_about_recovery_has_the_limit_too(call, tmp_path, clock, edit, code, is_cut):
+    with edited(call, tmp_path, RECOVERY, **edit):
+        found, out, errors = call("replay", "found.json")
+
+    assert (found, "limit of time" in " ".join(out.split())) == (code, is_cut), out + errors
 
 
 def test_a_pytest_file_warns_of_a_cut_search(call, tmp_path, monkeypatch, clock):
