@@ -18,6 +18,7 @@ from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.step_runner import MAX_OUTCOMES
 from checker.model.system import ActorId, Local, State, Step, System, as_steps
 from checker.model.write_faults import CRASHED_IN_WRITE
+from checker.objects.ground.choices import LEFT_OUT_GAP
 from checker.objects.runtimes.base import TIMER
 from checker.objects.steps.timed_event import MOST_IN_A_ROW, SILENT_TIMER, PreemptibleTimer, TimedEvent, TimerRow
 from checker.objects.system import ObjectSystem
@@ -156,17 +157,24 @@ def fire_timers(
                 later = sorted([_extended(one, step, happens) for step in steps], key=lambda new: new.is_open)
                 attempts += later if later or wants_shortest else [one._replace(is_open=False)]
             if wants_shortest and not (attempts and all(one.is_open for one in attempts)):
-                return [one for one in attempts if not one.is_open][:MAX_OUTCOMES] or earlier
+                return _limited([one for one in attempts if not one.is_open], system) or earlier
             length = max(one.length for one in attempts)
             if wants_shortest:
                 attempts = _without_repeats(attempts, seen if most_idle else set())
-            del attempts[MAX_OUTCOMES:]
+            attempts = _limited(attempts, system)
             if (left := _value(most) - length) <= 0 or (most_idle and length - last_change >= _value(most_idle)):
                 break
             if in_rows:
                 following = event if attempts[1:] else TimerRow(event.kind, most=min(left, MOST_IN_A_ROW))
                 attempts = [one._replace(event=following) for one in attempts]
     return attempts
+
+
+def _limited(attempts: list[Attempt], system: System) -> list[Attempt]:
+    """Return as many *attempts* as a step may have outcomes. The report of Python nodes warns of the others."""
+    if attempts[MAX_OUTCOMES:] and isinstance(system, ObjectSystem):
+        system.runner.driver.gaps.add(LEFT_OUT_GAP)
+    return attempts[:MAX_OUTCOMES]
 
 
 def _without_repeats(attempts: list[Attempt], seen: set[State]) -> list[Attempt]:

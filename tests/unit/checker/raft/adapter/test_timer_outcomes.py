@@ -1,0 +1,26 @@
+"""The choices of timers that fire in a row multiply. A report warns if some of their outcomes are left out."""
+
+import pytest
+
+from checker import ObjectSystem
+from checker.model.caveats import split_caveats
+from checker.model.step_runner import MAX_OUTCOMES
+from checker.objects.ground.choices import LEFT_OUT_GAP
+from checker.raft.adapter.timers import sequences
+
+
+class Dice:
+    def __init__(self, _name, node):
+        self.node, self.rolls = node, []
+
+    def roll(self):
+        self.rolls.append(self.node.choose(range(7)))
+
+
+@pytest.mark.parametrize(("rolls", "outcomes"), [(2, 49), (3, MAX_OUTCOMES), (4, MAX_OUTCOMES)])
+def test_a_row_of_timers_warns_of_the_outcomes_that_it_leaves_out(rolls, outcomes):
+    system = ObjectSystem(["a"], Dice, events={"roll": Dice.roll})
+
+    found = sequences(system, "a", system.initial("a"), "roll", lambda _, step: len(step.state.rolls) == rolls, 9)
+
+    assert (len(found), LEFT_OUT_GAP in split_caveats(system.not_explored())) == (outcomes, rolls > 2)
