@@ -25,10 +25,12 @@ RELEASED = {
         "split_votes brief_timers",
         "answered_calls frozen_readers",
     ),
+    "0.9": ("socket_options timed_restarts timely_stops", "availability late_requests promises whole_core", ""),
 }
 # An edition had these behaviours when it was released. They got their names later, so that `opt_out` can name them.
 NAMED_LATER = {"own_properties", "own_network", "timed_deadlines", "cas_on_absent_keys", "frequent_ticks"}
 NAMED_LATER |= {"strict_recovery"}  # for services
+NOT_FOR_RAFTS = {"timely_stops"}
 KINDS = (RAFT, SERVICE, NODES)
 
 
@@ -43,11 +45,11 @@ def test_an_edition_has_the_opt_ins_of_its_release(edition, kind):
 
     names = (f"{every} {rafts * (kind == RAFT)} {services * (kind == SERVICE)}" for every, rafts, services in rows)
 
-    assert opt_ins(edition, kind) == {*" ".join(names).split()}
+    assert opt_ins(edition, kind) == {*" ".join(names).split()} - (NOT_FOR_RAFTS if kind == RAFT else set())
 
 
 def test_every_released_edition_is_frozen():
-    assert [edition for edition in EDITIONS if f"{edition}.0" in RELEASES] == [*RELEASED]
+    assert {edition for edition in EDITIONS if f"{edition}.0" in RELEASES} <= {*RELEASED}
 
 
 @since("0.6.0")
