@@ -44,6 +44,7 @@ from scenarios.runner.own_code import check_reference, folder_above
 from scenarios.runner.user_code import (
     file_and_name,
     folders_of_files,
+    is_adapter,
     load_name,
     load_system,
     located,
@@ -174,7 +175,10 @@ def _load_system(header: Header, path: str) -> System:
     system = load_system(reference, servers)
     if len(set(map(str, system.actors))) < len(system.actors):
         raise UsageError(f"two actors of {header.system} have the same name as a string")
-    if header.server_count not in (None, len(system.actors)) and not takes_servers and not header.is_system_replaced:
+    has_wrong_size = header.server_count not in (None, len(system.actors)) and not takes_servers
+    if has_wrong_size and is_adapter(system):
+        system = load_system(reference, dialect_class(system).size_for(system, header.server_count, path))
+    elif has_wrong_size and not header.is_system_replaced:
         raise UsageError(f"{header.system} takes no `servers`, and has {len(system.actors)} actors: remove `servers:`")
     return with_recovery(system, header, path)
 

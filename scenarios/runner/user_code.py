@@ -53,7 +53,7 @@ def load_name(reference: str, expected: str) -> Any:  # a user's object of any k
     if not hasattr(module, variable := name.removesuffix(WITHOUT_INFERENCE)):
         names = [key for key in vars(module) if not key.startswith("_")]
         raise UsageError(f"{module_path} has no {variable!r}; {did_you_mean(variable, names)}")
-    if variable != name and not hasattr(type(getattr(module, variable)), WITHOUT_INFERENCE[1:]):
+    if variable != name and not is_adapter(getattr(module, variable)):
         raise UsageError(f"{variable} has no {WITHOUT_INFERENCE[1:]}; leave that out")
     return attrgetter(name)(module)
 
@@ -137,6 +137,11 @@ def load_system(reference: str, servers: int | None) -> System:
         raise UsageError(f"{reference} makes no system: it raised {describe_error(error)}") from error
 
 
+def is_adapter(system: object) -> bool:
+    """Check whether *system* is a `RaftAdapter`, which is slow to import. It changes its size by itself."""
+    return hasattr(type(system), WITHOUT_INFERENCE[1:])
+
+
 def _call_factory(reference: str, factory: Any, servers: int | None) -> Any:
     """Return the system that *factory* makes. The scenarios of a command share a Raft adapter, and so its probes.
 
@@ -147,7 +152,7 @@ def _call_factory(reference: str, factory: Any, servers: int | None) -> Any:
     arguments = {"servers": servers} if servers is not None else {}
     made = factory(**arguments)
     record_factory(made, *module_and_name(reference), arguments)
-    if os.environ.get("RAFTFRAME_PROBE_CACHE") == "on" and hasattr(type(made), WITHOUT_INFERENCE[1:]):
+    if os.environ.get("RAFTFRAME_PROBE_CACHE") == "on" and is_adapter(made):
         _ADAPTERS[id(factory), servers] = made, factory
     return made
 
@@ -157,6 +162,8 @@ def _system(reference: str, found: Any, servers: int | None) -> System:
         if not callable(found):
             raise UsageError(f"{reference} is neither a system nor a function that makes one: {show(found)}")
         if servers is not None and "servers" not in inspect.signature(found).parameters:
+            if is_adapter(made := _call_factory(reference, found, None)):
+                return _system(reference, made, servers)
             raise UsageError(f"{reference} takes no `servers`: leave --servers out")
         found = _call_factory(reference, found, servers)
     elif servers is not None and (with_servers := abilities_of(found).with_servers):
