@@ -35,6 +35,7 @@ PATIENT_RUN_RATE: Final = 0.75  # of the runs: see `is_patient`
 CALL_RATE: Final = 0.7  # of the requests of other strategies; the rest are any events, by their weights
 LEAST_FUTILE_CALLS: Final = 20  # of one operation, before a search without any success is `unknown`
 FUTILE_CHANCE: Final = 1e-4  # A warning names a call if bad luck explains its failures with less than this chance.
+MOST_OPEN_CALLS: Final = 10  # to ask whether the model refuses a call; each doubles the orders to try
 
 
 class ServiceGuide(Guide):
@@ -89,7 +90,7 @@ class ServiceGuide(Guide):
             if request in served:
                 self._excused.add(operation)
                 outcomes[operation, follows_success or None] += 1
-            elif follows_success:
+            elif follows_success and (operation in self._excused or len(requests) - len(served) <= MOST_OPEN_CALLS):
                 if operation not in self._excused and self._may_refuse(keeper, history, operation):
                     self._excused.add(operation)
                 outcomes[operation, False] += 1

@@ -310,3 +310,18 @@ def test_a_call_that_never_succeeds_is_named_although_the_next_one_does(gap):
     report = check(service, strategy=Unbounded(runs=100, workers=1))
 
     assert (report.verdict, "never succeeded" in (report.not_explored or "")) == ("pass", gap == 3)
+
+
+def test_the_count_of_refused_calls_skips_histories_with_many_open_calls(monkeypatch):
+    """One such question can take longer than the whole search."""
+    open_calls = []
+
+    def may_refuse(_guide, _keeper, history, _operation):
+        open_calls.append(sum(record.returned is None for record in history.records))
+        return False
+
+    monkeypatch.setattr("checker.workloads.guide.ServiceGuide._may_refuse", may_refuse)
+    monkeypatch.setattr("checker.workloads.guide.MOST_OPEN_CALLS", 2)
+
+    assert verdict(lambda _: Echo(gap=3), Linearizable(Echo, ["echo {new}"]), runs=30) == "pass"
+    assert max(open_calls) == 2
