@@ -423,9 +423,10 @@ def _end_with(
     else:
         print_text(_relabelled(trace))
         _print_source(trace, steps)
-        line = f"{verdict}: {source}{f' ({reason})' if reason else ''}"
         is_stated = any(reason == _stated(found) for found in trace.violations)
-        print_wrapped(cut_line(line.splitlines()[0], report_width()) if is_stated else line)
+        reason = reason.splitlines()[0].rstrip(":") if is_stated else reason
+        line = f"{verdict}: {source}{f' ({reason})' if reason else ''}"
+        print_wrapped(cut_line(line, report_width()) if is_stated else line)
     if debugs:
         _say_why_not_stopped(stop_before_blamed_step(trace))
     raise click.exceptions.Exit(EXIT_CODES[verdict])

@@ -114,7 +114,7 @@ class CheckOptions:
         None, "--runs N", METHOD, "Random simulation: do N runs per worker, with no time limit.",
         type=_COUNT, searches=SearchKind.SAMPLED)
     shrink_time_s: int | None = _flag(
-        None, "--shrink-time SECONDS", METHOD, "Random simulation: CPU time to shrink a finding (default 10).",
+        None, "--shrink-time SECONDS", METHOD, "Random simulation: time to shrink a finding (default 10).",
         type=_COUNT, searches=SearchKind.SAMPLED)
     without: tuple[str, ...] = _flag(
         (), "--without NAME", SIZE, "Random simulation: disable these events, such as drops.",
