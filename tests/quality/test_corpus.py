@@ -38,6 +38,8 @@ def test_a_program_has_known_tags_and_a_scenario_for_each_bug(name):
     assert program.tags and set(program.tags) <= TAGS
     assert isinstance(program.held_out, bool) and isinstance(program.check, list)
     assert {path.stem for path in program.folder.glob("*.scenario")} == set(program.bugs) != set()
+    # Without this header, a scenario runs on the built-in Raft.
+    assert [path.name for path in program.folder.glob("*.scenario") if "\nsystem: " not in path.read_text()] == []
 
 
 @pytest.mark.parametrize("name", NAMES)
