@@ -138,12 +138,12 @@ def load_system(reference: str, servers: int | None) -> System:
 
 
 def is_adapter(system: object) -> bool:
-    """Check whether *system* is a `RaftAdapter`, which is slow to import. It changes its size by itself."""
+    """Check whether *system* is an adapter, without the slow import of its class. It changes its size by itself."""
     return hasattr(type(system), WITHOUT_INFERENCE[1:])
 
 
 def _call_factory(reference: str, factory: Any, servers: int | None) -> Any:
-    """Return the system that *factory* makes. The scenarios of a command share a Raft adapter, and so its probes.
+    """Return the system that *factory* makes. The scenarios of a command share an adapter, and so its probes.
 
     Only the command line turns that on, because a test in Python may patch the factory's inputs between two calls.
     """
