@@ -24,7 +24,7 @@ from pathlib import Path
 from typing import BinaryIO, Final
 
 from checker.errors import ForcedStop, UsageError
-from checker.model.support.activity import ACTIVITY, Phase
+from checker.model.support.activity import ACTIVITY, CommandPhase
 from checker.model.support.machine import lock_file, require_unix
 from checker.model.support.programs import Stopping
 from checker.pipes.rust_races import race_warnings
@@ -145,7 +145,7 @@ def run_tool(folder: Path, *command: str | Path, variables: Mapping[str, str] | 
     _require_tools(folder, str(command[0]))
     name = f"`{command[0]} {command[1]}`"
     try:
-        with ACTIVITY.during(Phase.BUILDING):
+        with ACTIVITY.during(CommandPhase.BUILDING):
             done = subprocess.run(
                 command,
                 cwd=folder,

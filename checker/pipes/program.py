@@ -19,7 +19,7 @@ from typing import Final
 from checker.errors import CannotCheckError, ProgramInterrupt
 from checker.model.describing.source_lines import PythonLine
 from checker.model.describing.tracebacks import MOST_FRAMES, with_details, with_exception
-from checker.model.support.machine import Stopwatch, require_unix
+from checker.model.support.machine import ProcessStopwatch, require_unix
 from checker.model.support.programs import Stopping
 from checker.pipes.stacks import exception_in, exception_in_log
 
@@ -251,7 +251,7 @@ def _wait(ready: select.poll, timeout_s: float, pid: int) -> bool:
     """
     part_s, watch = max(0.0, min(timeout_s, STOP_S)), None
     while not ready.poll(part_s * 1000):
-        watch = watch or Stopwatch(pid)  # Most answers come sooner than it is made.
+        watch = watch or ProcessStopwatch(pid)  # Most answers come sooner than it is made.
         if watch.add(part_s) >= timeout_s:
             return False
         if Stopping.is_wanted:

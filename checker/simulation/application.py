@@ -18,7 +18,7 @@ from checker.search.facts import ApplicationCoverage, Gap
 from checker.search.problem import SearchProblem
 from checker.search.report import Counterexample, Report
 from checker.search.strategy import DEFAULT_TIME_S, Unbounded
-from checker.simulation.ledger import Share
+from checker.simulation.ledger import TimeShare
 from checker.simulation.report import Sampling
 from checker.simulation.search import report_without_runs
 
@@ -66,6 +66,6 @@ def _progress_of(problem: SearchProblem, strategy: Unbounded) -> Callable[[int],
         if strategy.runs is not None:
             return commands / (COMMANDS_PER_RUN * strategy.runs)
         spent_s = max(clock.cpu() - begin_of_work_s, (clock.wall() - begin_s) / PATIENCE)
-        return spent_s / (Share.APPLICATION * (watch.limits.time_s or DEFAULT_TIME_S))
+        return spent_s / (TimeShare.APPLICATION * (watch.limits.time_s or DEFAULT_TIME_S))
 
     return progress

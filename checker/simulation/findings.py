@@ -22,7 +22,7 @@ from checker.model.state_space import (
     LocalEvent,
     StateSpace,
 )
-from checker.model.support.activity import ACTIVITY, Phase
+from checker.model.support.activity import ACTIVITY, CommandPhase
 from checker.model.system import Bounds
 from checker.search.confirm import CounterexampleReplay
 from checker.search.report import Counterexample, Witness
@@ -61,7 +61,7 @@ def counterexamples_of(config: SimulationConfig, finding: Finding) -> list[Count
 
     The violation has happened in the user's code, and is mostly what its author wants to know first.
     """
-    with ACTIVITY.during(Phase.CONFIRMING):
+    with ACTIVITY.during(CommandPhase.CONFIRMING):
         found = counterexample_of(config, finding)
     if found.property == finding.name or finding.is_warning:
         return [found]

@@ -15,7 +15,7 @@ from typing import Final
 from attrs import Factory, define
 
 
-class Share:
+class TimeShare:
     """The largest part that each activity gets. Those that influence later runs count moves, so a seed repeats."""
 
     # Of the time limit
@@ -56,7 +56,7 @@ class TimeBudget:
     One finding may take `finding_s` of the clock `cpu`. Without a time limit, no clock decides anything.
 
     `overhead_s` has gone into audits, timed recovery checks, warnings and drafts. The first two
-    are budgeted in moves. The others get the rest of `Share.OVERHEAD`.
+    are budgeted in moves. The others get the rest of `TimeShare.OVERHEAD`.
     """
 
     now: Callable[[], float]
@@ -76,7 +76,7 @@ class TimeBudget:
     @property
     def spare_s(self) -> float:
         """The time that work beside the runs may take now. It is negative if that work has exceeded its share."""
-        return math.inf if self.end_s == math.inf else Share.OVERHEAD * self.elapsed_s - self.overhead_s
+        return math.inf if self.end_s == math.inf else TimeShare.OVERHEAD * self.elapsed_s - self.overhead_s
 
     @contextmanager
     def overhead(self) -> Iterator[None]:
@@ -99,7 +99,7 @@ class TimeBudget:
 
         The first finding shows what confirming costs. Until then, it gets as much time as shrinking.
         """
-        reserve_s = self.total_s * min(Share.ALL_BUCKETS, Share.BUCKET * max(1, waiting))
+        reserve_s = self.total_s * min(TimeShare.ALL_BUCKETS, TimeShare.BUCKET * max(1, waiting))
         return self.end_s - self.now() < reserve_s + (self._confirming_s(waiting) if self.replays_s else reserve_s)
 
     def shrinking_deadline(self, are_warnings: Sequence[bool]) -> float:
@@ -107,9 +107,9 @@ class TimeBudget:
         if self.end_s == math.inf:
             return math.inf
         now_s, weights = self.now(), [WARNING_WEIGHT if is_warning else 1 for is_warning in are_warnings]
-        left_s = Share.ATTEMPTS * (self.end_s + self.finding_s - now_s - self._confirming_s(len(weights)))
+        left_s = TimeShare.ATTEMPTS * (self.end_s + self.finding_s - now_s - self._confirming_s(len(weights)))
         return now_s + min(WALL_FACTOR * self.finding_s, left_s * weights[0] / sum(weights))
 
     def cpu_deadline(self) -> float:
         """Return the processor time at which a run that is shrunk from now on has to be confirmed."""
-        return math.inf if self.end_s == math.inf else self.cpu() + Share.ATTEMPTS * self.finding_s
+        return math.inf if self.end_s == math.inf else self.cpu() + TimeShare.ATTEMPTS * self.finding_s

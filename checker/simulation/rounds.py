@@ -18,7 +18,7 @@ from checker.search.problem import SearchProblem
 from checker.search.report import Report
 from checker.simulation import NO_BOUND
 from checker.simulation.guide import Guide
-from checker.simulation.ledger import Share
+from checker.simulation.ledger import TimeShare
 
 FIRST_SLICE_S, SHORTEST_SLICE_S = 1.0, 0.25
 PATIENCE: Final = 3  # a slice counts processor time, but ends after so many times as much on the wall clock
@@ -43,7 +43,7 @@ class Rounds:
         self._can_end = guide.has_exhaustive_part and has_bounds and not is_sampled
         self.report: Report | None = None
         self.steps: list[RecordedStep] = []  # a sample of that search's
-        self.slice_s = max(SHORTEST_SLICE_S, min(FIRST_SLICE_S, Share.FIRST_SLICE * time_s))
+        self.slice_s = max(SHORTEST_SLICE_S, min(FIRST_SLICE_S, TimeShare.FIRST_SLICE * time_s))
         self.spent_s = 0.0
         self._most_bytes = problem.watch.limits.memory_bytes or MOST_MEMORY_BYTES
         self._grown_bytes = 0

@@ -26,7 +26,7 @@ from checker.model.live import StaleState, TimeIsUp
 from checker.model.network import FAULT_EVENTS
 from checker.model.properties import StepRule
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT
-from checker.model.support.activity import ACTIVITY, Phase
+from checker.model.support.activity import ACTIVITY, CommandPhase
 from checker.objects.ground.line_coverage import LineCoverage
 from checker.objects.ground.redirects import original
 from checker.runs.checks import CoverageCounts
@@ -40,7 +40,7 @@ from checker.search.strategy import SHRINK_TIME_S
 from checker.simulation import RECOVERS
 from checker.simulation.costs import audit_factor
 from checker.simulation.guide import FoundAtDemand, Guide, Inconclusive, WarningRule
-from checker.simulation.ledger import Share, TimeBudget
+from checker.simulation.ledger import TimeBudget, TimeShare
 from checker.simulation.portfolio import CORE, Recipe, portfolio_of
 from checker.simulation.shrink import SLOT, Finding, PendingFailure, watch_rules
 from checker.simulation.strategy import RandomStrategy
@@ -338,8 +338,8 @@ class Sampler:
     def _can_afford(self, audit: PendingFailure) -> bool:
         cost = (self._audited_moves + len(audit.moves)) * self._audit_factor
         if not self._audited_moves:
-            return self.is_spent or self._counts.moves >= max(FIRST_AUDIT_AFTER_MOVES, cost / Share.OVERHEAD)
-        return cost <= FREE_AUDIT_MOVES * self.is_spent + Share.AUDITS * self._counts.moves
+            return self.is_spent or self._counts.moves >= max(FIRST_AUDIT_AFTER_MOVES, cost / TimeShare.OVERHEAD)
+        return cost <= FREE_AUDIT_MOVES * self.is_spent + TimeShare.AUDITS * self._counts.moves
 
     # Runs
 
@@ -442,9 +442,9 @@ class Sampler:
     def _can_afford_recovery(self) -> bool:
         moves = self._counts.moves - self._brief_moves
         if self.guide.measures_times:
-            return self._recovery_moves <= Share.RECOVERY * moves
+            return self._recovery_moves <= TimeShare.RECOVERY * moves
         # One whole check of a service can take as long as fifty runs. Those runs must not go without quick checks.
-        return self._recovery_moves - self._timed_moves <= Share.QUICK_RECOVERY * moves
+        return self._recovery_moves - self._timed_moves <= TimeShare.QUICK_RECOVERY * moves
 
     def _note_network(self, run: Run, *, has_types: bool) -> None:
         events = self._own.events
@@ -515,7 +515,7 @@ class Sampler:
     @contextmanager
     def _timing(self, guide: Guide, run: Run, ending: object, *, is_last: bool) -> Iterator[object]:
         """Yield *ending* with a measurement if their share allows one, and else None."""
-        checks, allowed = self._timed_checks, Share.TIMED_RECOVERY * self._counts.moves
+        checks, allowed = self._timed_checks, TimeShare.TIMED_RECOVERY * self._counts.moves
         # The next check must fit into the share too, since one can exceed it by far.
         is_due = checks < self._free_timed_checks or self._timed_moves * (checks + 1) <= allowed * checks
         # A deadline that is never measured rules out a pass, even in a search of a few runs.
@@ -546,7 +546,7 @@ class Sampler:
         run.checks.tolerated = self._tolerated
         self._watch_warnings(audited, run, may_look_ahead=True)
         try:
-            with suppress(RunEnds), ACTIVITY.during(Phase.AUDITS), self.budget.overhead():
+            with suppress(RunEnds), ACTIVITY.during(CommandPhase.AUDITS), self.budget.overhead():
                 run.begin()
                 for move in audited.moves:
                     repeat_move(run, move)

@@ -23,7 +23,7 @@ from checker.model.preemption import ADAPTER_GAP, JOB_THREADS, LOCK_GAP, PREEMPT
 from checker.model.properties import StepRule
 from checker.model.state_space import FAULTS, validate_system
 from checker.model.step_runner import DETERMINISTIC_STEP
-from checker.model.support.activity import ACTIVITY, Phase
+from checker.model.support.activity import ACTIVITY, CommandPhase
 from checker.model.support.machine import peak_resident_bytes, usable_cores
 from checker.model.system import Bounds, System, kinds_by_name
 from checker.model.system_info import system_name
@@ -47,7 +47,7 @@ from checker.search.strategy import DEFAULT_TIME_S, Unbounded
 from checker.simulation.alarm import Alarm
 from checker.simulation.findings import Confirmations, counterexamples_of, labelled, witness_of
 from checker.simulation.guide import HistoryRule
-from checker.simulation.ledger import Share
+from checker.simulation.ledger import TimeShare
 from checker.simulation.report import SampledReport, Sampling
 from checker.simulation.rounds import Explore, Rounds
 from checker.simulation.sampler import Sampler, Tally, Task
@@ -208,7 +208,7 @@ class _UnboundedSearch:
         if not (self._is_decided() or self._is_interrupted()):
             # An audit of threads that poll can take minutes, which only a pass is worth.
             time_s = max(self._time_s, self._strategy.shrink_time_s)
-            left_s = Share.OVERHEAD * time_s if self._shortfall(self._tally()) else math.inf
+            left_s = TimeShare.OVERHEAD * time_s if self._shortfall(self._tally()) else math.inf
             try:
                 with Alarm(self._clock, self._clock.wall() + left_s) as alarm:
                     self._sampler.audit_once(alarm.end_s)
@@ -219,7 +219,7 @@ class _UnboundedSearch:
             self._collect()
             self._sampler.shrink(self._is_interrupted)
         if self._wants_more():
-            self._workers.finish(0.0 if self._is_interrupted() else min(1.0, Share.LAST_STEP * self._time_s))
+            self._workers.finish(0.0 if self._is_interrupted() else min(1.0, TimeShare.LAST_STEP * self._time_s))
         while self._wants_more() and self._workers.are_shrinking and not (self._drafts and self._is_interrupted()):
             self._collect()
             time.sleep(TURN_S / 2)
@@ -257,7 +257,7 @@ class _UnboundedSearch:
         return self._begin_s + self._time_s
 
     def _set_alarm(self) -> None:
-        self._alarm.end_s = self._end_s + Share.LAST_STEP * self._time_s
+        self._alarm.end_s = self._end_s + TimeShare.LAST_STEP * self._time_s
 
     def _is_interrupted(self) -> bool:
         return self._problem.watch.check_time() == "interrupted"
@@ -313,8 +313,8 @@ class _UnboundedSearch:
         if self._sampler.should_shrink:
             self._alarm.end_s = math.inf  # nothing may interrupt the last replay of a finding
             self._sampler.shrink(self._is_interrupted)
-        elif may_exhaust and rounds.is_due(Share.EXHAUSTIVE * spent_s):
-            with ACTIVITY.during(Phase.EXHAUSTIVE):
+        elif may_exhaust and rounds.is_due(TimeShare.EXHAUSTIVE * spent_s):
+            with ACTIVITY.during(CommandPhase.EXHAUSTIVE):
                 report = rounds.take_next(self._is_over_or_busy)
             self._decisive += [report] if report.violations or report.reached else []
             self._complete += [found for found in report.violations if not self._is_consequence(found)]
@@ -379,7 +379,7 @@ class _UnboundedSearch:
             return
         self._alarm.end_s = math.inf
         try:
-            with ACTIVITY.during(Phase.AUDITS):
+            with ACTIVITY.during(CommandPhase.AUDITS):
                 difference = find_difference(self._system, steps, self._problem.watch.limits.time_s)
         except CannotCompare as error:
             self._comparison |= {"not_compared": str(error)}

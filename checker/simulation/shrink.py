@@ -25,7 +25,7 @@ from checker.model.live import StaleState, TimeIsUp
 from checker.model.properties import Monitor, StepRule
 from checker.model.state_space import Action
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, StepViolation
-from checker.model.support.activity import ACTIVITY, Phase
+from checker.model.support.activity import ACTIVITY, CommandPhase
 from checker.model.system import ActorId, Event, Local, State, Step
 from checker.runs.moves import ENVIRONMENT, LOCAL, Move
 from checker.runs.replaying import repeat_move
@@ -44,7 +44,7 @@ from checker.search.strategy import SHRINK_TIME_S
 from checker.simulation import RECOVERS
 from checker.simulation.costs import STARTING_COST, STEPPED_FACTOR, STEPPED_FACTOR_ON_THREADS, move_cost
 from checker.simulation.guide import HistoryRule, Inconclusive, Stuck, WarningRule
-from checker.simulation.ledger import Share
+from checker.simulation.ledger import TimeShare
 from checker.simulation.recovery import FaultEnding
 from checker.simulation.variants import Mode, Variant, Variants, Variation
 from checker.traces.minimise import minimise
@@ -293,10 +293,10 @@ class Shrinker:
         self.confirming_s, self._longest_draft = 0.0, math.inf
         self._variant, self._best = pending.variant, pending.moves
         self._counts = MoveCounts()
-        share = Share.WARNING if pending.is_warning else 1
+        share = TimeShare.WARNING if pending.is_warning else 1
         self._budget = MOST_MOVES * time_s / SHRINK_TIME_S * share / move_cost(pending.variant.config.space.system)
         # A shrunk run needs another whole recovery check. If that alone exceeds the budget, the run stays as it is.
-        self._budget -= max(0, pending.check_moves - Share.LONG_CHECK * self._budget)
+        self._budget -= max(0, pending.check_moves - TimeShare.LONG_CHECK * self._budget)
         self._started_nodes, self._divergence = 0, ""
         self._original = _Candidate(pending.variant.variation, pending.moves, pending.ending)
         self._accepted: list[_Candidate] = []
@@ -408,7 +408,7 @@ class Shrinker:
         runs = [self._best]
         if "clock" in self._variant.rules.named_environment:
             runs.append((Move(ENVIRONMENT, 0, 0, Local(EXACT_CLOCK)), *self._best))
-        with ACTIVITY.during(Phase.CONFIRMING), confirming(self.pending.name):
+        with ACTIVITY.during(CommandPhase.CONFIRMING), confirming(self.pending.name):
             for moves in runs if self.pending.stuck is not None and self._variant.is_live else ():
                 failure = self._failure(moves)
                 if failure is None or failure.stuck is None:
@@ -527,7 +527,7 @@ class Shrinker:
             return
         work, last = (
             self._variant.guide.prompt_kinds(self._variant.rules),
-            self._spent + Share.FAULT_LIST * self._budget,
+            self._spent + TimeShare.FAULT_LIST * self._budget,
         )
         events = [move for move in self._best if not move.has_message and move.kind not in work]
 
@@ -546,7 +546,7 @@ class Shrinker:
     def _polish(self, shrinker: MoveShrinker) -> None:
         # The likely combinations come first. Later ones would take a third of all the time, and hardly ever gain.
         moves = COMBINATIONS_PER_MOVE * len(self._best) ** 2 * self._time_s / SHRINK_TIME_S
-        self._has_given_up = not shrinker.polish(min(moves, Share.PATIENCE * self._budget))
+        self._has_given_up = not shrinker.polish(min(moves, TimeShare.PATIENCE * self._budget))
 
     def _move_shrinker(self) -> MoveShrinker:
         return MoveShrinker(self._best, self._attempt, self._is_over, self._idle_moves)

@@ -17,9 +17,9 @@ from attrs import Factory, define, evolve
 
 from checker.engine.watchdog import never_stop
 from checker.model.step_runner import NO_HANDLER_ERROR
-from checker.model.support.activity import ACTIVITY, Phase
+from checker.model.support.activity import ACTIVITY, CommandPhase
 from checker.search.confirm import FOUND_BY_COMPARING
-from checker.simulation.ledger import Share, TimeBudget
+from checker.simulation.ledger import TimeBudget, TimeShare
 from checker.simulation.shrink import DRAFT_AFTER_S, Finding, PendingFailure, Shrinker, Symptom
 from checker.simulation.variants import Variants
 from checker.traces.signature import Signature
@@ -169,7 +169,7 @@ class Triage:
             return urgent[0]
         if is_last or self.is_done or (self._buckets and self._budget.is_short(len(waiting))):
             return next(iter(waiting), None)
-        if self._shrinking_moves > Share.SHRINKING * self.sampled_moves:
+        if self._shrinking_moves > TimeShare.SHRINKING * self.sampled_moves:
             return None
         if waiting and waiting[0].samples[0].is_warning and self._budget.spare_s < 0:
             return None
@@ -191,13 +191,13 @@ class Triage:
         others = [] if is_alone else [other.samples[0] for other in self._waiting() if other is not bucket]
         end_s = budget.shrinking_deadline([one.is_warning for one in (pending, *others)])
         if not (is_alone or is_last):
-            end_s = min(end_s, budget.now() + Share.BUCKET * budget.total_s)
+            end_s = min(end_s, budget.now() + TimeShare.BUCKET * budget.total_s)
         if pending.is_warning:  # it gets a little in any case, because a long run is slow to confirm
-            end_s = min(end_s, budget.now() + max(budget.spare_s, Share.LAST_STEP * budget.total_s))
+            end_s = min(end_s, budget.now() + max(budget.spare_s, TimeShare.LAST_STEP * budget.total_s))
         cpu_end_s = budget.cpu_deadline()
         shrinker = self._shrinker(pending, lambda: budget.now() > end_s or budget.cpu() > cpu_end_s or stop())
         shrinker.on_draft = self.on_draft if self._is_urgent(pending) and pending.signature in self.notices else None
-        with ACTIVITY.during(Phase.SHRINKING), budget.overhead() if pending.is_warning else nullcontext():
+        with ACTIVITY.during(CommandPhase.SHRINKING), budget.overhead() if pending.is_warning else nullcontext():
             finding = shrinker.finding()
         budget.replays_s.append(shrinker.confirming_s)
         self._shrinking_moves += shrinker.moves
@@ -212,7 +212,7 @@ class Triage:
         for pending in pending_failures:
             if self.on_draft is not None and (budget.spare_s > 0 or pending.signature == next(iter(self.notices))):
                 end_s = budget.now() + DRAFT_AFTER_S
-                with ACTIVITY.during(Phase.SHRINKING), budget.overhead():
+                with ACTIVITY.during(CommandPhase.SHRINKING), budget.overhead():
                     if (draft := self._shrinker(pending, partial(budget.has_passed, end_s)).draft()) is not None:
                         self.on_draft(draft)
 

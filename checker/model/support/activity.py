@@ -10,7 +10,7 @@ from time import perf_counter
 from typing import Final
 
 
-class Phase(StrEnum):
+class CommandPhase(StrEnum):
     """A part of a check. A phase within another one does not count for that."""
 
     LOADING = "loading"
@@ -31,12 +31,12 @@ class Activity:
     def __init__(self) -> None:
         self.status = "working"  # of the whole command
         self._tasks: list[str] = []
-        self._phases: list[Phase] = []
+        self._phases: list[CommandPhase] = []
         self.restart()
 
     def restart(self) -> None:
         """Forget the time so far."""
-        self._seconds, self._since_s = defaultdict[Phase, float](float), perf_counter()
+        self._seconds, self._since_s = defaultdict[CommandPhase, float](float), perf_counter()
 
     @property
     def text(self) -> str:
@@ -44,11 +44,11 @@ class Activity:
         return [self.status, *self._tasks][-1]
 
     @property
-    def phase(self) -> Phase:
+    def phase(self) -> CommandPhase:
         """The innermost phase."""
-        return [Phase.LOADING, *self._phases][-1]
+        return [CommandPhase.LOADING, *self._phases][-1]
 
-    def seconds(self, phase: Phase) -> float:
+    def seconds(self, phase: CommandPhase) -> float:
         """Return the wall time of *phase* so far. Any thread may call this."""
         return self._seconds.get(phase, 0.0) + (perf_counter() - self._since_s) * (phase is self.phase)
 
@@ -62,17 +62,17 @@ class Activity:
             self._tasks.remove(text)
 
     @contextmanager
-    def during(self, phase: Phase) -> Iterator[None]:
+    def during(self, phase: CommandPhase) -> Iterator[None]:
         """Count the time within this context for *phase*, and show its name. A search shows its status instead."""
         self._charge()
         self._phases.append(phase)
-        self._tasks += [] if phase is Phase.SEARCHING else [phase]
+        self._tasks += [] if phase is CommandPhase.SEARCHING else [phase]
         try:
             yield
         finally:
             self._charge()
             _remove_last(self._phases, phase)
-            if phase is not Phase.SEARCHING:
+            if phase is not CommandPhase.SEARCHING:
                 _remove_last(self._tasks, phase)
 
     def _charge(self) -> None:
@@ -80,7 +80,7 @@ class Activity:
         self._seconds[self.phase] += self._since_s - since_s
 
 
-def _remove_last(stack: list[Phase] | list[str], phase: Phase) -> None:
+def _remove_last(stack: list[CommandPhase] | list[str], phase: CommandPhase) -> None:
     """Remove the latest *phase*. It need not be on top, since several threads may search at a time."""
     del stack[len(stack) - 1 - stack[::-1].index(phase)]
 

@@ -137,7 +137,7 @@ def lock_file(file: IO[bytes]) -> None:
         fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
 
 
-class Stopwatch:
+class ProcessStopwatch:
     """Counts the `seconds` in which the process *pid*, or one *thread* of it, computes or is blocked.
 
     A wait for a processor or a disk does not count, so the load of the machine makes no hang. Without the /proc of

@@ -25,7 +25,7 @@ from typing import Any, BinaryIO, Final, NoReturn
 
 from checker.model.determinism.second_process import SWITCH
 from checker.model.introspection import is_main_thread
-from checker.model.support.machine import Stopwatch
+from checker.model.support.machine import ProcessStopwatch
 from checker.objects.ground.redirects import outside
 from checker.objects.world.guard import GUARD, MAX_TICK_S, BlockingCallError
 
@@ -241,7 +241,7 @@ def _in_child(packed: bytes, answer: Callable[[Any], Any]) -> tuple[int, bytes]:
         finally:
             os._exit(0)
     os.close(target)
-    ready, watch = select.poll(), Stopwatch(pid)
+    ready, watch = select.poll(), ProcessStopwatch(pid)
     ready.register(source, select.POLLIN)
     while not ready.poll(MAX_TICK_S * 1000):
         watch.add(MAX_TICK_S)

@@ -29,7 +29,7 @@ from checker.model.describing.unreadable import Interruption, TimeLimit
 from checker.model.exclusive import owns_process
 from checker.model.introspection import is_main_thread
 from checker.model.step_runner import NOT_USER_CODE
-from checker.model.support.machine import Stopwatch
+from checker.model.support.machine import ProcessStopwatch
 from checker.model.support.own_code import package_of
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.raw_memory import raise_in_thread, set_handled_exception
@@ -264,7 +264,7 @@ class StepGuard:
                 if self._thread is not None and self._watchdog is None:  # a step has begun in the meantime
                     self._watchdog = token
             elif not count or watch is None:
-                watch = Stopwatch(os.getpid(), self._native_thread)
+                watch = ProcessStopwatch(os.getpid(), self._native_thread)
             elif thread is not None and not self.is_paused and watch.add(self._tick_s) >= self.limit_s:
                 self._interrupt(thread, step, watch.seconds)
 

@@ -29,7 +29,7 @@ from checker.model.forward import FORWARD
 from checker.model.live import LiveNodes, StaleState
 from checker.model.preemption import PREEMPTION
 from checker.model.step_runner import describe_error
-from checker.model.support.activity import ACTIVITY, Phase
+from checker.model.support.activity import ACTIVITY, CommandPhase
 from checker.model.support.advice import IN_MESSAGE, IN_SERVER, phrase
 from checker.model.system import Deliver, Event, Local, State, Step
 from checker.objects.world.network.packets import Segment
@@ -174,8 +174,8 @@ class Trial(FaultFreeRun):
             for number, (title, check) in enumerate(checks, 1):
                 _show_progress(f"validating the adapter: {title} ({number}/{len(checks)})")
                 with (
-                    ACTIVITY.during(Phase.VALIDATION),
-                    ACTIVITY.task(f"{Phase.VALIDATION}, check {number} of {len(checks)}"),
+                    ACTIVITY.during(CommandPhase.VALIDATION),
+                    ACTIVITY.task(f"{CommandPhase.VALIDATION}, check {number} of {len(checks)}"),
                 ):
                     check()
             is_whole = True

@@ -17,7 +17,7 @@ from attrs import evolve
 
 from checker.errors import ForcedStop, UsageError
 from checker.model.late_threads import REQUESTS, restarts_for_threads
-from checker.model.support.activity import ACTIVITY, Phase
+from checker.model.support.activity import ACTIVITY, CommandPhase
 from scenarios.commands.check.flags import FLAGS, CheckOptions, with_flags
 from scenarios.commands.common import EXIT_CODES, GroupedCommand, print_json, search_progress
 from scenarios.commands.processes.signals import ended_by_ctrl_c, ended_when, interrupted_at
@@ -105,8 +105,8 @@ def _check(options: CheckOptions, form: OutputFormat, stop: Callable[[], bool], 
                     options, subject = sampled, context.with_resource(subject_of(sampled))
             so_far.known = findings_for(baseline, subject.name)
             so_far.files = DraftFiles(options, subject, saves_reports=form.is_text and names_no_file(options))
-            with forced(*SEARCH_SHARES), redirect_stdout(printed), ACTIVITY.during(Phase.SEARCHING):
-                ACTIVITY.status = Phase.SEARCHING
+            with forced(*SEARCH_SHARES), redirect_stdout(printed), ACTIVITY.during(CommandPhase.SEARCHING):
+                ACTIVITY.status = CommandPhase.SEARCHING
                 options, report = search(options, subject, so_far, stop, clock)
     except ForcedStop:
         return last_words()
@@ -119,7 +119,7 @@ def _check(options: CheckOptions, form: OutputFormat, stop: Callable[[], bool], 
         return "unknown"
     if (sampled := instead_of_liveness(options, subject, report)) is not None:
         return _check(sampled, form, stop, clock)
-    with ACTIVITY.during(Phase.WRITING):
+    with ACTIVITY.during(CommandPhase.WRITING):
         result = _result_of(evolve(report, system=subject.name), options, subject, baseline, form, stop)
         result = so_far.after_interrupt(result) if stop() else result
         files = _print_runs_and_write(result, options, subject, so_far, form, printed)

@@ -17,9 +17,9 @@ from typing import Final
 
 from checker.engine import search_clock
 from checker.errors import UsageError
-from checker.model.support.activity import ACTIVITY, Phase
+from checker.model.support.activity import ACTIVITY, CommandPhase
 from checker.search.strategy import DEFAULT_TIME_S, SHRINK_TIME_S
-from checker.simulation.ledger import Share
+from checker.simulation.ledger import TimeShare
 from scenarios.commands.check.flags import CheckOptions, SearchKind
 from scenarios.commands.common import pairs
 from scenarios.commands.processes.signals import waits_for_core_s
@@ -44,7 +44,7 @@ class CommandClock:
         self._wall = search_clock.REAL_CLOCK.wall
         self._begin_s, self._waits_s, self._cold_s = self._wall(), waits_for_core_s(), search_clock.cold_seconds()
         self._end_s, self._is_loading = math.inf, True
-        self.overdue_in: Phase | None = None
+        self.overdue_in: CommandPhase | None = None
 
     @property
     def elapsed_s(self) -> float:
@@ -54,7 +54,7 @@ class CommandClock:
     def _counted_s(self, *, is_unloaded: bool = False) -> float:
         cold_s = search_clock.cold_seconds() - self._cold_s
         waits_s = waits_for_core_s() - self._waits_s if is_unloaded else 0
-        return self.elapsed_s - ACTIVITY.seconds(Phase.BUILDING) - cold_s - waits_s
+        return self.elapsed_s - ACTIVITY.seconds(CommandPhase.BUILDING) - cold_s - waits_s
 
     def begin_loading(self, options: CheckOptions) -> None:
         """Let the loading take the limit and its grace. Its waits for a core do not count."""
@@ -67,7 +67,7 @@ class CommandClock:
         self._end_s, self._is_loading = limit_s + shrink_s + GRACE_S, False
         if limit_s == math.inf:
             return None
-        least_s = min((1 - Share.LOADING) * limit_s, limit_s + GRACE_S - self._counted_s(is_unloaded=True))
+        least_s = min((1 - TimeShare.LOADING) * limit_s, limit_s + GRACE_S - self._counted_s(is_unloaded=True))
         return max(limit_s - self._counted_s(), least_s, LEAST_SEARCH_S)
 
     def is_overdue(self) -> bool:

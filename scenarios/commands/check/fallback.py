@@ -14,7 +14,7 @@ from checker.model.live import TimeIsUp
 from checker.objects.ground.redirects import original
 from checker.objects.world.guard import GUARD
 from checker.simulation.alarm import Alarm
-from checker.simulation.ledger import Share
+from checker.simulation.ledger import TimeShare
 from scenarios.commands.check.deadlines import time_limit_s
 from scenarios.commands.check.flags import CheckOptions, SearchKind
 from scenarios.language.loaded import WITHOUT_INFERENCE
@@ -45,7 +45,7 @@ def with_fallback(options: CheckOptions, load: Callable[[CheckOptions], T]) -> T
         return load(options)
     from checker.raft.adapter.errors import AdapterError, UnreadMessagesError
 
-    limit_s = max(LEAST_CPU_S, Share.INFERENCE * time_limit_s(options, is_sampled=True))
+    limit_s = max(LEAST_CPU_S, TimeShare.INFERENCE * time_limit_s(options, is_sampled=True))
     try:
         return _load_within(limit_s, options, load)
     except UsageError as error:
@@ -59,7 +59,7 @@ def with_fallback(options: CheckOptions, load: Callable[[CheckOptions], T]) -> T
         raft.without_inference.unlearnt = _SLOW.format(limit_s) if is_slow else unlearnt
         with suppress(*() if is_slow else (_TooSlow,)):
             plain = evolve(options, reference=options.reference + WITHOUT_INFERENCE)
-            return _load_within(limit_s * (1 / Share.INFERENCE - 1), plain, load)
+            return _load_within(limit_s * (1 / TimeShare.INFERENCE - 1), plain, load)
         raise
 
 

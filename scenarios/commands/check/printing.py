@@ -14,7 +14,7 @@ import click
 from attrs import asdict
 
 from checker.model.abilities import abilities_of
-from checker.model.support.activity import ACTIVITY, Phase
+from checker.model.support.activity import ACTIVITY, CommandPhase
 from checker.model.support.grouping import grouped
 from checker.model.system import System
 from checker.search.known import is_known
@@ -150,7 +150,7 @@ def print_verdict(result: BaselineResult, options: CheckOptions, system: System)
         f"{result.verdict}: {result.summary or report.summary(' '.join(options.bounds))} ({report.seconds:.1f} s)"
     )
     if options.verbose:
-        phases = (f"{phase} {ACTIVITY.seconds(phase):.1f} s" for phase in Phase if ACTIVITY.seconds(phase))
+        phases = (f"{phase} {ACTIVITY.seconds(phase):.1f} s" for phase in CommandPhase if ACTIVITY.seconds(phase))
         print_wrapped(f"  time: {', '.join(phases)}")
         _print_engine(report, options)
         if report.events and (stepper := abilities_of(system).stepper):  # without events, it may not have one yet

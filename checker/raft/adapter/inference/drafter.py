@@ -27,7 +27,7 @@ from checker.model.introspection import is_main_thread
 from checker.model.live import LiveNodes
 from checker.model.preemption import MERGING, PREEMPTION
 from checker.model.step_runner import describe_error
-from checker.model.support.activity import ACTIVITY, Phase
+from checker.model.support.activity import ACTIVITY, CommandPhase
 from checker.model.system import Local, kinds_by_name
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.runtimes.base import TIMER
@@ -142,7 +142,7 @@ class Drafter:
         """Guess the events, elect a server, give it two commands, and guess the fields."""
         with OUTPUT.discarded(), FORWARD, PREEMPTION.only_if(False), MERGING.only_if(False), _without_second_process():
             try:
-                with ACTIVITY.during(Phase.INFERENCE):
+                with ACTIVITY.during(CommandPhase.INFERENCE):
                     self._watch()
             finally:
                 if self._live is not None:

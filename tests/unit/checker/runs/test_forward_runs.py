@@ -516,7 +516,7 @@ class NeverCommits(Server):
 
 
 def test_a_raft_that_confirms_no_command_does_not_pass(monkeypatch):
-    monkeypatch.setattr("checker.simulation.ledger.Share.EXHAUSTIVE", 0)
+    monkeypatch.setattr("checker.simulation.ledger.TimeShare.EXHAUSTIVE", 0)
     monkeypatch.setattr("checker.simulation.guide.Guide.least_runs", 3)
     raft = adapted(NeverCommits, servers=3, trial=False)
     raft.validate()

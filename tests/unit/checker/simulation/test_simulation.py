@@ -124,7 +124,7 @@ def test_an_interrupted_search_does_not_pass():
 
 def test_the_time_ends_a_search_with_a_pass_and_the_same_clock_repeats_it(monkeypatch):
     monkeypatch.setattr("checker.simulation.guide.Guide.least_runs", 3)
-    monkeypatch.setattr("checker.simulation.ledger.Share.EXHAUSTIVE", 0)
+    monkeypatch.setattr("checker.simulation.ledger.TimeShare.EXHAUSTIVE", 0)
 
     report, again = (
         check(Ledger(), properties=[no_more_than_paid], bounds=ONCE, strategy=Unbounded(), clock=ticking_clock(0.01))

@@ -422,7 +422,7 @@ class Pool:
 def test_a_hang_after_earlier_message_loss_is_shrunk(seed, monkeypatch):
     # Each run has many recovery checks, which lose the messages in flight.
     monkeypatch.setattr("checker.simulation.strategy.FAULT_PHASES", [(8,) * 20])
-    monkeypatch.setattr("checker.simulation.ledger.Share.RECOVERY", 1)
+    monkeypatch.setattr("checker.simulation.ledger.TimeShare.RECOVERY", 1)
     monkeypatch.setattr("checker.workloads.guide.ServiceGuide.draw_ending", lambda *_, **__: FaultEnding(True, None, 0))
     service = service_of(Pool, UniqueIds(), names=["a", "b"], nodes=["a"], recovery_rounds=8)
 

@@ -177,7 +177,7 @@ def test_the_search_goes_on_after_a_slow_inference(check, monkeypatch):
     write(("main(*sys", "for _ in range(1_000_000): pass\nmain(*sys"))
     monkeypatch.setattr(fallback, "LEAST_CPU_S", 1e-9)
     monkeypatch.setattr(fallback, "time_limit_s", lambda *_, **__: 0)
-    monkeypatch.setattr(fallback, "Share", SimpleNamespace(INFERENCE=1e-15))
+    monkeypatch.setattr(fallback, "TimeShare", SimpleNamespace(INFERENCE=1e-15))
 
     code, text = check(runs=1)
 

@@ -11,7 +11,7 @@ import pytest
 
 from checker.engine.native import compiled
 from checker.engine.search_clock import ColdTime, SearchClock
-from checker.model.support.activity import ACTIVITY, Phase
+from checker.model.support.activity import ACTIVITY, CommandPhase
 from scenarios.commands.check import read_command_line
 from scenarios.commands.check.deadlines import CommandClock
 
@@ -43,14 +43,20 @@ SERVICES = (
 @pytest.mark.parametrize(
     ("function", "system", "verdict", "phase", "files"),
     [
-        ("checker.raft.adapter.trial:_show_progress", "examples.small_raft:raft", "unknown", Phase.LOADING, set()),
-        ("checker.simulation.search:find_difference", "own.py:plain", "unknown", Phase.AUDITS, set()),
-        ("checker.simulation.findings:counterexample_of", "own.py:wrong", "fail", Phase.CONFIRMING, set()),
+        (
+            "checker.raft.adapter.trial:_show_progress",
+            "examples.small_raft:raft",
+            "unknown",
+            CommandPhase.LOADING,
+            set(),
+        ),
+        ("checker.simulation.search:find_difference", "own.py:plain", "unknown", CommandPhase.AUDITS, set()),
+        ("checker.simulation.findings:counterexample_of", "own.py:wrong", "fail", CommandPhase.CONFIRMING, set()),
         (
             "scenarios.runner.counterexamples.counterexample:execute_instance",
             "own.py:wrong",
             "fail",
-            Phase.WRITING,
+            CommandPhase.WRITING,
             {"scenario"},
         ),
     ],
@@ -117,7 +123,7 @@ def test_a_build_stops_the_clock(times, monkeypatch):
     clock, options = CommandClock(), read_command_line("raftframe check")
     clock.begin_loading(options)
 
-    with ACTIVITY.during(Phase.BUILDING):
+    with ACTIVITY.during(CommandPhase.BUILDING):
         times.append(100)
         assert not clock.is_overdue()
 
@@ -145,4 +151,4 @@ def test_the_report_has_the_time_of_all_phases(call, times, monkeypatch):
     _, output, _ = call("check", "--runs", "1", "-v", "--coverage-file", "lines.info")
 
     assert "(7.0 s)" in output
-    assert f"time: {Phase.LOADING} 3.0 s, {Phase.WRITING} 4.0 s" in output
+    assert f"time: {CommandPhase.LOADING} 3.0 s, {CommandPhase.WRITING} 4.0 s" in output

@@ -158,7 +158,7 @@ def test_a_named_size_of_three_stays_also_in_another_process():
 def test_the_built_in_raft_draws_its_size_unless_it_is_named(call, flags, sizes):
     Path("own.py").write_text("def anything(servers):\n    return True\n", encoding="utf-8")
 
-    code, out, _errors = call("check", "--runs", "80", "--workers", "1", "--json", *flags)
+    code, out, _errors = call("check", "--runs", "150", "--workers", "1", "--json", *flags)
 
     assert (code, json.loads(out)["sampling"]["sizes"]) == (0, sizes)
 

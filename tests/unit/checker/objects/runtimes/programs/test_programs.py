@@ -263,7 +263,7 @@ def test_an_exit_waits_for_threads_runs_hooks_and_stops_daemons():
 
     assert after(system, "timer").log == [1, "hook"]
     assert system.step("a", after(system, "timer"), Local("timer")) is None
-    assert after(system, "timer", "restart").kept == "unflushed"
+    assert after(system, "timer", "restart").kept == ""  # as in CPython, since the daemon keeps the file alive
 
 
 def test_a_pass_warns_of_a_program_that_ends_at_once():
