@@ -6,14 +6,13 @@ nothing that leaves out a scenario or a fault: for that, an error names the argu
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any, Final, NamedTuple, cast
+from collections.abc import Callable
+from typing import Any, Final, cast
 
 from attrs import evolve
 
 from checker.errors import UsageError
 from checker.raft.adapter.errors import AdapterError, UnreadMessagesError
-from checker.raft.adapter.inference.guesses import Guess
 from checker.raft.adapter.inference.source import AdapterSource
 from checker.raft.adapter.inference.values import hinted_path
 from checker.raft.adapter.programs import LEAST_SERVERS, Conventions, RaftProgram
@@ -26,21 +25,10 @@ _UNGUARDED: Final = (
 _UNREAD: Final = "If the messages cannot show their types, trial=False checks what the servers' fields show."
 
 
-class Inferred(NamedTuple):
-    """The guesses from one run, as source code. They are plain data, so a cache can keep them."""
-
-    fields: Mapping[str, Guess]
-    options: Mapping[str, Guess]
-    message_lines: Sequence[str]
-    files: Sequence[str]
-    start_wait_s: float | None
-    reasons: Sequence[str]
-
-
 def infer(
     stated: Conventions, size: int | None, *, is_strict: bool, is_guarded: bool, by_clock: Callable[..., Any] | None
-) -> Inferred:
-    """Return what *stated* leaves open. Raise AdapterError.
+) -> Conventions:
+    """Return *stated* without gaps. Raise AdapterError.
 
     *size* is the only size of the cluster, or None if it has any.
     Unless it *is_strict*, the servers need only start. If it *is_guarded*, a follower must refuse a command.
@@ -63,13 +51,7 @@ def infer(
         raise UnreadMessagesError("\n".join([*source.messages.notes, _UNREAD]))
     if is_strict and is_guarded and drafter.missing_guard:
         raise AdapterError(f"{drafter.missing_guard}. {_UNGUARDED}")
-    fields = {name: guess for name, guess in source.fields.items() if guess.code and hinted_path(name) in guess.place}
-    options = {name: guess for name, guess in source.options.items() if getattr(stated, name) is None}
-    reasons = [f"{name}={guess.code}: {guess.reason}" for name, guess in options.items()]
-    reasons += [f"{name} is read as {one.code}" for name, one in fields.items() if one.code != hinted_path(name)]
-    reasons += [*source.messages.reasons(), *source.messages.notes, *source.start_reasons]
-    wait_s = cast(RaftProgram, source.program).start_wait_s
-    return Inferred(fields, options, source.messages.lines(), source.files, wait_s, reasons)
+    return _completed(stated, source)
 
 
 def _source_of(stated: Conventions) -> AdapterSource:
@@ -79,18 +61,23 @@ def _source_of(stated: Conventions) -> AdapterSource:
     return AdapterSource({name: one for name, one in given.items() if one is not None}, "", stated.system)
 
 
-def completed(stated: Conventions, inferred: Inferred) -> Conventions:
-    """Return *stated* without gaps."""
-    source, lines = _source_of(stated), inferred.message_lines
-    found = {name: source.evaluate(str(guess.code)) for name, guess in inferred.options.items()}
+def _completed(stated: Conventions, source: AdapterSource) -> Conventions:
+    fields = {name: guess for name, guess in source.fields.items() if guess.code and hinted_path(name) in guess.place}
+    options = {name: guess for name, guess in source.options.items() if getattr(stated, name) is None}
+    reasons = [f"{name}={guess.code}: {guess.reason}" for name, guess in options.items()]
+    reasons += [f"{name} is read as {one.code}" for name, one in fields.items() if one.code != hinted_path(name)]
+    reasons += [*source.messages.reasons(), *source.messages.notes, *source.start_reasons]
+    wait_s, lines = cast(RaftProgram, source.program).start_wait_s, source.messages.lines()
+    fresh = _source_of(stated)
+    found = {name: fresh.evaluate(str(guess.code)) for name, guess in options.items()}
     # The guesses read `server(s)`. Here `s` is the result of that function already, so that it runs only once.
-    rows = "".join(f'"{name}": {guess.code}, ' for name, guess in inferred.fields.items())
+    rows = "".join(f'"{name}": {guess.code}, ' for name, guess in fields.items())
     convert: Callable[[Any], Any] = eval(f"lambda s: {{**s, {rows}}}", {"server": lambda given: given})
     server: Any = stated.server
     return stated._replace(
-        system=evolve(stated.system, files=inferred.files or stated.system.files, start_wait_s=inferred.start_wait_s),
+        system=evolve(stated.system, files=source.files or stated.system.files, start_wait_s=wait_s),
         server=lambda s: convert(server(s)),
-        message=source.evaluate("raft_message", lines) if lines else message_fields,
-        reasons=tuple(inferred.reasons),
+        message=fresh.evaluate("raft_message", lines) if lines else message_fields,
+        reasons=tuple(reasons),
         **found,
     )
