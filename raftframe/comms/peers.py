@@ -192,11 +192,11 @@ class Peer:
     protocol: int = 0  # as this incarnation names it
     refusal_due_s: float = math.inf  # when to log that it has not
 
-    def may_handshake(self, now_s: float) -> bool:
-        """Return whether the rate limit permits another handshake, and count it."""
+    def may_handshake(self, now_s: float, kept: int = 0) -> bool:
+        """Return whether the rate limit permits another handshake and *kept* more, and count the first."""
         earned = (now_s - self.counted_at_s) * HANDSHAKES_PER_S
         self.handshakes, self.counted_at_s = min(HANDSHAKES_AT_ONCE, self.handshakes + earned), now_s
-        if self.handshakes < 1:
+        if self.handshakes < 1 + kept:
             return False
         self.handshakes -= 1
         return True
@@ -306,7 +306,7 @@ class AuthenticatedPeers:
         if message.source != self._identity:
             return SendResult(drop=DropReason.MISDIRECTED)
         if not peer.incarnation:
-            permitted = peer.may_handshake(self._clock_s())
+            permitted = peer.may_handshake(self._clock_s(), kept=1)  # the peer greets only once when it starts
             return SendResult((self._handshake(peer, 0),) if permitted else (), DropReason.NO_HANDSHAKE)
         if not peer.is_compatible:
             probe = self._probe(peer)

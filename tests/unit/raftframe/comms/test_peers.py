@@ -316,3 +316,12 @@ def test_a_message_passes_a_socket_that_holds_a_few_fragments(room: int) -> None
             receipts = [arrival.reply for arrival in arrived if arrival.reply is not None]
             coming = [datagram for arrival in arrivals(one, receipts) for datagram in arrival.fragments]
     raise AssertionError("it never arrives")
+
+
+def test_a_starting_peer_is_answered_after_many_messages_to_it():
+    clock = Clock()
+    one = link("s1", 11, clock=clock)
+    for _ in range(2 * HANDSHAKES_AT_ONCE):
+        one.outgoing(VOTE)
+
+    assert one.incoming(link("s2", 21, clock=clock).handshakes()["s1"]).reply is not None
