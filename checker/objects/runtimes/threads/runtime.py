@@ -185,7 +185,7 @@ class ThreadRuntime:
         elif self.is_busy(scheduler.node):
             if name != "on_message":
                 return False
-            scheduler.queue_behind(self._add_handler(scheduler, act), sender)
+            self.queue(scheduler, act, sender)
         elif scheduler.timed_worker() is not None:
             scheduler.run_after_work(self._add_handler(scheduler, act), sender)
         else:
@@ -205,6 +205,10 @@ class ThreadRuntime:
         if scheduler.may_run() or scheduler.timed_worker() is not None:
             return False
         return node.memory.process.loop_for(is_coroutine=False) is None
+
+    def queue(self, scheduler: Scheduler, act: Action, sender: Hashable) -> None:
+        """Let the handler *act* wait for its turn."""
+        scheduler.queue_behind(self._add_handler(scheduler, act), sender)
 
     def _add_handler(self, scheduler: Scheduler, act: Action) -> NodeThread:
         handler = scheduler.add(partial(_call_handler, scheduler, act))

@@ -469,6 +469,8 @@ class Scheduler:
         # The events of a program with input only fill its pipe, which they can do at any time.
         if self.is_serial and not (self.loops or self.has_input) and (thread := self.current) and thread.host is None:
             thread.begin_wait(kind, sys._getframe(), is_timed=deadline is not None, is_over=bool(is_ready()))
+            if thread.is_working and not thread.is_main:  # the test may mean its handlers as concurrent clients
+                self.node.gaps.add(SERIAL_GAP)
             if self.step.is_ticked and thread.is_working and kind == SLEEP and deadline:
                 thread.is_working = False  # no timer would end this sleep, and nothing else may run during it
                 self.node.sleep_until(deadline)

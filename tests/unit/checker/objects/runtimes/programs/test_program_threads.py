@@ -7,6 +7,7 @@ from contextlib import closing
 import pytest
 
 from checker import Bounds, Deliver, Invariant, Local, ObjectSystem, check
+from checker.model.system import Disconnected, as_steps
 from checker.objects.runtimes.threads.idle_waits import MOST_WORK_WAITS
 from checker.objects.world.guard import GUARD, BlockingCallError
 
@@ -243,3 +244,34 @@ def test_the_handler_of_sigterm_runs_inside_preempted_code_of_the_only_thread():
 
     assert (stopped.stops, stopped.count) == ([1], 0)
     assert system.step("a", stopped, Local("loop_turn")).state.count == 1
+
+
+CALLER = """
+import socket, sys
+server, ends = socket.create_server(("", 7000)), []
+def call():
+    with socket.create_connection(("b", 7000)) as connection:
+        try:
+            ends.append(connection.recv(1))
+        except OSError:
+            ends.append("reset")
+while True:
+    kept = server.accept()
+"""
+
+
+@pytest.mark.parametrize("has_handler", [False, True])
+def test_a_lost_connection_ends_the_call_of_the_only_thread(has_handler):
+    """The kernel needs no thread of the program for that. The program's own handler waits for its turn."""
+    write(CALLER)
+    handler = {"on_disconnect": lambda s, peer: s.ends.append(peer)} if has_handler else {}
+    system = programs(events={"call": lambda s: s.call()}, **handler)
+    states, calling = {name: system.initial(name) for name in "ab"}, [("a", Local("call"))]
+    for actor, event in calling:  # the handshake adds its segments
+        step = as_steps(system.step(actor, states[actor], event))[0]
+        states[actor] = step.state
+        calling += [(send.target, Deliver(actor, send.message)) for send in step.sends]
+
+    lost = as_steps(system.step("a", states["a"], Disconnected("b")))[0].state
+
+    assert (states["a"].ends, lost.ends) == ([], ["reset", *"b" * has_handler])

@@ -8,6 +8,8 @@ import pytest
 from click.testing import CliRunner
 
 from checker import Unbounded, check
+from checker.model.caveats import split_caveats
+from checker.objects.world.clocks import SERIAL_GAP
 from examples.small_raft import Server
 from scenarios.cli import raftframe
 
@@ -71,8 +73,10 @@ def _in_empty_folder(tmp_path, monkeypatch):
     monkeypatch.setenv("RAFTFRAME_SECOND_PROCESS", "off")
 
 
-def write_service(value):
-    Path("counter.py").write_text(COUNTER.format(value))
+def write_service(value, *, has_threads=True):
+    """Until it starts a thread, the program `front` takes its requests one at a time."""
+    start = "import threading; threading.Thread(target=int).start()" * has_threads
+    Path("counter.py").write_text(start + COUNTER.format(value))
     Path("counter_service.py").write_text(SERVICE)
 
 
@@ -90,6 +94,14 @@ def test_random_runs_find_a_race_in_a_server_behind_another_node(value, runs, vi
 
     assert [violation.property for violation in report.violations] == violated
     assert report.verdict != "unknown"
+
+
+def test_a_pass_says_that_requests_have_waited_for_the_only_thread():
+    write_service("seen", has_threads=False)
+
+    report = check(runpy.run_path("counter_service.py")["service"], strategy=Unbounded(runs=80, workers=1))
+
+    assert (report.verdict, SERIAL_GAP in split_caveats(report.not_explored)) == ("pass", True)
 
 
 @pytest.mark.parametrize(("total", "code"), [(5, 0), (6, 1)])
