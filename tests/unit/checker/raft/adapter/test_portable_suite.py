@@ -145,8 +145,9 @@ def test_a_raft_with_other_habits_passes(run, program, network):
     )
 
     assert failures_of(results) == {}
-    # On tcp, the candidate's crash loses the rival's RequestVote, and no copy can arrive.
-    unexercised = {"persistence/own_vote_survives"} if network == "tcp" else set()
+    # On tcp, a crash loses the rival's RequestVote, and no copy can arrive.
+    lost = {"persistence/own_vote_survives", "persistence/restarted_voter_refuses_a_rival"}
+    unexercised = lost if network == "tcp" else set()
     assert {name for name, result in results.items() if result.unmet_premise} == unexercised
     assert skipped_in(results) - unexercised == files_that_need_more(
         f"persistence ticks forgetting {'reordering' * (network != 'tcp')}"
@@ -160,10 +161,11 @@ SKIPPED_FOR_A_HABIT = {
     "own_commit_quorum": ("half_commits_nothing",),
     "no_single_server": ("single_server", "single_server_restarts"),
     "several_votes": (
-        *("candidate_concedes", "candidates_refuse_each_other", "forgetting_the_leader_keeps_the_vote"),
-        "granted_vote_restarts_the_timer",
+        *("candidate_concedes", "candidates_refuse_each_other", "conceding_with_a_gap_keeps_the_vote"),
+        *("forgetting_the_leader_keeps_the_vote", "granted_vote_restarts_the_timer"),
         *("late_vote_after_a_later_heartbeat", "one_vote_for_two_candidates", "split_vote"),
-        *("own_vote_survives", "vote_in_a_known_term_survives", "vote_survives", "conceding_keeps_the_vote"),
+        *("own_vote_survives", "restarted_voter_refuses_a_rival", "vote_in_a_known_term_survives"),
+        *("vote_survives", "conceding_keeps_the_vote"),
     ),
 }
 
