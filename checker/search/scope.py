@@ -6,7 +6,7 @@ import os
 import sys
 import traceback
 import warnings
-from collections.abc import Iterator, Set
+from collections.abc import Iterable, Iterator, Set
 from functools import partial
 
 from attrs import evolve
@@ -60,15 +60,15 @@ def with_scope(report: Report, problem: SearchProblem) -> Report:
         system=system_name(space.system),
         fault_model=fault_model,
         properties=names,
-        violations=_with_original(report.violations, space),
-        departures=_with_original(report.departures, space),
+        violations=with_original(report.violations, space),
+        departures=with_original(report.departures, space),
         gaps=(*nothing, *no_success, *report.gaps, *no_property),
         exercised=tuple(feature.name for feature in features if feature not in unused),
         missed=(*events, *(_missed_feature(one, report, space) for one in unused), *_places_left_out(space)),
     )
 
 
-def _with_original(found: tuple[Counterexample, ...], space: StateSpace) -> tuple[Counterexample, ...]:
+def with_original(found: Iterable[Counterexample], space: StateSpace) -> tuple[Counterexample, ...]:
     """Tell the runs on a variant of the system which one a test can import."""
     return tuple(one if one.space.system is space.system else evolve(one, original=space.system) for one in found)
 

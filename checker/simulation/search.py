@@ -43,6 +43,7 @@ from checker.search.facts import LEAST_RUNS, Gap, GapKind, MeasuredTime, Shortfa
 from checker.search.hash_seeds import begin, find_difference
 from checker.search.problem import SearchProblem
 from checker.search.report import Counterexample, Report, SometimesResult, Verdict
+from checker.search.scope import with_original
 from checker.search.strategy import DEFAULT_TIME_S, Unbounded
 from checker.simulation.alarm import Alarm
 from checker.simulation.findings import Confirmations, counterexamples_of, labelled, witness_of
@@ -369,7 +370,7 @@ class _UnboundedSearch:
         """Let the caller save *violations* before the search ends."""
         if self._strategy._on_draft is not None:
             bounds = search_bounds(self._problem.space, is_pruned=bool(self._problem.predicates.prune))
-            for found in violations:
+            for found in with_original(violations, self._problem.space):
                 self._strategy._on_draft(evolve(found, search_bounds=bounds))
 
     def _compare(self) -> None:

@@ -31,6 +31,14 @@ class Counters:
     def step(self, actor, count, event):
         return Step(count + (event.kind == "add"))
 
+class Tuned(Counters):
+    def __init__(self, strides=(0, 1)):
+        self.settings = {"stride": strides}
+    def with_settings(self, values):
+        return Tuned((values["stride"],))
+    def step(self, actor, count, event):
+        return Step(count + self.settings["stride"][0] * (event.kind == "add"))
+
 def is_low(counts):
     return counts["a"] < 6
 """
@@ -45,12 +53,12 @@ def _system(tmp_path, monkeypatch):
     (tmp_path / "own.py").write_text(SYSTEM)
 
 
-def stop_while_shrinking(folder, number, *flags, **variables):
+def stop_while_shrinking(folder, number, *flags, check=CHECK, **variables):
     """Send the signal *number* once a line names the file. Return that line, the exit code and the output."""
     options = {"cwd": folder, "env": os.environ | {"STUCK": "yes", **variables}, "text": True}
-    command = [RAFTFRAME, *CHECK, "--limit", "time=600", *flags]
+    command = [RAFTFRAME, *check, "--limit", "time=600", *flags]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, **options) as process:
-        line = next(line for line in process.stderr if ".scenario" in line)
+        line = next(line for line in process.stderr if ".scenario" in line or "shrinking the run" in line)
         process.send_signal(number)
         output, _ = process.communicate(timeout=300)
     return line, process.returncode, output
@@ -71,6 +79,16 @@ def test_a_kill_leaves_a_file_that_fails(flags, file, call, tmp_path):
     assert "is_low" in line
     assert file in line
     assert call("run", file)[0] == 1
+
+
+@pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGINT])
+def test_a_draft_names_the_settings_of_its_run(number, call, tmp_path):
+    check = "check", "--system", "own.py:Tuned", "--invariant", "own.py:is_low"
+
+    stop_while_shrinking(tmp_path, number, "--workers", "1", check=check)
+
+    assert "settings: stride=1" in Path("reports/is_low.scenario").read_text()
+    assert call("run", "reports/is_low.scenario")[0] == 1
 
 
 def test_a_worker_sends_its_draft_while_it_shrinks(call, tmp_path):
