@@ -125,7 +125,7 @@ def witness_of(config: SimulationConfig, finding: Finding) -> Witness:
 
 def _unchecked_run(space: StateSpace, finding: Finding) -> Counterexample:
     """Return the counterexample of a hang or a `HistoryRule`. No property shows those, so the shrinker has judged."""
-    stuck, run = finding.stuck, replay_in_space(space, Properties(), finding.actions)
+    stuck, run = finding.stuck, replay_in_space(space, Properties(), finding.actions, may_raise=False)
     run = evolve(run, violation=Violation(finding.name, finding.reason, len(run.transitions)))
     about = {"network": space.network, **({FAULTS_END: str(finding.calm_from), **stuck.about} if stuck else {})}
     trace = evolve(

@@ -209,11 +209,13 @@ def replay_in_space(
     tolerant: bool = False,
     stop_at_first: bool = True,
     signature: str = "",
+    may_raise: bool = True,
 ) -> Execution:
     """Replay *events* in *space*, in the same way as `replay`.
 
     With the *signature* of a saved failure, continue past other bugs. A failure that first shows in the last step
     always counts, because an edit of the property may have changed the signature.
+    Without *may_raise*, the caller knows that the last step raises no exception, which makes a forward replay cheaper.
     """
     others = set[tuple[str, str]]()
 
@@ -230,8 +232,8 @@ def replay_in_space(
         if violation is not None and stop_at_first:
             break
         # An exception in any outcome fails the whole step and names no choice, so the last step needs all outcomes.
-        needs_holds = not FORWARD.is_on or number == len(events) or holds_thread(getattr(event, "choice", None))
-        with PREEMPTION.only_if(needs_holds):
+        needs_all = not FORWARD.is_on or (may_raise and number == len(events))
+        with PREEMPTION.only_if(needs_all or holds_thread(getattr(event, "choice", None))):
             transition = space.apply(state, event)
         if transition is None:
             if tolerant:

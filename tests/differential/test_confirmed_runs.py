@@ -70,6 +70,15 @@ def test_a_stuck_run_is_replayed_in_full_if_its_kept_moves_differ(monkeypatch):
     assert len(steps) > 2 * len(found.schedule)
 
 
+def test_no_step_of_a_stuck_run_is_replayed_with_all_holds_of_its_threads(monkeypatch):
+    holds, apply = [], StateSpace.apply
+    monkeypatch.setattr(StateSpace, "apply", lambda *given: holds.append(PREEMPTION.is_on) or apply(*given))
+
+    found = stuck_run()
+
+    assert holds[-len(found.schedule) :] == [False] * len(found.schedule)
+
+
 class RaisesIfHeld:
     """Its second step raises, but only in an outcome that holds a thread."""
 

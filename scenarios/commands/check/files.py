@@ -235,8 +235,9 @@ def _with_output(trace: Trace, failure: Counterexample) -> Trace:
         DEBUGGING.session(is_interactive=False),
         confirming(failure.property),  # or each step of a node with threads would replay its history
     ):
-        again = replay_in_space(failure.space, Properties(), failure.schedule, stop_at_first=False).trace("")
-        return trace.with_output_of(again)
+        may_raise = failure.property == NO_HANDLER_ERROR
+        again = replay_in_space(failure.space, Properties(), failure.schedule, stop_at_first=False, may_raise=may_raise)
+        return trace.with_output_of(again.trace(""))
     return trace
 
 
