@@ -43,6 +43,7 @@ from checker.search.facts import ApplicationCoverage, Gap, GapKind
 from checker.search.problem import SearchProblem
 from checker.search.report import Counterexample
 from checker.simulation.application import Findings
+from checker.simulation.ledger import TimeShare
 from checker.traces.minimise import minimise
 from checker.traces.replay import Properties, replay_in_space
 from checker.traces.trace import Violation
@@ -55,7 +56,6 @@ LONGEST: Final = 200  # commands in a sequence; the cluster's run for more would
 MOST_STATES: Final = 200_000  # that are kept, so that a long search does not fill the memory
 MOST_EVENTS_TO_REST: Final = 10_000  # planted bugs may send messages for ever
 MINIMISING_S: Final = 5.0
-CONTRACT_SHARE: Final = 0.25  # of the time, at most
 
 Commands: TypeAlias = tuple[str, ...]  # by the kinds of their events
 
@@ -142,7 +142,7 @@ class _CommandSearch:
         """Look for a breach of the contract that a `CheckedApp` does not see. It raises for the others, in any run."""
 
         def find(check: ContractCheck) -> ContractBreach | None:
-            return check.find_breach(TRIALS, random, partial(self._is_over, CONTRACT_SHARE))
+            return check.find_breach(TRIALS, random, partial(self._is_over, TimeShare.CONTRACT))
 
         has_snapshots = self._cluster.may_take_snapshots()
         self._report(self._breach(find, has_snapshots))

@@ -1,4 +1,4 @@
-"""Shares the time of a random simulation between its activities: one table, and the ledger of one worker.
+"""Shares the time of a command between its activities: one table, and the ledger of a worker in a random simulation.
 
 The search ends at its time limit. A failure then still has its shrink time, so one that comes late is shrunk as well as
 an early one. `raftframe check` enforces the sum, also inside a step (`scenarios/commands/check/deadlines.py`).
@@ -22,6 +22,7 @@ class TimeShare:
     INFERENCE = 1 / 3  # and the smoke test of an adapter; a start without inference then gets the rest
     LOADING = 0.2  # that the runs make up for, as far as the limit's grace allows
     APPLICATION = 0.05  # alone, before the cluster; the sequences that its bugs need are mostly short
+    CONTRACT = 0.25  # of the application's own time, to test its contract
     EXHAUSTIVE = 0.5  # for searches beside the runs, if those can cover every run
     FIRST_SLICE = 0.05  # for one of them
     OVERHEAD = 0.25  # for all work beside the runs
@@ -42,6 +43,21 @@ class TimeShare:
     WARNING = 0.5  # since the search has to go on
     FAULT_LIST = 0.3  # to shrink the faults and requests alone
     PATIENCE = 0.07  # pairs and chunks are given up after so much work without a gain
+
+    # Of the countdown after Ctrl-C or after the final deadline. Each activity must be done when so much has passed.
+    SEARCH_ENDED = 0.45, 0.7  # the step that is under way, and the replays of the failures that wait
+    OUTPUT_REPLAYED = 0.5
+    JOBS_ENDED = 0.55
+    PAGES_WRITTEN = 0.6, 0.75  # by `run`: that of the interrupted scenario, and those of causes
+    SOURCE_QUOTED = 0.7
+    RESULTS_READ = 0.75
+    SCENARIO_TESTED = 0.75
+    FILES_WRITTEN = 0.85
+    PROCESS_ENDED = 0.92
+
+    # Of that countdown, as pauses
+    STEP_DELAY = 0.1  # for a node's step to begin or end; an exception there leaves its world half installed
+    RETRY_DELAY = 0.2  # before an interrupt that the checked code has swallowed is repeated
 
 
 WALL_FACTOR: Final = 2  # times a limit in CPU seconds, since those of an external program are not counted

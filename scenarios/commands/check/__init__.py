@@ -18,6 +18,7 @@ from attrs import evolve
 from checker.errors import ForcedStop, UsageError
 from checker.model.late_threads import REQUESTS, restarts_for_threads
 from checker.model.support.activity import ACTIVITY, CommandPhase
+from checker.simulation.ledger import TimeShare
 from scenarios.commands.check.flags import FLAGS, CheckOptions, with_flags
 from scenarios.commands.common import EXIT_CODES, GroupedCommand, print_json, search_progress
 from scenarios.commands.processes.signals import ended_by_ctrl_c, ended_when, interrupted_at
@@ -31,9 +32,6 @@ if TYPE_CHECKING:
     from scenarios.commands.check.known_findings import BaselineResult
     from scenarios.commands.check.progress import PartialResults
     from scenarios.commands.check.subject import Subject
-
-SEARCH_SHARES = 0.45, 0.7  # of the time after Ctrl-C: to end the running step, and to replay the failures that wait
-QUOTING_SHARE = 0.7  # to find the source lines of a report
 
 
 @click.command(
@@ -105,7 +103,7 @@ def _check(options: CheckOptions, form: OutputFormat, stop: Callable[[], bool], 
                     options, subject = sampled, context.with_resource(subject_of(sampled))
             so_far.known = findings_for(baseline, subject.name)
             so_far.files = DraftFiles(options, subject, saves_reports=form.is_text and names_no_file(options))
-            with forced(*SEARCH_SHARES), redirect_stdout(printed), ACTIVITY.during(CommandPhase.SEARCHING):
+            with forced(*TimeShare.SEARCH_ENDED), redirect_stdout(printed), ACTIVITY.during(CommandPhase.SEARCHING):
                 ACTIVITY.status = CommandPhase.SEARCHING
                 options, report = search(options, subject, so_far, stop, clock)
     except ForcedStop:
@@ -160,7 +158,7 @@ def _print_runs_and_write(
     assert drafts is not None, "the search has begun"
     try:
         try:
-            with interrupted_at(QUOTING_SHARE):
+            with interrupted_at(TimeShare.SOURCE_QUOTED):
                 if form.is_text:
                     print_runs(report, is_brief=not options.verbose)
                 else:  # a trace keeps the lines that it has found

@@ -21,6 +21,7 @@ from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.temporal import TemporalProperty
 from checker.search.report import Counterexample, index_entries
 from checker.simulation import RECOVERS
+from checker.simulation.ledger import TimeShare
 from checker.simulation.shrink import confirming
 from checker.traces.files import write_file
 from checker.traces.pytest_file import render_scenario_test
@@ -39,7 +40,6 @@ from scenarios.runner.own_code import check_reference
 from scenarios.runner.user_code import importable_name, load_name
 from scenarios.saved_reports import REPORTS, is_saved_report, write_report
 
-OUTPUT_SHARE, REPLAYING_SHARE, WRITING_SHARE = 0.5, 0.75, 0.85  # of the time after Ctrl-C, by which each must be done
 MOST_STEPS_WITH_OUTPUT: Final = 200  # of a script, whose idle timers no shrinking removes
 _FILES_OF_A_FINDING: Final = ("scenario_file", "html_file", "trace_file")
 _INTERRUPTED: Final = ""  # in place of a path
@@ -119,7 +119,7 @@ def write_files(
         named |= write_coverage(options.coverage_file, report)
     if options.graph_file is not None and report.graph is not None:  # last, since it may be too large
         try:
-            with interrupted_at(WRITING_SHARE):
+            with interrupted_at(TimeShare.FILES_WRITTEN):
                 report.graph.write(options.graph_file, mark=next(iter(findings), None))
             named["graph"] = str(options.graph_file)
         except KeyboardInterrupt:
@@ -199,7 +199,7 @@ def _write_failure(
         if path is None:
             continue
         try:
-            with interrupted_at(REPLAYING_SHARE if kind in ("test", "scenario") else WRITING_SHARE):
+            with interrupted_at(TimeShare.SCENARIO_TESTED if kind in ("test", "scenario") else TimeShare.FILES_WRITTEN):
                 text = render(path)
         except KeyboardInterrupt:
             written[kind] = _INTERRUPTED
@@ -231,7 +231,7 @@ def _with_output(trace: Trace, failure: Counterexample) -> Trace:
         return trace
     with (
         suppress(CheckerError, KeyboardInterrupt),
-        interrupted_at(OUTPUT_SHARE),
+        interrupted_at(TimeShare.OUTPUT_REPLAYED),
         DEBUGGING.session(is_interactive=False),
         confirming(failure.property),  # or each step of a node with threads would replay its history
     ):

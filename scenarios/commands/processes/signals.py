@@ -28,6 +28,7 @@ from checker.errors import ForcedStop, ProgramInterrupt
 from checker.model.introspection import frames_from, is_main_thread, module_of_frame
 from checker.model.support.own_code import package_of, top_level
 from checker.model.support.programs import Stopping
+from checker.simulation.ledger import TimeShare
 
 CTRL_C_S: Final = 2.0
 SAVING_S: Final = 120.0
@@ -38,10 +39,6 @@ TICK_S: Final = 0.02
 INTERRUPTED: Final = 128 + signal.SIGINT
 ENDING: Final = b"\nstopping: the results so far follow; press Ctrl-C again to quit without them\n"
 
-# Shares of the countdown
-_DELAY_SHARE: Final = 0.1  # for a node's step to begin or end; an exception there leaves its world half installed
-_RETRY_SHARE: Final = 0.2
-_QUIT_SHARE: Final = 0.92
 
 _REDIRECTS: Final = "checker.objects.ground.redirects"
 _OWN_PACKAGES: Final = frozenset({"checker", "scenarios"})
@@ -73,8 +70,10 @@ class _Part:
         """Check whether to interrupt *frame*, after this *share* of the countdown."""
         if len(self.raised_at) < len(self.shares):
             is_delicate = _module_of(frame).startswith("checker.objects.")
-            return share >= self.shares[len(self.raised_at)] + _DELAY_SHARE * is_delicate
-        return bool(self.raised_at) and share >= self.raised_at[-1] + _RETRY_SHARE and _runs_checked_code(frame)
+            return share >= self.shares[len(self.raised_at)] + TimeShare.STEP_DELAY * is_delicate
+        return (
+            bool(self.raised_at) and share >= self.raised_at[-1] + TimeShare.RETRY_DELAY and _runs_checked_code(frame)
+        )
 
 
 class _Countdown:
@@ -147,7 +146,7 @@ class _Countdown:
             part = self.parts[-1]
             if _Current.countdown is not self:
                 return
-            if part.raised_at and self.share >= max(_QUIT_SHARE, part.raised_at[0] + _DELAY_SHARE):
+            if part.raised_at and self.share >= max(TimeShare.PROCESS_ENDED, part.raised_at[0] + TimeShare.STEP_DELAY):
                 self._quit(part)
             elif not self._is_tick and part.is_due(self.share, sys._current_frames().get(main)):
                 self._is_tick = True
@@ -168,7 +167,10 @@ class _Countdown:
         while True:
             time.sleep(TICK_S)
             self.share += bool(self.number) * TICK_S / self.limit_s
-            if self.share >= _QUIT_SHARE and time.monotonic() > begin_s + _DELAY_SHARE * self.limit_s:
+            if (
+                self.share >= TimeShare.PROCESS_ENDED
+                and time.monotonic() > begin_s + TimeShare.STEP_DELAY * self.limit_s
+            ):
                 if self.number == signal.SIGINT or code != INTERRUPTED:
                     _exit(code)
                 os.kill(self._owner, signal.SIGTERM)

@@ -31,6 +31,7 @@ from checker.errors import USER_ERRORS, CheckerError, UsageError
 from checker.model.support.exit_work import find_exit_work
 from checker.model.support.machine import end_with_parent, require_unix, usable_cores
 from checker.model.support.own_code import package_of
+from checker.simulation.ledger import TimeShare
 from scenarios.commands.common import print_warning
 from scenarios.commands.processes import signals
 from scenarios.runner.importing import OURS
@@ -41,7 +42,6 @@ Result = TypeVar("Result")
 
 MIN_JOBS_PER_WORKER: Final = 16  # each worker starts the user's program and fills its caches anew
 POLL_S: Final = 0.1  # between two checks for Ctrl-C and for dead processes
-KILLING_SHARE, READING_SHARE = 0.55, 0.75  # of the time after Ctrl-C: for a job to stop, and for its results
 _STOP_SIGNALS: Final = (signal.SIGINT, signal.SIGTERM)
 
 
@@ -77,7 +77,10 @@ def run_in_workers(
     yielded, and KeyboardInterrupt follows.
     """
     has_warned = False
-    with signals.ended_by_ctrl_c(READING_SHARE) as is_interrupted, closing(_Pool(run, jobs, count, on_death)) as pool:
+    with (
+        signals.ended_by_ctrl_c(TimeShare.RESULTS_READ) as is_interrupted,
+        closing(_Pool(run, jobs, count, on_death)) as pool,
+    ):
         for number in range(len(jobs)):
             outcome = pool.outcome_of(number, is_interrupted)
             if outcome is None:
@@ -211,7 +214,7 @@ class _Pool(Generic[Job, Result]):
     def _stop(self) -> None:
         """Pass Ctrl-C on. A terminal signals the workers too, but `kill` does not."""
         if not self.is_stopping:
-            self.is_stopping, self._kills_at_s = True, time.monotonic() + KILLING_SHARE * signals.countdown_s()
+            self.is_stopping, self._kills_at_s = True, time.monotonic() + TimeShare.JOBS_ENDED * signals.countdown_s()
             self._waiting.clear()
             for worker in self._workers:
                 os.kill(worker.pid, signal.SIGINT)
