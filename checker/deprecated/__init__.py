@@ -125,6 +125,7 @@ TABLE = Deprecations(
     adapters={
         **dict.fromkeys(protocols.MEMBERS, "checker.deprecated.protocols:add_protocols"),
         "checker.explore:check": "checker.deprecated.searches:with_old_search_keywords",
+        "checker.raft.adapter.system": "checker.deprecated.probes:add_probed",
         "checker.raft.mutants": "checker.deprecated.mutants:add_is_searchable",
         "checker.raft.mutants:find_mutant": "checker.deprecated.mutants:with_old_mutants",
     },

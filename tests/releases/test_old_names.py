@@ -203,6 +203,15 @@ def test_the_local_pass_proves_only_what_holds():
     assert mutant.breaks in correct.proven and not correct.open
 
 
+def test_probed_runs_its_probe_each_time():
+    from .plain_raft import raft
+
+    results = iter([1, 2])
+
+    with pytest.warns(DeprecationWarning, match="RaftAdapter.probed is deprecated"):
+        assert [raft.probed(name="next", probe=lambda: next(results)) for _ in range(2)] == [1, 2]
+
+
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")
 def test_leftovers():
     from checker.raft.mutants import MUTANTS as ALL
