@@ -54,6 +54,9 @@ class _AnyTask(type):
     def __instancecheck__(cls, thing: object) -> bool:
         return isinstance(thing, _TASK) if cls is _LoopTask else super().__instancecheck__(thing)
 
+    def __subclasscheck__(cls, kind: type) -> bool:
+        return issubclass(kind, _TASK) if cls is _LoopTask else super().__subclasscheck__(kind)
+
 
 class _LoopTask(asyncio.Task[Any], metaclass=_AnyTask):
     pass
@@ -210,9 +213,11 @@ class StandIns:
         self.make_socket: Callable[..., Any] = lambda *_given: None  # gives a node with threads a blocking one
 
     def __enter__(self) -> None:
-        self._depth += 1
-        if self._depth > 1 and self._module_count == len(sys.modules):
-            return
+        if not self._depth or self._module_count != len(sys.modules):
+            self._install()
+        self._depth += 1  # last, because no `__exit__` follows if an interrupted step raises before this line
+
+    def _install(self) -> None:
         self._restore()
         if self._module_count != len(sys.modules):
             self._patches, self._module_count = [*_patches()], len(sys.modules)
@@ -233,10 +238,9 @@ class StandIns:
         try:
             yield
         finally:
-            self._module_count = 0
+            self._depth, self._module_count = depth, 0
             if depth:
-                self.__enter__()
-            self._depth = depth
+                self._install()
 
     def _restore(self) -> None:
         while self._originals:
