@@ -51,6 +51,7 @@ from scenarios.raft.tree import (
 )
 from scenarios.raft.words import (
     AGAIN,
+    ANY_OUTCOME,
     DISK_KINDS,
     FIELDS,
     MESSAGE_TYPES,
@@ -121,7 +122,8 @@ class RaftLineReader(LineReader):
             self.error(f"`{client}` is not a client", self._at(client), "clients are c1, c2, ...")
         start = rest.start_pos or 0
         end = start + len(split_at(rest, "=>")[0])
-        outcome = self._part("outcome", end) if end < len(self.line.text) else None
+        is_any = self.line.text[end:].replace("=>", "=> ").split() == ANY_OUTCOME.split()
+        outcome = self._part("outcome", end) if end < len(self.line.text) and not is_any else None
         words: Sequence[re.Match[str]] = words_in(self.line.text, start, end)
         name = None
         if len(words) > 2 and words[-2][0] == "as" and re.fullmatch(r"[A-Za-z_][\w-]*", words[-1][0]):
@@ -131,7 +133,7 @@ class RaftLineReader(LineReader):
         if not words:
             raise SyntaxProblem("expected a command", start, start + 1, "")
         named = {"client": str(client), "target": target, "via": via and target is not None, "name": name}
-        return {**named, **self._command(words), "outcome": outcome}
+        return {**named, **self._command(words), "outcome": outcome, "allows_any_outcome": is_any}
 
     def _without_target(self, words: Sequence[re.Match[str]]) -> tuple[Sequence[re.Match[str]], Selector | None]:
         """Split `to SERVER` or `via SERVER` from the end of a command. `move 5 to bob` has no server."""

@@ -145,7 +145,8 @@ class Client(Statement):
     """Submit a command. With an *outcome*, wait for the command to end and check it.
 
     The client sends it to *target*, or to a server of its choice. With *via*, it follows redirects from there. The
-    texts of *words* together are the command. If the client *repeats*, they name an earlier operation.
+    texts of *words* together are the command. If the client *repeats*, they name an earlier operation. With
+    *allows_any_outcome*, it sends the command even to a server that takes none, and does not wait.
     """
 
     client: str
@@ -155,6 +156,7 @@ class Client(Statement):
     via: bool = False
     name: str | None = None
     outcome: Outcome | None = None
+    allows_any_outcome: bool = False
 
 
 @frozen

@@ -101,7 +101,7 @@ _GROUPS: Final = {
             "client c1 COMMAND [to n|via n] [as op1] [=> ok 10]",
             raft.Client,
             "client c1 put x 1 to s1 as op1 => ok",
-            "submit a command; with `=>`, also wait for its outcome and check it",
+            "submit a command; with `=>`, also wait for its outcome and check it; `=> any` only sends it",
         ),
         Verb(
             "await op1 [=> ok 10]",

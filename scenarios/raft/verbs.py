@@ -200,7 +200,8 @@ def client(run: RaftRun, statement: raft.Client) -> None:
     cluster, control, text = run.cluster, run.cluster.control, text_of(run, statement)
     command = cluster.clients.sent(statement.client, text).operation if statement.repeats else parse(run, text)
     is_read = cluster.is_read(command)
-    may_be_refused = is_read or (statement.outcome is not None and statement.outcome.word != "ok")
+    expects_other = statement.outcome is not None and statement.outcome.word != "ok"
+    may_be_refused = is_read or expects_other or statement.allows_any_outcome
 
     def accepts(server: int) -> bool:
         return cluster.accepts(cluster.names[server])

@@ -141,7 +141,10 @@ FACETS = ("state", "log", "messages", "timers", "disk", "clients", "progress", "
 
 TIMERS = ("election", "heartbeat", "lease")
 
-DISK_KINDS = ("append", "apply", "sync", "vote", "snapshot")
+DISK_KINDS = ("append", "apply", "sync", "vote", "snapshot", "all")
+
+ANY_OUTCOME: Final = "=> any"
+"""The end of a line `client` whose server may refuse or redirect the command."""
 
 COMMANDS = ("credit", "debit", "query", "again")
 """The commands of the bank, and `again`, which repeats one. Other applications' commands are not checked."""

@@ -68,14 +68,11 @@ class BuiltInRaft(RaftDialect):
             run.cluster.start(name, verb="start")  # an outsider
 
     def headers_of_saved(self, cluster: Any) -> dict[str, str]:
-        """Name the application, whose default depends on the format. Format 3 has no line for two rare events."""
-        operations, events = cluster.clients.operations.values(), cluster.recorder.replayable_events
-        is_old = any(not call.is_started for call in operations) or any(event.detail == "fail" for event in events)
-        if self.has_store and not is_old and all(is_operation(call.operation) for call in operations):
+        """Name the application, unless it is the store with its own operations."""
+        if self.has_store and all(is_operation(call.operation) for call in cluster.clients.operations.values()):
             return {"format": "3", "system": STANDARD_SYSTEM}  # without `app:`, it would get the project's system
         app = f"{self._app.__module__}:{self._app.__qualname__}"
-        named = {"app": "bank" if app == BANK else app} if app in (BANK, RECORDING, STORE) else {}
-        return {"format": "2" if is_old else "3", **named}
+        return {"format": "3", **({"app": "bank" if app == BANK else app} if app in (BANK, RECORDING, STORE) else {})}
 
     def named(self, operation: Hashable, name: str | None) -> Hashable:
         is_write = self._app is KeyValueStore and not KeyValueStore().only_reads(operation)

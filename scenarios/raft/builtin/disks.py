@@ -15,12 +15,13 @@ from attrs import frozen
 from raftframe import effects as fx
 from scenarios.runner.cluster.write_faults import WriteFault
 
-FAULTS: Final[Mapping[str, tuple[type, ...]]] = {
+_WRITES: Final[Mapping[str, tuple[type, ...]]] = {
     "append": (fx.AppendToLog, fx.TruncateLog),
     "snapshot": (fx.StoreSnapshot, fx.CompactLog),
     "vote": (fx.WriteTermAndVote, fx.WriteOwnFields),
     "sync": (fx.Sync,),
 }
+FAULTS: Final[Mapping[str, tuple[type, ...]]] = {**_WRITES, "all": tuple(chain(*_WRITES.values()))}
 """The writes that fail after `disk n fail KIND`."""
 
 LaterKind: TypeAlias = Literal["append", "sync", "apply"]
@@ -33,20 +34,16 @@ SLOW_MS: Final = 100
 
 @frozen
 class Fault:
-    """A fault of a disk: `fail` (all writes, or those of one *kind*), `full` (writes that need room), or `slow`."""
+    """A fault of a disk: `fail` (the writes of one *kind*), `full` (writes that need room), or `slow`."""
 
     action: str
     kind: str | None = None
 
     def problem_with(self, effects: Iterable[fx.Effect]) -> str | None:
         """Return the first of *effects* that fails, with the reason, or None."""
-        failing = tuple(chain(*FAULTS.values()))
         if self.action == "slow":
             return None
-        if self.action == "full":
-            failing = (fx.AppendToLog,)
-        elif self.kind is not None:
-            failing = FAULTS[self.kind]
+        failing = (fx.AppendToLog,) if self.action == "full" else FAULTS[self.kind or "all"]
         failed = next((type(effect).__name__ for effect in effects if isinstance(effect, failing)), None)
         return None if failed is None else f"{failed}: the disk {'is full' if self.action == 'full' else 'fails'}"
 

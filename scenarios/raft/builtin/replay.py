@@ -7,6 +7,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property
 from typing import cast
 
+from attrs import evolve
+
 from checker.model.state_space import Action, Delivery, Disconnect, LocalEvent
 from checker.model.system import Disconnected, Local
 from checker.raft.failed_writes import FAIL_WRITE
@@ -14,11 +16,13 @@ from checker.raft.simulation.cluster import open_orders, retried_serial
 from checker.raft.system import TORN, WIPE, OperatorEvent
 from checker.runs.moves import COPY, DELIVER, Move
 from raftframe.effects import Timer
+from scenarios.language.text import unquoted
 from scenarios.raft.builtin.disks import LATER_KINDS, Fault, LaterKind
 from scenarios.raft.builtin.simulated import EVENT_OF, HELD_AS, SimCluster
 from scenarios.raft.cluster import TIMER_VERBS, request_event
 from scenarios.raft.reader import written_command
 from scenarios.raft.replay import RaftReplayer
+from scenarios.raft.words import AGAIN, ANY_OUTCOME
 from scenarios.runner.cluster.trace_recorder import ReplayableEvent
 from scenarios.runner.errors import ActionError
 
@@ -53,6 +57,18 @@ class BuiltInReplayer(RaftReplayer):
             case _:
                 return super()._at(name, event)
         return True
+
+    def as_written(self, event: ReplayableEvent) -> ReplayableEvent:
+        """Add `=> any` to a request that its server does not take. Without that, the line would send nothing."""
+        cluster, name = self.cluster, str(event.server)
+        if event.verb != "client":
+            return event
+        words = event.payload[1]
+        if words.startswith(AGAIN):
+            is_sent = cluster.leads(name)
+        else:
+            is_sent = cluster.accepts(name) or cluster.is_read(cluster.setup.parse(unquoted(words)))
+        return event if is_sent else evolve(event, text=f"{event.text} {ANY_OUTCOME}")
 
     def _change_disk(self, name: str, detail: str) -> bool:
         action, *words = detail.split()
@@ -115,7 +131,7 @@ class BuiltInReplayer(RaftReplayer):
         if kind in TIMER_VERBS.values():
             return [ReplayableEvent(kind, name)]
         if kind in HELD_AS or kind == FAIL_WRITE:
-            details = [f"release {HELD_AS[kind]} 1"] if kind in HELD_AS else ["fail", "release append 1", "ok"]
+            details = [f"release {HELD_AS[kind]} 1"] if kind in HELD_AS else ["fail all", "release append 1", "ok"]
             return [ReplayableEvent("disk", name, detail) for detail in details]
         if kind in self._orders:
             return [

@@ -204,15 +204,15 @@ class CounterexampleFile:
         cluster = self.setup.new_cluster("sim", "counterexample", self.properties)
         replayer, fields, comments = self.setup.replayer_class(cluster), _fields(cluster), []
         for event in self.events:
-            before, known = fields, cluster.step_count
+            before, known, written = fields, cluster.step_count, replayer.as_written(event)
             replayer.execute(event)
             number = f"{cluster.step_count:>2}" if cluster.step_count > known else ""  # a flush takes no step
             fields = _fields(cluster)
-            comments.append((known, f"{number:2}  {_remark(self.setup, before, fields)}"))
+            comments.append((written, known, f"{number:2}  {_remark(self.setup, before, fields)}"))
         is_strict, lines = self.setup.has_strict_counterexamples, []
         departure = min(cluster.recorder.trace(self.headers).departures, default=math.inf) if is_strict else 0
-        for place, (known, comment) in enumerate(comments):
-            line = self._line(place, self.events[place], is_certain=known < departure)
+        for place, (written, known, comment) in enumerate(comments):
+            line = self._line(place, written, is_certain=known < departure)
             lines.append(f"{line:<{COMMENT_COLUMN - 2}}  # {comment}".rstrip(" #"))
         return cluster, tuple(lines)
 

@@ -61,6 +61,10 @@ class Replayer:
         except NothingToActOn:
             return False
 
+    def as_written(self, event: ReplayableEvent) -> ReplayableEvent:
+        """Return *event* with the line that has its effect in the current state."""
+        return event
+
     def _at(self, name: str, event: ReplayableEvent) -> bool:
         cluster, choice = self.cluster, event.choice
         match event.verb:

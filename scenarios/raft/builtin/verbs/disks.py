@@ -31,7 +31,11 @@ def disk(run: ScenarioRun[BuiltInCluster], statement: raft.Disk) -> None:
             continue
         if statement.action == "ok" and name not in run.cluster.disks:
             raise NothingToActOn(f"the disk of {name} is ok")
-        fault = None if statement.action == "ok" else Fault(statement.action, statement.kind)
+        fault = (
+            None
+            if statement.action == "ok"
+            else Fault(statement.action, statement.kind or ("all" if statement.action == "fail" else None))
+        )
         run.cluster.set_disk(name, fault)
 
 
@@ -39,7 +43,7 @@ def _fail_pending_write(cluster: SimCluster, name: str) -> None:
     """Fail the oldest held write. A server that stops at the error restarts."""
     if not cluster.is_running(name) or not cluster.servers[name].stores:
         raise NothingToActOn(f"{name} has no pending write; `disk {name} hold` keeps one")
-    cluster.set_disk(name, Fault("fail"))
+    cluster.set_disk(name, Fault("fail", "all"))
     cluster.release_disk(name, "append", 1)
     cluster.set_disk(name, None)
     if not cluster.is_up(name):
