@@ -23,18 +23,21 @@ from scenarios.commands.projects import cargo, go_module
 from scenarios.commands.projects.installation import source_url, wheel, wheel_name
 from scenarios.commands.projects.scaffold import (
     COPIES,
+    DIGESTS,
     LIBRARY,
     SUFFIX,
     TEMPLATES,
-    compare_library,
+    differing_files,
     is_in_library,
     library_files,
+    move_library_aside,
     nested_folder,
     place_workflow,
+    recorded_digests,
     repository_root,
     templates,
+    with_digests,
 )
-from scenarios.language.formats import NEWEST_FORMAT
 
 _SETTINGS: Final = "raftframe.toml"
 _COPY: Final = re.compile(rf"{re.escape(COPIES)}/raftframe-[\w.-]+\.whl")
@@ -95,8 +98,6 @@ def command(subject: str, language: str, as_json: bool) -> None:
     workflow. It keeps your edits, and never changes your go.mod. In a Cargo project, `--language rust` adds the crate
     simtest.
     """
-    from checker.model.editions import SET_EDITION, project_edition  # slow to import, and help is not
-
     start = folder = Path.cwd()
     if click.get_current_context().get_parameter_source("subject") is ParameterSource.DEFAULT:
         if language == "go":
@@ -109,8 +110,6 @@ def command(subject: str, language: str, as_json: bool) -> None:
         files, written, removed = _write_project(subject, language, folder, start)
     except OSError as error:
         raise UsageError(f"{error.filename} cannot be written: {error.strerror}; run this in another folder") from error
-    if not project_edition(folder):
-        print_warning(f"this project has no edition; to get all checks and faults, write {SET_EDITION}")
     if language in _LANGUAGES and (way_out := missing_tool(*_LANGUAGES[language].tools)) is not None:
         print_warning(f"the project cannot be built yet: {way_out}")
     if language == "rust" and cargo.is_member(repository_root(start) / ".github"):
@@ -149,13 +148,8 @@ def _write_project(subject: str, language: str, folder: Path, start: Path) -> tu
     with chdir(folder):
         _check_existing_settings(subject)
         files = dict(_files(subject, language, start))
-        outdated, edited = compare_library(folder, files) if language in _LANGUAGES else ([], [])
-        if edited:  # the files of two releases do not compile together, so the SDK changes as a whole or not at all
-            library = os.path.relpath(LIBRARY, start)
-            print_warning(
-                f"{library} is not updated, because {os.path.relpath(edited[0], start)} is not as a release "
-                f"wrote it; to get this release's SDK, move {library} away, and run this again in {folder}"
-            )
+        outdated = _outdated_library(folder, files, start) if language in _LANGUAGES else []
+        if outdated is None:
             files = {name: text for name, text in files.items() if not is_in_library(name) or Path(name).exists()}
             outdated = []
         workflow, copy = next(name for name in files if name.endswith(".yml")), f"{COPIES}/{wheel_name()}"
@@ -172,6 +166,28 @@ def _write_project(subject: str, language: str, folder: Path, start: Path) -> tu
         if workflow in written and copy in files[workflow] and _write(Path(copy), wheel()):
             written.append(copy)
     return [*files], written, outdated
+
+
+def _outdated_library(folder: Path, wanted: dict[str, str], start: Path) -> list[str] | None:
+    """Return the files of the SDK in *folder* that an update replaces, or None if the user has edited one.
+
+    The files of two releases do not compile together, so the SDK changes as a whole or not at all.
+    """
+    differing, recorded = differing_files(folder, wanted), recorded_digests(folder)
+    unknown = [name for name, digest in differing.items() if name != DIGESTS and digest != (recorded or {}).get(name)]
+    library = os.path.relpath(folder / LIBRARY, start)
+    if unknown and recorded is not None:
+        print_warning(
+            f"{library} is not updated, because {os.path.relpath(folder / unknown[0], start)} is not as raftframe "
+            f"wrote it; to get this release's SDK, move {library} away, and run this again in {folder}"
+        )
+        return None
+    if unknown:
+        print_warning(
+            f"{library} is moved to {os.path.relpath(move_library_aside(folder), start)}, because it has no digests "
+            "that show whether you have edited it; copy your edits to the new SDK, if any, and delete the old one"
+        )
+    return [*differing]
 
 
 def _print_changes(changes: go_module.SetupReport, *, as_json: bool) -> None:
@@ -220,15 +236,13 @@ def _files(subject: str, language: str, start: Path) -> Iterator[tuple[str, str]
         texts |= {name: text for name, text in program.items() if is_new or "test" not in name or Path(name).exists()}
         if language == "rust":
             texts[cargo.MANIFEST] = cargo.fit_manifest(texts[cargo.MANIFEST], Path.cwd(), start)
-        texts |= library_files(language)
+        texts |= with_digests(library_files(language))
         steps = textwrap.indent(_LANGUAGES[language].workflow_steps, " " * 6)
     texts[".gitignore"] = texts.get(".gitignore", "") + "reports/\n"
     table, existing, has_pyproject = _table_of(subject), _existing_table(), os.path.lexists("pyproject.toml")
     is_named = _other_subject(table) is None
     if is_named and has_pyproject and not existing.keys() & {"app", "system"}:
         texts[_SETTINGS] = texts["pyproject.toml"].partition("\n\n")[0] + "\n"
-        if existing or any(Path(name).exists() for name in texts if name.endswith(".scenario")):
-            texts[_SETTINGS] = re.sub(r"edition = .*\n", "", texts[_SETTINGS])  # It would change existing tests.
     if existing and not has_pyproject:
         del texts["pyproject.toml"]  # it would override raftframe.toml
     has_table = is_named and not existing
@@ -291,8 +305,8 @@ def _with_headers(text: str, table: dict[str, str | list[str]]) -> str:
     """Return a scenario below `tests` that needs no `[tool.raftframe]`."""
     values = {
         "invariant" if key == "invariants" else key: table[key]
-        for key in table.keys() - {"edition", "paths", "commands", "without"}
-    } | {"format": str(NEWEST_FORMAT)}
+        for key in table.keys() - {"paths", "commands", "without"}
+    }
     lines = [f"{key}: {one if isinstance(one, str) else ', '.join(one)}\n" for key, one in sorted(values.items())]
     title, _, rest = text.partition("\n")
     return f"{title}\n{re.sub(r'[a-z_]+[.]py:', lambda file: f'../{file[0]}', ''.join(lines))}{rest}"

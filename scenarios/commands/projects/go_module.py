@@ -209,8 +209,6 @@ class _Setup:
     def _write_first_test(self) -> None:
         name, subject = "fsm_test.go" if self._uses_raft else "service_test.go", self._subject()
         self._write(self._folder / name, templates("go_module")[name].replace("WHERE", _where(subject)).encode())
-        if not self._uses_raft:  # Package fsmtest chooses its own faults.
-            self._write(self._folder / "raftframe.toml", templates("go_module")["raftframe.toml"].encode())
         self.changes.first_test = os.path.relpath(self._folder / name)
 
     def _warn_of_links(self, go_line: str) -> None:

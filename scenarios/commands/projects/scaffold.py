@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import hashlib
+import importlib.metadata
+import itertools
 import json
 import os
 import re
@@ -18,7 +20,7 @@ TEMPLATES: Final = ROOT / "scenarios/templates"
 SUFFIX: Final = ".template"  # so that no tool takes a template for code or for a scenario
 COPIES: Final = ".github/raftframe"  # of the wheel; the usual .gitignore of Python would hide a folder `wheels`
 LIBRARY: Final = "raftframe_sdk"
-RELEASED_FILES: Final = TEMPLATES / "released_sdks.txt"  # the digest of each file that a release had in `sdk`
+DIGESTS: Final = f"{LIBRARY}/digests.json"  # of the other files there, as `init` has written them
 _NESTED: Final = ("simtest", "raftframe_simtest")  # the second is for a project that has a simtest of its own
 _NO_PART_OF_A_LIBRARY: Final = re.compile(r"(lab|internal/tally|tests|examples|src/test)/.*|.*_test\.go")
 
@@ -51,16 +53,32 @@ def digest_of(content: bytes | Path) -> str:
     return hashlib.sha256(bytes(content).replace(b"\r\n", b"\n")).hexdigest()[:16]
 
 
-def compare_library(folder: Path, wanted: dict[str, str]) -> tuple[list[str], list[str]]:
-    """Return the files of the SDK in *folder* that differ from *wanted*: those of a release, and those with edits."""
-    released = RELEASED_FILES.read_text(encoding="utf-8").split()
-    outdated: list[str] = []
-    edited: list[str] = []
-    for part, path in source_files(folder / LIBRARY) if (folder / LIBRARY).is_dir() else ():
-        name, digest = f"{LIBRARY}/{part}", digest_of(path.read_bytes())
-        if name not in wanted or digest != digest_of(wanted[name].encode()):
-            (outdated if digest in released else edited).append(name)
-    return outdated, edited
+def with_digests(files: dict[str, str]) -> dict[str, str]:
+    """Return the *files* of an SDK, and the file by which a later release can tell whether they have edits."""
+    digests = {name: digest_of(text.encode()) for name, text in files.items()}
+    record = {"release": importlib.metadata.version("raftframe"), "files": digests}
+    return files | {DIGESTS: f"{json.dumps(record, indent=1)}\n"}
+
+
+def recorded_digests(folder: Path) -> dict[str, str] | None:
+    """Return the digests that the SDK in *folder* came with, or None if they are missing or damaged."""
+    try:
+        return dict(json.loads((folder / DIGESTS).read_bytes())["files"])
+    except (FileNotFoundError, ValueError, KeyError, TypeError):
+        return None
+
+
+def differing_files(folder: Path, wanted: dict[str, str]) -> dict[str, str]:
+    """Return the digest of each file of the SDK in *folder* that differs from *wanted*."""
+    files = source_files(folder / LIBRARY) if (folder / LIBRARY).is_dir() else ()
+    present = {f"{LIBRARY}/{part}": digest_of(path.read_bytes()) for part, path in files}
+    return {name: one for name, one in present.items() if name not in wanted or one != digest_of(wanted[name].encode())}
+
+
+def move_library_aside(folder: Path) -> Path:
+    """Give the SDK in *folder* a name that nothing has, and return its new path."""
+    places = (folder / f"{LIBRARY}.old{number if number > 1 else ''}" for number in itertools.count(1))
+    return (folder / LIBRARY).rename(next(place for place in places if not os.path.lexists(place)))
 
 
 def nested_folder(project: Path, marker: str) -> Path:
