@@ -1,6 +1,5 @@
 """A bank with one account, replicated by raftframe. It is the example application: everybody understands its errors."""
 
-from importlib import import_module
 from typing import TYPE_CHECKING
 
 from bank_app.app import BankingApp, Credit, Debit, Query
@@ -12,5 +11,3 @@ else:
     __getattr__ = lazy_getattr(__name__)
 
 __all__ = ["BankingApp", "Credit", "Debit", "MemoryBankTellerServer", "Query"]
-
-import_module("bank_app.deprecated")

@@ -8,7 +8,6 @@
 `explore.py` has `check`.
 """
 
-from importlib import import_module
 from pkgutil import extend_path
 from typing import TYPE_CHECKING
 
@@ -145,5 +144,3 @@ __all__ = [
     "running_objects",
     "votes_restart_the_timer",
 ]
-
-import_module("checker.deprecated")  # last, because it extends `__getattr__`

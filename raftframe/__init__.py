@@ -34,7 +34,6 @@ The whole loop of a driver, for a cluster of one server:
 `raftframe.states`; the rule for granting votes, for example, is in `raftframe/states/rules/voting.py`.
 """
 
-from importlib import import_module
 from typing import TYPE_CHECKING
 
 from raftframe.api import AppAPI
@@ -165,5 +164,3 @@ __all__ = [
     "start",
     "step",
 ]
-
-import_module("raftframe.deprecated")  # last, because it extends `__getattr__`

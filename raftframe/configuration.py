@@ -8,7 +8,6 @@ from typing import TypeAlias
 from attrs import field, frozen
 
 from raftframe.ids import ServerId
-from raftframe.old_pickles import fills_missing_fields
 
 Address: TypeAlias = tuple[str, int]
 """A host name or an IP address, and a port from 1 to 65535."""
@@ -41,7 +40,6 @@ def _servers() -> tuple[ServerId, ...]:
     return made
 
 
-@fills_missing_fields
 @frozen
 class Configuration:
     """The servers of a cluster. They are sorted, so that equal configurations are equal values, and loops have one

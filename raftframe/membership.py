@@ -17,7 +17,6 @@ from attrs import evolve, field, frozen
 from raftframe.configuration import Addresses, Configuration, sorted_addresses
 from raftframe.ids import Index, ServerId
 from raftframe.log import Log
-from raftframe.old_pickles import fills_missing_fields
 
 
 class ChangeStyle(StrEnum):
@@ -38,7 +37,6 @@ def _servers() -> tuple[ServerId, ...]:
     return made
 
 
-@fills_missing_fields
 @frozen
 class Change:
     """A membership change. Servers that are not named stay as they are. Raises ValueError if a server is named

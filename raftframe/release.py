@@ -2,4 +2,4 @@
 
 from typing import Final
 
-RELEASE: Final = "0.9.0"
+RELEASE: Final = "1.0.0"

@@ -14,7 +14,6 @@ from raftframe.entries import Command
 from raftframe.fast_evolve import fast_evolve
 from raftframe.ids import ClientId, Index, ServerId, Term
 from raftframe.log import Log
-from raftframe.old_pickles import fills_missing_fields
 from raftframe.sessions import NO_SESSIONS, Sessions
 from raftframe.values import key_of
 
@@ -49,7 +48,6 @@ OwnFields: TypeAlias = tuple[tuple[str, Hashable], ...]
 """The names and values of the fields that a state map keeps for a server, sorted (see `raftframe.own_fields`)."""
 
 
-@fills_missing_fields
 @frozen
 class DurableState:
     """The state that survives a crash. `voted_for` is the candidate that got this server's vote in `term`. The log
@@ -73,7 +71,6 @@ class IncomingSnapshot:
     parts: tuple[object, ...] = field(eq=key_of)
 
 
-@fills_missing_fields
 @frozen
 class FollowerData:
     """A follower's own data: the leader of its term, if known, and the snapshot that it is receiving.
@@ -117,7 +114,6 @@ class FollowerProgress(StrEnum):
     SNAPSHOT = "snapshot"
 
 
-@fills_missing_fields
 @frozen
 class Progress:
     """A leader's knowledge of one follower's log. Always 0 <= match_index < next_index.
@@ -186,7 +182,6 @@ class PendingReconfiguration:
     serial: int
 
 
-@fills_missing_fields
 @frozen
 class LeaderData:
     """A leader's own data. `progress` has every other server, in the order of the configuration.
@@ -255,7 +250,6 @@ class Stable:
     applying: Index
 
 
-@fills_missing_fields
 @frozen(cache_hash=True)
 class ServerState:
     """Everything that one server knows.

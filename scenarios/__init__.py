@@ -1,6 +1,5 @@
 """The language of scenarios, what runs them, the library of scenario files, the explorer, and the command line."""
 
-from importlib import import_module
 from pkgutil import extend_path
 from typing import TYPE_CHECKING
 
@@ -25,5 +24,3 @@ __all__ = [
     "pausing_cluster",
     "simulated_cluster",
 ]
-
-import_module("scenarios.deprecated")  # last, because it extends `__getattr__`

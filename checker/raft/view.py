@@ -17,7 +17,6 @@ from attrs import evolve, field, frozen
 from checker.model.identity import ADDED_FIELD
 from checker.model.system import Message, State
 from raftframe import Configuration, Log
-from raftframe.old_pickles import fills_missing_fields
 from raftframe.quorum import is_joint_quorum
 
 LEADER, CANDIDATE, PRE_CANDIDATE, FOLLOWER, DOWN = "leader", "candidate", "precandidate", "follower", "down"
@@ -30,7 +29,6 @@ OTHER: Final = "Other"
 VOTE_TYPES: Final = (REQUEST_VOTE, VOTE, PRE_VOTE, PRE_VOTE_RESPONSE)
 
 
-@fills_missing_fields
 @frozen(cache_hash=True)
 class ServerView:
     """The fields of one server. `applied`, `members` and `data` are None if the Raft does not show them.

@@ -266,13 +266,10 @@ class ReportFacts:
     compile_seconds: float  # of compiling the kernel before it, or of loading it
     distinct_steps: int  # distinct pairs of actor state and event on which the system's code was run
     tested_every_step: bool = True  # each distinct step ran twice, and its images under symmetry ran too
-    steps_reused: int = 0  # always 0; deprecated with `reuse_steps`
-    search_reused: bool = False  # always False; deprecated with `reuse_steps`
     steps_compared: int = 0  # distinct steps that a process with another hash seed has taken again
     not_compared: str | None = None  # why none were, if none were
     gaps: tuple[Gap, ...] = ()  # properties that were never at risk, and runs that the verdict says nothing about
     not_explored: str | None = None  # what the system left out, such as random numbers, and how to try it
-    not_reused: str | None = None  # says that nothing is stored, if the deprecated `reuse_steps` was given
     not_resumed: tuple[str, ...] = ()  # a notice for each checkpoint that could not be continued
     properties: tuple[str, ...] = ()  # the names of those that were checked, beside the contract of `step`
     happened: tuple[str, ...] = ()  # the kinds of events and the faults that some run has

@@ -30,7 +30,6 @@ from typing import Final, NamedTuple, TypeAlias, TypeVar, cast
 
 from attrs import define, evolve, field, frozen
 
-from checker.deprecated.traces import exception_type
 from checker.engine.search_clock import REAL_CLOCK, SearchClock
 from checker.model.abilities import abilities_of
 from checker.model.describing.debugging import DEBUGGING
@@ -57,6 +56,7 @@ from checker.simulation.guide import Guide, guide_of
 from checker.simulation.ledger import WALL_FACTOR
 from checker.simulation.strategy import RandomStrategy
 from checker.simulation.variants import Mode, SimulationConfig, Variant, Variation
+from checker.stored.traces import exception_type
 from checker.traces.counts import CountVariants
 from checker.traces.fitting import counted
 from checker.traces.matching import (

@@ -1,14 +1,14 @@
 """Traces as JSON, so that a trace outlives the process that found it.
 
-This is version 2 of the schema. A trace without `printed`, `applied` and `details` is written as version 1. The
-reader refuses other versions. It also refuses unknown keys, because they come from a newer writer, and it would drop
-them silently.
+This is version 3 of the schema. Earlier versions lack some of its optional keys. The reader refuses later versions. It
+also refuses unknown keys, because they come from a newer writer, and it would drop them silently.
 
-    {"format": "raftframe trace", "version": 1 or 2,
+    {"format": "raftframe trace", "version": 3,
      "title": TEXT,
      "actors": [TEXT, ...],
      "before": {ACTOR: {FIELD: TEXT}},
      "in_flight": [MESSAGE, ...],                                  optional, from here on
+     "release": TEXT or null,                                      of the raftframe that has recorded the run
      "about": {TEXT: TEXT},
      "described": BOOLEAN,                                         whether the system describes its states itself
      "schedule": [TEXT, ...],                                      the actions, to replay them
@@ -51,11 +51,11 @@ from typing import Any, Final, TypeVar
 
 from attrs import asdict, evolve
 
-from checker.deprecated.traces import with_old_keys, without_old_keys
 from checker.errors import UsageError
 from checker.model.describing.tracebacks import details_of, with_details
 from checker.model.properties import ReturnedFalse
 from checker.model.support.input_files import json_at, open_recording, too_long
+from checker.stored.traces import current_step
 from checker.traces.fitting import cut_line
 from checker.traces.log_changes import LogChange
 from checker.traces.trace import (
@@ -73,8 +73,7 @@ from checker.traces.trace import (
 )
 
 FORMAT = "raftframe trace"
-VERSION = 2
-PLAIN_VERSION: Final = 1
+VERSION = 3
 LONGEST_TRACE: Final = 1 << 27  # characters
 
 T = TypeVar("T")
@@ -92,12 +91,10 @@ class TraceFileError(UsageError):
 def to_json(trace: Trace) -> str:
     """Return *trace* as indented JSON that ends with a newline. Equal traces give equal bytes."""
     logs: dict[str, ActorLog] = {}
-    is_plain = not any(step.printed or step.applied for step in trace.steps) and not any(
-        map(_optional_facts, trace.violations)
-    )
     document = {
         "format": FORMAT,
-        "version": PLAIN_VERSION if is_plain else VERSION,
+        "version": VERSION,
+        "release": trace.release,
         "title": trace.title,
         "about": trace.about,
         "described": trace.described,
@@ -139,6 +136,7 @@ def from_json(text: str) -> Trace:
     logs = partial(_logs_in, logs={})
     readers: dict[str, _Reader] = {
         "violation": _optional(_violation_in),
+        "release": _optional(_text),
         "title": _text,
         "actors": _TEXTS,
         "before": _STATES,
@@ -153,6 +151,7 @@ def from_json(text: str) -> Trace:
     }
     _check_keys(top, "the file", {"format", "version", "title", "actors", "before", "steps"}, readers)
     parts = {key: read(top[key], key) for key, read in readers.items() if key in top}
+    parts.setdefault("release", None)
     if "violations" in parts:
         parts["others"] = _others([*parts.pop("violations")], parts.get("violation"))
     trace = Trace(**parts)
@@ -177,7 +176,7 @@ def _step_out(step: TraceStep, logs: dict[str, ActorLog]) -> dict[str, object]:
         "departure": None if step.departure is None else asdict(step.departure),
     }
     kept = {key: value for key, value in optional.items() if value not in (None, (), [], {})}
-    return with_old_keys({"kind": step.kind.value, "name": step.name, **kept})
+    return {"kind": step.kind.value, "name": step.name, **kept}
 
 
 def _message_json(message: SentMessage) -> dict[str, object]:
@@ -206,8 +205,9 @@ def _check_version(top: Mapping[str, _Json]) -> None:
     if top.get("format") != FORMAT:
         raise TraceFileError(f'not a trace: "format" should be "{FORMAT}", not {_quote(top.get("format"))}')
     version = top.get("version")
-    if version not in (PLAIN_VERSION, VERSION) or isinstance(version, bool):
-        raise TraceFileError(f"version {_quote(version)} of the trace format is not known here; this reads 1 and 2")
+    if version not in range(1, VERSION + 1) or isinstance(version, bool):
+        known = f"this reads 1 to {VERSION}"
+        raise TraceFileError(f"version {_quote(version)} of the trace format is not known here; {known}")
 
 
 def _check_sense(trace: Trace) -> None:
@@ -277,7 +277,7 @@ def _step_in(value: _Json, where: str, read_logs: _Reader) -> Any:
         logs=read_logs,
         departure=_optional(_DEPARTURE),
     )
-    return read(without_old_keys(_object(value, where)), where)
+    return read(current_step(_object(value, where)), where)
 
 
 def _logs_in(value: _Json, where: str, logs: dict[str, ActorLog]) -> dict[str, ActorLog]:

@@ -18,6 +18,7 @@ from checker.errors import USER_ERRORS
 from checker.model.describing.debugging import HandlerCall
 from checker.model.describing.description import Description
 from checker.model.describing.source_lines import LazySource
+from raftframe.release import RELEASE
 
 
 class StepKind(StrEnum):
@@ -243,6 +244,7 @@ class Trace:
     logs: Mapping[str, ActorLog] = field(factory=dict)
     loop: int | None = None
     blamed: Trace | None = field(default=None, eq=False, repr=False)
+    release: str | None = field(default=RELEASE, eq=False)  # that has recorded the run; None if a file does not say
 
     @property
     def faults_end(self) -> int | None:

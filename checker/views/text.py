@@ -26,7 +26,6 @@ from typing import IO
 
 from attrs import evolve, frozen
 
-from checker.deprecated.traces import is_generated_title
 from checker.model.describing.description import MAX_TEXT
 from checker.model.describing.source_lines import SURVIVED_ERROR
 from checker.model.describing.tracebacks import details_of
@@ -34,6 +33,7 @@ from checker.model.environment import is_environment
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.support.grouping import grouped
 from checker.model.write_faults import NOT_ON_EXT4
+from checker.stored.traces import is_generated_title
 from checker.traces.departures import without_rules
 from checker.traces.fitting import PRINTED_WIDTH, wrap_line
 from checker.traces.hangs import hang_lines, idle_ranges, looping_steps, stretches

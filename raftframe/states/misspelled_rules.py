@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import difflib
 import warnings
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from functools import lru_cache
 from types import CodeType
 from typing import Final
@@ -28,17 +28,16 @@ def warn_of_misspelled_rules(state_map: type, state_classes: Sequence[type], mix
 
 @lru_cache(maxsize=256)
 def _suspicions(state_map: type, state_classes: tuple[type, ...], mixin: type | None) -> tuple[str, ...]:
-    rules_of: dict[type, dict[str, str]] = {}  # for each of the user's classes, the names that it can override
+    rules_of: dict[type, set[str]] = {}  # for each of the user's classes, the names that it can override
     for leaf in (state_map, *state_classes):
         for kind in leaf.__mro__:
             if not _is_standard(kind):
-                rules_of.setdefault(kind, {}).update(_standard_names(leaf))
+                rules_of.setdefault(kind, set()).update(_standard_names(leaf))
     for kind in () if mixin is None else mixin.__mro__:
         if not _is_standard(kind):
             for leaf in state_classes:
-                rules_of.setdefault(kind, {}).update(_standard_names(leaf))
+                rules_of.setdefault(kind, set()).update(_standard_names(leaf))
     members = [(kind, name, member) for kind in rules_of for name, member in vars(kind).items()]
-    members = [one for one in members if not hasattr(one[2], "renamed_to")]  # see `raftframe.deprecated.rules`
     used = {other for _, name, member in members for other in _names_in(member) if other != name}
     owners = {name: leaf for leaf in (*state_classes, state_map) for name in _standard_names(leaf)}
     return tuple(
@@ -49,11 +48,11 @@ def _suspicions(state_map: type, state_classes: tuple[type, ...], mixin: type | 
     )
 
 
-def _hint(name: str, rules: Mapping[str, str], owners: dict[str, type]) -> str | None:
+def _hint(name: str, rules: set[str], owners: dict[str, type]) -> str | None:
     if name in owners:
         standard = next(kind for kind in owners[name].__mro__ if _is_standard(kind))
         return f"did you mean to override it in a subclass of {standard.__name__}?"
-    by_spelling = {rule.replace("_", ""): rules[rule] for rule in sorted(rules) if not rule.startswith("_")}
+    by_spelling = {rule.replace("_", ""): rule for rule in sorted(rules) if not rule.startswith("_")}
     close = difflib.get_close_matches(name.replace("_", "").lower(), by_spelling, 1, _SIMILARITY)
     return f"did you mean {by_spelling[close[0]]}?" if close else None
 
@@ -62,10 +61,9 @@ def _is_standard(kind: type) -> bool:
     return kind is object or kind.__module__.startswith("raftframe.states.")
 
 
-def _standard_names(leaf: type) -> dict[str, str]:
-    """Return the names that a subclass of *leaf* can override, each with the name to recommend for it."""
-    members = (member for kind in leaf.__mro__ if _is_standard(kind) for member in vars(kind).items())
-    return {name: getattr(member, "renamed_to", name) for name, member in members}
+def _standard_names(leaf: type) -> set[str]:
+    """Return the names that a subclass of *leaf* can override."""
+    return {name for kind in leaf.__mro__ if _is_standard(kind) for name in vars(kind)}
 
 
 def _names_in(member: object) -> Iterator[str]:

@@ -14,7 +14,6 @@ import click
 
 from checker.errors import UsageError
 from checker.traces.fitting import report_width, wrap_line
-from scenarios.deprecated.command_line import with_old_keys
 
 if TYPE_CHECKING:
     from checker.engine.watchdog import SearchProgress
@@ -94,7 +93,7 @@ def reserve_stdout() -> None:
 
 def print_json(document: Mapping[str, Any]) -> None:
     """Print the result of a command as JSON."""
-    click.echo(json.dumps(with_old_keys(document), indent=2), file=click.get_current_context().meta[STDOUT])
+    click.echo(json.dumps(document, indent=2), file=click.get_current_context().meta[STDOUT])
 
 
 def rules_options(command: Callable[..., None]) -> Callable[..., None]:

@@ -2,7 +2,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>raftframe</groupId>
   <artifactId>raftframe</artifactId>
-  <version>0.9.0</version>
+  <version>1.0.0</version>
   <description>Lets raftframe check nodes that are written in Java.</description>
 
   <properties>

@@ -13,7 +13,7 @@ import pytest
 
 from checker import RaftAdapter, Unbounded, check, find_mutant
 from checker.model.environment import seed_kind
-from checker.model.live import SteppedNodes, SupportsLiveNodes
+from checker.model.live import SteppedNodes
 from checker.objects.steps.live import LiveNode, LiveObjects
 from checker.raft.adapter.builtin import adapt
 from checker.raft.adapter.errors import AdapterError
@@ -224,11 +224,14 @@ class Wide:
         self.width, self.begin, self.take, self.close = nodes.width, nodes.begin, nodes.take, nodes.close
 
 
-class WideLedger(Ledger, SupportsLiveNodes):
+class WideLedger(Ledger):
     widths = []  # noqa: RUF012
 
-    def live(self):
-        return Wide(WideNodes(self))
+    def __getattr__(self, name):
+        """Offer `live` as a wrapper does. A method of that name would count as the user's own."""
+        if name != "live":
+            raise AttributeError(name)
+        return lambda: Wide(WideNodes(self))
 
 
 def test_runs_that_share_their_calls_take_the_same_events_as_alone(monkeypatch):

@@ -7,6 +7,7 @@ import json
 import pickle
 import re
 import sqlite3
+import tomllib
 from contextlib import closing
 
 import attrs
@@ -19,10 +20,11 @@ from raftframe import Codec, Command, Configuration, Entry, SqliteLogStore
 from raftframe.client import requests, stream
 from raftframe.comms import frames, wire
 from raftframe.effects import Done
+from raftframe.release import RELEASE
 from raftframe.server_state import Snapshot
 from raftframe.sessions import NO_SESSIONS
+from tests.tidy.repository import PACKAGES
 
-from .interface import PACKAGES
 from .support import FILES, ROOT
 from .versions import VERSIONS
 
@@ -91,3 +93,7 @@ def test_a_format_has_the_recorded_shape_of_its_version(name, tmp_path):
 @pytest.mark.parametrize("package", PACKAGES)
 def test_a_package_is_marked_as_typed(package):
     assert (ROOT / package / "py.typed").exists()
+
+
+def test_the_package_has_one_version():
+    assert tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]["version"] == RELEASE

@@ -16,7 +16,7 @@ VERSIONS = {
     "checkpoint": checkpoints.FORMAT,
     "trace": json_format.VERSION,
     "scenario": NEWEST_FORMAT,
-    "JSON of commands": 1,  # `test_interfaces.py` has its keys
+    "JSON of commands": 1,  # `tests/unit/docs/test_json_page.py` checks its keys
     "known failures": baseline.FORMAT,
     "`raftframe.lock` of a Go test module": LOCK_FORMAT,
     "event log": event_log.REVISION,

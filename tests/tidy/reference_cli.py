@@ -8,7 +8,6 @@ import click
 
 from raftframe_entry import pytest_addoption
 from scenarios.cli import COMMANDS, raftframe
-from scenarios.deprecated.command_line import FLAGS
 
 from .reference_tables import escaped, table
 
@@ -30,16 +29,12 @@ def commands():
 
 def _flags(command, context):
     groups, heading = {}, "flag"
-    current = {flag for option in command.params for flag in option.opts}
-    old_names = {new: old for old, new in FLAGS.get(command.name, {}).items() if old not in current}
     for option in command.params:
         if isinstance(option, click.Option) and not option.hidden:
             heading = getattr(command, "headings", {}).get(option.opts[0], heading)
             text = " ".join((option.help or "").split()) + (
                 f" Default: {option.default}." if option.show_default else ""
             )
-            if old := old_names.get(option.opts[0]):
-                text += f" Its deprecated name is {old}."
             groups.setdefault(heading, []).append((f"`{option.get_help_record(context)[0]}`", _markdown(text)))
     for heading, rows in groups.items():
         yield from table((heading, "effect"), rows)

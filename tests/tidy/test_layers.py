@@ -21,7 +21,7 @@ ARROWS: dict[str, set[str]] = {
 # The checker explores any system, and Raft is one of them: nothing else in the checker has ever heard of it.
 RAFT_AWARE = ("raft",)
 # These serve any package.
-NO_RAFT = ("raftframe.values", "raftframe.deprecated.aliases", "raftframe.exports", "raftframe.name_clashes")
+NO_RAFT = ("raftframe.values", "raftframe.release", "raftframe.exports", "raftframe.name_clashes")
 
 # What the protocol, and everything below it, may import beside raftframe: values and pure functions, nothing that could
 # read a clock, draw a number, log, wait, or reach outside the process. pickle copies what applications keep.
@@ -92,7 +92,7 @@ def test_no_module_of_objects_is_named_as_text() -> None:
     wrong = [
         f"{shown(path)}:{node.lineno}: {node.value!r}; import the class, or mark it with an attribute"
         for module, path in modules().items()
-        if module.startswith("checker.") and not module.startswith("checker.deprecated")
+        if module.startswith("checker.") and not module.startswith("checker.stored.")
         for node in ast.walk(tree(path))
         if isinstance(node, ast.Constant) and re.fullmatch(r"checker\.objects(\.\w+)+", str(node.value))
     ]
@@ -212,7 +212,6 @@ def test_no_package_imports_the_entry_module():
 def folders_imported_by(parent):
     """Return the pairs of subfolders of *parent* of which the first imports the second."""
     folders = {f"{parent}.{path.parent.name}." for path in (ROOT / parent.replace(".", "/")).glob("*/__init__.py")}
-    folders.discard(f"{parent}.deprecated.")
 
     def folder_of(module):
         return next((folder.rstrip(".") for folder in folders if f"{module}.".startswith(folder)), None)

@@ -60,7 +60,7 @@ def strings_in(node):
 
 
 def python_messages():
-    trees = {name: tree(path) for name, path in modules().items() if "deprecated" not in name}
+    trees = {name: tree(path) for name, path in modules().items()}
     return [(name, text) for name, module in trees.items() for text in strings_in(module)]
 
 

@@ -1,7 +1,7 @@
 """No code decides by reading a sentence for people, and no renderer rewords one.
 
 Sentences get reworded, and they contain the user's own names. Pass a field, an enum or an exception class instead. Only
-the modules `deprecated` read sentences, namely those that a release has stored.
+the packages `stored` read sentences, namely those that a release has stored.
 
 These tests know a sentence by the name of its variable, so they do not replace a review.
 """
@@ -85,7 +85,7 @@ def test_no_code_reads_or_rewords_a_sentence():
     found = [
         f"{name}:{line}"
         for name in names
-        if "deprecated" not in name and not name.endswith(exempt)
+        if "/stored/" not in name and not name.endswith(exempt)
         for line in lines_that_read((ROOT / name).read_text(encoding="utf-8"), name.startswith(RENDERERS))
     ]
 

@@ -27,8 +27,6 @@ import pickle
 import re
 import time
 from collections.abc import Callable
-from functools import cache
-from importlib.metadata import distributions
 from pathlib import Path
 from typing import Any, Final
 
@@ -40,7 +38,9 @@ from checker.errors import StaleCheckpointError, UsageError
 from checker.model.step_runner import describe_error
 from checker.model.support.machine import lock_file
 from checker.model.support.programs import Stopping
+from checker.stored.checkpoints import CheckpointUnpickler
 from checker.traces.files import write_file
+from raftframe.release import RELEASE
 
 FORMAT: Final = 8
 CONTINUED_FORMATS: Final = (7, 8)
@@ -130,7 +130,7 @@ class CheckpointWriter:
             files["learnt"].write_bytes(pickle.dumps(learnt, pickle.HIGHEST_PROTOCOL))
             for name, array in store.arrays().items():
                 np.save(files[name], array)
-            latest = {"format": FORMAT, "release": _release(), "number": number, "asked": self._description}
+            latest = {"format": FORMAT, "release": RELEASE, "number": number, "asked": self._description}
             write_file(self._place.folder / LATEST, json.dumps(latest, indent=2))
         except OSError as error:
             raise UsageError(f"{self._place.folder}: the checkpoint cannot be written: {error.strerror}") from error
@@ -154,7 +154,9 @@ class CheckpointWriter:
             return None
         self._compare(self._latest["asked"], self._latest["format"], self._latest.get("release"))
         try:
-            learnt = pickle.loads(self._files(self._latest["number"])["learnt"].read_bytes())
+            with self._files(self._latest["number"])["learnt"].open("rb") as file:
+                is_own = self._latest.get("release") == RELEASE
+                learnt = pickle.load(file) if is_own else CheckpointUnpickler(file).load()
         except StaleCheckpointError:
             raise
         except (ImportError, AttributeError, TypeError) as error:
@@ -188,7 +190,7 @@ class CheckpointWriter:
             for name in sorted(names)
             if _without_zeros(made_for[name]) != _without_zeros(self._description[name])
         }
-        told, is_own = "; ".join(differing.values()), (version, release) == (FORMAT, _release())
+        told, is_own = "; ".join(differing.values()), (version, release) == (FORMAT, RELEASE)
         if differing.keys() - (set() if is_own else {"properties", "network"}):
             raise UsageError(f"{self._place.folder} has the checkpoint of another search: {told}")
         if version not in CONTINUED_FORMATS:
@@ -199,12 +201,6 @@ class CheckpointWriter:
     def _files(self, number: int) -> dict[str, Path]:
         names = {"learnt": f"learnt-{number}.pickle"} | {name: f"{name}-{number}.npy" for name in HashStore.ARRAYS}
         return {what: self._place.folder / name for what, name in names.items()}
-
-
-@cache
-def _release() -> str:
-    """Return the version of raftframe, or an empty string if it is not installed."""
-    return next((found.version for found in distributions(name="raftframe")), "")
 
 
 def _without_zeros(description: str) -> list[str]:

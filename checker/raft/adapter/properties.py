@@ -39,7 +39,6 @@ from checker.raft.view import (
     configuration_with,
 )
 from raftframe import Configuration, Entry, Log
-from raftframe.old_pickles import fills_missing_fields
 
 
 def server_of(state: State) -> AdaptedServer:
@@ -133,7 +132,6 @@ def _remember_vote(votes: tuple[tuple[Any, ...], ...], told: tuple[Any, ...]) ->
 # What was ever committed (§5.4)
 
 
-@fills_missing_fields
 @frozen
 class _Commit:
     """An entry, and the term in which it was first committed.
@@ -256,7 +254,6 @@ _QUEUED: Final = -2
 entry it gets. That holds for all later commands too, because the entry that follows one may be the queued command's."""
 
 
-@fills_missing_fields
 @frozen
 class _Seen:
     """The commands with their index and term, the last index that a client has seen, and that index for open reads.

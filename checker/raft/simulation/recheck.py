@@ -10,7 +10,6 @@ from typing import Final, cast
 
 from attrs import evolve, field, frozen
 
-from checker.deprecated.traces import gone_server
 from checker.errors import UsageError
 from checker.model.describing.tracebacks import condition_of, with_condition
 from checker.model.live import StaleState
@@ -28,6 +27,7 @@ from checker.simulation.recovery import FaultEnding
 from checker.simulation.search import without_bounds
 from checker.simulation.shrink import FailedRun, Finding, confirming
 from checker.simulation.variants import Mode, SimulationConfig, Variant, Variation
+from checker.stored.traces import gone_server
 from checker.traces.matching import SavedStep, StepMatcher
 from checker.traces.replay import Properties
 from checker.traces.signature import OTHER_BUG, is_other_bug

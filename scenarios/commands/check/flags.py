@@ -206,9 +206,6 @@ class CheckOptions:
         False, "--deepen", SIZE, "Repeat the search with larger bounds until --limit time=N.",
         searches=SearchKind.REDUCED | SearchKind.RAY | SearchKind.SPILL | SearchKind.EXACT, sources=NO_SCENARIO,
         repeats=False)
-    reuse_steps: bool = _flag(
-        False, "--reuse-steps", METHOD, "Deprecated. It selects an exhaustive search, and stores nothing.",
-        searches=BOUNDED, sources=NO_SCENARIO, repeats=False)
     exact: bool = _flag(
         False, "--exact", METHOD, "Compare whole states instead of 64-bit fingerprints.",
         searches=SearchKind.EXACT | SearchKind.RECOVERY, repeats=False)

@@ -11,13 +11,13 @@ from pathlib import Path
 import click
 from attrs import define, field
 
-from checker.deprecated.traces import is_generated_title
 from checker.errors import UsageError
 from checker.model.describing.message_text import kind_of
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.support.activity import ACTIVITY
 from checker.model.support.grouping import grouped
 from checker.model.system_info import summarize_systems
+from checker.stored.traces import is_generated_title
 from checker.traces.files import write_file
 from checker.traces.fitting import cut_line, report_width, wrap_line
 from checker.traces.lines import one_line

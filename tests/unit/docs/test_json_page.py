@@ -11,9 +11,7 @@ import pytest
 from attrs import frozen
 from click.testing import CliRunner
 
-from checker.deprecated import traces
 from scenarios.cli import COMMANDS, raftframe
-from scenarios.deprecated import command_line
 
 ROOT = Path(__file__).parents[3]
 PAGE = (ROOT / "docs/reference/json.md").read_text(encoding="utf-8")
@@ -39,9 +37,6 @@ explore with everything
   sometimes s3 is candidate
 expect s1.term == 7
 """
-
-OLD_KEYS = {*command_line.KEYS, *traces.KEYS, "local"}  # printed for old programs, and on no page
-
 
 HISTORY = """\
 {"client": "ann", "call": ["write", 1]}
@@ -102,7 +97,7 @@ def problems(value: object, kind: str, where: str) -> Iterator[str]:
 
 
 def _key_problems(value: Mapping[str, object], keys: Mapping[str, Key], where: str) -> Iterator[str]:
-    yield from (f"{where}.{name} is not on the page" for name in value if name not in {*keys, *OLD_KEYS})
+    yield from (f"{where}.{name} is not on the page" for name in value if name not in keys)
     for name, key in keys.items():
         if name in value:
             yield from problems(value[name], key.type, f"{where}.{name}")

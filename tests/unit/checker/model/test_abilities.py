@@ -7,9 +7,9 @@ from typing import get_args, get_origin, get_type_hints
 import pytest
 
 from checker import RaftAdapter
-from checker.model.abilities import PUBLIC_METHODS, PUBLIC_VALUES, Abilities, abilities_of, delegate_to
-from checker.model.system import OptionalMembers, SupportsAdvice, SupportsGaps, SupportsReading, SupportsStepCost
-from checker.model.system_info import SupportsName, system_name
+from checker.model.abilities import PUBLIC_METHODS, PUBLIC_VALUES, Abilities, abilities_of, delegate_to, offers
+from checker.model.system import OptionalMembers
+from checker.model.system_info import system_name
 from examples.small_raft import cluster, server
 
 
@@ -22,16 +22,16 @@ def test_a_wrapper_has_the_abilities_of_what_it_wraps():
         def __getattr__(self, name):
             return getattr(Inner(), name)
 
-    assert isinstance(Wrapper(), SupportsGaps)
-    assert not isinstance(Wrapper(), SupportsAdvice)
+    assert abilities_of(Wrapper()).not_explored() == "threads"
+    assert not offers(Wrapper(), ["advice"])
 
 
 def test_an_adapter_has_the_abilities_of_its_system_before_its_first_step():
     adapter = RaftAdapter(cluster, server=server)
 
-    assert isinstance(adapter, SupportsStepCost)
+    assert offers(adapter, ["states_per_step"])
     assert adapter.states_per_step == adapter.system.states_per_step
-    assert isinstance(adapter.with_servers(2), SupportsReading)
+    assert offers(adapter.with_servers(2), ["read"])
 
 
 def test_a_misspelt_ability_is_an_error():
@@ -51,16 +51,12 @@ def test_settings_count_only_beside_with_settings():
     assert abilities.settings == {"batch": (1, 2)}
 
 
-def test_a_member_that_is_not_public_counts_in_a_subclass_of_its_released_protocol():
+def test_a_member_that_is_not_public_does_not_count_on_a_users_system():
     class Plain:
         def name_in_reports(self):
             return "mine"
 
-    class Declared(Plain, SupportsName):
-        pass
-
     assert system_name(Plain()).endswith("Plain")
-    assert system_name(Declared()) == "mine"
 
 
 def test_the_page_for_users_declares_exactly_the_members_that_count_on_their_systems():

@@ -150,7 +150,7 @@ def _step(**changes: Any) -> str:
         ("{", "not JSON: "),
         ("[]", "the file should be an object, not []"),
         ("{}", 'not a trace: "format" should be "raftframe trace", not null'),
-        (_damaged(version=3), "version 3 of the trace format is not known here; this reads 1 and 2"),
+        (_damaged(version=4), "version 4 of the trace format is not known here; this reads 1 to 3"),
         (_damaged(version=True), "version true of the trace format is not known here"),
         (_damaged(colour="red"), 'the file: unknown key "colour"; known are '),
         ('{"format": "raftframe trace", "version": 1}', 'the file: "actors" is missing'),

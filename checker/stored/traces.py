@@ -7,21 +7,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping
-from typing import Any, Final
-
-KEYS: Final = {"what": "kind"}
-"""Two releases wrote version 1, so a step has either key, or both."""
+from typing import Any
 
 
-def with_old_keys(step: dict[str, object]) -> dict[str, object]:
-    """Return *step* with the old keys too, for the programs that read them."""
-    return step | {old: step[new] for old, new in KEYS.items()}
-
-
-def without_old_keys(step: Mapping[str, Any]) -> dict[str, Any]:
-    """Return *step* with current keys only. If it has both keys, the current one counts."""
-    current = {key: value for key, value in step.items() if key not in KEYS}
-    return {new: step[old] for old, new in KEYS.items() if old in step} | current
+def current_step(step: Mapping[str, Any]) -> dict[str, Any]:
+    """Return *step* with its kind under the key `kind`. Versions 1 and 2 have it under `what`, or under both keys."""
+    current = {key: value for key, value in step.items() if key != "what"}
+    return {"kind": step["what"]} | current if "what" in step else current
 
 
 def gone_server(title: str) -> str | None:
