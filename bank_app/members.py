@@ -90,7 +90,4 @@ def describe_change(outcome: Outcome) -> str:
             return f"ok, the members are {members}"
         case Refused(reason):
             return f"not done: {reason}"
-    return (
-        "unknown: the cluster did not answer, so the change may or may not take effect; `status` shows the members. A "
-        "server of raftframe 0.2.0 never answers this request"
-    )
+    return "unknown: the cluster did not answer, so the change may or may not take effect; `status` shows the members"

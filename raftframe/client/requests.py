@@ -15,9 +15,7 @@
 ("status", identity, phase, role, term, leader, commit index, applied index, last index)
 ("members", voters, outgoing, learners, next learners, auto leave, addresses)
 
-`AnswerLost` is sent as "refused" with the negated serial, which carries the reason, and then as "unknown". A client of
-raftframe 0.2.0 skips the first, because it answers none of its requests. A server of 0.2.0 knows neither "change" nor
-"members", and closes the connection.
+`AnswerLost` is sent as "refused" with the negated serial, which carries the reason, and then as "unknown".
 """
 
 from __future__ import annotations

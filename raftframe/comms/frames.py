@@ -21,9 +21,7 @@
 
 All numbers are big-endian. `peers` explains handshakes and incarnations, `pacing` explains acknowledgements.
 
-The *format version* names this layout, and the *protocol* names the meaning of payloads. Servers of protocols 1 and 2
-read the protocol as the first byte of the sequence number. It does not disturb them, because it never changes within an
-incarnation.
+The *format version* names this layout, and the *protocol* names the meaning of payloads.
 
 The checks run from cheap to expensive. Magic, version, cluster and CRC only classify a bad datagram for the counters:
 noise, another program, another cluster. The HMAC alone decides whether a frame is accepted. It is compared in constant

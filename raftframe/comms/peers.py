@@ -35,10 +35,8 @@ their handshake.
 If the clock went back while a server was down, its new incarnation number is too small, and its peers ignore it. A
 handshake tells the server which incarnation the peer knows. The server then continues with a larger number.
 
-Servers of protocol 1 are refused, because they and later servers would take each other's snapshots for something else:
-one sends the state, the other its encoding. Protocols 1 and 2 do not name themselves, but only 2 sends
-acknowledgements. A peer that names no protocol therefore gets a *probe*, which requests one. No message goes to that
-peer or is accepted from it until it has answered. A peer with a later protocol knows this one, and decides by itself.
+Servers of protocols 1 and 2 name no protocol, and get no handshake. They would misread snapshots or membership changes.
+A peer with a later protocol knows this one, and decides by itself.
 
 A message that does not fit into one datagram is split into fragments with consecutive sequence numbers, so the number
 of the first fragment identifies the message. `pacing` limits how many fragments are in flight. Incomplete messages are
@@ -49,7 +47,6 @@ authenticated data is ever kept.
 from __future__ import annotations
 
 import logging
-import math
 import struct
 import threading
 import time
@@ -81,12 +78,10 @@ HANDSHAKES_AT_ONCE: Final = 8
 HANDSHAKES_PER_S: Final = 20.0
 MAX_PARTIAL_MESSAGES: Final = 4  # of one peer
 REASSEMBLY_TIMEOUT_S: Final = 2.0
-PROBE_TIMEOUT_S: Final = 1.0
 MAX_PEERS: Final = 256  # beyond them, no stranger is accepted
 
 _HANDSHAKE = struct.Struct(">Q")  # the incarnation of the receiver that the sender knows
 _ACK = struct.Struct(">QH")  # the sequence number of a fragment, and how many fragments before it are missing
-_PROBE = b"\xc0"  # msgpack's nil, which is no message
 _WINDOW_MASK = (1 << WINDOW) - 1
 _MAX_INCARNATION = 1 << 62
 _log = logging.getLogger(__name__)
@@ -188,9 +183,7 @@ class Peer:
     window: ReplayWindow = field(factory=ReplayWindow)
     handshakes: float = HANDSHAKES_AT_ONCE  # a token bucket: how many may be sent now
     counted_at_s: float = 0.0
-    is_compatible: bool = False  # whether this incarnation has shown a protocol of 2 or later
-    protocol: int = 0  # as this incarnation names it
-    refusal_due_s: float = math.inf  # when to log that it has not
+    refused_incarnation: int = 0  # the latest one whose refusal is in the log
 
     def may_handshake(self, now_s: float, kept: int = 0) -> bool:
         """Return whether the rate limit permits another handshake and *kept* more, and count the first."""
@@ -267,10 +260,6 @@ class AuthenticatedPeers:
             pacer = Pacer(self._datagram_bytes - overhead_bytes(self._identity, name), self._message_bytes)
             self._peers = {**self._peers, name: Peer(name, pacer, Reassembly(self._message_bytes))}
 
-    def has_earlier_protocol(self, name: ServerId) -> bool:
-        """Return whether *name* was last heard with a protocol before 3, which has no addresses of members."""
-        return self.knows(name) and not self._peers[name].protocol
-
     @property
     def incarnation(self) -> int:
         """Return the incarnation number of this server."""
@@ -308,9 +297,6 @@ class AuthenticatedPeers:
         if not peer.incarnation:
             permitted = peer.may_handshake(self._clock_s(), kept=1)  # the peer greets only once when it starts
             return SendResult((self._handshake(peer, 0),) if permitted else (), DropReason.NO_HANDSHAKE)
-        if not peer.is_compatible:
-            probe = self._probe(peer)
-            return SendResult(() if probe is None else (probe,), DropReason.OTHER_VERSION)
         with self._pacing:
             peer.backlog.keep_latest(peer.pacer.unsent_messages)
         substitute = peer.backlog.substitute(message)
@@ -345,6 +331,8 @@ class AuthenticatedPeers:
         peer = self._peers.get(frame.sender)
         if peer is None:
             return ReceiveResult(drop=DropReason.UNKNOWN_SERVER)
+        if not frame.protocol:
+            return self._refuse(peer, frame)
         if frame.incarnation > peer.incarnation:
             return evolve(self._on_frame(peer, frame), locates=peer.name)
         return self._on_frame(peer, frame)
@@ -356,10 +344,6 @@ class AuthenticatedPeers:
             self._reset_peer(peer, frame)
         if not peer.window.accept(frame.sequence):
             return ReceiveResult(drop=DropReason.REPLAYED)
-        if not peer.is_compatible:
-            if frame.kind in (FrameKind.HANDSHAKE, FrameKind.MESSAGE):
-                return self._on_unknown_protocol(peer, frame)
-            peer.is_compatible = True
         match frame.kind:
             case FrameKind.HANDSHAKE:
                 return self._on_handshake(peer, frame)
@@ -380,32 +364,23 @@ class AuthenticatedPeers:
             return ReceiveResult(drop=drop)
         return ReceiveResult(None, drop, peer.name, self._handshake(peer, frame.incarnation))
 
-    def _on_unknown_protocol(self, peer: Peer, frame: Frame) -> ReceiveResult:
-        """Handle a handshake, drop a message, and probe *peer*, whose protocol is 1 or 2."""
-        if self._clock_s() >= peer.refusal_due_s:
-            peer.refusal_due_s = math.inf
+    def _refuse(self, peer: Peer, frame: Frame) -> ReceiveResult:
+        """Drop *frame*, which names no protocol. It may be a replay, so it must not end a working connection."""
+        if frame.incarnation > max(peer.incarnation, peer.refused_incarnation):
+            peer.refused_incarnation = frame.incarnation
             _log.warning(
-                "%s refuses %s: it answers like raftframe 0.1.0 (protocol 1), and this server is raftframe %s "
-                "(protocol %d). Upgrade %s",
+                "%s refuses %s: it runs raftframe 0.1.0 or 0.2.0, and this server runs raftframe %s (protocol %d). "
+                "Upgrade %s",
                 *(self._identity, peer.name, RELEASE, PROTOCOL, peer.name),
             )
-        if frame.kind is FrameKind.MESSAGE:
-            return ReceiveResult(None, DropReason.OTHER_VERSION, peer.name, self._probe(peer))
-        result, probe = self._on_handshake(peer, frame), self._probe(peer)
-        return evolve(result, reply_to=peer.name, fragments=() if probe is None else (probe,))
-
-    def _probe(self, peer: Peer) -> bytes | None:
-        """Return a datagram that protocol 2 acknowledges and protocol 1 drops; None if too many were sent."""
-        is_permitted = peer.may_handshake(self._clock_s())
-        return self._seal(peer, FrameKind.MESSAGE_REQUESTING_ACK, _PROBE) if is_permitted else None
+        return ReceiveResult(drop=DropReason.OTHER_VERSION)
 
     def _reset_peer(self, peer: Peer, frame: Frame) -> None:
-        peer.is_compatible, peer.refusal_due_s = frame.protocol > 0, self._clock_s() + PROBE_TIMEOUT_S
         peer.window = ReplayWindow()
         peer.reassembly.reset()
         with self._pacing:
             peer.pacer.reset()
-        peer.incarnation, peer.protocol = frame.incarnation, frame.protocol
+        peer.incarnation = frame.incarnation
 
     def _on_handshake(self, peer: Peer, frame: Frame) -> ReceiveResult:
         """Read from a fresh handshake which incarnation of this server *peer* knows, and reply if it is wrong."""

@@ -197,9 +197,7 @@ class UDPComms:
                 problem = None if server in self._book else f"{server} has no address: give it in Change(addresses=...)"
             if problem is not None:
                 return problem
-        members = (*configuration.members, *change.voters, *change.learners)
-        old = [name for name in members if name not in change.removed and self._peers.has_earlier_protocol(name)]
-        return f"{old[0]} runs raftframe 0.2.0 or earlier, which cannot change members: upgrade it" if old else None
+        return None
 
     def stop(self) -> None:
         """Stop and close the socket. A call from within *receive* returns before the receiving thread has ended."""

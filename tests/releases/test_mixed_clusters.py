@@ -1,4 +1,4 @@
-"""Servers of this version beside servers of each release, as processes on loopback."""
+"""Servers of this version beside the oldest and the newest release that they accept, as processes on loopback."""
 
 import itertools
 import json
@@ -13,9 +13,10 @@ from raftframe.comms.keys import ClusterKey
 from raftframe.comms.udp import loopback_addresses
 from raftframe.release import RELEASE
 
-from .support import RELEASES, each_release, source_of
+from .support import RELEASES, source_of
 
 NAMES = ("s1", "s2", "s3")
+ACCEPTED = ("0.3.0", [*RELEASES][-1])
 
 
 class MixedCluster:
@@ -80,7 +81,7 @@ def cluster(tmp_path):
         process.communicate()
 
 
-@each_release
+@pytest.mark.parametrize("release", ACCEPTED)
 def test_a_rolling_upgrade_keeps_the_state(cluster, release):
     for name in NAMES:
         cluster.start(name, release)
@@ -127,7 +128,7 @@ def test_servers_agree_on_late_first_commands_during_an_upgrade_from_0_7(cluster
 
 @pytest.mark.parametrize(
     ("majority", "latecomer"),
-    [pair for release in [*RELEASES][1:] for pair in ((release, None), (None, release))],
+    [pair for release in ACCEPTED for pair in ((release, None), (None, release))],
 )
 def test_snapshots_travel_between_this_version_and_a_release(cluster, majority, latecomer):
     for name in ("s1", "s2"):
@@ -139,8 +140,8 @@ def test_snapshots_travel_between_this_version_and_a_release(cluster, majority, 
     cluster.wait_for_value("ann")
 
 
-@pytest.mark.parametrize(("majority", "latecomer"), [("0.1.0", None), (None, "0.1.0")])
-def test_a_server_of_0_1_is_refused_with_both_versions(cluster, majority, latecomer):
+@pytest.mark.parametrize(("majority", "latecomer"), [("0.1.0", None), (None, "0.2.0")])
+def test_a_server_before_0_3_is_refused_with_both_versions(cluster, majority, latecomer):
     for name in ("s1", "s2"):
         cluster.start(name, majority)
     cluster.write("ann")
@@ -150,5 +151,5 @@ def test_a_server_of_0_1_is_refused_with_both_versions(cluster, majority, lateco
     def logged():
         return "".join(path.read_text() for path in cluster.folder.glob("*.log"))
 
-    wait_for(lambda: f"raftframe 0.1.0 (protocol 1), and this server is raftframe {RELEASE}" in logged())
+    wait_for(lambda: f"raftframe 0.1.0 or 0.2.0, and this server runs raftframe {RELEASE}" in logged())
     assert cluster.status("s3")[1:] == (0, b"\xa0")

@@ -64,6 +64,29 @@ def test_a_message_to_one_who_has_not_greeted_is_lost_but_greets() -> None:
     assert other.incoming(*one.outgoing(VOTE).datagrams).message == VOTE
 
 
+def without_protocol(datagram: bytes) -> bytes:
+    return FRAMES.seal(evolve(FRAMES.open(datagram), protocol=0))
+
+
+def test_a_server_that_names_no_protocol_is_refused_and_logged_once(caplog) -> None:
+    old, new = link("s1", 10), link("s2", 20)
+
+    results = arrivals(new, [without_protocol(old.handshakes()["s2"])] * 2)
+
+    assert results == [ReceiveResult(drop=DropReason.OTHER_VERSION)] * 2
+    assert not new.knows("s1")
+    assert caplog.text.count("s2 refuses s1: it runs raftframe 0.1.0 or 0.2.0") == 1
+
+
+def test_a_replayed_frame_from_before_an_upgrade_leaves_the_connection_alone(caplog) -> None:
+    one, other = acquainted()
+
+    other.incoming(without_protocol(link("s1", 1).handshakes()["s2"]))
+
+    assert other.incoming(*one.outgoing(VOTE).datagrams) == ReceiveResult(VOTE)
+    assert not caplog.text
+
+
 def test_a_datagram_is_accepted_once() -> None:
     """The second time it is a replay, however it came to be there."""
     one, other = acquainted()
