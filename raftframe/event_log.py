@@ -29,6 +29,7 @@ from raftframe.log import Log
 from raftframe.membership import Change, ChangeStyle
 from raftframe.messages import MESSAGE_TYPES
 from raftframe.options import Options
+from raftframe.release import RELEASE
 from raftframe.server_state import (
     CandidateData,
     DurableState,
@@ -86,7 +87,7 @@ class EventLog:
         """Write that a server starts with *state*."""
         start = {"configuration": state.bootstrap, "options": self._options, "stored": state.durable}
         plain = {name: to_plain(value) for name, value in start.items()}
-        self._write([{"server": state.identity, "start": {**plain, "revision": REVISION}}])
+        self._write([{"server": state.identity, "start": {**plain, "revision": REVISION}, "release": RELEASE}])
 
     def replace(self, state: ServerState) -> None:
         """Write that a server continues from *state*, whatever its state was."""

@@ -1,14 +1,7 @@
-"""Finds the baseline that the flags of a command or its project select, and the conformance scenarios that it covers.
-
-A baseline does not list the scenarios that pass. To tell them from scenarios that did not exist yet,
-`released_suites.json` has the suite of 0.5.0 and the additions of 0.6.0. That file never changes: a baseline names each
-later scenario that it has seen in its own `suite_additions`.
-"""
+"""Finds the baseline that a command's flags or its project select, and the conformance scenarios that it covers."""
 
 from __future__ import annotations
 
-import json
-from functools import cache
 from pathlib import Path
 
 from checker.errors import UsageError
@@ -36,26 +29,15 @@ def name_in(baseline: Baseline, system: str) -> str:
     return stored_name(system, baseline.path.parent, Path.cwd() if settings is None else settings.source.parent)
 
 
-@cache
-def _released_suites() -> dict[str, list[str]]:
-    suites: dict[str, list[str]] = json.loads(Path(__file__).with_name("released_suites.json").read_bytes())
-    return suites
-
-
-def _additions_in(baseline: Baseline) -> list[str]:
-    return _released_suites()["0.6.0"] if baseline.suite_additions is None else baseline.suite_additions
-
-
 def is_newer_than(baseline: Baseline, instance_id: str) -> bool:
     """Check whether the instance joined the conformance suite after *baseline* was recorded."""
-    covered = (*_released_suites()["0.5.0"], *_additions_in(baseline))
-    return is_in_suite(instance_id) and name_in_suite(instance_id) not in covered
+    return is_in_suite(instance_id) and not baseline.covers(name_in_suite(instance_id))
 
 
 def add_to_covered(baseline: Baseline, instance_id: str) -> None:
     """Note that a recording of *baseline* has run the instance."""
     if is_newer_than(baseline, instance_id):
-        baseline.suite_additions = [*_additions_in(baseline), name_in_suite(instance_id)]
+        baseline.suite_additions.append(name_in_suite(instance_id))
 
 
 def open_baseline(known: Path | None, record: Path | None, default: Path | None, *, is_off: bool) -> Baseline | None:

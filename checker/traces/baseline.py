@@ -3,20 +3,26 @@
 from __future__ import annotations
 
 import json
-import re
 from pathlib import Path
 from typing import Any, Final, TypeGuard
 
 from attrs import asdict, define, field, frozen
 
 from checker.errors import UsageError, did_you_mean
-from checker.model.describing.tracebacks import without_operands
 from checker.model.support.input_files import read_limited
+from checker.stored.baselines import (
+    current_baseline,
+    current_signature,
+    current_signatures,
+    first_suite,
+    implied_additions,
+)
 from checker.traces.files import write_file
+from raftframe.release import RELEASE
 
-FORMAT: Final = 4  # a baseline without `suite_additions` is written in format 3, which 0.6.0 reads too
+FORMAT: Final = 5
 MOST_BYTES: Final = 256 << 20
-_KEYS: Final = ("format", "failures", "not_exercised", "findings", "systems", "suite_additions")
+_KEYS: Final = ("format", "release", "failures", "not_exercised", "findings", "systems", "suite_additions")
 _ENTRY_KEYS: Final = frozenset({"signatures", "system", "by_flag"})
 
 
@@ -25,8 +31,8 @@ class KnownFailure:
     """The failures of one scenario. `why` is the reason of their cause, or what the team has written in its place.
 
     `system` names the system that has failed; `by_flag` says that a flag has put it in place of the scenario's own.
-    An entry of format 2 has no `system`, and its signatures have no conditions. One of format 1 has no `signatures`.
-    Both keep their shape until their scenario is recorded again.
+    None is a wildcard. Without `system`, the entry matches every system, and its signatures have no conditions. Without
+    `signatures`, it matches every failure of its `checks`. A recording of the scenario replaces the wildcards.
     """
 
     checks: tuple[str, ...]
@@ -43,9 +49,8 @@ class Baseline:
     failures: by the name of the scenario.
     not_exercised: the reason for each scenario whose premise does not hold. None if no run has recorded this list.
     findings: the reason for each signature that `check` has found.
-    systems: the systems that have each of these findings. A finding of format 2 has none, and no condition.
-    suite_additions: the conformance scenarios that were added after 0.5.0, and that `not_exercised` covers. None
-    stands for those of 0.6.0.
+    systems: the systems that have each of these findings. A finding without any matches every system and condition.
+    suite_additions: the conformance scenarios that `not_exercised` covers, beside those that every baseline covers.
     """
 
     path: Path
@@ -53,7 +58,7 @@ class Baseline:
     not_exercised: dict[str, str] | None = None
     findings: dict[str, str] = field(factory=dict)
     systems: dict[str, list[str]] = field(factory=dict)
-    suite_additions: list[str] | None = None
+    suite_additions: list[str] = field(factory=implied_additions)
 
     @classmethod
     def read(cls, path: Path, *, missing_ok: bool = False) -> Baseline:
@@ -63,11 +68,15 @@ class Baseline:
         content = _read_json(path)
         failures = {name: _read_failure(path, name, row) for name, row in content["failures"].items()}
         not_exercised, findings = (_read_reasons(path, content, key) for key in ("not_exercised", "findings"))
-        findings = {_upgrade(signature): why for signature, why in (findings or {}).items()}
-        additions = content.get("suite_additions", [] if not_exercised is not None and content["format"] == 2 else None)
-        if additions is not None and not _is_list_of_texts(additions):
+        findings = {current_signature(signature): why for signature, why in (findings or {}).items()}
+        additions = content.get("suite_additions", implied_additions())
+        if not _is_list_of_texts(additions):
             raise UsageError(f'{path}: write `suite_additions` as ["portable/TOPIC/NAME"]')
         return cls(path, failures, not_exercised, findings, _read_systems(path, content), additions)
+
+    def covers(self, name: str) -> bool:
+        """Check whether a recording could have run the conformance scenario *name*. Those that pass are not listed."""
+        return name in first_suite() or name in self.suite_additions
 
     def write(self) -> None:
         """Write the file, sorted so that its diffs are small."""
@@ -79,32 +88,18 @@ class Baseline:
         tables = {"failures": failures, "not_exercised": self.not_exercised, "findings": self.findings or None}
         tables["systems"] = {one: sorted(names) for one, names in self.systems.items() if one in self.findings} or None
         content = {key: dict(sorted(table.items())) for key, table in tables.items() if table is not None}
-        whole: dict[str, object] = {"format": 3, **content}
-        if self.suite_additions is not None:
-            whole |= {"format": FORMAT, "suite_additions": sorted(self.suite_additions)}
+        whole: dict[str, object] = {"format": FORMAT, "release": RELEASE, **content}
+        if self.suite_additions != implied_additions():
+            whole["suite_additions"] = sorted(self.suite_additions)
         write_file(self.path, json.dumps(whole, indent=2, ensure_ascii=False) + "\n")
 
 
 def outdated_hint(path: Path | str) -> str:
-    """Return the line for a search in which a finding of format 2 has accepted a violation."""
+    """Return the line for a search in which a finding without systems has accepted a violation."""
     return (
         "hint: the baseline names no system, operation or assertion for a finding, so it can hide a new bug; "
         f"use `raftframe check` with --record-failures {path} to record it again"
     )
-
-
-def _upgrade(signature: str) -> str:
-    """Return a stored *signature* with the present name of its exception."""
-    return re.sub(r"(?<=^no_handler_error \[)[^],]+", lambda name: without_operands(name[0]), signature)
-
-
-def _upgrade_all(signatures: list[str]) -> tuple[str, ...]:
-    """Upgrade the *signatures* of a scenario. Those that become equal count once."""
-    upgraded: list[str] = []
-    for signature in map(_upgrade, signatures):
-        if signature not in upgraded or signatures.count(signature) > 1:
-            upgraded.append(signature)
-    return tuple(upgraded)
 
 
 def _read_json(path: Path) -> dict[str, Any]:
@@ -120,10 +115,9 @@ def _read_json(path: Path) -> dict[str, Any]:
         raise UsageError(f"{path} is not JSON: {error}; fix it, or delete it and record the failures again") from error
     if not isinstance(content, dict) or not isinstance(content.get("failures"), dict):
         raise UsageError(f"{path} has no object `failures`; name a file that --record-failures has written")
-    if content.get("format") == 1:  # this format allows other keys, and gives them no meaning
-        return {"failures": content["failures"]}
-    if content.get("format") not in (2, 3, FORMAT):
+    if content.get("format") not in range(1, FORMAT + 1):
         raise UsageError(f"{path} has format {content.get('format')!r}, and this raftframe reads formats 1 to {FORMAT}")
+    content = current_baseline(content)
     if unknown := sorted(content.keys() - _KEYS):
         raise UsageError(f"{path} has the unknown key {unknown[0]!r}; {did_you_mean(unknown[0], _KEYS)}")
     return content
@@ -140,7 +134,7 @@ def _read_failure(path: Path, name: str, row: object) -> KnownFailure:
             ):
                 return KnownFailure(
                     checks=tuple(checks),
-                    signatures=_upgrade_all(signatures) if rest else None,
+                    signatures=current_signatures(signatures) if rest else None,
                     why=why,
                     system=str(rest["system"]) if "system" in rest else None,
                     by_flag=by_flag,
@@ -156,7 +150,7 @@ def _is_list_of_texts(value: object) -> TypeGuard[list[str]]:
 def _read_systems(path: Path, content: dict[str, Any]) -> dict[str, list[str]]:
     table = content.get("systems", {})
     if isinstance(table, dict) and all(map(_is_list_of_texts, table.values())):
-        return {_upgrade(key): names for key, names in table.items() if key in (content.get("findings") or ())}
+        return {current_signature(key): names for key, names in table.items() if key in (content.get("findings") or ())}
     raise UsageError(f'{path}: write `systems` as {{"SIGNATURE": ["FILE.py:NAME"]}}')
 
 

@@ -66,7 +66,7 @@ class KnownFailures:
         return self._records or bool(is_listed)
 
     def needs_whole_run(self, instance: Instance) -> bool:
-        """Check whether even a slow Raft must finish *instance*. An entry of an earlier release lists the early end."""
+        """Check whether even a slow Raft must finish *instance*. An entry without a system lists the early end."""
         entries = self._entries_of(_name_in_project(instance.id)).values()
         return self._records or any(known.system is not None for known in entries)
 
@@ -117,7 +117,7 @@ class KnownFailures:
     def judge_instance(self, result: InstanceResult) -> InstanceResult:
         """Return *result* with the verdict that the baseline gives it."""
         name, failures = _name_in_project(result.id), self._baseline.failures
-        typed = short_name(result.id)  # format 1 has the path that the command line had
+        typed = short_name(result.id)  # an entry without signatures has the path that the command line had
         if name not in failures and typed in failures and failures[typed].signatures is None:
             failures[name] = failures.pop(typed)
         key = self._key_of(result)

@@ -15,7 +15,9 @@ from typing import Any, Final
 from attrs import define, evolve, field, frozen
 
 from checker.errors import did_you_mean
+from checker.raft.stored.revisions import states_of_revision
 from checker.raft.validation.field_types import refuse_other_types
+from checker.raft.validation.heartbeats import SubstituteHeartbeats
 from checker.raft.validation.results import (
     Deviation,
     LogFormatError,
@@ -25,7 +27,6 @@ from checker.raft.validation.results import (
     ValidationInterrupt,
     describe_difference,
 )
-from checker.raft.validation.revisions import SubstituteHeartbeats, states_of_revision
 from checker.raft.validation.unseen import MOST_MESSAGES, KnownTraffic, find_unseen
 from raftframe import protocol
 from raftframe.api.app import Applied
@@ -41,7 +42,7 @@ from raftframe.protocol import StepResult
 from raftframe.server_state import DurableState, Role, ServerState
 from raftframe.states.state_map import StandardStateMap
 
-_KEYS: Final = ("server", "number", "start", "event", "given", "state", "time")
+_KEYS: Final = ("server", "number", "start", "event", "given", "state", "time", "release")
 _START: Final = {"configuration": Configuration, "options": Options, "stored": DurableState, "revision": int}
 _NUMBERS: Final = ("term", "commit_index", "last_index", "last_term", "snapshot_index", "snapshot_parts", "base_index")
 _STATE: Final[Mapping[str, Any]] = {"role": str, "voted_for": str | None, **dict.fromkeys(_NUMBERS, int)}

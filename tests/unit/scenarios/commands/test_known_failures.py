@@ -96,7 +96,7 @@ def test_recording_keeps_a_team_s_reasons_and_the_files_that_did_not_run():
     [
         "",
         "[]",
-        '{"format": 5, "failures": {}}',
+        '{"format": 6, "failures": {}}',
         '{"format": 4, "failures": {}, "suite_additions": "a"}',
         '{"format": 3, "failures": {}, "systems": {"a": "a.py:raft"}}',
         '{"format": 3, "failures": {"a": {"checks": [], "why": "", "system": "a.py:raft"}}}',

@@ -13,9 +13,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from checker.errors import CheckerError
+from checker.raft.stored.revisions import states_of_revision
 from checker.raft.validation.files import validate_files
 from checker.raft.validation.results import LogFormatError
-from checker.raft.validation.revisions import states_of_revision
 from raftframe import Configuration, Options, StandardStateMap, protocol
 from raftframe.api.app import RecordingApp
 from raftframe.batches import CompletedStep

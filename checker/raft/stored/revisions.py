@@ -1,4 +1,4 @@
-"""The rules with which a log of events is repeated, and the heartbeats that a network may have sent for them.
+"""The rules with which a log of events is repeated: those that wrote it.
 
 A start line names the revision of the rules that its server ran (`raftframe.event_log.REVISION`). A line without one is
 of revision 1, the rules of raftframe 0.2.0.
@@ -6,13 +6,10 @@ of revision 1, the rules of raftframe 0.2.0.
 
 from __future__ import annotations
 
-from collections import defaultdict
-
 from attrs import evolve
 
 from raftframe.api import AppAPI
 from raftframe.event_log import REVISION
-from raftframe.ids import ServerId, Term
 from raftframe.messages import AppendEntries, Message
 from raftframe.options import Options
 from raftframe.server_state import DurableState, LeaderData, Progress, ServerState
@@ -62,28 +59,3 @@ def states_of_revision(revision: int, app: AppAPI, options: Options) -> Standard
     if revision == 1:
         return _FirstStateMap(app, evolve(options, transfer=bool(options.transfer)), mixin=_FirstRevision).for_server()
     raise ValueError(f"this raftframe knows the revisions 1 to {REVISION} of the rules, not {revision}: upgrade it")
-
-
-class SubstituteHeartbeats:
-    """The heartbeats that a network may have sent in place of a leader's messages (`raftframe.comms.backlog`). Each has
-    the previous entry of one message with entries, and the commit index and the round of another message.
-    """
-
-    def __init__(self) -> None:
-        self._previous: defaultdict[tuple[ServerId, ServerId, Term], set[tuple[int, int]]] = defaultdict(set)
-        self._rest: defaultdict[tuple[ServerId, ServerId, Term], set[tuple[int, int]]] = defaultdict(set)
-
-    def add(self, message: Message) -> None:
-        """Record that the protocol has sent *message*."""
-        if isinstance(message, AppendEntries):
-            link = message.source, message.target, message.term
-            self._rest[link].add((message.commit_index, message.read_round))
-            if message.entries:
-                self._previous[link].add((message.previous_index, message.previous_term))
-
-    def __contains__(self, message: Message) -> bool:
-        if not isinstance(message, AppendEntries) or message.entries:
-            return False
-        link = message.source, message.target, message.term
-        previous, rest = (message.previous_index, message.previous_term), (message.commit_index, message.read_round)
-        return previous in self._previous[link] and rest in self._rest[link]
