@@ -30,9 +30,7 @@ SYSTEMS = {  # each runs the conformance suite
     "threaded": "examples/threaded_raft.py:raft",
     "etcd": "examples/etcd_raft/adapter.py:raft",
 }
-# The programs of these releases have scenarios about any system.
-WITH_OWN_SYSTEMS = ("0e60c6d", "9cf3333", "3ac34021", "01fab0af", "47c54a96")
-SUITES = ("library", *WITH_OWN_SYSTEMS, *SYSTEMS)
+SUITES = ("library", *SYSTEMS)
 RUN_BY_PYTEST = ("library", "adapted")
 SEARCH = re.compile(r"^\s*(explore|reach|recovers)\b", re.MULTILINE)
 
@@ -44,18 +42,17 @@ def recorded(suite):
 
 def digests_of(suite, names):
     """Run the files *names* of *suite*, and return their digests."""
-    folder, system = _folder_of(suite), SYSTEMS.get(suite)
-    project = folder if suite in WITH_OWN_SYSTEMS else ROOT
+    system = SYSTEMS.get(suite)
     with tempfile.TemporaryDirectory() as reports:
-        command = [BIN / "raftframe", "run", *(folder / f"{name}.scenario" for name in names), "--json"]
+        command = [BIN / "raftframe", "run", *(LIBRARY / f"{name}.scenario" for name in names), "--json"]
         command += ["--no-known-failures", "--workers=1", f"--reports={reports}"]
         command += [f"--system={system}"] if system else []
-        done = subprocess.run(command, cwd=project, env=os.environ | {"PYTHONPATH": str(ROOT)}, capture_output=True)
+        done = subprocess.run(command, cwd=ROOT, env=os.environ | {"PYTHONPATH": str(ROOT)}, capture_output=True)
     assert done.stdout, done.stderr.decode()
     results = json.loads(done.stdout)["results"]
     if suite == "library":
         return {_name_in_library(one["id"]): digest_of([one]) for result in results for one in result["instances"]}
-    return {_name_of(project / result["path"], folder): digest_of(result["instances"]) for result in results}
+    return {_name_of(ROOT / result["path"]): digest_of(result["instances"]) for result in results}
 
 
 class DigestCheck:
@@ -109,25 +106,18 @@ def _first_word(text):
     return re.search(r"\w+|$", text)[0]
 
 
-def _folder_of(suite):
-    return FILES / "programs" / suite if suite in WITH_OWN_SYSTEMS else LIBRARY
-
-
-def _name_of(path, folder):
-    return path.resolve().relative_to(folder).with_suffix("").as_posix()
+def _name_of(path):
+    return path.resolve().relative_to(LIBRARY).with_suffix("").as_posix()
 
 
 def _name_in_library(instance_id):
     path, _, parameters = instance_id.partition(".scenario")
-    return _name_of(Path(f"{path}.scenario"), LIBRARY) + parameters
+    return _name_of(Path(f"{path}.scenario")) + parameters
 
 
 def _files_of(suite):
-    folder = _folder_of(suite)
-    paths = sorted(folder.glob("*.scenario" if suite in WITH_OWN_SYSTEMS else "**/*.scenario"))
-    names = [
-        _name_of(path, folder) for path in paths if path.parent.name != "lib" and not SEARCH.search(path.read_text())
-    ]
+    paths = sorted(LIBRARY.rglob("*.scenario"))
+    names = [_name_of(path) for path in paths if path.parent.name != "lib" and not SEARCH.search(path.read_text())]
     return [name for name in names if name.startswith("portable/") == (suite in SYSTEMS)]
 
 

@@ -1,4 +1,4 @@
-"""The programs that users wrote against each release, with their exit codes and output."""
+"""The programs that follow the manual of the last release. They get no edits but those of `files/upgrade.py`."""
 
 import os
 import shlex
@@ -9,6 +9,7 @@ import pytest
 
 from tests.tidy.commands import run_raftframe
 
+from .files.upgrade import upgrade
 from .support import BIN, FILES, RELEASES
 
 WITH_TOOLCHAIN = ("python in_go.py",)
@@ -17,7 +18,7 @@ WITH_TOOLCHAIN = ("python in_go.py",)
 def programs(*, needs_toolchain):
     return [
         pytest.param(commit, line, id=f"{release}-{line.split('|', 2)[2].strip()}")
-        for release, commit in RELEASES.items()
+        for release, commit in [*RELEASES.items()][-1:]
         for line in (FILES / "programs" / commit / "programs.txt").read_text(encoding="utf-8").splitlines()
         if not line.startswith("#") and line.endswith(WITH_TOOLCHAIN) == needs_toolchain
     ]
@@ -27,6 +28,7 @@ def assert_program_works(commit, line, tmp_path):
     code, text, command = (part.strip() for part in line.split("|", 2))
     program, *arguments = shlex.split(command)
     place = shutil.copytree(FILES / "programs" / commit, tmp_path / "programs")
+    upgrade(place)
     environment = os.environ | {"NO_COLOR": "1", "COLUMNS": "200", "PYTHONPATH": str(place)}
 
     output = tmp_path / "output"

@@ -10,6 +10,8 @@ from pathlib import Path
 
 import pytest
 
+from .files.upgrade import upgrade
+
 ROOT = Path(__file__).resolve().parents[2]
 FILES = Path(__file__).with_name("files")
 RELEASES = {
@@ -21,6 +23,7 @@ RELEASES = {
     "0.6.0": "01fab0af",
     "0.7.0": "47c54a96",
     "0.8.0": "cc828c2a",
+    "0.9.0": "029bdbcb",
 }
 BIN = Path(sys.executable).parent
 
@@ -33,7 +36,7 @@ def since(first):
 
 
 def sample(release, name, folder):
-    """Put the stored sample *name* into *folder*, and return what is known about its content."""
+    """Put the stored sample *name* into *folder*, upgrade its programs, and return what is known about it."""
     stored = FILES / "stored" / RELEASES[release]
     folder.mkdir(exist_ok=True)
     if name.endswith(".tar.xz"):
@@ -42,6 +45,7 @@ def sample(release, name, folder):
             archive.extractall(folder)
     else:
         shutil.copy(stored / name, folder)
+    upgrade(folder)
     return json.loads((stored / "expected.json").read_text()).get(name.partition(".")[0])
 
 

@@ -2,17 +2,19 @@
 
 import json
 import os
+import shutil
 from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
 
-from checker.traces.baseline import Baseline
+from checker.traces.baseline import FORMAT, Baseline
+from raftframe.release import RELEASE
 from scenarios.commands.run import command
 from scenarios.raft.adapter import portable
 from tests.tidy.commands import run_raftframe
 
-from .old_examples import copy_examples
+from .support import FILES, ROOT
 
 OF_0_5, OF_0_6 = "portable/elections/first_election", "portable/snapshots/snapshot_overtakes_the_acknowledgements"
 LATER = "portable/elections/later"
@@ -72,19 +74,23 @@ def test_a_folder_named_like_the_suite_does_not_excuse_an_older_scenario(run):
     assert run(OF_0_5, "known") == 1
 
 
-def test_a_baseline_of_0_6_keeps_its_format_when_it_is_written(tmp_path):
+@pytest.mark.parametrize(("version", "covered"), [(2, [True, False]), (3, [True, True])])
+def test_a_baseline_is_written_in_the_newest_format_and_covers_the_same_scenarios(version, covered, tmp_path):
     path = tmp_path / "known.json"
-    path.write_text(json.dumps({"format": 3, "failures": {}, "not_exercised": {}}))
+    path.write_text(json.dumps({"format": version, "failures": {}, "not_exercised": {}}))
 
     Baseline.read(path).write()
 
-    assert json.loads(path.read_text()) == {"format": 3, "failures": {}, "not_exercised": {}}
+    assert json.loads(path.read_text()).items() >= {"format": FORMAT, "release": RELEASE}.items()
+    assert [Baseline.read(path).covers(name) for name in (OF_0_5, OF_0_6)] == covered
 
 
 @pytest.mark.parametrize("commit", ["9cf3333", "3ac34021", "01fab0af"])
-def test_the_pysyncobj_example_of_a_release_passes_with_its_own_baseline(commit, tmp_path):
+def test_the_pysyncobj_example_passes_with_the_baseline_of_a_release(commit, tmp_path):
     pytest.importorskip("pysyncobj")
-    copy_examples(commit, tmp_path)
+    example = shutil.copytree(ROOT / "examples" / "pysyncobj", tmp_path / "examples" / "pysyncobj")
+    shutil.copy(FILES / "examples" / commit / "pysyncobj" / "known_failures.json", example)
+    (tmp_path / "pyproject.toml").touch()
     line = f"raftframe run {OF_0_5} {OF_0_6} --workers 1 --system examples/pysyncobj/adapter.py:raft"
     line += " --known-failures examples/pysyncobj/known_failures.json"
 

@@ -1,7 +1,10 @@
 """A checkpoint of an older release resumes if its finished levels are still right. Otherwise the search restarts."""
 
+import io
 import json
 import os
+import pickle
+import shutil
 import subprocess
 import sys
 import tarfile
@@ -10,10 +13,16 @@ from pathlib import Path
 import pytest
 
 from checker import Bounds, Checkpoint, Full, Limits, ObjectSystem, check
+from checker.objects.ground.values import FrozenDict
 from checker.objects.memory.paths import contents
+from checker.objects.views.object_view import ObjectView
+from checker.stored.checkpoints import CheckpointUnpickler
+from checker.workloads.maelstrom.protocol import JsonMessage
+from raftframe import Configuration
 
-from .old_examples import EXAMPLES, copy_examples
+from .support import FILES
 
+EXAMPLES = FILES / "examples"
 RESTARTS = {
     "3ac34021": {
         "used_events": "the event power_failure after write 1",
@@ -28,7 +37,9 @@ RESTARTS = {
 
 @pytest.mark.parametrize("commit", RESTARTS)
 def test_a_resumed_search_ends_as_a_fresh_one(commit, tmp_path):
-    environment = {"PYTHONPATH": str(copy_examples("3ac34021", tmp_path)), "RAFTFRAME_SECOND_PROCESS": "off"}
+    programs = shutil.copytree(EXAMPLES / "3ac34021", tmp_path / "examples")
+    (tmp_path / "pyproject.toml").touch()
+    environment = {"PYTHONPATH": str(programs), "RAFTFRAME_SECOND_PROCESS": "off"}
     with tarfile.open(EXAMPLES / commit / "checkpoints.tar.xz") as archive:
         archive.extraction_filter = getattr(tarfile, "data_filter", None)  # Python 3.11.4 added filters
         archive.extractall(tmp_path)
@@ -41,6 +52,38 @@ def test_a_resumed_search_ends_as_a_fresh_one(commit, tmp_path):
     assert {name for name, (_, _, notice) in results.items() if notice} == RESTARTS[commit].keys(), results
     for name, (resumed, fresh, notice) in results.items():
         assert resumed == fresh and RESTARTS[commit].get(name, "") in notice, name
+
+
+def unpickle(data):
+    return CheckpointUnpickler(io.BytesIO(data)).load()
+
+
+@pytest.mark.parametrize(
+    ("module", "kind"),
+    [("objects.values", FrozenDict), ("objects.views", ObjectView), ("maelstrom.protocol", JsonMessage)],
+)
+def test_a_moved_class_is_found(module, kind):
+    assert unpickle(f"cchecker.{module}\n{kind.__name__}\n.".encode()) is kind
+
+
+def test_a_class_that_is_gone_raises():
+    with pytest.raises(ModuleNotFoundError, match=r"checker\.objects\.values"):
+        unpickle(b"cchecker.objects.values\nGone\n.")
+
+
+def test_a_missing_field_gets_its_default_before_the_object_is_hashed(monkeypatch):
+    members = Configuration(("s1", "s2"))
+    with monkeypatch.context() as patch:
+        patch.setattr(Configuration, "__getstate__", lambda self: {"voters": self.voters})
+        data = pickle.dumps({members})
+
+    assert unpickle(data) == {members}
+
+
+def test_an_edition_becomes_the_names_that_it_leaves_out():
+    fields = pickle.dumps(("0.8", frozenset({"clock"}), frozenset({"torn_writes"}), False), 3)[2:-1]
+
+    assert unpickle(b"cchecker.model.editions\nEdition\n" + fields + pickle.NEWOBJ + pickle.STOP) == {"torn_writes"}
 
 
 class Counter:

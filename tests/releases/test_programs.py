@@ -1,4 +1,4 @@
-"""The programs of each release still work. `tests/rafts/test_releases.py` runs those that need a toolchain."""
+"""The programs of the last release still work. `tests/rafts/test_releases.py` runs those that need a toolchain."""
 
 import pytest
 

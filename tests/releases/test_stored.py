@@ -21,6 +21,7 @@ from bank_app.client import bank_client
 from bank_app.udp_server import UDPBankTellerServer, udp_bank
 from bank_app.wire import BANK_CODEC
 from checker.engine.native.compiled import KERNELS
+from checker.traces.json_format import VERSION
 from raftframe.comms.keys import ClusterKey
 from raftframe.comms.udp import loopback_addresses
 from raftframe.effects import Done
@@ -30,7 +31,7 @@ from scenarios.cli import raftframe as command_line
 from scenarios.commands.projects.scaffold import LIBRARY, library_files
 from tests.tidy.commands import run_raftframe
 
-from .support import FILES, each_release, sample, since, source_of
+from .support import each_release, sample, since, source_of
 
 pytestmark = pytest.mark.always
 
@@ -150,8 +151,8 @@ def test_a_checkpoint_of_a_users_system_is_resumed_or_reported(release, folder, 
 
 
 def test_a_checkpoint_of_unchanged_code_is_continued(tmp_path):
-    old = source_of("0.2.0", tmp_path / "old", "raftframe", "checker")
-    shutil.copy(FILES / "programs" / "faa20dc" / "examples" / "two_phase_commit.py", tmp_path)
+    old = source_of("0.2.0", tmp_path / "old", "raftframe", "checker", "examples")
+    shutil.copy(tmp_path / "old" / "examples" / "two_phase_commit.py", tmp_path)
     code = """if True:
         from checker import *
         from two_phase_commit import *
@@ -194,7 +195,9 @@ def assert_read_whole(name):
     for before, after in zip(
         [stored | {"steps": 0}, *stored["steps"]], [read | {"steps": 0}, *read["steps"]], strict=True
     ):
-        assert {key: after.get(key) for key in before} == before
+        current = {"kind" if key == "what" else key: value for key, value in before.items() if key != "version"}
+        assert {key: after.get(key) for key in current} == current
+    assert (read["version"], read["release"]) == (VERSION, stored.get("release"))
     assert "<html" in raftframe("show", name, "--format", "html")[1]
 
 
@@ -374,6 +377,52 @@ def test_an_event_log_and_a_log_keep_their_first_commands(release, tmp_path):
     assert [command.client for command in commands if isinstance(command, Command)] == expected["clients"]
 
 
+@since("0.9.0")
+def test_a_counterexample_of_the_newest_events_fails_as_a_scenario_and_as_a_trace(release, tmp_path):
+    for name, found in sample(release, "newest_events.tar.xz", tmp_path)["found"].items():
+        (_, scenario), (code, trace) = report_of("replay", f"{name}.scenario"), report_of("replay", f"{name}.json")
+
+        assert (scenario["cause"], code, trace["reason"].partition(":")[0]) == (found["property"], 1, found["property"])
+        assert_read_whole(f"{name}.json")
+
+
+@since("0.9.0")
+def test_a_late_request_fails_only_on_the_raft_with_the_bug(release, tmp_path):
+    violated = sample(release, "newest_events.tar.xz", tmp_path)["late"]
+    (late,) = map(str, Path("late").rglob("*.scenario"))
+
+    (_, faulty), (code, _) = report_of("run", late), report_of("run", late, "--system", "newest.py:careful")
+
+    assert (faulty["results"][0]["instances"][0]["cause"], code) == (violated, 0)
+
+
+@since("0.9.0")
+def test_a_draft_fails_until_its_bug_is_fixed(release, tmp_path):
+    violated = sample(release, "early_draft.tar.xz", tmp_path)["property"]
+    draft = f"reports/{violated}.scenario"
+
+    (_, faulty), (code, _) = report_of("run", draft), report_of("run", draft, "--system", "primary_backup.py:fixed")
+
+    assert (faulty["results"][0]["instances"][0]["cause"], code) == (violated, 0)
+
+
+@since("0.9.0")
+@pytest.mark.parametrize("project", ["with_edition", "without_edition"])
+def test_scenarios_without_a_format_pass_after_the_upgrade(release, project, tmp_path, monkeypatch):
+    """`redirect` has no exact translation, so the upgrade leaves its line to the user."""
+    names = {*sample(release, "without_format.tar.xz", tmp_path)[project]}
+    monkeypatch.chdir(project)
+    if project == "without_edition":
+        run_raftframe(["raftframe", "fmt", "--upgrade", "."], Path.cwd(), dict(os.environ), tmp_path / "printed")
+        assert re.search(r"redirect\.scenario:\d+", (tmp_path / "printed").read_text())
+        Path("redirect.scenario").unlink()
+        names.remove("redirect")
+
+    code, report = report_of("run")
+
+    assert (code, report["passed"], {Path(file["path"]).stem for file in report["results"]}) == (0, len(names), names)
+
+
 def test_a_trace_of_a_stuck_cluster_that_names_no_demand_still_fails(tmp_path):
     sample("0.3.0", "unfinished.tar.xz", tmp_path)
 
@@ -407,6 +456,11 @@ def test_recorded_failures_are_still_known(release, tmp_path):
         ("0.8.0", "services", "test_store.py", "linearizable"),
         ("0.8.0", "edition_project", "test_short.py", "whole_writes"),
         ("0.8.0", "everyday_faults", "test_torn.py", "whole_records"),
+        ("0.9.0", "live_systems", "test_hall.py", "no_overbooking"),
+        ("0.9.0", "services", "test_store.py", "linearizable"),
+        ("0.9.0", "edition_project", "test_short.py", "whole_writes"),
+        ("0.9.0", "everyday_faults", "test_torn.py", "whole_records"),
+        ("0.9.0", "newest_events", "test_stuck.py", "no_handler_error"),
     ],
 )
 def test_a_written_test_still_fails(release, name, file, violated, tmp_path):
