@@ -26,13 +26,11 @@ DIALECTS: Final[Mapping[str, str]] = {
 }
 """The dialect of each class of systems, and of its subclasses. Any other system has the plain `Dialect`."""
 
-NAMED_SYSTEMS: Final[Mapping[str, tuple[str, str]]] = {
-    "raft": ("scenarios.raft.adapter.vocabulary:named_raft", "checker.raft.adapter.builtin:raft"),
-}
-"""The bare names that `system:` takes: a function from the number of servers to the vocabulary of such a file, and
-the system that runs it without `--system`."""
+NAMED_SYSTEMS: Final[Mapping[str, str]] = {"raft": "scenarios.raft.adapter.vocabulary:named_raft"}
+"""The bare names that `system:` takes, each with a function from the number of servers to the words that any such
+system may have. Without `--system` or a project's system, the standard one runs the file."""
 
-CHOOSING_A_SYSTEM: Final = "write `format: 3` with `system: raft` for yours or `system: builtin`, or pass --system"
+CHOOSING_A_SYSTEM: Final = "write `system: raft` for yours or `system: builtin`, or pass --system"
 """The way out if the standard system runs instead of the project's."""
 
 _RAFT_VOCABULARY: Final = "scenarios.raft.adapter.vocabulary:NAMED_RAFT"

@@ -27,7 +27,6 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition,
 from checker.errors import UsageError
 from checker.model.write_faults import POWER_FAILURE_KINDS, armed_by
 from scenarios.language.project import relative_if_inside
-from scenarios.language.settings import settings_of
 from scenarios.language.vocabulary import NETWORK_BUDGETS
 from scenarios.raft.reader import written_command
 from scenarios.runner.cluster.controlled import Cluster
@@ -237,8 +236,6 @@ def _file_of(kind: type) -> Path:
 
 def _headers_of(kind: type[ClusterMachine]) -> Iterator[str]:
     yield f"scenario: a run of {kind.__name__}\n"
-    if not (kind.app or kind.system or kind.state_map or kind.properties or settings_of(_file_of(kind).parent)):
-        yield "app: scenarios.raft.store:CountingStore\n"
     for key in ("system", "app", "properties", "state_map", "options", "network", "servers"):
         if value := getattr(kind, key):
             text = ", ".join(value) if isinstance(value, list | tuple) else value

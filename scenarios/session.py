@@ -29,8 +29,7 @@ from scenarios.language.diagnostics import Diagnostic
 from scenarios.language.editing import text_before, text_of_instance, with_headers, without_plain_lines
 from scenarios.language.header import settings_text
 from scenarios.language.layout import split_lines
-from scenarios.language.loaded import Instance, LoadedFile
-from scenarios.language.settings import project_format
+from scenarios.language.loaded import FORMAT, Instance, LoadedFile
 from scenarios.language.text import name_in_line
 from scenarios.runner.cluster.controlled import Cluster
 from scenarios.runner.copying import copy_run
@@ -115,8 +114,7 @@ class ScenarioSession:
         format: int | None = None,
     ) -> ScenarioSession:
         """Return a session with new servers. *app*, *state_map* and *format* are those of a scenario's header."""
-        format = format or project_format(Path())  # The text names it, and so means the same in any folder.
-        line = f"format: {format}\n" if format else ""
+        line = f"format: {format or FORMAT}\n"
         text = f"scenario: {servers} servers that have just started\n{line}servers: {servers}\napp: {app}\n\n"
         return cls(_first_instance(_loaded(UNTITLED, text)), text, state_map=state_map, seed=seed)
 
@@ -132,7 +130,7 @@ class ScenarioSession:
         format: int | None = None,
     ) -> ScenarioSession:
         """Return a session with the actors of *system*. The arguments are those of a scenario's header."""
-        lines = {"format": format or project_format(Path()), "system": system, "servers": servers, "network": network}
+        lines = {"format": format or FORMAT, "system": system, "servers": servers, "network": network}
         lines |= {"invariant": ", ".join(invariants), "settings": settings_text(settings)}
         header = "".join(f"{key}: {value}\n" for key, value in lines.items() if value)
         text = f"scenario: {system} has just started\n{header}\n"
@@ -260,6 +258,7 @@ class ScenarioSession:
         run = copy_run(self._run) if parts == self._parts else self._again(instance)
         run.instance = instance
         run.reporter.sources.texts[self.path] = [*before.splitlines(), *line.splitlines()]
+        run.reporter.sources.converted_lines = {**self._instance.converted_lines, **instance.converted_lines}
         self._execute(run, statements)
         self._run, self._parts = run, parts
         self._text, self._instance, self._position = before + line, instance, len(instance.statements)

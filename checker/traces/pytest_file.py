@@ -24,6 +24,7 @@ from checker.model.step_runner import DETERMINISTIC_STEP, UNCHANGED_INPUT
 from checker.traces.lines import one_line
 from checker.traces.schedule import REPEAT
 from checker.traces.trace import Trace
+from raftframe.release import RELEASE
 
 _INSTALLED: Final = frozenset({Path(sysconfig.get_path(name)) for name in ("purelib", "platlib", "stdlib")})
 _WIDTH: Final = 110
@@ -162,7 +163,7 @@ def render_scenario_test(scenario: str, name: str) -> str:
 
 
 def _header(name: str, found_by: str) -> str:
-    header = f"A run that violates {name}. raftframe wrote it; keep it as a regression test."
+    header = f"A run that violates {name}. raftframe {RELEASE} wrote it; keep it as a regression test."
     return _in_quotes(f"{header}\n\nFound by: {one_line(found_by)}\n" if found_by else header)
 
 

@@ -28,7 +28,6 @@ def command(paths: tuple[str, ...], as_json: bool) -> None:
     Exits 1 if a scenario fails or names an unknown id, or if no scenario covers a rule. Only the built-in Raft lists
     its rules. For your own system, the rows are the coverage points that its steps hit.
     """
-    from scenarios.dialects import NAMED_SYSTEMS
     from scenarios.raft.catalogue import coverage
     from scenarios.runner.files import run_loaded
 
@@ -50,8 +49,7 @@ def command(paths: tuple[str, ...], as_json: bool) -> None:
         {identity for instance in ran if instance.ok for identity in covers[instance.id]},
     )
     systems = {instance.header.system for instance in instances}
-    has_own_system = not systems <= {None, *NAMED_SYSTEMS}
-    marks = mark_hits(results, lists_rules=not has_own_system or not systems.isdisjoint({None, *NAMED_SYSTEMS}))
+    marks = mark_hits(results, lists_rules=not systems or None in systems)
     failed = [instance.id for instance in ran if not instance.ok]
     if as_json:
         sources = [
@@ -60,7 +58,7 @@ def command(paths: tuple[str, ...], as_json: bool) -> None:
         print_json({"format": 1, "sources": sources, "marks": marks, "failed": failed})
     else:
         _print(rows if any(covers.values()) else [], marks, failed)  # other projects' lists concern only `covers:`
-    if has_own_system:
+    if systems - {None}:
         click.echo(_RULES_ARE_UNKNOWN, err=as_json)
     if is_interrupted:
         click.echo(f"these counts have only the first {len(results)} of {len(selections)} files", err=True)

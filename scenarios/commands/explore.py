@@ -64,7 +64,6 @@ def command(
     from scenarios.dialects import STANDARD_SYSTEM
     from scenarios.explorer.explorer import Explorer
     from scenarios.explorer.server import ExplorerServer
-    from scenarios.language.formats import NEWEST_FORMAT
     from scenarios.language.settings import project_system, settings_of
     from scenarios.session import ScenarioSession
 
@@ -89,7 +88,7 @@ def command(
         _refuse(at=at_line, needed="a FILE")
         _refuse(app=app, mutant=state_map, seed=seed, needed="Raft: leave out --system")
         session = ScenarioSession.of_system(
-            reference, invariants=invariants, network=network, servers=servers, settings=settings, format=NEWEST_FORMAT
+            reference, invariants=invariants, network=network, servers=servers, settings=settings
         )
         explorer = Explorer.of_start(session, reference)
     try:
@@ -115,10 +114,9 @@ def _refuse(*, needed: str, **flags: object) -> None:
 def _explore_new(servers: int, app: str, state_map: str | None, seed: int | None) -> Explorer:
     """Return an explorer of servers that have just started."""
     from scenarios.explorer.explorer import Explorer
-    from scenarios.language.formats import NEWEST_FORMAT
     from scenarios.session import ScenarioSession
 
-    session = ScenarioSession.begin(servers=servers, app=app, state_map=state_map, seed=seed, format=NEWEST_FORMAT)
+    session = ScenarioSession.begin(servers=servers, app=app, state_map=state_map, seed=seed)
     session.copy().execute("settle")  # builds the parser now, which would delay the first click
     return Explorer.of_start(session, f"{servers} servers that have just started")
 

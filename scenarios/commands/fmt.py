@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import codecs
+import re
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import click
 
@@ -12,27 +15,30 @@ from scenarios.commands.common import PATH, json_option, print_json
 from scenarios.commands.lint import skip_others_option
 from scenarios.saved_reports import scenarios_in
 
+if TYPE_CHECKING:
+    from scenarios.language.formatter import Formatted
+
 
 @click.command("fmt")
 @click.argument("paths", nargs=-1, required=True, type=PATH)
 @click.option("--check", "only_check", is_flag=True, help="Change nothing; exit 1 if a file needs formatting.")
-@click.option("--upgrade", is_flag=True, help="Write `format: 3`. Some verbs then take other steps: run the files.")
+@click.option("--upgrade", is_flag=True, help="Convert files to format 3, and name each line whose meaning changes.")
 @skip_others_option
 @json_option
 def command(paths: tuple[Path, ...], only_check: bool, upgrade: bool, skip_others: bool, as_json: bool) -> None:
-    """Format scenario files. Comments stay unchanged, and so does the meaning without --upgrade."""
-    from attrs import evolve
+    """Format scenario files. Comments stay unchanged, and so does the meaning without --upgrade.
 
+    --upgrade imports the system of each older file. It takes a file without `format:` for format 2, unless the
+    project has the key `edition`. It keeps the encoding and the line breaks.
+    """
     from scenarios.language.diagnostics import render
-    from scenarios.language.editing import with_headers
     from scenarios.language.files import read_text, reading_problem
-    from scenarios.language.formats import NEWEST_FORMAT
     from scenarios.language.formatter import format_text
-    from scenarios.language.loader import load
     from scenarios.language.project import is_of_another_tool
 
     changed: list[str] = []
     errors: list[str] = []
+    notes: list[str] = []
     try:
         for path in _files(paths):
             if skip_others and is_of_another_tool(path):
@@ -45,26 +51,57 @@ def command(paths: tuple[Path, ...], only_check: bool, upgrade: bool, skip_other
             formatted = format_text(before, str(path))
             if upgrade and not formatted.diagnostics:
                 try:
-                    text = with_headers(str(path), formatted.text, {"format": str(NEWEST_FORMAT)})
+                    formatted, found = _upgraded(path, before)
                 except UsageError as error:
                     errors.append(f"{path}: error: {error}")
                     continue
-                loaded = load(path, text=text)
-                if text != formatted.text and not loaded.errors:
-                    click.echo(
-                        f"{path}: warning: format 3 can change its steps and its verdict; run it again", err=True
-                    )
-                formatted = evolve(format_text(text, str(path)), diagnostics=loaded.errors)
+                notes += found
             errors += [render(diagnostic) for diagnostic in formatted.diagnostics]
-            if not formatted.diagnostics and formatted.text.encode() != path.read_bytes():
+            stored = path.read_bytes()
+            content = _encoded_like(stored, formatted.text) if upgrade else formatted.text.encode()
+            if not formatted.diagnostics and content != stored:
                 changed.append(str(path))
                 if not only_check:
-                    write_file(path, formatted.text)
+                    write_file(path, content)
     except KeyboardInterrupt:
-        _print_changes(changed, errors, only_check, as_json)
+        _print_changes(changed, errors, notes, only_check, as_json)
         raise
-    _print_changes(changed, errors, only_check, as_json)
+    _print_changes(changed, errors, notes, only_check, as_json)
     raise click.exceptions.Exit(2 if errors else 1 if changed and only_check else 0)
+
+
+def _upgraded(path: Path, text: str) -> tuple[Formatted, list[str]]:
+    """Return *text* in today's format, and a note on each line whose meaning changes. Raise UsageError."""
+    from scenarios.language.editing import with_headers
+    from scenarios.language.formatter import Formatted, format_text
+    from scenarios.language.layout import read_layout
+    from scenarios.language.loaded import FORMAT
+    from scenarios.language.loader import conversion_of, load, vocabulary_without_import
+    from scenarios.runner.setting_up import vocabulary_by_import
+    from scenarios.stored.conversion import format_of, headers_in
+    from scenarios.stored.meanings import changed_lines, format_on_disk
+
+    name, headers = str(path), headers_in(read_layout(str(path), text))
+    if "format" not in headers:
+        stored = FORMAT if "release" in headers else min(format_of(name, headers), format_on_disk(path))
+        text = with_headers(name, text, {"format": str(stored)})
+    conversion = conversion_of(name, text, vocabulary_by_import)
+    text, words = conversion.convert(text), vocabulary_without_import
+    if conversion.format < FORMAT:
+        text, words = with_headers(name, text, {"format": str(FORMAT), **conversion.headers}), vocabulary_by_import
+    if errors := load(path, text=text, vocabulary_of=words).errors:
+        return Formatted(text, errors), []
+    formatted = format_text(text, name)
+    return formatted, [note for *_, note in changed_lines(name, formatted.text, conversion.format, conversion.subjects)]
+
+
+def _encoded_like(stored: bytes, text: str) -> bytes:
+    """Return *text* with the byte order mark, the encoding and the line breaks of *stored*."""
+    marks = {codecs.BOM_UTF8: "utf-8", codecs.BOM_UTF16_LE: "utf-16-le", codecs.BOM_UTF16_BE: "utf-16-be"}
+    mark = next((mark for mark in marks if stored.startswith(mark)), b"")
+    encoding = marks.get(mark, "utf-8")
+    line_break = re.search(r"\r\n?|\n|\Z", stored.decode(encoding))
+    return mark + text.replace("\n", (line_break and line_break[0]) or "\n").encode(encoding)
 
 
 def _files(paths: tuple[Path, ...]) -> list[Path]:
@@ -76,11 +113,13 @@ def _files(paths: tuple[Path, ...]) -> list[Path]:
     return found
 
 
-def _print_changes(changed: list[str], errors: list[str], only_check: bool, as_json: bool) -> None:
+def _print_changes(changed: list[str], errors: list[str], notes: list[str], only_check: bool, as_json: bool) -> None:
     if as_json:
-        print_json({"format": 1, "changed": changed, "errors": errors})
+        print_json({"format": 1, "changed": changed, "errors": errors, "other_meanings": notes})
         return
     for error in errors:
         click.echo(error, err=True)
     for name in changed:
         click.echo(f"{'would change' if only_check else 'changed'} {name}")
+    for note in notes:
+        click.echo(note)

@@ -38,8 +38,8 @@ skip_others_option = click.option(
 def command(paths: tuple[str, ...], mode: str, skip_others: bool, as_json: bool, system: str | None = None) -> None:
     """Report errors and warnings of scenario files without running them.
 
-    Exits 2 if there are errors, 1 if there are only warnings. Warnings about an older format or about the
-    project's system go to standard error, and do not change the exit code.
+    Exits 2 if there are errors, 1 if there are only warnings. Warnings about the project's system go to standard
+    error, and do not change the exit code.
     """
     from scenarios.language.diagnostics import render
     from scenarios.language.project import is_of_another_tool

@@ -8,24 +8,27 @@ from typing import Any
 
 from attrs import evolve, frozen
 
+from raftframe.release import RELEASE
 from scenarios.dialects import NAMED_SYSTEMS, STANDARD_SYSTEM
 from scenarios.language.diagnostics import Diagnostic, Severity, did_you_mean, suggest
-from scenarios.language.formats import NEWEST_FORMAT
 from scenarios.language.hints import suggest_word
 from scenarios.language.layout import HEADER_LINE, SourceLine, variables
-from scenarios.language.loaded import WITHOUT_INFERENCE, Binding, Header, KnownBug
+from scenarios.language.loaded import FORMAT, WITHOUT_INFERENCE, Binding, Header, KnownBug
 from scenarios.language.parameters import BadExpression, HeaderText, evaluate
 from scenarios.language.reader import LineContext
 from scenarios.language.text import name_in_line, split_at, unquoted
 from scenarios.language.vocabulary import BUILTIN_PARAMETERS, MODES, Vocabulary
 
 MOST_SERVERS = 15
+VERSIONS: Mapping[str, str] = {"format": str(FORMAT), "release": RELEASE}
+"""The header lines of every file that raftframe saves."""
 NETWORKS = ("unordered", "fifo", "ever-sent", "tcp")
 
 KEYS: Mapping[str, str] = {
     "scenario": "what the scenario shows, in one sentence",
     "summary": "a longer description",
     "format": "the version of the language",
+    "release": "the release of raftframe that wrote the file",
     "tags": "words that `raftframe run -m` selects",
     "covers": "the ids of other projects' tests that this scenario covers",
     "system": "your own system, as FILE.py:NAME, or `builtin`",
@@ -158,11 +161,11 @@ def newer_format(headers: Iterable[HeaderText]) -> Diagnostic | None:
     """Return an error if the file has a newer format than this version reads."""
     for header in headers:
         word = header.value
-        if header.key == "format" and re.fullmatch("[0-9]{1,15}", word) and int(word) > NEWEST_FORMAT:
+        if header.key == "format" and re.fullmatch("[0-9]{1,15}", word) and int(word) > FORMAT:
             line = header.reader.line
             message = f"this version of raftframe cannot read format {word}"
             span = line.span(header.start, header.start + len(word))
-            hint = f"it reads formats up to {NEWEST_FORMAT}: upgrade raftframe"
+            hint = f"it reads formats up to {FORMAT}: upgrade raftframe"
             return Diagnostic(Severity.ERROR, message, span, line.source.raw, label=hint)
     return None
 
@@ -170,6 +173,12 @@ def newer_format(headers: Iterable[HeaderText]) -> Diagnostic | None:
 def _read_number(header: HeaderText, _context: _Context) -> dict[str, Any]:
     number = _number(header)
     return {} if number is None else {header.key: number}
+
+
+def _read_format(header: HeaderText, _context: _Context) -> dict[str, Any]:
+    if (number := _number(header)) is not None and number < FORMAT and "$" in header.reader.line.source.code:
+        header.error(f"a parameter cannot select format {number}", f"write: format: {number}")
+    return {}
 
 
 def _numbered(count: int) -> tuple[str, ...]:
@@ -354,7 +363,7 @@ def _read_known_bug(header: HeaderText, context: _Context) -> dict[str, Any]:
 _READERS: Mapping[str, Read] = {
     "scenario": _text("title"),
     "summary": _text("summary"),
-    "format": _read_number,
+    "format": _read_format,
     "tags": lambda header, _context: {"tags": tuple(item for item, _start, _end in _items(header))},
     "covers": _read_covers,
     "servers": _read_servers,

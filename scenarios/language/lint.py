@@ -87,7 +87,7 @@ def _vacuous_searches(entries: list[AssembledStatement], header: Header) -> None
         if not isinstance(statement, tree.Explore | tree.Reach):
             continue
         if not any(isinstance(option, tree.Vary) for option in statement.options):
-            if isinstance(statement, tree.Explore) and header.behaviours.has_open_searches:
+            if isinstance(statement, tree.Explore):
                 continue  # every event may happen
             kinds = ", ".join(["deliver", *map(name_in_line, entry.reader.vocabulary.budgets)][:2])
             entry.reader.warn("without `vary` the search has no events to choose", statement.span, f"add: vary {kinds}")

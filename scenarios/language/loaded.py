@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Any
+from typing import Any, Final
 
 from attrs import field, frozen
 
 from scenarios.dialects import STANDARD_SYSTEM
 from scenarios.language.diagnostics import Diagnostic, Severity
-from scenarios.language.formats import BEHAVIOURS, NEWEST_FORMAT, FormatBehaviours
 from scenarios.language.layout import SourceLine
 from scenarios.language.terms import Span
 from scenarios.language.tree import Statement
@@ -17,6 +16,8 @@ from scenarios.language.vocabulary import Vocabulary
 
 Binding = tuple[tuple[str, str], ...]
 
+FORMAT: Final = 3
+"""The version of the language. The loader converts a file of an earlier one."""
 
 WITHOUT_INFERENCE = ".without_inference"  # after the name of an adapter, it selects that attribute
 
@@ -55,7 +56,6 @@ class Header:
 
     title: str = ""
     summary: str = ""
-    format: int = 2
     servers: tuple[str, ...] = ()
     server_count: int | None = None  # if the header has `servers:`
     system: str | None = None
@@ -94,11 +94,6 @@ class Header:
         return self.state_map is not None or (self.system is not None and "system" in self.texts)
 
     @property
-    def behaviours(self) -> FormatBehaviours:
-        """The behaviours of the file's format."""
-        return BEHAVIOURS[min(max(self.format, 1), NEWEST_FORMAT)]  # a parameter may give any number
-
-    @property
     def system_flag(self) -> str | None:
         """The value of `--system` that selects this system, if the file does not."""
         return (self.system or STANDARD_SYSTEM) if self.is_system_replaced else None
@@ -111,6 +106,7 @@ class Instance:
     An *id* is for instance `file.scenario[N=3,point=after]`. *needs* has the features that the header requires or the
     statements use, *missing* those of them that the system lacks. *header_warnings* say that the file may test
     something else than its author expects. They are no diagnostics of the file, which would make `lint` fail.
+    *converted_lines* has the text that the loader has read in place of a stored line, by its file and number.
     """
 
     id: str
@@ -125,6 +121,7 @@ class Instance:
     vocabulary: Vocabulary = field(factory=Vocabulary, eq=False, repr=False)
     ignored: tuple[str, ...] = field(default=(), kw_only=True)  # the properties that `--ignore` names
     header_warnings: tuple[str, ...] = field(default=(), kw_only=True)
+    converted_lines: Mapping[tuple[str, int], str] = field(factory=dict, eq=False, repr=False, kw_only=True)
 
     @property
     def skip_reason(self) -> str | None:

@@ -1,5 +1,6 @@
 """Loads a scenario file: returns its instances and all its diagnostics.
 
+    conversion  today's text for a stored file, with the same line numbers (`scenarios/stored`)
     layout      lines, header, blocks; tabs, strings, indentation
     includes    the defines that the file can call
     parameters  bindings; `case` blocks count as one more parameter
@@ -23,7 +24,6 @@ import attrs
 from attrs import evolve, frozen
 
 from checker.errors import UsageError
-from checker.model.editions import SET_EDITION
 from checker.model.late_threads import restarts_for_threads
 from scenarios.dialects import CONSTRUCTORS, NAMED_SYSTEMS, STANDARD_SYSTEM, imported, standard_vocabulary
 from scenarios.language.assembler import Assembler, Scope
@@ -41,9 +41,9 @@ from scenarios.language.header import (
     read_header,
 )
 from scenarios.language.includes import Collected, Includer, ReadText, unused
-from scenarios.language.layout import Block, SourceLayout, SourceLine, read_layout
+from scenarios.language.layout import Block, SourceLayout, SourceLine, read_layout, split_lines
 from scenarios.language.lint import lint, unused_let
-from scenarios.language.loaded import Binding, Header, Instance, LoadedFile
+from scenarios.language.loaded import FORMAT, Binding, Header, Instance, LoadedFile
 from scenarios.language.parameters import (
     MOST_COMBINATIONS,
     MOST_INSTANCES,
@@ -59,14 +59,10 @@ from scenarios.language.reader import LineContext
 from scenarios.language.settings import unused_settings, with_settings
 from scenarios.language.terms import Span
 from scenarios.language.vocabulary import MODES, Vocabulary
+from scenarios.stored.conversion import Conversion, format_of, headers_in
 
 _NO_PATH = "<text>"
-_GET = re.compile(r"(?m)^[^#\n]*?\bclient +\S+ +get\b")
-_OLDER_FORMAT = (
-    "without `format: 3`, words keep their older meanings, and `get x` can be a write; "
-    f"add that header or write {SET_EDITION}, and see `raftframe help upgrading`"
-)
-_SUBJECT = ("system", "servers", "settings", "app", "recovered", "generated", "format")  # these decide the vocabulary
+_SUBJECT = ("system", "servers", "settings", "app", "recovered", "generated")  # these decide the vocabulary
 
 VocabularyOf: TypeAlias = Callable[[str, Header], Vocabulary]
 """Returns the words for the file at a path with a header. It raises UsageError if the system cannot be made."""
@@ -77,8 +73,6 @@ def vocabulary_without_import(path: str, header: Header) -> Vocabulary:
     standard = standard_vocabulary()
     if header.system is None:
         return standard
-    if header.system in NAMED_SYSTEMS:
-        return cast(Vocabulary, imported(NAMED_SYSTEMS[header.system][0])(header.server_count))
     constructor = _constructor_of(header.system, Path() if header.is_system_replaced else Path(path).parent)
     words = cast(Vocabulary, imported(CONSTRUCTORS[constructor])) if constructor in CONSTRUCTORS else standard
     verbs = {**Vocabulary().verbs, **standard.verbs}
@@ -128,8 +122,8 @@ def load(
         found = Diagnostic(Severity.ERROR, NO_SCENARIO, Span(name, 1, 1, 1))  # without its lines, which may be secret
         return LoadedFile(name, text, Header(), (), (found,))
     loaded = _Loader(name, text, mode, vocabulary_of, system, settings, read, may_be_empty).load()
-    if vocabulary_of is vocabulary_without_import and loaded.header.system not in (None, *NAMED_SYSTEMS):
-        for reference, _ in NAMED_SYSTEMS.values() if loaded.errors else ():  # only an import could tell the dialect
+    if vocabulary_of is vocabulary_without_import and loaded.header.system is not None:
+        for reference in NAMED_SYSTEMS.values() if loaded.errors else ():  # only an import could tell the dialect
             words = partial(_open_vocabulary, reference)
             other = _Loader(name, text, mode, words, system, settings, read, may_be_empty).load()
             loaded = min(loaded, other, key=lambda file: len(file.errors))
@@ -138,6 +132,11 @@ def load(
 
 def _open_vocabulary(reference: str, _path: str, _header: Header) -> Vocabulary:
     return evolve(cast(Vocabulary, imported(reference)(None)), is_open=True)
+
+
+def conversion_of(path: str, text: str, vocabulary_of: VocabularyOf) -> Conversion:
+    """Return the changes with which `load` reads *text*. Raise UsageError if its project has an error."""
+    return _Loader(path, text, "sim", vocabulary_of, None, (), read_text, False).conversion(read_layout(path, text))
 
 
 def load_if_fit(
@@ -151,7 +150,7 @@ def load_if_fit(
     """Load a file from a folder of files. It keeps its own `system:`, if it has one.
 
     If it has no errors of its own, but cannot run in *mode* or on *system*, its instances are skipped. They contain the
-    reason.
+    reason. In the conformance suite, a line that no system could run is an error of the file.
     """
     own = load(path, vocabulary_of=vocabulary_of)
     written = own.header.texts.get("system")  # the header also has what the project adds
@@ -164,6 +163,11 @@ def load_if_fit(
     may_be_typo = system == STANDARD_SYSTEM and mode == "sim" and written is None  # an adapter may have any field
     if loaded.ok or not own.ok or may_be_typo:
         return loaded
+    if written in NAMED_SYSTEMS and LIBRARY in Path(path).resolve().parents:
+        words = imported(NAMED_SYSTEMS[written])
+        portable = load(path, vocabulary_of=lambda _path, header: words(header.server_count))
+        if not portable.ok:
+            return portable
     reason = f"line {loaded.errors[0].span.line}: {loaded.errors[0].message}"
     return evolve(own, instances=tuple(evolve(one, unfit=reason, missing=()) for one in own.instances))
 
@@ -199,6 +203,8 @@ class _Loader:
         self._found = Diagnostics()
         self._called: set[str] = set()
         self._context = LineContext(self._vocabulary, self._found)
+        self._conversion = Conversion()
+        self._converted_lines: dict[tuple[str, int], str] = {}
 
     def load(self) -> LoadedFile:
         try:
@@ -207,10 +213,10 @@ class _Loader:
             return LoadedFile(self._path, self._text, Header(), (), self._found.sorted([reached.diagnostic]))
 
     def _load(self) -> LoadedFile:
-        layout = read_layout(self._path, self._text)
+        layout = self._converted_layout()
         for diagnostic in layout.diagnostics:
             self._found.add(diagnostic)
-        collected = Includer(self._read, self._vocabulary, self._found).collect(self._path, layout)
+        collected = Includer(self._read_converted, self._vocabulary, self._found).collect(self._path, layout)
         raw = [header_text(line, {}, self._context) for line in layout.header]
         newer = newer_format(raw)
         if newer is not None:  # nothing else about it can be trusted
@@ -225,8 +231,56 @@ class _Loader:
         if header.texts.get("system") not in (None, *NAMED_SYSTEMS):  # other files may just not fit this system
             words = (word for one in found if one.is_error for word in re.findall(r"\w+", one.source.partition("#")[0]))
             self._last_vocabulary.on_refused_words(words)
+        if wrong:
+            found = tuple(self._with_hints(one, header) if one.is_error else one for one in found)
         runs = [] if wrong or not (collected.steps or self._may_be_empty) else instances
         return LoadedFile(self._path, self._text, header, tuple(runs), found, tuple(collected.defines))
+
+    # --- stored files -------------------------------------------------------------------------------------------------
+
+    def conversion(self, layout: SourceLayout) -> Conversion:
+        """Return the changes that the file needs for the system of its first instance. This reports nothing."""
+        texts = headers_in(layout)
+        if (stored := format_of(self._path, texts)) == FORMAT:
+            return Conversion()
+        context = LineContext(self._vocabulary, Diagnostics())
+        factors = self._factors([header_text(line, {}, context) for line in layout.header])
+        values = dict(binding_of(factors, (factor.rows[0] for factor in factors)))
+        headers = [header_text(line, values, context) for line in layout.header if line.key in _SUBJECT]
+        header = self._with_system(read_header(headers, self._vocabulary, ()))
+        defines = Includer(self._read, self._vocabulary, Diagnostics()).collect(self._path, layout).defines
+        bodies = {name: define.body for name, define in defines.items()}
+        texts["param"] = " ".join(line.code for line in layout.header if line.key == "param")
+        return Conversion.of(stored, evolve(header, texts=texts), self._vocabulary_for(headers), layout.blocks, bodies)
+
+    def _converted_layout(self) -> SourceLayout:
+        """Return the layout of today's text. Further headers share the number of the first line, so no line moves."""
+        layout = read_layout(self._path, self._text)
+        self._conversion = self.conversion(layout)
+        if (text := self._converted(self._path, self._text)) != self._text:
+            layout = read_layout(self._path, text)
+        added = {key: f"{key}: {value}" for key, value in self._conversion.headers.items()}
+        lines = [SourceLine(self._path, layout.header[0].number, 0, code, None, code) for code in added.values()]
+        return evolve(layout, header=(*(line for line in layout.header if line.key not in added), *lines))
+
+    def _read_converted(self, path: Path) -> str:
+        return self._converted(path.as_posix(), self._read(path))
+
+    def _converted(self, path: str, stored: str) -> str:
+        text = self._conversion.convert(stored)
+        if text != stored:
+            pairs = enumerate(zip(split_lines(stored), split_lines(text), strict=True), 1)
+            self._converted_lines |= {(path, number): new for number, (old, new) in pairs if new != old}
+        return text
+
+    def _with_hints(self, error: Diagnostic, header: Header) -> Diagnostic:
+        """Return *error* with the meaning that its line had in an earlier format, if that was another one."""
+        from scenarios.stored.meanings import hints  # only errors need it
+
+        if error.span.path != self._path:
+            return error
+        lines, text = range(error.span.line, error.span.line + 1), self._conversion.convert(self._text)
+        return evolve(error, notes=(*error.notes, *hints(self._path, text, header, self._last_vocabulary, lines)))
 
     # --- parameters ---------------------------------------------------------------------------------------------------
 
@@ -299,10 +353,10 @@ class _Loader:
         check_keys(headers, own)
         header = self._with_system(read_header(headers, own, choice.binding, self._shared_invariants(headers)))
         is_adapted = header.system and "app" in own.headers and not own.is_open
-        if is_adapted and header.app and (not header.behaviours.has_store or header.invariants):
+        if is_adapted and header.app and header.invariants:
             line = header.lines.get("app") or header.lines["invariant"]
             self._error(
-                line, "header `app` has no meaning here", "on a RaftAdapter, it needs `format: 3` and no `invariant:`"
+                line, "header `app` has no meaning here", "on a RaftAdapter, it does not go together with `invariant:`"
             )
         known = values | builtin_parameters(header)
         for text in headers:
@@ -332,20 +386,13 @@ class _Loader:
             self._mode,
             vocabulary=vocabulary,
             header_warnings=tuple(self._header_warnings(header)),
+            converted_lines=self._converted_lines,
         )
 
     def _header_warnings(self, header: Header) -> Iterator[str]:
-        """Yield a warning about an older format, and one about a project's system or invariants that go unused."""
-        path = Path(self._path)
-        # A file that names its format has chosen it, and needs a warning only for `get`. On a plain system, which has
-        # no grammar of its own, only `finishes_handlers` makes a difference.
-        is_affected = self._last_vocabulary.grammar or "loop_turn" in self._last_vocabulary.events
-        may_surprise = "format" not in header.texts or (not header.app and _GET.search(self._text))
-        is_users = not header.generated and LIBRARY not in path.resolve().parents
-        if not header.behaviours.is_portable and may_surprise and is_users and is_affected:
-            yield _OLDER_FORMAT
+        """Yield a warning about a project's system or invariants that go unused."""
         is_chosen = self._path == _NO_PATH or STANDARD_SYSTEM in (self._system, header.texts.get("system"))
-        if not is_chosen and (text := unused_settings(header, path)):
+        if not is_chosen and (text := unused_settings(header, Path(self._path))):
             yield text
 
     def _vocabulary_for(self, headers: Sequence[HeaderText]) -> Vocabulary:
@@ -373,9 +420,7 @@ class _Loader:
             header = evolve(header, settings=tuple(merged.items()), replaced_settings=self._settings)
         if self._path != _NO_PATH:
             header = with_settings(header, Path(self._path), self._has_named_words)
-        # Older files keep their steps in `sim`, where a bare name has always meant an adapter.
-        is_direct = header.system in NAMED_SYSTEMS and (header.behaviours.is_portable or self._mode != "sim")
-        return evolve(header, system=None) if is_direct or header.system == STANDARD_SYSTEM else header
+        return evolve(header, system=None) if header.system in (*NAMED_SYSTEMS, STANDARD_SYSTEM) else header
 
     def _has_named_words(self, header: Header) -> bool:
         """Check whether the system of *header* has the dialect of one of the `NAMED_SYSTEMS`, or may have it."""
@@ -383,7 +428,7 @@ class _Loader:
             words = self._vocabulary_of(self._path, header)
         except UsageError:
             return True  # a broken system must be reported, and not be replaced by ours
-        named = (imported(reference)(None) for reference, _ in NAMED_SYSTEMS.values())
+        named = (imported(reference)(None) for reference in NAMED_SYSTEMS.values())
         return words.is_open or any(words.grammar == vocabulary.grammar for vocabulary in named)
 
     def _shared_invariants(self, headers: Sequence[HeaderText]) -> tuple[str, ...]:

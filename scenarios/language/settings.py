@@ -8,15 +8,13 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, Final
 
-from attrs import evolve, frozen
+from attrs import evolve, fields_dict, frozen
 
 from checker.errors import UsageError, did_you_mean
-from checker.model.editions import edition_in, project_edition
 from checker.model.support.own_code import ROOT
 from checker.model.support.project import KEYS, project_tables, unknown_key
 from checker.traces.system_names import is_same_place, place_of
 from scenarios.dialects import CHOOSING_A_SYSTEM, NAMED_SYSTEMS, STANDARD_NAME, STANDARD_SYSTEM
-from scenarios.language.formats import FORMAT_OF_EDITIONS
 from scenarios.language.header import NETWORKS
 from scenarios.language.loaded import Header
 
@@ -39,7 +37,6 @@ class Settings:
     paths: tuple[str, ...] = ()
     known_failures: str | None = None
     deadlines: tuple[str, ...] = ()
-    edition: str | None = None
 
     def seen_from(self, folder: Path, reference: str) -> str:
         """Return *reference* of the table as it is written in *folder*. Only `FILE.py:NAME` depends on that."""
@@ -73,11 +70,11 @@ def settings_of(folder: Path) -> Settings | None:
     for file, table in tables.items():
         if (problem := _problem_with(table)) is not None:
             raise UsageError(f"{file}: [tool.raftframe]: {problem}")
-    edition_in(tables)
     merged = {key: value for table in tables.values() for key, value in table.items()}
     if len(tables) > 1 and (problem := _problem_with(merged)) is not None:
         raise UsageError(f"{' and '.join(map(str, tables))}: [tool.raftframe]: {problem}")
-    values: dict[str, Any] = {key: tuple(value) if isinstance(value, list) else value for key, value in merged.items()}
+    used = {key: value for key, value in merged.items() if key in fields_dict(Settings)}
+    values: dict[str, Any] = {key: tuple(value) if isinstance(value, list) else value for key, value in used.items()}
     return Settings([*tables][-1], **values) if tables else None
 
 
@@ -109,11 +106,11 @@ def deadline_settings(deadlines: Mapping[str, str]) -> dict[str, str]:
 
 
 def with_settings(header: Header, path: Path, is_fit: Callable[[Header], bool] = lambda _header: True) -> Header:
-    """Return *header* with the format, the system and the properties of its project. Raise UsageError.
+    """Return *header* with the system and the properties of its project. Raise UsageError.
 
     Every way to run something decides them here. *path* is the scenario, or for a command any file of the current
-    folder. The table adds only the format to a header about another application or system, and nothing to a generated
-    one, which is complete. A bare name behind `system:` stands for the project's system, if that *is_fit* for it.
+    folder. The table adds nothing to a header about another application or system, or to a generated one, which is
+    complete. A bare name behind `system:` stands for the project's system, if that *is_fit* for it.
     """
     folder = path.resolve().parent
     is_shipped = folder.is_relative_to(_PACKAGE)  # such a file belongs to the project that runs it
@@ -122,8 +119,6 @@ def with_settings(header: Header, path: Path, is_fit: Callable[[Header], bool] =
     settings = settings_of(Path.cwd() if is_shipped else folder)
     if settings is None:
         return header
-    if settings.edition and not is_shipped and "format" not in header.texts:
-        header = evolve(header, format=FORMAT_OF_EDITIONS)
     if header.system == STANDARD_SYSTEM and settings.system is None:
         header = evolve(header, system=None)
     is_named = header.system in NAMED_SYSTEMS and not header.is_system_replaced
@@ -131,9 +126,7 @@ def with_settings(header: Header, path: Path, is_fit: Callable[[Header], bool] =
         own = evolve(header, system=settings.seen_from(Path.cwd(), settings.system), is_system_replaced=True)
         header = own if is_fit(own) else header
     if not settings.is_about(header, folder):
-        is_moved = (
-            header.is_system_replaced and header.behaviours.has_store and not {"system", "app"} & header.texts.keys()
-        )
+        is_moved = header.is_system_replaced and not {"system", "app"} & header.texts.keys()
         if settings.app and is_moved and not is_shipped and is_fit(header):  # its commands still need the application
             return evolve(header, app=settings.seen_from(folder, settings.app))
         return header
@@ -163,7 +156,7 @@ def unused_settings(header: Header, path: Path) -> str | None:
     """
     own = None if _PACKAGE in path.resolve().parents else settings_of(path.parent)
     settings = own or settings_of(Path.cwd())
-    if settings and settings.system and header.system in (None, *NAMED_SYSTEMS):
+    if settings and settings.system and header.system is None:
         return f"the {STANDARD_NAME} runs, and the project's {settings.system} is not tested; {CHOOSING_A_SYSTEM}"
     if own and header.texts.get("system") in NAMED_SYSTEMS and not header.generated:
         if own.app and not header.app:
@@ -171,11 +164,6 @@ def unused_settings(header: Header, path: Path) -> str | None:
         if own.invariants and header.app:
             return "with `app:`, the project's invariants are not checked; remove that header"
     return None
-
-
-def project_format(folder: Path) -> int | None:
-    """Return the format that the edition of the project of *folder* selects, or None. Raise UsageError."""
-    return FORMAT_OF_EDITIONS if project_edition(folder) else None
 
 
 def project_system() -> str | None:

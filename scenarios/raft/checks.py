@@ -85,8 +85,8 @@ def uses_the_bank(nodes: Iterable[Node]) -> bool:
 
 
 def check_store_commands(entries: Sequence[AssembledStatement], header: Header) -> None:
-    """Report each command of a file in format 3 that the key-value store does not have."""
-    if not header.behaviours.has_store or header.app:
+    """Report each command that the key-value store does not have."""
+    if header.app:
         return
     for entry in entries:
         for node in entry.nodes:
@@ -106,11 +106,7 @@ def check_commands(entries: Sequence[AssembledStatement], header: Header) -> Non
         return
     clients = [each.statement for each in entries if isinstance(each.statement, Client) and not each.statement.repeats]
     bank = header.app == "bank" or any(first_word(client.words) in COMMANDS for client in clients)
-    if (
-        header.behaviours.has_store
-        and not bank
-        and not uses_the_bank(node for entry in entries for node in entry.nodes)
-    ):
+    if not bank and not uses_the_bank(node for entry in entries for node in entry.nodes):
         check_store_commands(entries, header)
         return
     for entry in entries:

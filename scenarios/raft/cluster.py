@@ -7,7 +7,7 @@ moves the clock.
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Mapping
 from functools import partial
 from typing import Any, ClassVar, Final
 
@@ -139,13 +139,6 @@ class RaftCluster(Cluster, ABC):
         return self.is_up(name) and self.read(name, "role") == "leader"
 
     @property
-    def outsiders(self) -> Sequence[str]:
-        """The clients that `isolate` cuts off too."""
-        if self.setup.is_portable:
-            return ()
-        return sorted({operation.client for operation in self.clients.operations.values()})
-
-    @property
     def named_values(self) -> Mapping[str, Plain]:
         return {name: operation.command for name, operation in self.clients.operations.items()}
 
@@ -173,12 +166,8 @@ class RaftCluster(Cluster, ABC):
         return min(filter(None, (timeout, self.next_retry())), key=lambda choice: choice[0], default=None)
 
     def is_deliverable(self, envelope: Envelope) -> bool:
-        """Check whether timers wait for *envelope*. Since format 3, they do not wait for a `delay`."""
-        is_delayed = (
-            self.setup.header.behaviours.timers_overtake_delays
-            and envelope.due > self.clock.now + self.clock.latency_ms[1]
-        )
-        return self.setup.is_portable and not is_delayed and self.may_move(envelope)
+        """Check whether timers wait for *envelope*. They do not wait for a `delay`."""
+        return envelope.due <= self.clock.now + self.clock.latency_ms[1] and self.may_move(envelope)
 
     def scheduler_state(self) -> object:
         return None  # election timeouts are random
@@ -274,11 +263,6 @@ class RaftCluster(Cluster, ABC):
         self._deliver_replies(name, replies)
         return moved or bool(replies)
 
-    def send_request(self, name: str) -> None:
-        """Send what a client or an operator has made *name* say, if the format of the file does so at once."""
-        if self.setup.is_portable and not self.setup.header.behaviours.holds_requests:
-            self.flush(name)
-
     def ever_sent(self, matcher: Matcher) -> list[Envelope]:
         """Return the last copy of each distinct match, in the order of their first copies, or only the `nth`."""
         sent = {(one.source, one.target, one.message): one for one in self.messages.everything if matcher.matches(one)}
@@ -314,8 +298,7 @@ class RaftCluster(Cluster, ABC):
         return Wording(RESEND, message=name, names_plain=self._has_several(envelope.target, self.event_of(envelope)))
 
     def change_links(self, cut: Collection[Link], text: str) -> None:
-        if self.setup.is_portable:
-            self.control.set_cut(self.index_links(cut))
+        self.control.set_cut(self.index_links(cut))
         super().change_links(cut, text)
 
     # Steps

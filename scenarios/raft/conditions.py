@@ -22,7 +22,7 @@ from scenarios.language import terms
 from scenarios.language.terms import Selectors
 from scenarios.raft import tree as raft
 from scenarios.raft.cluster import RaftCluster
-from scenarios.raft.setup import RaftSetup, shown_value
+from scenarios.raft.setup import shown_value
 from scenarios.raft.store import contents
 from scenarios.raft.unstarted import why_not_started
 from scenarios.runner.cluster.values import Plain, compares, contains, starts
@@ -120,12 +120,10 @@ class RaftConditions(Conditions):
 
     def _contains(self, atom: terms.Contains, actual: Plain, value: Plain) -> bool:
         match actual, value:
-            case Log(), Command() if cast(RaftSetup, self.state.setup).is_portable:
+            case Log(), Command():
                 operations = self._cluster.clients.operations.values()
                 names = (sent.name for sent in operations if sent.command == value)
                 return any(self._cluster.index_in(actual, name, self.state.history) for name in names)
-            case Log(), Command():
-                return any(entry.command == value for entry in actual)
             case Log(), "noop":
                 return any(entry.command is NOOP for entry in actual)
             case Log(), "leave_joint":

@@ -43,8 +43,6 @@ class RaftSetup(Setup):
     application: AppAPI | None = None
     """The specification of the answers that clients get. Without one, linearizability is not checked."""
 
-    is_portable = True
-    """Words mean the same as for any other Raft. The built-in Raft had its own meanings before format 3."""
     has_store = False
     """Commands must be operations of the key-value store."""
 

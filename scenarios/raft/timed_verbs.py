@@ -47,7 +47,7 @@ def elapse(run: ScenarioRun[RaftCluster], statement: Elapse) -> None:
         _advance(cluster, run.resolver().number(statement.timeouts), lambda: False, names)
         return
     for name in names:
-        if not cluster.control.fire(cluster.indexes[name], run.setup.kind_in_line(ELAPSE)):
+        if not cluster.control.fire(cluster.indexes[name], ELAPSE):
             raise NothingToActOn(f"no time can elapse at {name} now")
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable
 from contextlib import suppress
 from functools import partial
-from typing import Final, TypeAlias
+from typing import TypeAlias
 
 from checker.errors import USER_ERRORS
 from checker.model.describing.debugging import DEBUGGING
@@ -36,7 +36,6 @@ from scenarios.runner.verbs.acting import acting, not_down, not_running, not_up
 from scenarios.runner.waiting import wait_until
 
 RaftRun: TypeAlias = ScenarioRun[RaftCluster]
-LEADER: Final = Selector("leader", "role")
 
 
 # Elections
@@ -227,7 +226,6 @@ def client(run: RaftRun, statement: raft.Client) -> None:
         raise NothingToActOn(f"{name} takes no command: it is {view.role}")
     operation = begin(run, statement, follows=statement.via)
     cluster.ask(operation, name)
-    cluster.send_request(name)
     if statement.outcome is not None:
         wait(run, statement, operation, statement.outcome)
 
@@ -311,7 +309,6 @@ def _order_leader(run: RaftRun, statement: raft.Transfer | raft.Unreachable, eve
         raise NothingToActOn(f"{source} does not lead")
     target = statement.target and run.resolver().server(statement.target)
     cluster.order(source, event(target), f"{verb} {source} -> {target}" if target else f"{verb} {source}")
-    cluster.send_request(source)
 
 
 def reconfigure(run: RaftRun, statement: raft.Reconfigure) -> None:
@@ -335,14 +332,13 @@ def request_change(
     """Send *event*. A refusal is an error unless the line expects it. `=> ok` waits until the change is committed."""
     cluster, expected = run.cluster, getattr(statement, "outcome", None)
     order = event("operator", 1 + sum(past.verb == "order" for past in cluster.recorder.replayable_events))
-    if statement.target is None and cluster.setup.is_portable:
+    if statement.target is None:
         if not (leaders := cluster.control.leaders(cluster.control.servers)):
             raise NothingToActOn("nobody leads")
         name = cluster.names[leaders[0]]
     else:
-        (name,) = acting(run, statement, (statement.target or LEADER,))
+        (name,) = acting(run, statement, (statement.target,))
     name, outcome = cluster.change_members(name, order, text, expected and expected.word)
-    cluster.send_request(name)
     if expected is None:
         if outcome in ("refused", "redirected"):
             raise NothingToActOn(f"{name} has {outcome} the change")

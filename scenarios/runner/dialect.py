@@ -21,7 +21,6 @@ from checker.model.system import System
 from checker.model.system_info import SystemInfo, describe_fault_model, system_name
 from checker.model.write_faults import FINISH_WRITE
 from checker.traces.recording import describe_state
-from scenarios.dialects import NAMED_SYSTEMS
 from scenarios.language import tree
 from scenarios.language.terms import Condition
 from scenarios.language.vocabulary import NETWORK_BUDGETS, Vocabulary
@@ -104,7 +103,7 @@ class Dialect(Setup):
 
     def system_info(self, mode: str = "sim") -> SystemInfo:
         """Return the name of the system, and what the faults of a scenario do to it in *mode*."""
-        reference = None if self.header.system in NAMED_SYSTEMS else dict(self.references).get("system")
+        reference = dict(self.references).get("system")
         name = reported_name(reference, self.header.replaced_settings) if reference else system_name(self.system)
         return SystemInfo(name, describe_fault_model(self.system, self.network))
 
@@ -113,8 +112,8 @@ class Dialect(Setup):
         yield from ()
 
     def headers_of_saved(self, cluster: Cluster) -> dict[str, str]:
-        """Return `format`, and other headers with which the events of *cluster* keep their meaning as lines."""
-        return {"format": "3"}
+        """Return the headers with which the events of *cluster* keep their meaning as lines."""
+        return {}
 
     def may_shrink(self) -> bool:
         """Check whether any event of a counterexample may go. Without the expiry of a lease, correct code fails too."""

@@ -25,7 +25,7 @@ from checker.model.system_info import SystemInfo, record_for_pytest
 from checker.traces.departures import without_rules
 from checker.traces.trace import Trace
 from scenarios.language.diagnostics import Diagnostic, Severity
-from scenarios.language.loaded import Instance, KnownBug, header_warnings
+from scenarios.language.loaded import FORMAT, Instance, KnownBug, header_warnings
 from scenarios.language.tree import walk_all
 from scenarios.runner.cluster.trace_recorder import TraceRecorder
 from scenarios.runner.counterexamples.saved_steps import ignored_by_header, saved_lines, with_matcher
@@ -126,6 +126,7 @@ def begin_run(
     # An exception that asyncio does not log leaves no state to continue from, so it still fails.
     cluster.ignored |= {name: 0 for name in instance.ignored if name != NO_HANDLER_ERROR}
     cluster.violations[:] = [found for found in cluster.violations if found.property not in cluster.ignored]
+    sources = evolve(sources, converted_lines=instance.converted_lines)
     reporter = Reporter(sources, cluster, instance.binding, dialect.name_in_commands(instance.id), options)
     handlers = with_matcher(instance, {**handlers, **dialect.handlers})
     run = ScenarioRun(instance, dialect, cluster, reporter, handlers, to_line=to_line, keep_going=overrides.keep_going)
@@ -261,7 +262,7 @@ def _system_info(run: AnyRun) -> SystemInfo:
 def _result_of(
     run: AnyRun, folders: Folders, verdict: Verdict, reason: str, failures: tuple[Failure, ...]
 ) -> InstanceResult:
-    cluster, ignored = run.cluster, run.instance.ignored
+    cluster, ignored, failures = run.cluster, run.instance.ignored, _with_hints(run, failures)
     info = _system_info(run)
     about = {"scenario": run.instance.id, "mode": cluster.mode, "seed": str(run.setup.seed), **info.labelled()}
     make_trace = cache(lambda: without_rules(_make_trace(cluster.recorder, about, failures, folders), ignored))
@@ -289,6 +290,23 @@ def _result_of(
         title=run.instance.header.title,
         replay_command=run.reporter.replay_command() if failures else "",
     )
+
+
+def _with_hints(run: AnyRun, failures: tuple[Failure, ...]) -> tuple[Failure, ...]:
+    """Return *failures* with the earlier meanings of the lines that have led to the first one of a line."""
+    instance = run.instance
+    first = next((one for one in failures if one.check in (*_CHECKS_OF_LINES, "golden")), None)
+    if first is None or instance.header.texts.get("format") == str(FORMAT):
+        return failures
+    from scenarios.stored.meanings import hints  # only failures need it
+
+    text, failed = "\n".join(run.reporter.sources.lines(instance.path)), first.diagnostic
+    last = max((one.span.line for one in (failed, *failed.chain) if one.span.path == instance.path), default=0)
+    notes = hints(instance.path, text, instance.header, instance.vocabulary, range(last + 1))
+    if not notes:
+        return failures
+    hinted = evolve(first, diagnostic=evolve(failed, notes=(*failed.notes, *notes)))
+    return tuple(hinted if one is first else one for one in failures)
 
 
 def _origins(failures: Collection[Failure], make_trace: Callable[[], Trace], folders: Folders) -> tuple[str, ...]:

@@ -132,7 +132,7 @@ def _local_events(cluster: Cluster, name: str, kind: str, effect_of: _EffectOf) 
 
 
 def _links(cluster: Cluster, name: str) -> Iterator[NextEvent]:
-    others = [other for other in (*cluster.names, *cluster.outsiders) if other != name]
+    others = [other for other in cluster.names if other != name]
     cut = _cut_from(cluster, name)
     if cluster.is_up(name) and any(not {(name, other), (other, name)} <= cluster.cut for other in others):
         yield NextEvent("isolate", name, f"isolate {cluster.setup.name_in_line(name)}")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
@@ -31,16 +31,23 @@ class Sources:
 
     texts: dict[str, list[str]] = field(factory=dict)
     is_on_disk: bool = True  # else no command can run the scenario again
+    converted_lines: Mapping[tuple[str, int], str] = field(factory=dict)  # as in `Instance`
 
     def line(self, span: Span) -> str:
         """Return the line of *span*, or an empty text if the file cannot be read."""
-        if span.path not in self.texts:
-            try:
-                self.texts[span.path] = split_lines(read_text(Path(span.path)))
-            except (OSError, UnicodeDecodeError):
-                self.texts[span.path] = []
-        lines = self.texts[span.path]
+        lines = self.lines(span.path)
         return lines[span.line - 1] if 0 < span.line <= len(lines) else ""
+
+    def lines(self, path: str) -> list[str]:
+        """Return the lines of the file *path* as the loader has read them, or none if it cannot be read."""
+        if path not in self.texts:
+            try:
+                self.texts[path] = split_lines(read_text(Path(path)))
+            except (OSError, UnicodeDecodeError):
+                self.texts[path] = []
+        if not self.converted_lines:
+            return self.texts[path]
+        return [self.converted_lines.get((path, number), line) for number, line in enumerate(self.texts[path], 1)]
 
     def text(self, span: Span) -> str:
         """Return the text at *span*."""

@@ -20,6 +20,7 @@ from checker.traces.files import write_file
 from checker.traces.minimise import minimise
 from scenarios.language import tree
 from scenarios.language.diagnostics import render
+from scenarios.language.header import VERSIONS
 from scenarios.language.loaded import LoadedFile
 from scenarios.runner.execution import begin_run, end_run
 from scenarios.runner.files import load_to_run, run_file
@@ -39,7 +40,7 @@ class Script:
         self.path, self.header = path, f"{header}\n"
         self.instance = self._load("").instances[0]
         read = self.instance.header
-        if read.behaviours.is_portable and read.system and "system" not in read.texts:
+        if read.system and "system" not in read.texts:
             # Lines select messages by their indexes, which only a file that names its system may do.
             self.header = f"{header}system: {read.system}\n\n"
             self.instance = self._load("").instances[0]
@@ -60,13 +61,12 @@ class Script:
     def write_counterexample(self, lines: Sequence[str], check: str) -> tuple[Path, InstanceResult]:
         """Write a scenario with the fewest *lines* that still fail *check*. Return its path and its result.
 
-        The name has a hash of the text, so no earlier counterexample is replaced. The file names its format, so it
-        keeps its meaning when the project gets an edition.
+        The name has a hash of the text, so no earlier counterexample is replaced.
         """
         end_s = time.monotonic() + MINIMISING_S
         fewest = minimise(lines, lambda some: self._failing(some, check), lambda: time.monotonic() > end_s).events
         fewest = self._failing(_renumbered(fewest), check) or fewest
-        header = self.header.replace("\n", f"\nformat: {self.instance.header.format}\n", 1)
+        header = self.header.replace("\n", "\n" + "".join(f"{key}: {text}\n" for key, text in VERSIONS.items()), 1)
         text = header + "".join(f"{line}\n" for line in fewest)
         path = self.path.with_stem(f"{self.path.stem}_{hashlib.sha256(text.encode()).hexdigest()[:6]}")
         write_file(path, text)

@@ -29,7 +29,7 @@ from checker.model.support.programs import programs_of
 from checker.model.system import Bounds, System
 from checker.model.temporal import Eventually, TemporalProperty
 from checker.model.write_faults import SLOW_DISK
-from scenarios.dialects import NAMED_SYSTEMS, STANDARD_DIALECT, STANDARD_NAME, dialect_reference, imported
+from scenarios.dialects import STANDARD_DIALECT, STANDARD_NAME, dialect_reference, imported
 from scenarios.language.diagnostics import Diagnostic, Severity
 from scenarios.language.header import property_name, settings_text
 from scenarios.language.loaded import Header, Instance, LoadedFile
@@ -58,8 +58,6 @@ NO_OVERRIDES: Final = Overrides()
 def _system_of(header: Header, path: str) -> str:
     """Return the reference of the header's system, with the whole path of its file."""
     assert header.system is not None, "the standard dialect makes its own system"
-    if header.system in NAMED_SYSTEMS:
-        return NAMED_SYSTEMS[header.system][1]
     return located(header.system, "" if header.is_system_replaced else path)
 
 
@@ -163,12 +161,7 @@ def _load_system(header: Header, path: str) -> System:
     named = load_name(reference, "a system")
     is_maker = callable(named) and not all(hasattr(named, member) for member in ("initial", "step"))
     file = str(getattr(inspect.getmodule(named), "__file__", "<"))
-    if (
-        is_maker
-        and not header.is_system_replaced
-        and header.system not in NAMED_SYSTEMS
-        and file.startswith(NOT_USER_CODE)
-    ):
+    if is_maker and not header.is_system_replaced and file.startswith(NOT_USER_CODE):
         raise UsageError(f"{header.system} is installed, and a header calls only your own functions: wrap it in one")
     takes_servers = not callable(named) or "servers" in inspect.signature(named).parameters
     servers = dialect_class(named).size_for(named, header.server_count, path) if takes_servers else None

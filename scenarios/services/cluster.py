@@ -3,20 +3,18 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterator, Sequence
-from itertools import starmap
+from collections.abc import Sequence
 from random import Random
 from typing import Any, Final
 
 from checker.model.state_space import Action, Delivery
 from checker.model.system import ClientCommand
-from checker.runs.clock import PERIOD_MS, VirtualClock
 from checker.runs.moves import LOCAL, Move
 from checker.traces.matching import DELIVER, EVENT, SavedStep
 from checker.workloads.clients import WAITING
 from checker.workloads.operations import NEW, OLD, Operation, operation_text, parse_operation
 from checker.workloads.service import RETRY, Service
-from checker.workloads.waiting import ServiceClock, due_ticks, growing_jumps_ms
+from checker.workloads.waiting import ServiceClock, growing_jumps_ms
 from scenarios.language.tree import Statement
 from scenarios.runner.cluster.controlled import Cluster
 from scenarios.runner.cluster.node_timers import ClusterTimers
@@ -53,10 +51,7 @@ class ServiceCluster(Cluster):
             self.run.set_wording(count, None)
 
     def await_call(self, client: str) -> None:
-        """Deliver messages and fire timers until *client* has an outcome, or the rounds of a recovery are over.
-
-        Before format 3, a round fires the next timer of each node, whatever its deadline.
-        """
+        """Deliver messages and fire timers until *client* has an outcome, or the rounds of a recovery are over."""
         service, random = self.system, Random(self.setup.seed)
         timers = ClusterTimers(self, service._deadline_kinds, service.background)
         clock = ServiceClock(service, timers, random, timers.settle, timers.try_event)
@@ -64,14 +59,6 @@ class ServiceCluster(Cluster):
         def has_ended() -> bool:
             return bool(self.servers[client].outcome != WAITING)
 
-        def fire_all(_number: int) -> Iterator[bool]:
-            return starmap(timers.try_event, due_ticks(service, random, bool))
-
-        if not self.setup.header.behaviours.fires_timers_when_due:
-            rounds = VirtualClock(timers.settle, tick=fire_all)
-            rounds.tick_after(PERIOD_MS, repeats=True)
-            rounds.advance(service.recovery_rounds * PERIOD_MS, has_ended)
-            return
         jumps_ms = growing_jumps_ms(service.recovery_rounds // 12)  # the rounds then last about an hour
         for number in range(service.recovery_rounds):
             if not has_ended():

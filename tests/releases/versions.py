@@ -8,14 +8,14 @@ from raftframe.client import stream
 from raftframe.comms import frames
 from raftframe.storage import sqlite_file
 from scenarios.commands.projects.go_module import LOCK_FORMAT
-from scenarios.language.formats import NEWEST_FORMAT
+from scenarios.language.loaded import FORMAT as SCENARIO_FORMAT
 
 VERSIONS = {
     "log": sqlite_file.FORMAT,
     "log with a protocol variant's fields or with addresses": sqlite_file.EXTENDED_FORMAT,
     "checkpoint": checkpoints.FORMAT,
     "trace": json_format.VERSION,
-    "scenario": NEWEST_FORMAT,
+    "scenario": SCENARIO_FORMAT,
     "JSON of commands": 1,  # `tests/unit/docs/test_json_page.py` checks its keys
     "known failures": baseline.FORMAT,
     "`raftframe.lock` of a Go test module": LOCK_FORMAT,

@@ -20,7 +20,7 @@ from checker.traces.trace import SCRIPT
 from checker.traces.variants import TraceVariant
 from scenarios.commands.check.flags import CheckOptions
 from scenarios.commands.systems import commands_of, reference_in
-from scenarios.language.header import property_name
+from scenarios.language.header import VERSIONS, property_name
 from scenarios.language.loaded import Header
 from scenarios.raft.builtin.dialect import BuiltInRaft
 from scenarios.raft.builtin.recovery_file import recovery_file
@@ -111,7 +111,7 @@ def _scenario_of_script(
     """
     seed, *lines = failure.trace.about[SCRIPT].split("; ")
     title = f"counterexample - {name} - {in_a_line(failure.reason)}"
-    headers = {"scenario": title, "format": "3", **origin, **headers_of(setup, place)}
+    headers = {"scenario": title, **VERSIONS, **origin, **headers_of(setup, place)}
     if not lines or not lines[-1].startswith(RECOVERS):
         lines.append(f"expect {name}")
     return "\n".join([*(f"{key}: {text}" for key, text in headers.items() if text), seed, "", *lines, ""])

@@ -296,10 +296,10 @@ class CheckOptions:
         """Return the options for `--system` *name*, which may be one of the bare names that `run` takes."""
         from scenarios.dialects import NAMED_SYSTEMS, STANDARD_SYSTEM
 
+        name = STANDARD_SYSTEM if name in NAMED_SYSTEMS else name
         if name == STANDARD_SYSTEM and not self.start_file:
             return evolve(self, reference=None, names_built_in=True)
-        reference = NAMED_SYSTEMS[name][1] if name and name in NAMED_SYSTEMS else name
-        return evolve(self, reference=reference, names_built_in=False)
+        return evolve(self, reference=name, names_built_in=False)
 
     def in_project(self) -> CheckOptions:
         """Return the options with what `[tool.raftframe]` adds, if it is about the same application or system."""

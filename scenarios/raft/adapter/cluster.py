@@ -333,7 +333,7 @@ class AdaptedCluster(RaftCluster):
         if (app := self.setup.application) is not None:
             has_reads = not READ_FEATURES.isdisjoint(self.setup.needs)
             return has_reads and isinstance(app, SupportsReadOnlyOperations) and app.only_reads(operation)
-        return operation == READ or (self.setup.header.behaviours.has_store and str(operation).startswith("get "))
+        return operation == READ or str(operation).startswith("get ")
 
     def _response(self, name: str, operation: Operation, output: Confirmation) -> object:
         """Return the answer to *operation*, which *name* has confirmed with *output*."""
@@ -351,7 +351,7 @@ class AdaptedCluster(RaftCluster):
             return NOTHING
         latest = self._numbers.get(("command", last), last)
         is_named = isinstance(latest, str) and "#" not in latest
-        if read.operation == READ and (is_named or not self.setup.header.behaviours.has_store):
+        if read.operation == READ and is_named:
             return latest
         writes = self._writes_up_to(self.view(name), last)
         if read.operation == READ:
@@ -425,9 +425,9 @@ class AdaptedCluster(RaftCluster):
         self.local(name, event.kind, choice)
 
     def _declines(self, name: str, event: Local) -> bool:
-        """Check whether *name* takes no such request. In format 3, that includes a read that a follower discards."""
+        """Check whether *name* takes no such request. That includes a read that a follower discards."""
         outcomes = self._effective(name, event)
-        if event.kind != READ or not self.setup.header.behaviours.declines_lost_reads or self.leads(name):
+        if event.kind != READ or self.leads(name):
             return not outcomes
         return not any(
             violations

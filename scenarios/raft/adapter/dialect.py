@@ -8,7 +8,6 @@ from typing import Any, ClassVar, Final
 from attrs import evolve
 
 from checker.errors import UsageError
-from checker.model.editions import edition_of
 from checker.model.properties import Property
 from checker.model.state_space import initial_state
 from checker.model.system import Bounds, EventKind, Message, State, System
@@ -18,7 +17,7 @@ from checker.raft.adapter.properties import server_of
 from checker.raft.adapter.settings import OUTSIDERS, required_settings
 from checker.raft.adapter.tick_lengths import why_untimed
 from checker.raft.adapter.trial import awaits_responses, overlaps_commands, sends_snapshots, writes_in_background
-from checker.raft.features import ELAPSE, EVENTS, LONG_ELAPSE, PARTIAL_EVENTS, PASS_TIME, SHORT_ELAPSE, SIZES, TICKS
+from checker.raft.features import EVENTS, PARTIAL_EVENTS, PASS_TIME, SIZES, TICKS
 from checker.raft.habits import HABITS
 from checker.raft.operations.connects import PendingConnects, UnansweredRequests
 from scenarios.language import terms, tree
@@ -65,15 +64,14 @@ class AdaptedRaft(RaftDialect):
                 way_out = f"any Raft takes {', '.join(SWITCHES)} as on or off, and its own `settings:`"
                 raise SetupError.about("options", f"{option}={text} needs the built-in Raft; {way_out}")
             wanted[option] = text == "on"
-        if header.behaviours.requires_sets_options:
-            wanted = {feature: True for feature in SWITCHES.values() if feature in needs} | wanted
+        wanted = {feature: True for feature in SWITCHES.values() if feature in needs} | wanted
         for name, value in wanted.items():
             if name not in system.chosen_settings and repr(value) in map(repr, system.settings.get(name, ())):
                 system = system.with_settings({name: value})
                 header = evolve(header, settings=(*header.settings, (name, str(value).lower())))
         super().__init__(system, header, needs)
         self.kinds = {**self.kinds, PASS_TIME: EventKind(PASS_TIME, PASS_TIME)}
-        self.has_store = header.behaviours.has_store and not header.app
+        self.has_store = not header.app
         self._parse: Callable[[str], Hashable] = str
         if header.app:
             from scenarios.raft.builtin.setup import find_application  # other files need none of the built-in Raft
@@ -85,18 +83,8 @@ class AdaptedRaft(RaftDialect):
     def parse(self, text: str) -> Hashable:
         return self._parse(text)
 
-    def kind_in_line(self, name: str) -> str:
-        """Before edition 0.8, `elapse` is the long tick."""
-        is_old = name == ELAPSE and not edition_of(self.system).includes("0.8")
-        return self.system._other_meanings().get(name, name) if is_old else name
-
     def why_untimed(self) -> str | None:
         return why_untimed(self.system)
-
-    def headers_of_saved(self, cluster: Any) -> dict[str, str]:
-        """Before format 3, any text but `read` was a write."""
-        texts = {operation.operation for operation in cluster.clients.operations.values()}
-        return {"format": "3" if self.header.behaviours.has_store or texts <= {"write", "append", "read"} else "2"}
 
     @classmethod
     def size_for(cls, system: Any, servers: int | None, path: str) -> int | None:
@@ -247,11 +235,6 @@ class AdaptedRaft(RaftDialect):
         """A file of the suite may need what only its run shows to be missing."""
         if not is_in_suite(run.instance.id):
             return ""
-        if run.failures and (off := [name for name in self.system.opt_ins_off if name in self.needs]):
-            failed = run.failures[0].diagnostic
-            warning = f"{failed.message}; with features={off}, this is a failure"
-            run.warnings.append(run.reporter.warning(warning, failed.span))
-            return f"fails the opt-in check {', '.join(off)}, which is off"
         was_busy = [(one.check, one.step) for one in run.failures] == [("action", run.cluster.busy_in_step)]
         if was_busy and not self.system.shows(overlaps_commands):
             return "requires a leader that takes a command while another one is pending"
@@ -276,9 +259,9 @@ class AdaptedRaft(RaftDialect):
 
     def field(self, name: str, state: State, field: str) -> Plain:
         view = server_of(state).view
-        if self.header.behaviours.has_portable_fields and field in _VOLATILE_FIELDS and not server_of(state).is_up:
+        if field in _VOLATILE_FIELDS and not server_of(state).is_up:
             return None
-        if self.header.behaviours.has_portable_fields and field in ("members", "config") and view.members is None:
+        if field in ("members", "config") and view.members is None:
             if "membership" in self.system.features:
                 raise ActionError(f"{name} shows no members; return `members` from the adapter's server=")
             return self.reader.voters(view).voters
@@ -288,7 +271,7 @@ class AdaptedRaft(RaftDialect):
             return view.executed
         if field == "open_requests" and view.open_requests is not None:
             return view.open_requests
-        if field == "snapshot" and self.header.behaviours.has_portable_fields:
+        if field == "snapshot":
             return view.log.base_index
         if field == "config":
             return (view.members, view.outgoing) if view.outgoing else view.members
@@ -301,7 +284,7 @@ class AdaptedRaft(RaftDialect):
         if event is None and kind in VERBS.keys() - {"elapse", "fail_call"}:  # the user's own `tick`, and not the verb
             return self.choosing_line(kind, name)
         if event is None or not event.servers:
-            return super().event_line(self._word_for(kind), name)
+            return super().event_line(kind, name)
         if EVENTS[event.name].budget != "changes":
             return f"{event.name} {name} -> {event.servers[0]}"
         if event.name == "change_voters":
@@ -311,12 +294,7 @@ class AdaptedRaft(RaftDialect):
 
     def choosing_line(self, kind: str, name: str) -> str:
         """Write `event`, because Raft's own verbs let the seed select an outcome."""
-        return f"event {name_in_line(self._word_for(kind))} {self.name_in_line(name)}"
-
-    def _word_for(self, kind: str) -> str:
-        """Undo `kind_in_line`."""
-        names = {ELAPSE: SHORT_ELAPSE, LONG_ELAPSE: ELAPSE}
-        return names[kind] if kind in names and self.kind_in_line(ELAPSE) != ELAPSE else kind
+        return f"event {name_in_line(kind)} {self.name_in_line(name)}"
 
     def _entry_texts(self, name: str, state: State) -> list[str]:
         log = self.system.log_of(name, state)

@@ -29,7 +29,7 @@ _MEANINGS = {
     "reports": " for telling a leader that a send failed",
     "persistence": " of servers that restart",
     "reordering": ' of network="unordered"',
-    "late_requests": " of Python servers on TCP, from edition 0.9",
+    "late_requests": " of Python servers on TCP",
 }
 _COLUMNS: Final = {"pass": "passed", "fail": "failed", "unknown": "unknown", "known-bug": "known", "skip": "skipped"}
 

@@ -11,9 +11,8 @@ from checker.raft.adapter import RaftAdapter
 from checker.raft.features import PASS_TIME, TICKS
 from scenarios.language import terms, tree
 from scenarios.raft.adapter.control import READ
-from scenarios.raft.adapter.replacements import command_warning, limit_warning
+from scenarios.raft.adapter.replacements import VARIED_REPETITION
 from scenarios.raft.adapter.replay import AdaptedReplayer
-from scenarios.raft.checks import first_word
 from scenarios.raft.plan import RaftPlan
 from scenarios.raft.saved_requests import requests_by_line
 from scenarios.raft.store import KeyValueStore
@@ -32,9 +31,8 @@ class AdaptedPlan(RaftPlan):
     def kinds_of(self, item: tree.VaryItem) -> list[str]:
         if not isinstance(item, VaryRequest):
             return super().kinds_of(item)
-        kind = READ if first_word(item.words) == READ else "command"
-        run = cast(RaftRun, self.run)
-        if run.instance.header.behaviours.has_store and not item.repeats:
+        kind, run = "command", cast(RaftRun, self.run)
+        if not item.repeats:
             text, servers = self.command_of(item), self.servers_of(item)
             kind = READ if run.cluster.is_read(parse(run, text)) else "command"
             self.write_count += kind != READ
@@ -73,20 +71,9 @@ class AdaptedPlan(RaftPlan):
 
     def send_only(self, commands: Sequence[str]) -> None:
         """Keys and values never reach an adapted Raft, so its usual writes and reads stand for *commands*."""
-        if not self.run.instance.header.behaviours.has_store:
-            raise ActionError("an adapted Raft numbers its commands itself: leave out `sending`")
         super().send_only(commands)
         if self.has_store and READ not in self.run.setup.kinds and any(map(KeyValueStore().only_reads, commands)):
             raise ActionError("this Raft has no reads; write `requires: reads`")
-
-    def _warn_of_replacements(self, option: tree.SearchOption) -> None:
-        run, items = self.run, option.items if isinstance(option, tree.Vary) else ()
-        line, warnings = run.reporter.sources.line(option.span), [limit_warning(option)]
-        for item in items:
-            if isinstance(item, VaryRequest):
-                warnings.append(command_warning(item, run.resolver().text(item.words), line, run.instance.header))
-        for warning in filter(None, warnings):
-            run.warn(warning, option)
 
     def events_by_lines(self, statements: Sequence[tree.Statement]) -> dict[tuple[str, ...], tuple[str, str]]:
         setup = self.run.setup
@@ -98,7 +85,9 @@ class AdaptedPlan(RaftPlan):
     def complete(self, options: Sequence[tree.SearchOption]) -> None:
         """Let the servers do their own work."""
         for option in options:
-            self._warn_of_replacements(option)
+            items = option.items if isinstance(option, tree.Vary) else ()
+            if any(isinstance(item, VaryRequest) and item.repeats for item in items):
+                self.run.warn(VARIED_REPETITION, option)
         if self.write_count:
             self._refuse_application_state()
         free = cast(RaftAdapter, self.run.setup.system).background_kinds

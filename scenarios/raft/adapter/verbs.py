@@ -11,7 +11,6 @@ from scenarios.raft import tree as raft
 from scenarios.raft import verbs as any_raft
 from scenarios.raft.adapter.cluster import AdaptedCluster
 from scenarios.raft.adapter.control import READ
-from scenarios.raft.adapter.replacements import command_warning
 from scenarios.runner.dialect import Handlers
 from scenarios.runner.errors import ActionError, NothingToActOn
 from scenarios.runner.run import ScenarioRun
@@ -24,8 +23,6 @@ AdaptedRun: TypeAlias = ScenarioRun[AdaptedCluster]
 def client(run: AdaptedRun, statement: raft.Client) -> None:
     """Send a command, if the adapter has an event for it."""
     text = run.resolver().text(statement.words)
-    if warning := command_warning(statement, text, run.reporter.sources.line(statement.span), run.instance.header):
-        run.warn(warning, statement)
     if statement.repeats and "sessions" not in run.cluster.system.features:
         raise ActionError(
             "this Raft repeats no command; write `requires: sessions`, and add 'sessions' to its features"

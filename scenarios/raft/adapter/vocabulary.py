@@ -57,7 +57,7 @@ ADAPTED_RAFT: Final = evolve(
 
 @cache
 def named_raft(servers: int | None) -> Vocabulary:
-    """Return the words of `system: raft`, with the events of the reference adapter, which `lint` does not import."""
+    """Return the words of an adapter with every feature, without an import of one."""
     retries = (f"retry {back}" for back in range(1, 7))
     transfers = (f"misdirected transfer to s{index + 1}" for index in range(servers or 3))
     scripted = ("pass time", *TICKS[1:], *PARTIAL_EVENTS)

@@ -179,7 +179,7 @@ class BuiltInCluster(RaftCluster):
     def _next_arrival(self) -> Scheduled | None:
         """A deliverable message arrives early if a timer would overtake it."""
         arrival = super()._next_arrival()
-        if arrival and self.setup.is_portable and any(map(self.is_deliverable, self.messages.live)):
+        if arrival and any(map(self.is_deliverable, self.messages.live)):
             return min(arrival[0], (self.next_own_event() or arrival)[0]), arrival[1]
         return arrival
 
@@ -189,7 +189,7 @@ class BuiltInCluster(RaftCluster):
         self._take(name, ev.TIMEOUTS[timer], StepCause(Local(TIMER_VERBS[timer]), TIMER_VERBS[timer]))
 
     def _submit(self, name: str, operation: Operation, cause: StepCause) -> bool:
-        if self.setup.is_portable and (self.is_read(operation.operation) or self.is_misdirected(name)):
+        if self.is_read(operation.operation) or self.is_misdirected(name):
             operation.counts_as_started = True
         command, states = operation.command, [one.state for one in self.servers.values() if one.state is not None]
         since = self.clients.since.setdefault(command.client, max((one.commit_index for one in states), default=0))
@@ -206,17 +206,12 @@ class BuiltInCluster(RaftCluster):
         return self._take(name, event, StepCause(Local("order"), text))
 
     def change_members(self, name: str, event: ev.Event, text: str, expected: str | None) -> tuple[str, str]:
-        """Before format 3, a line without an outcome follows redirects."""
-        for _ in self.names:
-            marks, leader = self.order(name, event, f"{text} to {name}"), self.read(name, "leader")
-            if not marks and self.setup.is_portable:
-                return name, "unknown"  # the server has failed in this step
-            if Mark.REDIRECTED_CLIENT not in marks:
-                return name, "ok" if Mark.ACCEPTED_CHANGE in marks else "refused"
-            if expected or self.setup.is_portable or leader is None or not self.is_running(leader):
-                break
-            name = leader
-        return name, "redirected"
+        marks = self.order(name, event, f"{text} to {name}")
+        if not marks:
+            return name, "unknown"  # the server has failed in this step
+        if Mark.REDIRECTED_CLIENT in marks:
+            return name, "redirected"
+        return name, "ok" if Mark.ACCEPTED_CHANGE in marks else "refused"
 
     def watch_change(self, name: str) -> Callable[[], bool]:
         return lambda: (

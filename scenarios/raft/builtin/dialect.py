@@ -26,12 +26,11 @@ from scenarios.raft.builtin.setup import (
     STORE,
     RaftParts,
     errors_in_parts,
-    is_portable,
     parts_from_statements,
     parts_of,
 )
 from scenarios.raft.builtin.simulated import SimCluster
-from scenarios.raft.builtin.verbs import disks, older_formats, orders, whitebox
+from scenarios.raft.builtin.verbs import disks, orders, whitebox
 from scenarios.raft.dialect import RaftDialect
 from scenarios.raft.store import KeyValueStore, is_operation
 from scenarios.runner.cluster.controlled import Cluster
@@ -50,18 +49,17 @@ class BuiltInRaft(RaftDialect):
     errors_in_header = staticmethod(errors_in_parts)
     parts_from_statements = staticmethod(parts_from_statements)
 
-    def __init__(self, parts: RaftParts, file_format: int = 3, needs: Collection[str] = ()) -> None:
-        super().__init__(parts.system(), Header(seed=parts.seed, format=file_format), needs)
+    def __init__(self, parts: RaftParts, needs: Collection[str] = ()) -> None:
+        super().__init__(parts.system(), Header(seed=parts.seed), needs)
         self._app = type(getattr(parts.states.app, "app", parts.states.app))
-        self.has_store = self.header.behaviours.has_store and self._app is KeyValueStore and "app" not in parts.headers
+        self.has_store = self._app is KeyValueStore and "app" not in parts.headers
         self.parts, self.application, self.own_properties = parts, parts.states.app, parts.own_properties
         self.headers = {**parts.headers, "servers": str(len(parts.servers))}
 
     @classmethod
     def of(cls, instance: Instance, overrides: Overrides) -> BuiltInRaft:
         """Return the dialect of *instance*. This imports the user's code. Raise SetupError."""
-        dialect = cls if is_portable(instance.header) else _BeforeFormat3
-        return dialect(parts_of(instance, overrides), instance.header.format, instance.needs)
+        return cls(parts_of(instance, overrides), instance.needs)
 
     def begin(self, run: Any) -> None:
         for name in run.instance.header.servers[len(self.parts.servers) :]:
@@ -70,9 +68,9 @@ class BuiltInRaft(RaftDialect):
     def headers_of_saved(self, cluster: Any) -> dict[str, str]:
         """Name the application, unless it is the store with its own operations."""
         if self.has_store and all(is_operation(call.operation) for call in cluster.clients.operations.values()):
-            return {"format": "3", "system": STANDARD_SYSTEM}  # without `app:`, it would get the project's system
+            return {"system": STANDARD_SYSTEM}  # without `app:`, it would get the project's system
         app = f"{self._app.__module__}:{self._app.__qualname__}"
-        return {"format": "3", **({"app": "bank" if app == BANK else app} if app in (BANK, RECORDING, STORE) else {})}
+        return {"app": "bank" if app == BANK else app} if app in (BANK, RECORDING, STORE) else {}
 
     def named(self, operation: Hashable, name: str | None) -> Hashable:
         is_write = self._app is KeyValueStore and not KeyValueStore().only_reads(operation)
@@ -173,11 +171,6 @@ class BuiltInRaft(RaftDialect):
 
     def message_type(self, message: Message) -> str:
         return type(message).__name__  # faster than the reader, and every pattern asks
-
-
-class _BeforeFormat3(BuiltInRaft):
-    is_portable = False
-    handlers: ClassVar[Handlers] = {**BuiltInRaft.handlers, **older_formats.HANDLERS}
 
 
 def _in_memory(state: ServerState, field: str) -> Plain:

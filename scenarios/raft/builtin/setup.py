@@ -146,17 +146,9 @@ def check_state_map(name: str | None, folders: Sequence[Path]) -> None:
         mutant(name)
 
 
-def is_portable(header: Header) -> bool:
-    """Check whether the words of a file mean the same as on an adapter."""
-    return header.behaviours.is_portable or "system" in header.texts
-
-
 def _application_of(instance: Instance) -> str:
     """Return the file's application. Without `app:`, a file that sends `credit`, `debit` or `query` gets the bank."""
-    header = instance.header
-    if header.app or uses_the_bank(walk_all(instance.statements)):
-        return header.app or BANK
-    return STORE if is_portable(header) or "reads" in header.requires else RECORDING
+    return instance.header.app or (BANK if uses_the_bank(walk_all(instance.statements)) else STORE)
 
 
 def _founders(header: Header) -> tuple[str, ...]:
@@ -216,9 +208,8 @@ def _named_property(reference: str, make_states: Callable[[], StandardStateMap])
 
 
 def parts_from_statements(instance: Instance) -> frozenset[str]:
-    """Return the parts of the setup that the statements of *instance* bring in: features, servers, the bank."""
-    uses_bank = instance.header.app is None and uses_the_bank(walk_all(instance.statements))
-    return frozenset((*instance.needs, *_joining(instance.header, instance.statements), *([BANK] if uses_bank else [])))
+    """Return the parts of the setup that the statements of *instance* bring in: features, servers, the app."""
+    return frozenset((*instance.needs, *_joining(instance.header, instance.statements), _application_of(instance)))
 
 
 def _joining(header: Header, statements: tuple[Statement, ...]) -> tuple[str, ...]:

@@ -429,7 +429,7 @@ class ThreadCluster(RealCluster):
     def _move_messages(self, condition: Callable[[], bool]) -> bool:
         """Move all due messages, up to the one that makes *condition* hold. Return whether any moved."""
         moved = [name for name in self.names if self.is_running(name) and self.flush(name)]
-        is_timer_due = self.setup.is_portable and self.clock.due()
+        is_timer_due = self.clock.due()
         flying = [e for e in self.messages.live if e.stage == "in-flight"]
         due = [e for e in flying if e.due <= self.clock.now or (is_timer_due and self.is_deliverable(e))]
         for envelope in due:

@@ -118,7 +118,7 @@ class Cluster:
         self.run = Run.on(self._make_nodes(by_actor), rules, setup.properties if properties is None else properties)
         self.down: dict[str, str] = {}  # with the reason
         self._early_starts: dict[str, tuple[State, int]] = {}  # see `crash_at_write`: the state, and the crash's move
-        self.cut: AbstractSet[Link] = frozenset()  # the links of the run by name, and those to `outsiders`
+        self.cut: AbstractSet[Link] = frozenset()  # the links of the run by name, and those to clients
         self.messages = Messages(setup, self.run)
         self.clock = clock or Clock(setup.seed)
         self.pauses = Pauses()
@@ -167,11 +167,6 @@ class Cluster:
     def is_work_held(self, name: str, kind: str) -> bool:
         """Return whether a line holds the background event *kind* at *name*."""
         return (self.indexes[name], kind) in self.run.held
-
-    @property
-    def outsiders(self) -> Sequence[str]:
-        """Those that have links to servers and are no servers, such as clients."""
-        return ()
 
     @property
     def named_values(self) -> Mapping[str, Plain]:
@@ -428,10 +423,10 @@ class Cluster:
     def finish_postponed(self, name: str) -> bool:
         """Let *name* read the data and continue the loop that the seed has left waiting. Return whether it has moved.
 
-        A pause that a line has named stays. So does any pause before format 3, whose files keep their steps.
+        A pause that a line has named stays.
         """
         before = self.step_count
-        if self.is_generic and self.setup.header.behaviours.finishes_handlers and self.is_running(name):
+        if self.is_generic and self.is_running(name):
             for _ in range(MOST_LOOP_TURNS if self._seeded.pop(name, "") and LOOP_TURN in self.setup.kinds else 0):
                 if not (self.is_running(name) and self.outcomes(name, Local(LOOP_TURN))):
                     break

@@ -180,10 +180,6 @@ class Setup:
         """Return the name of a server as a line writes it."""
         return name_in_line(name, (*KEYWORDS, *GROUP_SELECTORS, *CONSTANTS))
 
-    def kind_in_line(self, name: str) -> str:
-        """Return the kind of event that a line means by *name*."""
-        return name
-
     def event_line(self, kind: str, name: str) -> str:
         """Return the line for a local event, as traces show it: `want ann`, `job it at ann`."""
         if not _SIMPLE_KIND.fullmatch(kind) or kind.split()[0] in _NEVER_EVENTS:

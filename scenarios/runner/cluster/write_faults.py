@@ -123,8 +123,8 @@ class ArmedFault(WriteFault):
         elif kind in ("crash", "restart", "power_failure"):
             if not has_faults_in_restarts(self.cluster.setup.system):
                 raise ActionError(
-                    f"a restart of {self.server} would disarm the sweep; move this line out of its block, or sweep "
-                    "its writes with edition 0.8, or in an ObjectSystem with faults_in_restarts=True"
+                    f"a restart of {self.server} would disarm the sweep; move this line out of its block, or use "
+                    "a system with `faults_in_restarts`"
                 )
             self._disarmed_by = kind
 

@@ -27,7 +27,7 @@ from checker.traces.minimise import Attempt, minimise
 from checker.traces.recording import describe_state
 from checker.traces.signature import Signature, is_other_bug
 from checker.traces.trace import Trace, Violation
-from scenarios.language.header import builtin_parameters, settings_text
+from scenarios.language.header import VERSIONS, builtin_parameters, settings_text
 from scenarios.language.layout import split_lines, variables
 from scenarios.language.loader import load
 from scenarios.language.terms import Condition
@@ -187,7 +187,7 @@ class CounterexampleFile:
     def _header(self) -> Iterator[str]:
         yield f"scenario: counterexample - {self.violation.property} - {in_a_line(self.violation.reason)}"
         saved = self.setup.headers_of_saved(self._replayed[0])
-        written = {"format": saved["format"], "tags": "counterexample", **saved, **self.headers}
+        written = {**VERSIONS, "tags": "counterexample", **saved, **self.headers}
         for key, text in sorted(written.items(), key=lambda line: line[0] == "servers"):
             if not text:
                 continue

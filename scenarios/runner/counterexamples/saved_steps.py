@@ -154,7 +154,7 @@ def saved_step(run: AnyRun, statement: tree.Statement) -> SavedStep | None:
         case tree.Event(servers) | tree.Crash(servers) | tree.Restart(servers, False):
             kind = statement.kind if isinstance(statement, tree.Event) else type(statement).__name__.lower()
             if len(servers) == 1 and servers[0].kind == "server" and run.setup.kind(kind):
-                return SavedStep(EVENT, servers[0].name, servers[0].name, run.setup.kind_in_line(kind), choice=choice)
+                return SavedStep(EVENT, servers[0].name, servers[0].name, kind, choice=choice)
     return None
 
 

@@ -56,7 +56,7 @@ def cut(run: AnyRun, statement: tree.Cut | tree.Partition) -> None:
 def isolate(run: AnyRun, statement: tree.Isolate) -> None:
     """Cut all links of a server."""
     names = run.servers_of(statement)
-    others = [*run.cluster.names, *run.cluster.outsiders]
+    others = run.cluster.names
     _cut(run, statement, _between(names, others) | _between(others, names))
 
 

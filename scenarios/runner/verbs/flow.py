@@ -32,7 +32,7 @@ _ALL: Final = (Selector("all", "group"),)
 
 def event(run: AnyRun, statement: tree.Event) -> None:
     """Let a local event of the system happen."""
-    cluster, kind = run.cluster, run.setup.kind_in_line(statement.kind)
+    cluster, kind = run.cluster, statement.kind
     if (fault := armed_by(kind)) and run.setup.write_fault_class is ArmedFault:
         run.setup.add_kind(arming_kind(*fault))
     if run.setup.kind(kind) is None:

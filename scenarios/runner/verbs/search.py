@@ -13,13 +13,7 @@ def explore(run: AnyRun, statement: tree.Explore) -> None:
     from scenarios.runner import exploration, unbounded  # slow to import: the compiled kernel
 
     has_events = any(isinstance(option, tree.Vary) for option in statement.options)
-    if has_events or run.instance.header.behaviours.has_open_searches:
-        (exploration if has_events else unbounded).explore(run, statement)
-        return
-    exploration.explore(run, statement)
-    run.warn(
-        "with `format: 1`, nothing happens in a search without `vary`; add `vary`, or write `format: 2`", statement
-    )
+    (exploration if has_events else unbounded).explore(run, statement)
 
 
 def reach(run: AnyRun, statement: tree.Reach) -> None:

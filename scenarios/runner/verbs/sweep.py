@@ -21,7 +21,7 @@ def sweep(run: AnyRun, statement: tree.Sweep) -> None:
         raise ActionError(f"a sweep is about one server, and this line selects {', '.join(servers)}")
     if statement.fault == POWER_FAILURE and not _can_lose_power_in_a_step(run):
         raise ActionError(
-            "only an ObjectSystem without a `restart` or `power_failure` of its own, or Go nodes of edition 0.7, can "
+            "only an ObjectSystem without a `restart` or `power_failure` of its own, or Go nodes, can "
             "lose power at a write; write `sweep crash`"
         )
     fault = run.setup.write_fault_class(run.cluster, servers[0], statement.fault, _point(run, statement))

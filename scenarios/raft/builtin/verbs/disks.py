@@ -26,16 +26,12 @@ def disk(run: ScenarioRun[BuiltInCluster], statement: raft.Disk) -> None:
         kinds = ", ".join(FAULTS)
         raise ActionError(f"`disk ... {statement.action} {statement.kind}`: only `fail` takes a kind, of {kinds}")
     for name in run.servers_of(statement):
-        if run.cluster.setup.is_portable and (statement.action, statement.kind) == ("fail", None):
+        if (statement.action, statement.kind) == ("fail", None):
             _fail_pending_write(run.cluster, name)
             continue
         if statement.action == "ok" and name not in run.cluster.disks:
             raise NothingToActOn(f"the disk of {name} is ok")
-        fault = (
-            None
-            if statement.action == "ok"
-            else Fault(statement.action, statement.kind or ("all" if statement.action == "fail" else None))
-        )
+        fault = None if statement.action == "ok" else Fault(statement.action, statement.kind)
         run.cluster.set_disk(name, fault)
 
 
