@@ -36,7 +36,7 @@ KILLED_BY: Final = {
     "ignores_stale_pre_votes": ("prevote/v07_smaller_term_can_complete", "expect"),
     "refuses_among_pre_candidates": ("prevote/pre_candidates_support_each_other", "expect"),
     "ignores_stale_appends": ("check_quorum/q05_stuck_candidate_is_freed", "expect"),
-    "sticks_to_no_leader": ("check_quorum/first_election_is_not_blocked", "action"),
+    "sticks_to_no_leader": ("check_quorum/first_election_is_not_blocked", "expect"),
     "refuses_its_own_leader": ("check_quorum/leader_asks_again_after_its_restart", "expect"),
     "refuses_the_successor": ("transfer/t10_with_check_quorum_and_prevote", "expect"),
     "never_loses_quorum": ("check_quorum/q06_lease_expires", "expect"),

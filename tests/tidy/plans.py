@@ -19,13 +19,14 @@ from checker.raft.simulation.plans.plan import CONFORMANCE_FILE, EACH_SETTING, P
 from checker.raft.view import DOWN
 from scenarios.language import terms, tree
 from scenarios.language.loaded import Instance
-from scenarios.language.loader import load
 from scenarios.raft import tree as raft
 from scenarios.raft.adapter.portable import FOLDER
+from scenarios.runner.files import load_to_run
 
 Steps: TypeAlias = list[PlanStep]
 
 _WITHOUT_EFFECT: Final = (tree.Expect, tree.Premise, tree.Always, tree.Never, tree.Let, tree.Note, tree.Section)
+_ADAPTER: Final = "checker.raft.adapter.builtin:raft"  # the plans have the events of an adapter
 _NEVER: Final = ["or"]
 _EVENTS: Final = {
     raft.Timeout: "timeout",
@@ -43,7 +44,7 @@ def compile_suite() -> str:
     """Return the text of the file of plans."""
     lines = []
     for path in sorted(FOLDER.glob("*/*.scenario")):
-        file = load(path)
+        file = load_to_run(path, system=_ADAPTER)
         if file.errors:
             raise UsageError(f"{file.errors[0].span}: {file.errors[0].message}")
         lines += [compile_plan(f"{path.parent.name}/{path.stem}", instance).to_json() for instance in file.instances]
@@ -88,6 +89,8 @@ class _Compiler:
     def _structure(self, statement: tree.Statement) -> Steps:
         match statement:
             case tree.Pause(point=None) | tree.Resume():  # `block` admits only the pause of a server that is cut off
+                return []
+            case tree.Flush():  # a plan has no outboxes
                 return []
             case tree.Try():
                 return self.block([statement.statement])
