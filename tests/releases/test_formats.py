@@ -15,8 +15,20 @@ import pytest
 
 from checker import Bounds, Checkpoint, Full, check
 from checker.traces import baseline, json_format
+from checker.traces.trace import Trace
 from examples.two_phase_commit import TwoPhaseCommit
-from raftframe import Codec, Command, Configuration, Entry, SqliteLogStore
+from raftframe import (
+    Codec,
+    Command,
+    Configuration,
+    Entry,
+    EventLog,
+    Options,
+    RecordingApp,
+    SqliteLogStore,
+    StandardStateMap,
+    start,
+)
 from raftframe.client import requests, stream
 from raftframe.comms import frames, wire
 from raftframe.effects import Done
@@ -88,6 +100,19 @@ def test_a_format_has_the_recorded_shape_of_its_version(name, tmp_path):
     recorded = json.loads((FILES / "formats.json").read_text(encoding="utf-8"))
 
     assert SHAPES[name](tmp_path) == recorded[f"{name} {VERSIONS[name]}"]
+
+
+@pytest.mark.filterwarnings("ignore::UserWarning")  # the search has no property
+def test_saved_files_name_their_release(tmp_path):
+    shape_of_checkpoint(tmp_path)
+    baseline.Baseline(tmp_path / "known.json").write()
+    (tmp_path / "trace.json").write_text(json_format.to_json(Trace("a run", (), {})))
+    with closing(EventLog(tmp_path / "events.json", Options())) as log:
+        log.start(start("s1", MEMBERS, StandardStateMap(RecordingApp())))
+
+    releases = {path.stem: json.loads(path.read_text())["release"] for path in tmp_path.glob("*.json")}
+
+    assert releases == dict.fromkeys(("latest", "known", "trace", "events"), RELEASE)
 
 
 @pytest.mark.parametrize("package", PACKAGES)
