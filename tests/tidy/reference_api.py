@@ -1,4 +1,7 @@
-"""The reference of the Python API, made from signatures and docstrings."""
+"""The reference of the Python API, made from signatures and docstrings.
+
+It lists the names that the manual imports or links to, those of `ALSO_LISTED`, and the types in their signatures.
+"""
 
 import ast
 import importlib
@@ -16,6 +19,16 @@ from .repository import PACKAGES, ROOT, modules, tree
 
 PAGE = ROOT / "docs/reference/api.md"
 SYSTEMS = {"MaelstromTest", "ObjectSystem", "PipeSystem", "RaftAdapter", "RaftSystem", "Service"}
+ROLES = {"BaseState", "LeaderState"}
+ALSO_LISTED = {
+    *("check_scenario", "check_schedule", "MaelstromTest"),  # saved files import these
+    # A listed name takes, returns or raises the others, but its signature does not show them.
+    *("Checkpoint", "Distributed", "ExactStates", "Full", "RandomWalks", "Spill", "Call", "NoEffect", "Return"),
+    *("OnApply", "OnCommit", "OnCondition", "OnMark", "OnTimer", "BaseState", "Change", "ServerState"),
+    *("ClientCommand", "Disconnected", "Expired", "Redirected", "Unknown"),
+    *("AdapterError", "EmptyPassWarning", "LineError", "RequestError", "UsageError"),
+}
+IMPORT = re.compile(rf"from (?:{'|'.join(PACKAGES)})[\w.]* import (\([^)]*\)|.*)")
 FIELD = re.compile(r"(?m)^(\w+(?:, \w+)*): ")
 PUBLIC = (*PACKAGES, "checker.workloads", "checker.workloads.maelstrom", "raftframe.api", "raftframe.states")
 
@@ -130,16 +143,30 @@ def _entry(name, path, thing, text):
     if function := _constructor(thing) if isinstance(thing, type) else thing:
         yield f"```py\n{signature(name, function)}\n```\n"
     yield f"{markdown(text)}\n\n[Source](../../{path.relative_to(ROOT).as_posix()})\n"
-    # Only the checker calls the methods of a ready-made system.
-    if isinstance(thing, type) and name not in SYSTEMS and (members := list(_members(thing))):
+    # Only the checker calls the methods of a ready-made system. The rules of a role are read in their source.
+    if isinstance(thing, type) and name not in SYSTEMS | ROLES and (members := list(_members(thing))):
         yield from (*members, "")
+
+
+def _listed_names():
+    pages = [ROOT / "README.md", *(path for path in (ROOT / "docs").rglob("*.md") if path != PAGE)]
+    manual = "\n".join(path.read_text(encoding="utf-8") for path in pages)
+    rows = [row for package in PUBLIC for row in entries(package)]
+    imported = re.findall(r"\w+", " ".join(IMPORT.findall(manual)))
+    names = {name for name, *_ in rows if name in {*imported, *ALSO_LISTED} or f"api.md#{name.lower()})" in manual}
+    while True:
+        signatures = [line for row in rows if row[0] in names for line in _entry(*row) if line.startswith("```py")]
+        types = {*re.findall(r"\b[A-Z]\w+", " ".join(signatures))}
+        if types <= names:
+            return names
+        names |= types
 
 
 def packages():
     """Yield a section for each public package. A name that two packages export stands in the first."""
-    listed = set()
+    names, listed = _listed_names(), set()
     for package in PUBLIC:
-        if rows := [row for row in entries(package) if row[:2] not in listed]:
+        if rows := [row for row in entries(package) if row[0] in names and row[:2] not in listed]:
             yield f"## {package}\n"
         for row in rows:
             listed.add(row[:2])
