@@ -134,8 +134,6 @@ class Abilities(OptionalMembers):
     """These two are the step runner of an `ObjectSystem`, and the functions around its events."""
     stepper: MeasuredStepper | None = None
     """The `Stepper` of a `RaftAdapter`."""
-    protocol_version: int | None = None
-    """The version of the pipe protocol that a program speaks."""
 
     # --- properties, clients and applications -------------------------------------------------------------------------
 

@@ -17,7 +17,7 @@ from checker.model.system import ActorId
 from checker.pipes.build import SOURCE_WARNINGS
 from checker.pipes.histories import EventHistory
 from checker.pipes.program import Program, ProgramError, shorten
-from checker.pipes.protocol import FormatError, decode, encode, read_announcement, read_answer, take_warnings
+from checker.pipes.protocol import FormatError, decode, read_announcement, read_answer, take_warnings
 
 REQUESTS_PER_TIMEOUT: Final = 100  # a line with more requests may take longer than `timeout_s`
 FIRST_TESTS: Final = 200  # of determinism; a scenario skips none of these
@@ -33,7 +33,7 @@ class PipeConnection:
 
     def __init__(self, command: tuple[str, ...], timeout_s: float, variables: Mapping[str, str] | None = None) -> None:
         self.command, self.timeout_s, self.variables = command, timeout_s, variables or {}
-        self.ids = count()  # of the nodes of version 2
+        self.ids = count()  # of the nodes
         self.sizes: set[tuple[ActorId, ...]] = set()  # the nodes of the systems that share this program
         self.warnings = set(SOURCE_WARNINGS.get(command[0], ()))  # a program prints each only once
         self.taken_warnings: set[str] = set()
@@ -84,18 +84,6 @@ class PipeConnection:
             self.close()
             raise
 
-    def answer(self, actor: ActorId, state: str, history: EventHistory | None, event: str) -> Any:
-        """Return the complete answer to *event* in *state*, to which *history* leads. Both are JSON."""
-        if self.announcement.version > 1:
-            return self._answer_of_live_node(history, event)
-        if self.announcement.replays:
-            given = f'"events":[{",".join([*(history or ()), event])}]'
-        else:
-            given = f'"state":{state},"event":{event}'
-        return self._exchange(f'{{"node":{encode(actor)},{given}}}\n', dict)
-
-    # --- version 2 ----------------------------------------------------------------------------------------------------
-
     def ask(self, requests: str, length: int, *, is_strict: bool = False) -> list[Any]:
         """Return the answers to *length* requests, which are JSON with commas between them."""
         self.program()  # a new one has nothing to drop
@@ -106,7 +94,7 @@ class PipeConnection:
             self.close()
             raise FormatError(f"the program printed {len(answers)} answers to {total} requests; print one for each")
         for _ in drops:
-            read_answer(answers.pop(), {}, 2)
+            read_answer(answers.pop(), {})
         return answers
 
     def rests_after(self, history: EventHistory) -> bool:
@@ -124,7 +112,7 @@ class PipeConnection:
         *earlier, last = self.ask(",".join(requests), len(requests), is_strict=not self.is_trusted)
         for event, answer in zip(events, earlier, strict=True):
             try:
-                if answer != {} and read_answer(answer, {}, 2) is None:
+                if answer != {} and read_answer(answer, {}) is None:
                     raise ProgramError("it is impossible")
             except ProgramError as error:
                 self.drop(node, self._program)
@@ -133,8 +121,8 @@ class PipeConnection:
                 raise NondeterminismError(f"a node took {shorten(event)} once, but not again: {error}") from None
         return last
 
-    def _answer_of_live_node(self, history: EventHistory | None, event: str) -> Any:
-        """Give *event* to the node that rests after *history*. Without one, a new node repeats the history first."""
+    def answer(self, history: EventHistory | None, event: str) -> Any:
+        """Return the complete answer of the node that rests after *history*. Without one, a new node repeats it."""
         program = self.program()
         node, events = self._resting.pop(history.digest, None) if history else None, []
         if node is None:
@@ -166,7 +154,7 @@ def connection_for(
     changes = tuple(Path(word).stat().st_mtime_ns for word in filter(os.path.isfile, command))
     key = command, timeout_s, changes, Path.cwd(), frozenset({**os.environ, **variables}.items())
     connection = _CONNECTIONS.get(key)
-    if connection is None or nodes in connection.sizes or connection.announcement.version == 1:
+    if connection is None or nodes in connection.sizes:
         connection = _CONNECTIONS[key] = PipeConnection(command, timeout_s, variables)
     connection.sizes.add(nodes)
     return connection

@@ -1,4 +1,4 @@
-"""Live nodes in a program that speaks version 2. States and messages are the plain values that it has printed.
+"""Live nodes in a program. States and messages are the plain values that it has printed.
 
 **What if the program ends in a line with many requests?** Nothing tells which run is to blame, and the nodes of all
 runs are gone. So each node remembers its requests. A new program gets each request of the line alone, after the earlier
@@ -183,7 +183,7 @@ def _read(request: _Request, answer: Any) -> Answer:
     """Return the step in *answer*, and move the node of *request* on."""
     node, event = request
     try:
-        step = read_answer(answer, node.state, 2)
+        step = read_answer(answer, node.state)
     except ProgramError as error:
         return error
     if step is not None:

@@ -1,4 +1,4 @@
-"""The lines of the pipe protocol, in both versions: the announcement, events and answers.
+"""The lines of the pipe protocol: the announcement, events and answers.
 
 docs/reference/pipes.md defines them. Encoders of typed languages print every field of a record, so null and an empty
 value mean the same as no field. Any other value that has no meaning is refused.
@@ -6,9 +6,7 @@ value mean the same as no field. Any other value that has no meaning is refused.
 
 from __future__ import annotations
 
-import difflib
 import json
-import warnings
 import zlib
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -22,7 +20,7 @@ from checker.model.system import ActorId, ClientCommand, Deliver, Disconnected, 
 from checker.model.write_faults import MARKS_OF_ERROR
 from checker.pipes.program import REFUSAL, ProgramError, ProgramRefusalError, failure_text, shorten, with_own_line
 
-VERSIONS: Final = (1, 2)
+VERSION: Final = 2
 MAX_DEPTH: Final = 200  # of the arrays and objects in a line; Python reads and copies them recursively
 START: Final = "start"
 SEED: Final = "seed"  # the setting of a program that announces `seeds`
@@ -30,14 +28,13 @@ SEED: Final = "seed"  # the setting of a program that announces `seeds`
 _EXAMPLE: Final = '{"version": 2, "nodes": ["a", "b"], "events": [{"name": "timeout"}]}'
 _RESERVED_EVENTS: Final = (START, "message", "disconnected", "client")
 _EVENT_FIELDS: Final = frozenset({"name", "budget", "numbered", "is_expected", "if", "effect"})
-_ANNOUNCED: Final = frozenset({"version", "nodes", "events", "commands", "partial"})
-_ANNOUNCEMENT_FIELDS: Final = {
-    1: _ANNOUNCED | {"replay"},
-    2: _ANNOUNCED | {"settings", "seeds", "races", "waits", "losses"},
-}
-_ANSWERED: Final = frozenset({"state", "sends", "marks", "outputs", "disconnects", "impossible", "error", "stack"})
-_ANSWER_FIELDS: Final = {1: _ANSWERED, 2: _ANSWERED | {"changes", "details"}}
-_SEND_FIELDS: Final = {1: frozenset({"to", "message"}), 2: frozenset({"to", "message", "text"})}
+_ANNOUNCEMENT_FIELDS: Final = frozenset(
+    {"version", "nodes", "events", "commands", "partial", "settings", "seeds", "races", "waits", "losses"}
+)
+_ANSWER_FIELDS: Final = frozenset(
+    {"state", "changes", "details", "sends", "marks", "outputs", "disconnects", "impossible", "error", "stack"}
+)
+_SEND_FIELDS: Final = frozenset({"to", "message", "text"})
 _USUAL_FIELDS: Final = frozenset({"state", "changes", "sends"})
 _SQUARE_BRACKETS: Final = bytes.maketrans(b"{}", b"[]")
 _NO_BRACKET_OR_QUOTE: Final = bytes(set(range(256)) - set(b'[]{}"'))
@@ -128,13 +125,10 @@ def _cause(text: str, error: Exception) -> str:
 # --- fields -----------------------------------------------------------------------------------------------------------
 
 
-def _check_names(fields: Mapping[str, Any], known: Collection[str], what: str, *, is_lenient: bool = False) -> None:
-    """Refuse a field that is not *known*. If the check *is_lenient*, only warn of one that is no misspelling."""
+def _check_names(fields: Mapping[str, Any], known: Collection[str], what: str) -> None:
+    """Refuse a field that is not *known*."""
     for name in sorted(fields.keys() - set(known)):
-        reason = f"{what} has no field {shorten(name)!r}; {did_you_mean(name.lower(), sorted(known))}"
-        if not is_lenient or difflib.get_close_matches(name.lower(), known, cutoff=0.7):
-            raise FormatError(reason)
-        warnings.warn(f"a program behind a pipe prints a field without effect: {reason}", stacklevel=1)
+        raise FormatError(f"{what} has no field {shorten(name)!r}; {did_you_mean(name.lower(), sorted(known))}")
 
 
 def _wrong(name: str, value: Any, expected: str) -> FormatError:
@@ -165,18 +159,16 @@ def _repeated(names: Sequence[Any]) -> Any:
 
 @frozen
 class Announcement:
-    """The first line of a program. If it `replays`, a state is reached by its events, and cannot be set.
+    """The first line of a program.
 
     `conditions` has the field of the state without which an event is impossible, by the name of the event.
     `crash_effects` says what each event that is a crash does to the disk.
     """
 
-    version: int
     nodes: tuple[ActorId, ...]
     kinds: tuple[EventKind, ...]
     settings: Mapping[str, Sequence[Any]]
     takes_commands: bool
-    replays: bool
     is_partial: bool
     conditions: Mapping[str, str]
     crash_effects: Mapping[str, str]
@@ -212,30 +204,24 @@ def read_announcement(line: bytes) -> Announcement:
 
 
 def _announcement(fields: dict[str, Any]) -> Announcement:
-    version = _field(fields, "version", int, "the number of the protocol's version, 1 or 2") or 1
-    if version not in VERSIONS:
-        raise FormatError(f"this raftframe speaks the versions 1 and 2 of the protocol, not {version}; upgrade it")
-    for name in sorted(set().union(*_ANNOUNCEMENT_FIELDS.values()) - _ANNOUNCEMENT_FIELDS[version]):
-        if fields.pop(name, None):
-            raise FormatError(f'{name} needs "version": {3 - version}')
-    _check_names(fields, _ANNOUNCEMENT_FIELDS[version], "an announcement", is_lenient=version == 1)
+    version = _field(fields, "version", int, f"the number of the protocol's version, {VERSION}")
+    if version > VERSION:
+        raise FormatError(f"this raftframe speaks version {VERSION} of the protocol, not {version}; upgrade it")
+    if version < VERSION:
+        raise FormatError(f'it lacks "version": {VERSION}; `raftframe help pipes` describes that protocol')
+    _check_names(fields, _ANNOUNCEMENT_FIELDS, "an announcement")
     nodes = read_nodes(fields.get("nodes"))
-    if "events" not in fields and version == 1:
-        raise FormatError(f"it lacks 'events', as in {_EXAMPLE}")
-    kinds = tuple(_event_kind(kind, version) for kind in _field(fields, "events", list, "an array of objects"))
+    kinds = tuple(map(_event_kind, _field(fields, "events", list, "an array of objects")))
     if name := _repeated([kind.name for kind in kinds]):
         raise FormatError(f"the event {name!r} is announced twice")
     is_partial = _flag(fields, "partial")
-    replays = _flag(fields, "replay") or is_partial or version > 1
     conditions, effects = (
         {kind["name"]: _field(kind, key, str, expected) for kind in fields.get("events") or () if kind.get(key)}
         for key, expected in (("if", "the name of a field"), ("effect", "a string"))
     )
     commands, races = _flag(fields, "commands"), _field(fields, "races", str, "a string")
     flags = _flag(fields, "waits"), _flag(fields, "losses")
-    return Announcement(
-        version, nodes, kinds, _settings(fields), commands, replays, is_partial, conditions, effects, races, *flags
-    )
+    return Announcement(nodes, kinds, _settings(fields), commands, is_partial, conditions, effects, races, *flags)
 
 
 def read_nodes(nodes: Any) -> tuple[ActorId, ...]:
@@ -247,14 +233,14 @@ def read_nodes(nodes: Any) -> tuple[ActorId, ...]:
     return tuple(nodes)
 
 
-def _event_kind(fields: Any, version: int) -> EventKind:
+def _event_kind(fields: Any) -> EventKind:
     if type(fields) is not dict:
         raise _wrong("an event", fields, 'an object, as in {"name": "timeout"}')
     _check_names(fields, _EVENT_FIELDS, "an event")
     name = _field(fields, "name", str, "a string")
     if not name:
         raise FormatError(f"the event {shorten(encode(fields))} lacks 'name'")
-    if name in _RESERVED_EVENTS and version > 1:
+    if name in _RESERVED_EVENTS:
         raise FormatError(f"the protocol has an event {name!r} of its own; choose another name")
     is_free = "budget" in fields and fields["budget"] is None
     budget = None if is_free else _field(fields, "budget", str, "a name, or null for no budget") or name
@@ -280,7 +266,7 @@ def _settings(fields: dict[str, Any]) -> dict[str, Sequence[Any]]:
 
 
 def start_fields(node: ActorId, nodes: Sequence[ActorId], values: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the event of version 2 that makes *node*. Each node gets a seed of its own."""
+    """Return the event that makes *node*. Each node gets a seed of its own."""
     settings = {name: value for name, value in values.items() if name != SEED}
     seed = zlib.crc32(json.dumps([values.get(SEED, 0), node]).encode()) >> 1
     return {"name": START, "node": node, "nodes": nodes, "settings": settings, "seed": seed}
@@ -308,7 +294,7 @@ WHOLE: Final = object()
 """Stands for the state before a step if the answer has to have the whole state."""
 
 
-def read_answer(answer: Any, before: Any, version: int) -> Step | None:
+def read_answer(answer: Any, before: Any) -> Step | None:
     """Return the step that *answer* describes, or None if the event is impossible. Its values are not frozen.
 
     The fields of the state *before* that have not changed keep their identity. Raise ProgramError if the node has
@@ -317,15 +303,15 @@ def read_answer(answer: Any, before: Any, version: int) -> Step | None:
     try:
         if type(answer) is not dict:
             raise FormatError("an answer is an object")
-        if version > 1 and _USUAL_FIELDS.issuperset(answer):
-            return Step(_state(answer, before, version), _sends(answer, version))
-        if not _is_possible(answer, version):
+        if _USUAL_FIELDS.issuperset(answer):
+            return Step(_state(answer, before), _sends(answer))
+        if not _is_possible(answer):
             return None
         marks = _field(answer, "marks", list, "an array of strings")
         if not all(type(mark) is str for mark in marks):
             raise _wrong("marks", marks, "an array of strings")
         outputs = tuple(_field(answer, "outputs", list, "an array"))
-        state, sends = _state(answer, before, version), _sends(answer, version)
+        state, sends = _state(answer, before), _sends(answer)
         return Step(state, sends, tuple(marks), outputs, "", _flag(answer, "disconnects"))
     except FormatError as error:
         raise FormatError(
@@ -347,10 +333,10 @@ def take_warnings(answer: Any) -> list[str]:
     return lines
 
 
-def _is_possible(answer: dict[str, Any], version: int) -> bool:
+def _is_possible(answer: dict[str, Any]) -> bool:
     """Check whether the event has happened. Raise ProgramError if the node has failed."""
-    if not _ANSWER_FIELDS[version].issuperset(answer):
-        _check_names(answer, _ANSWER_FIELDS[version], "an answer")
+    if not _ANSWER_FIELDS.issuperset(answer):
+        _check_names(answer, _ANSWER_FIELDS, "an answer")
     if answer.get("error") or answer.get("stack"):
         error = answer.get("error") or "the node failed"
         stack = _field(answer, "stack", str, "a string")
@@ -361,13 +347,13 @@ def _is_possible(answer: dict[str, Any], version: int) -> bool:
         raise failure
     if not _flag(answer, "impossible"):
         return True
-    for name in ("changes", "sends", "outputs", "marks", "disconnects") if version > 1 else ():
+    for name in ("changes", "sends", "outputs", "marks", "disconnects"):
         if answer.get(name):
             raise FormatError(f"an impossible event leaves the node as it was, but this one has {name}")
     return False
 
 
-def _state(answer: dict[str, Any], before: Any, version: int) -> Any:
+def _state(answer: dict[str, Any], before: Any) -> Any:
     state, changes = answer.get("state"), answer.get("changes")
     if changes:
         if type(changes) is not dict:
@@ -377,7 +363,7 @@ def _state(answer: dict[str, Any], before: Any, version: int) -> Any:
         if type(before) is not dict:
             raise FormatError("it has 'changes', but this request needs the whole 'state'")
         return {**before, **changes}
-    if state is None and (version > 1 or "state" not in answer):
+    if state is None:
         if before is WHOLE:
             raise FormatError("it lacks 'state'")
         return before
@@ -388,7 +374,7 @@ def _state(answer: dict[str, Any], before: Any, version: int) -> Any:
     return state
 
 
-def _sends(answer: dict[str, Any], version: int) -> tuple[Send, ...]:
+def _sends(answer: dict[str, Any]) -> tuple[Send, ...]:
     sends = answer.get("sends")
     if not sends:
         return ()
@@ -397,18 +383,17 @@ def _sends(answer: dict[str, Any], version: int) -> tuple[Send, ...]:
     found = []
     for send in sends:
         if type(send) is not dict or len(send) != 2 or type(send.get("to")) is not str or "message" not in send:
-            _check_send(send, version)
+            _check_send(send)
         found.append(Send(send["to"], send["message"]))
     return tuple(found)
 
 
-def _check_send(send: Any, version: int) -> None:
+def _check_send(send: Any) -> None:
     if type(send) is not dict:
         raise _wrong("a send", send, 'an object, as in {"to": "b", "message": "hello"}')
-    _check_names(send, _SEND_FIELDS[version], "a send", is_lenient=version == 1 and send.keys() >= _SEND_FIELDS[1])
-    for name in sorted(_SEND_FIELDS[1] - send.keys()):
+    _check_names(send, _SEND_FIELDS, "a send")
+    for name in sorted({"to", "message"} - send.keys()):
         raise FormatError(f"a send lacks {name!r}")
     if type(send["to"]) not in (str, int, float):
         raise _wrong("to", send["to"], "the name of one node")
-    if version > 1:
-        _field(send, "text", str, "a string")
+    _field(send, "text", str, "a string")

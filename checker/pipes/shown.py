@@ -33,7 +33,7 @@ class ShownProgram:
         )
 
     def lines_of(
-        self, actor: ActorId, state: str, history: EventHistory | None, event: str, error: Exception | None, stops: bool
+        self, actor: ActorId, history: EventHistory | None, event: str, error: Exception | None, stops: bool
     ) -> list[str]:
         """Return what *actor* prints on *event*, at which it has failed if there is an *error*.
 
@@ -46,14 +46,16 @@ class ShownProgram:
         has_limit = not DEBUGGING.is_interactive or (isinstance(error, ProgramTimeoutError) and not stops)
         program.timeout_s = self._timeout_s if has_limit else math.inf
         try:
-            earlier = self._prepare(actor, state, history)
+            if history is not None and not self._connection.rests_after(history):
+                with program.capturing():  # the earlier steps have shown their output
+                    self._connection.answer(history.before, history.event)
         except (ProgramError, NondeterminismError) as problem:
             return [f"the output is unknown: with {REPLAY_VARIABLE}=1, {problem}"]
         if stops:
             _wait_for_debugger(actor, program.pid)
         with suppress(ProgramError), program.capturing() as printed:  # the trace has the failure already
-            self._connection.answer(actor, state, history, event)
-        return first_lines(printed[len(earlier) :])
+            self._connection.answer(history, event)
+        return first_lines(printed)
 
     def waits_after(self, events: Sequence[str]) -> tuple[PythonLine, ...]:
         """Return the user's lines at which the tasks of a new node wait after *events*."""
@@ -67,15 +69,6 @@ class ShownProgram:
     def close(self) -> None:
         """End the program. The next step starts it again."""
         self._connection.close()
-
-    def _prepare(self, actor: ActorId, state: str, history: EventHistory | None) -> list[str]:
-        """Bring a node to the end of *history*. Return the lines that it will print again before the next event."""
-        connection = self._connection
-        if history is None or connection.rests_after(history):
-            return []
-        with connection.program().capturing() as printed:
-            connection.answer(actor, state, history.before, history.event)
-        return printed if connection.announcement.version == 1 else []
 
 
 def _wait_for_debugger(actor: ActorId, pid: int) -> None:

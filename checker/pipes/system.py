@@ -1,6 +1,6 @@
 """Makes a `System` of a program that answers events.
 
-**What if a state lacks something?** A program that replays events may leave out what its next steps depend on. The
+**What if a state lacks something?** A program may leave out what its next steps depend on. The
 search would take different states for one, and miss some. So each state has two histories. The first one is that by
 which it was found. The last one is longer: it goes on with the events that seemed to change nothing, and comes from the
 last histories of earlier states. Each step is run after both, and has to come to the same.
@@ -86,7 +86,7 @@ class PipeState:
         self, system: PipeSystem, actor: ActorId, text: str, history: EventHistory | None, details: str
     ) -> None:
         self.system, self.actor, self.text, self.details = system, actor, text, details
-        self.first = self.last = history  # None unless the program replays
+        self.first = self.last = history  # None before the start
         self.latest = history  # of the node that has reached this state most recently
         self.steps: dict[Event, Step | None] = {}
         self.conflicts: dict[Event, str] = {}  # events after which a node differs from others in the same state
@@ -122,7 +122,7 @@ class PipeState:
 class PipeSystem:
     """A system whose nodes run in an external program. *command* is the program with its arguments.
 
-    The program announces the nodes and their events. A program of version 2 can be given other *nodes*.
+    The program announces the nodes and their events. It can be given other *nodes*.
     It may take a minute to start, and *timeout_s* for an answer. It is started once, and again if it ends. So make a
     new PipeSystem after you have changed it.
 
@@ -159,10 +159,8 @@ class PipeSystem:
         )
         self._announced = announced = self._connection.announcement
         self.actors = named or announced.nodes
-        if self.actors != announced.nodes and announced.version == 1:
-            raise UsageError("a program of version 1 has the nodes that it announces; leave nodes= out")
         self.takes_commands, self.is_partial = announced.takes_commands, announced.is_partial
-        self.protocol_version, self._chooses_losses = announced.version, announced.chooses_losses
+        self._chooses_losses = announced.chooses_losses
         self._name = f"{os.getpid()}.{next(_NUMBERS)}"
         _SYSTEMS[self._name] = self
         self._original: PipeSystem | None = None  # the system with the default settings, if this is another one
@@ -247,10 +245,8 @@ class PipeSystem:
             other._configure(chosen)
         return other
 
-    def live(self) -> LiveNodes | None:
-        """Return new live nodes, or None if the program speaks version 1."""
-        if self._announced.version == 1:
-            return None
+    def live(self) -> LiveNodes:
+        """Return new live nodes."""
         return PipeNodes(self._connection, {one: start_fields(one, self.actors, self._values) for one in self.actors})
 
     def close(self) -> None:
@@ -279,18 +275,15 @@ class PipeSystem:
         return state
 
     def _start(self, actor: ActorId) -> PipeState:
-        is_plain = self._announced.version == 1
-        event = encode({"name": START} if is_plain else start_fields(actor, self.actors, self._values))
+        event = encode(start_fields(actor, self.actors, self._values))
         nothing = PipeState(self, actor, "null", None, "")
         step = self._new_step(nothing, None, event)
         if step is None:
             raise ProgramError(f"{actor} must begin with a state, but its start is impossible")
         for kind in self._announced.conditions:  # a misspelt field is refused before any search
             self._announced.rules_out(Local(kind), step.state)
-        if not step.sends and (is_plain or not step.outputs):
+        if not step.sends and not step.outputs:
             return _state(step)
-        if any(kind.name == START for kind in self._announced.kinds):
-            raise ProgramError(f"{actor} sends when it starts, so no announced event may be called {START!r}")
         if actor not in self._unsent:
             waiting = self._unsent[actor] = PipeState(self, actor, _state(step).text, None, _state(step).details)
             waiting.unsent = step
@@ -317,7 +310,7 @@ class PipeSystem:
         owner, text = self._original or self, event_text(event)
 
         def repeat(error: Exception | None, stops: bool) -> list[str]:
-            return owner._shown.lines_of(state.actor, state.text, state.first, text, error, stops)
+            return owner._shown.lines_of(state.actor, state.first, text, error, stops)
 
         def trace(tracer: LineTracer) -> None:
             if self._announced.tells_waits:
@@ -374,7 +367,7 @@ class PipeSystem:
         """Return the reaction to *event* after *history*. Raise NondeterminismError if another one is known."""
         text = event_text(event)
         if event in state.steps:
-            if not self._is_repeated(state, history, text, state.steps[event]):
+            if not self._is_repeated(history, text, state.steps[event]):
                 raise NondeterminismError(self._explain(state, text))
             return state.steps[event]
         step = state.steps[event] = self._new_step(state, history, text)
@@ -387,29 +380,29 @@ class PipeSystem:
                 after.last = longer
         return step
 
-    def _ask(self, state: PipeState, history: EventHistory | None, event: str) -> tuple[Any, Step | None]:
+    def _ask(self, history: EventHistory | None, event: str) -> tuple[Any, Step | None]:
         """Return the program's answer to *event* after *history*, and the step that it describes."""
-        answer = self._connection.answer(state.actor, state.text, history, event)
-        return answer, read_answer(answer, WHOLE, self._announced.version)
+        answer = self._connection.answer(history, event)
+        return answer, read_answer(answer, WHOLE)
 
     def _new_step(self, state: PipeState, history: EventHistory | None, event: str) -> Step | None:
         """Return the reaction to *event* in *state*. Raise ProgramError if the node fails."""
-        answer, step = self._ask(state, history, event)
+        answer, step = self._ask(history, event)
         if step is None:
             return None
-        reached = EventHistory(state.first, event) if self._announced.replays else None
+        reached = EventHistory(state.first, event)
         sends = tuple([Send(send.target, _frozen(send.message)) for send in step.sends])
         for send, printed in zip(sends, answer.get("sends") or (), strict=True):
-            if self._announced.version > 1 and printed.get("text"):
+            if printed.get("text"):
                 self._texts[send.message] = printed["text"]
         after = self._state_of(state.actor, encode_quickly(step.state), reached, _details(answer))
         after.latest = reached if history is state.first else EventHistory(history, event)
         return Step(after, sends, step.marks, tuple(map(_frozen, step.outputs)), disconnects=step.disconnects)
 
-    def _is_repeated(self, state: PipeState, history: EventHistory | None, event: str, known: Step | None) -> bool:
+    def _is_repeated(self, history: EventHistory | None, event: str, known: Step | None) -> bool:
         """Check whether *event* has the reaction *known* after *history*."""
         try:
-            answer, step = self._ask(state, history, event)
+            answer, step = self._ask(history, event)
         except ProgramError:
             return False
         if step is None or known is None:
@@ -459,14 +452,12 @@ class PipeSystem:
         """Return a sentence about *state*, in which *event* has had two different answers."""
         conflict = None if state.last is None or self._announced.is_partial else self._find_conflict(state, event)
         if conflict is None:
-            causes = "a clock, a random number, an unsorted map, or something that the program keeps between requests"
-            if self._announced.version > 1:
-                causes = "a clock, a random number, an unsorted map, a global, or an impossible event with an effect"
+            causes = "a clock, a random number, an unsorted map, a global, or an impossible event with an effect"
             what = f"{state.actor} handles {self._describe([event])} differently the second time"
             return f"{what}; likely cause: {causes}"
         state, history, event = conflict
         first, history = list(state.first or ()), self._shorten_history(state, history, event)
-        difference = _difference(*[self._answer(state, events, event) for events in (first, history)])
+        difference = _difference(*[self._answer(events, event) for events in (first, history)])
         ways = f"both after {self._describe(first)}, and after {self._describe(history)}"
         what = f"the state of {state.actor} lacks something: it is {shorten(state.text)} {ways}"
         return f"{what}; but on {self._describe([event])}, {difference}"
@@ -483,27 +474,27 @@ class PipeSystem:
             if reached is None:
                 return None
             first = list(reached.first or ())
-            if first != before and self._answer(state, before, event) != self._answer(state, first, event):
+            if first != before and self._answer(before, event) != self._answer(first, event):
                 return reached, before, event
         return None
 
     def _shorten_history(self, state: PipeState, history: list[str], event: str) -> list[str]:
         """Return a part of *history* that leads to *state* too, and after which *event* has the same answer."""
-        answer = self._answer(state, history, event)
+        answer = self._answer(history, event)
         for place in range(len(history) - 1, 0, -1):  # the event start stays
             fewer = history[:place] + history[place + 1 :]
-            if self._reached(state, fewer) is state and self._answer(state, fewer, event) == answer:
+            if self._reached(state, fewer) is state and self._answer(fewer, event) == answer:
                 history = fewer
         return history
 
     def _reached(self, state: PipeState, history: Sequence[str]) -> PipeState | None:
         """Return the known state to which *history* leads the actor of *state*."""
-        answer = self._answer(state, history[:-1], history[-1])
+        answer = self._answer(history[:-1], history[-1])
         return self._states.get((state.actor, encode(answer.get("state")), _details(answer)))
 
-    def _answer(self, state: PipeState, history: Sequence[str], event: str) -> Any:
+    def _answer(self, history: Sequence[str], event: str) -> Any:
         try:
-            return self._ask(state, history_of(history), event)[0]
+            return self._ask(history_of(history), event)[0]
         except (ProgramError, NondeterminismError) as error:
             return {"error": str(error)}
 
@@ -531,13 +522,10 @@ class PipeSystem:
         Repeating the steps later is not enough: a `partial` program's states are looked up by their history alone.
         """
         events = [*split_events(history)]
-        if bool(events) != self._announced.replays:
-            raise StaleCheckpointError("the program has changed its protocol")
-        if events:
-            answer = self._answer(PipeState(self, actor, text, None, details), events[:-1], events[-1])
-            if (encode(answer.get("state")), _details(answer)) != (text, details):
-                way = shorten(self._describe(events))
-                raise StaleCheckpointError(f"the program has changed: {actor} has another state after {way}")
+        answer = self._answer(events[:-1], events[-1]) if events else {}
+        if (encode(answer.get("state")), _details(answer)) != (text, details):
+            way = shorten(self._describe(events))
+            raise StaleCheckpointError(f"the program has changed: {actor} has another state after {way}")
 
     def __reduce__(self) -> Any:
         if self._original is not None:

@@ -12,7 +12,6 @@ from contextlib import contextmanager
 from functools import cached_property, wraps
 from typing import Any, NamedTuple, TypeVar, cast
 
-from checker.model.abilities import abilities_of
 from checker.model.network import segment_kind
 from checker.model.preemption import PREEMPTION
 from checker.model.step_runner import describe_error
@@ -139,8 +138,7 @@ class Facts:
     def _elections_from(self, stepper: Stepper, state: State) -> list[tuple[int, Step, Step]]:
         actor, kind = stepper.actor_of(self._first), stepper.events["timeout"]
         is_whole = kind in ("timeout", "election_timeout") and kind != stepper.timer
-        may_count_unseen = abilities_of(stepper.system).protocol_version == 1  # that protocol allows MOST_TICKS
-        idle = MOST_IDLE_TIMEOUTS if is_whole and not may_count_unseen else MOST_TICKS
+        idle = MOST_IDLE_TIMEOUTS if is_whole else MOST_TICKS
         return sequences(stepper.system, actor, state, kind, stepper.campaigns, MOST_TICKS, idle)
 
     @_probe(shared_from=None)

@@ -55,7 +55,7 @@ def has_late_requests(system: System, edition: Edition) -> bool:
 
 def has_pipe_version_2(system: System) -> bool:
     """Check whether *system* is a program of that protocol, which defines `tick` and the `FEATURE_FIELDS`."""
-    return isinstance(system, PipeSystem) and system.protocol_version >= 2
+    return isinstance(system, PipeSystem)
 
 
 def needs_of(
