@@ -229,9 +229,7 @@ def pytest_terminal_summary(terminalreporter: Any) -> None:  # Any: pytest 8.0 d
     if systems and find_hiding_package([]) is None:
         from checker.model.system_info import SystemInfo, summarize_systems, summarize_warnings
 
-        lines = summarize_systems(
-            sorted(map(SystemInfo, systems, fault_models)), is_brief=terminalreporter.verbosity < 1
-        )
+        lines = summarize_systems(sorted(map(SystemInfo, systems, fault_models)))
         hidden = [at for at, line in enumerate(lines) if line.startswith("system: ")][MOST_SUMMARY_SYSTEMS:]
         if hidden and terminalreporter.verbosity < 1:
             lines[hidden[0] :] = [f"systems: {len(hidden)} more; -v lists them"]

@@ -27,8 +27,7 @@ from checker.engine.search_clock import SearchClock
 from checker.engine.watchdog import Limits, ProgressCallback, Watchdog, never_stop
 from checker.errors import CannotCheckError, UsageError, expect, expect_at_most
 from checker.model.abilities import abilities_of
-from checker.model.caveats import join_caveats, split_caveats, untried
-from checker.model.editions import SET_EDITION, edition_of
+from checker.model.caveats import split_caveats
 from checker.model.exclusive import exclusive
 from checker.model.late_threads import restarts_for_threads
 from checker.model.preemption import JOB_THREADS, PREEMPTIONS
@@ -44,7 +43,7 @@ from checker.model.properties import (
     properties_for,
 )
 from checker.model.sample import Sample
-from checker.model.state_space import FAULTS, NETWORKS, Channel, EventFilter, GlobalState, StateSpace
+from checker.model.state_space import NETWORKS, Channel, EventFilter, GlobalState, StateSpace, validate_system
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT
 from checker.model.system import (
     ActorId,
@@ -54,6 +53,7 @@ from checker.model.system import (
     expect_events,
 )
 from checker.model.temporal import Strength, TemporalProperty, split_properties
+from checker.runs import CLOCK_BUDGETS
 from checker.search.counterexample import search_bounds
 from checker.search.known import KnownFindings, entry_of, without_known
 from checker.search.problem import LivenessProblem, Predicates, SearchProblem
@@ -109,7 +109,7 @@ def check(
     stop_at_first: bool = True,
     known_failures: Path | str | None = None,
     limits: Limits = NO_LIMITS,
-    strategy: Strategy = ALL_REDUCTIONS,
+    strategy: Strategy | None = None,
     test_every_step: bool = False,
     progress: ProgressCallback | None = None,
     stop: Callable[[], bool] = never_stop,
@@ -120,25 +120,30 @@ def check(
     *properties* are checked in every state and on every step; a plain function of the actors' states will do. Temporal
     ones, such as `Eventually(...)`, are checked on every run that *fairness* allows (see checking.md). *bounds* say how
     often each budget may be spent, from *initial* on. *network*, *blocked*, *allow* and *state_constraint* restrict the
-    state space. A `Service` or `RaftAdapter` brings its properties, and without *initial* its network. Without an
-    edition, *properties* replace those of an adapter, and with *initial* also those of a service. A state in which
-    *goal* holds ends the search. *sometimes* predicates are counted. The search does not continue from states in which
-    a *prune* predicate holds. Unless *stop_at_first*, it continues after a violation. It always finishes a level before
-    a violation or a goal ends it. *known_failures* names a baseline (docs/guides/ci.md). Its findings never end the
-    search, and the report has them as `known` and not as `violations`.
+    state space. A `Service` or `RaftAdapter` adds its properties, and without *initial* brings its network. A state in
+    which *goal* holds ends the search. *sometimes* predicates are counted. The search does not continue from states in
+    which a *prune* predicate holds. Unless *stop_at_first*, it continues after a violation. It always finishes a level
+    before a violation or a goal ends it. *known_failures* names a baseline (docs/guides/ci.md). Its findings never end
+    the search, and the report has them as `known` and not as `violations`.
 
     *limits* stop the search early. The limit on time does not count the time before JIT compilation ends. *strategy*
     is `Reduced(...)`, `Full(...)`, `RandomWalks(...)`, `Distributed(...)`, or `Unbounded(...)`, for which a budget that
-    *bounds* do not name has no bound. In an exhaustive search, the number of workers changes nothing in
+    *bounds* do not name has no bound. Without *bounds* and *strategy*, the search is that of `raftframe check`: random
+    simulation, unless no event has a budget, a property is temporal, or *limits* count states or depth.
+    In an exhaustive search, the number of workers changes nothing in
     the report but its times. The checker runs a sample of the distinct steps twice, to test that they are
     deterministic, or all with *test_every_step*. *progress* is called with a `SearchProgress` twice a second. *stop*
     ends the search when it returns True. *clock* replaces the real time.
     """
-    limits, strategy = _with_pytest_options(limits, strategy)
-    network = _default_network(system, initial, bounds) if network is None else network
+    _validate_limits(limits)
+    network = _default_network(system, initial) if network is None else network
     known = _known_findings(known_failures, system)
     predicates, stop_at_first = Predicates.of(goal, sometimes, prune), stop_at_first and not known
     plain, liveness = _split_properties(() if properties is None else properties, fairness, predicates)
+    if strategy is None:
+        is_open = bounds is None and liveness is None and limits.depth is None and limits.states is None
+        strategy = Unbounded() if is_open and (initial is not None or has_budgets(system)) else ALL_REDUCTIONS
+    limits, strategy = _with_pytest_options(limits, strategy)
     if isinstance(strategy, Unbounded):
         bounds = without_bounds(system, network, bounds, has_temporal=liveness is not None)
     plain = _with_own_properties(system, plain, properties, has_initial=initial is not None)
@@ -158,19 +163,13 @@ def check(
         report = _solve(problem, strategy, test_every_step=test_every_step)
         report = _with_search_bounds(with_scope(report, problem), space, predicates)
     report = without_known(report, known, has_goal=goal is not None, is_interrupted=bool(known) and stop())
-    report = report if isinstance(properties, ExactProperties) else _with_replaced_properties(report, system, plain)
     return _flag_empty_pass(system, bounds, report)
 
 
-def _with_replaced_properties(report: Report, system: System, checked: Iterable[AnyProperty]) -> Report:
-    """Return *report* with a warning if the *checked* properties lack some that *system* brings along."""
-    names = {as_property(one).name for one in checked}
-    missing = [own.name for own in abilities_of(system)._default_properties if own.name not in names]
-    if not missing or "own_properties" in edition_of(system).opt_out:
-        return report
-    text = f"properties= replaces the system's own properties, so these were not checked: {', '.join(missing)}"
-    caveat = untried(f"{text}; to check them too, write {SET_EDITION}")
-    return evolve(report, not_explored=join_caveats([caveat, report.not_explored]))
+def has_budgets(system: System) -> bool:
+    """Check whether an event of *system* spends a budget. Otherwise it bounds itself, and can be searched whole."""
+    validate_system(system)
+    return any(kind.budget not in (None, *CLOCK_BUDGETS) for kind in system.local_kinds)
 
 
 def _with_search_bounds(report: Report, space: StateSpace, predicates: Predicates) -> Report:
@@ -189,31 +188,17 @@ def _flag_empty_pass(system: System, bounds: Bounds | None, report: Report) -> R
     return report
 
 
-def _default_network(system: System, initial: GlobalState | None, bounds: Bounds | None) -> str:
-    """Return the network of *system*. The channels of an *initial* state are those of the default of `make_state`.
-
-    Without `own_network`, it gets `unordered` if *bounds* ask for drops or duplicates that its own network lacks.
-    Programs for 0.5.0 rely on that.
-    """
+def _default_network(system: System, initial: GlobalState | None) -> str:
+    """Return the network of *system*. The channels of an *initial* state are those of the default of `make_state`."""
     own = abilities_of(system).network
-    if initial is not None or not isinstance(own, str) or own not in NETWORKS:
-        return "unordered"
-    if "own_network" in edition_of(system).opt_ins or not isinstance(bounds, Bounds):
-        return own
-    lacking = {fault for fault in FAULTS["unordered"] if bounds.of(fault) and fault not in FAULTS[own]}
-    return "unordered" if lacking and lacking - {kind.budget for kind in system.local_kinds} else own
+    return own if initial is None and isinstance(own, str) and own in NETWORKS else "unordered"
 
 
 def _with_own_properties(
     system: System, plain: tuple[AnyProperty, ...], argument: object, *, has_initial: bool
 ) -> tuple[AnyProperty, ...]:
-    """Return the properties of *system*, and the *plain* ones of the caller's *argument*.
-
-    Without `own_properties`, a system adds its own only if the caller has given no list. The exception is a `Service`
-    that begins in its own initial state.
-    """
-    is_added = "own_properties" in edition_of(system).opt_ins
-    is_wanted = argument is None or (is_added and not isinstance(argument, ExactProperties))
+    """Return the properties of *system*, and the *plain* ones of the caller's *argument*."""
+    is_wanted = not isinstance(argument, ExactProperties)
     if is_wanted:
         names = {as_property(checked).name for checked in plain}
         plain = (*(own for own in abilities_of(system)._default_properties if own.name not in names), *plain)
@@ -221,8 +206,7 @@ def _with_own_properties(
 
 
 def _with_pytest_options(limits: Limits, strategy: Strategy) -> tuple[Limits, Strategy]:
-    """Validate the arguments, and give a random simulation the seed and the length of pytest's options."""
-    _validate_limits(limits)
+    """Validate *strategy*, and give a random simulation the seed and the length of pytest's options."""
     _validate_strategy(strategy)
     if not isinstance(strategy, Unbounded):
         return limits, strategy

@@ -10,7 +10,7 @@ import json
 import linecache
 import os
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from fnmatch import fnmatchcase
 from functools import cache, cached_property, partial
@@ -22,7 +22,6 @@ from attrs import evolve, frozen
 from checker.errors import CannotCheckError, UsageError, did_you_mean
 from checker.model.describing.source_lines import PythonLine
 from checker.model.describing.tracebacks import details_of, with_condition, with_details
-from checker.model.editions import project_edition
 from checker.model.properties import AllOf, Invariant, Predicate, Property, Reason
 from checker.model.sentences import condition_for, without_panic_place
 from checker.model.system import ActorId, State, System
@@ -108,20 +107,17 @@ def _system_of(name: str) -> System:
     except ProgramError as error:
         raise UsageError(f"no test {name} in {Path.cwd()} calls raftframetest.Check or Run: {error}") from error
     invariants, network = _invariants(judge, described["invariants"] or []), described["network"]
-    edition: dict[str, Any] = {
-        "edition": described.get("edition") or project_edition(Path.cwd()),
-        "opt_out": described.get("opt_out") or (),
-    }
+    without = described.get("without") or described.get("opt_out") or ()  # The SDK of 0.9.0 sends the second key.
     if described["raft"] is not None:
-        arguments = {key: value for key, value in described["raft"].items() if value is not None} | edition
+        arguments = {key: value for key, value in described["raft"].items() if value is not None} | {"without": without}
         raft = GoRaft(lambda names: PipeSystem(nodes, nodes=names), network=network or "unordered", **arguments)
         raft.invariants = invariants
         return raft
     if any(described[key] is not None for key in ("workload", "recovered", "timers", "faults_at")):
-        service = _service(PipeSystem(nodes), judge, described, edition)
+        service = _service(PipeSystem(nodes), judge, described, without)
         service.properties += invariants
         return service
-    system = GoProgram(nodes, **edition)
+    system = GoProgram(nodes, without=without)
     system.properties, system.network = invariants, network or None
     return system
 
@@ -145,7 +141,7 @@ def _workload(name: str, operations: list[str] | None) -> Workload:
 
 
 def _service(
-    system: PipeSystem, judge: tuple[str, ...], described: Mapping[str, Any], edition: Mapping[str, Any]
+    system: PipeSystem, judge: tuple[str, ...], described: Mapping[str, Any], without: Iterable[str]
 ) -> Service:
     clients, names, is_raft = described["workload"], described["recovered"] or [], False
     with suppress(ProgramError):  # a node fails when it starts, which searches and scenarios report
@@ -162,7 +158,7 @@ def _service(
         timers=TIMERS if is_raft and described["timers"] is None else described["timers"],
         background=[kind.name for kind in system.local_kinds if kind.budget is None],
         network=described["network"] or None,
-        **edition,
+        without=without,
     )
 
 

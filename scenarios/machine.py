@@ -25,6 +25,7 @@ from hypothesis.errors import Flaky
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule
 
 from checker.errors import UsageError
+from checker.model.without import budgets_of, left_out
 from checker.model.write_faults import POWER_FAILURE_KINDS, armed_by
 from scenarios.language.project import relative_if_inside
 from scenarios.language.vocabulary import NETWORK_BUDGETS
@@ -93,6 +94,9 @@ class ClusterMachine(RuleBasedStateMachine):
             kind._script = Script(_file_of(kind), "".join(_headers_of(kind)))
         self._run = ScriptedRun(self._script)
         self._clients = 0
+        self._budgets_left_out = budgets_of(
+            {*self._script.instance.header.without, *left_out(self.cluster.setup.system)}
+        )
         self._write_faults = [name for name in self.cluster.setup.kinds if armed_by(name)]
 
     @property
@@ -144,7 +148,7 @@ class ClusterMachine(RuleBasedStateMachine):
     def write_fault(self, write: int, pick: int) -> None:
         """Arm a crash or an error at a later write. Among the other events, these many would crowd out timeouts."""
         kinds = self.cluster.setup.kinds
-        kind, without = kinds[self._write_faults[write % len(self._write_faults)]], self._script.instance.header.without
+        kind, without = kinds[self._write_faults[write % len(self._write_faults)]], self._budgets_left_out
         if kind.budget not in without and not (kind in POWER_FAILURE_KINDS and "power_failures" in without):
             self._take(pick, "event", kinds.keys() - {kind.name})
 
@@ -172,7 +176,7 @@ class ClusterMachine(RuleBasedStateMachine):
         events = next_events(self.cluster, with_effects=False, skipped=skipped)
         instance = self._script.instance
         budgets = {**instance.vocabulary.budgets, **NETWORK_BUDGETS, "isolate": "drops"}  # a cut link loses messages
-        allowed = (event for event in events if budgets.get(event.verb) not in instance.header.without)
+        allowed = (event for event in events if budgets.get(event.verb) not in self._budgets_left_out)
         lines = [event.line for event in allowed if _GROUPS.get(event.verb, "event") == group]
         if lines:
             self.execute(f"try {lines[pick % len(lines)]}")

@@ -168,9 +168,13 @@ class Abilities(OptionalMembers):
     """Return a phrase for the fault model, if threads or tasks are not preempted wherever real ones can be."""
     _fault_model: Callable[[], str] | None = None
     """Return the whole fault model, if the system chooses its faults itself."""
-    _edition: object = None
-    _missing_opt_ins: Callable[[], Mapping[str, str]] | None = None
-    """Read these two with `edition_of` and `missing_opt_ins`."""
+    _without: object = None
+    _not_tried: Callable[[], Mapping[str, str]] | None = None
+    """Read these two with `left_out` and `not_tried`."""
+    _leaving_out: Callable[..., Any] | None = None
+    """Return the same system without these faults and demands too."""
+    _takes_without: bool = False
+    """True if the user can write `without=` where she makes the system."""
 
 
 PUBLIC_METHODS: Final = {

@@ -20,7 +20,7 @@ HELD_DATA: Final = f"the data{HELD}back"  # as a hold, it costs a scenario no re
 CONTINUES: Final = " continues"  # in the `choice` of `LOOP_TURN`, between the thread's name and its further choices
 BEFORE_LINE: Final = "before the line"  # follows `HELD`
 
-PREEMPTIONS: Final = "preemptions"  # the opt-in, and its budget
+PREEMPTIONS: Final = "preemptions"  # the fault, and its budget
 PREEMPT: Final = EventKind("preempt", PREEMPTIONS, is_expected=False)
 """After this event, each line of the user's code can hold a thread of the node, until one is held."""
 JOB_THREADS: Final = "job_threads"
@@ -111,7 +111,7 @@ OUTCOME_LIMIT: Final = OutcomeLimit()
 
 
 def is_interrupted(state: object) -> bool:
-    """Check whether the opt-in has stopped the code of a node where even a correct update may be half finished."""
+    """Check whether a preemption has stopped the code of a node where even a correct update may be half finished."""
     method = getattr(type(state), "_is_interrupted", None)
     return method is not None and method(state)
 

@@ -4,23 +4,24 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Final, NamedTuple
 
 from checker.model.abilities import abilities_of
-from checker.model.editions import EDITIONS, NODES, OPT_INS, edition_of, missing_opt_ins
 from checker.model.introspection import frames_from, module_of_frame
 from checker.model.network import FAULT_EVENTS, rules_of
 from checker.model.support.own_code import package_of
 from checker.model.system import System, kinds_by_name
-from checker.model.write_faults import SWARM_BUDGETS, armed_by
+from checker.model.without import FAULTS, NODES, left_out, not_tried
+from checker.model.write_faults import armed_by
 
 KEEPS_UNSYNCED: Final = "keeps unsynced writes"
 LOSES_UNSYNCED: Final = "loses unsynced writes"
 SYSTEM_DECIDES: Final = "loses only what the system's own code discards"
-_EDITION: Final = "edition: "  # begins the part of a fault model that gets its own line
-_WHOLE_EDITIONS: Final = {f"edition {name}" for name in EDITIONS}
-_ALWAYS_NAMED: Final = {"own_properties", "own_network", "timed_deadlines", "media_faults", "backpressure"}
+LEFT_OUT, NOT_POSSIBLE = (
+    "without",
+    "cannot be tried",
+)  # the labels of the parts of a fault model that get their own line
 _CRASH_EVENTS: Final = ("crash", "restart", "power_failure")
 
 
@@ -30,24 +31,19 @@ class SystemInfo(NamedTuple):
     system: str = ""
     fault_model: str = ""
 
-    def labelled(self, *, is_brief: bool = False) -> dict[str, str]:
-        """Return the texts by their label, as `Trace.about` has them. Opt-ins that are off get the label `edition`."""
-        parts = (without_edition(self.fault_model) if is_brief else self.fault_model).split("; ")
-        faults = [part for part in parts if not part.startswith(_EDITION)]
-        edition = dict(part.split(": ", 1) for part in parts if part not in faults)
-        return {"system": self.system, "fault model": "; ".join(faults), **edition} if self.system else {}
+    def labelled(self) -> dict[str, str]:
+        """Return the texts by their label, as `Trace.about` has them.
 
-    def lines(self, *, is_brief: bool = False) -> list[str]:
+        JSON and JUnit files store a fault model as its parts, joined by semicolons. So this splits that format.
+        """
+        parts = self.fault_model.split("; ")
+        faults = [part for part in parts if part.partition(": ")[0] not in (LEFT_OUT, NOT_POSSIBLE)]
+        others = dict(part.split(": ", 1) for part in parts if part not in faults)
+        return {"system": self.system, "fault model": "; ".join(faults), **others} if self.system else {}
+
+    def lines(self) -> list[str]:
         """Return the lines that go with a verdict."""
-        return [f"{label}: {text}" for label, text in self.labelled(is_brief=is_brief).items()]
-
-
-def without_edition(fault_model: str) -> str:
-    """Return *fault_model* for a brief report, which names an edition only if some of its checks are off.
-
-    JSON and JUnit files store a fault model as its parts, joined by semicolons. So this compares whole parts.
-    """
-    return "; ".join(part for part in fault_model.split("; ") if part not in _WHOLE_EDITIONS)
+        return [f"{label}: {text}" for label, text in self.labelled().items()]
 
 
 _IN_CURRENT_TEST: Final[dict[SystemInfo, None]] = {}
@@ -82,7 +78,7 @@ def summarize_warnings(warnings: Iterable[tuple[str, str]]) -> list[str]:
     ]
 
 
-def summarize_systems(infos: Iterable[SystemInfo], *, is_brief: bool = False) -> list[str]:
+def summarize_systems(infos: Iterable[SystemInfo]) -> list[str]:
     """Return the lines for many verdicts. Variants of one system with one fault model are only counted."""
     variants: dict[SystemInfo, list[SystemInfo]] = {}
     for info in dict.fromkeys(infos):
@@ -92,7 +88,7 @@ def summarize_systems(infos: Iterable[SystemInfo], *, is_brief: bool = False) ->
         group[0] if len(group) == 1 else base._replace(system=f"{base.system} ({len(group)} variants)")
         for base, group in variants.items()
     )
-    return [line for info in merged for line in info.lines(is_brief=is_brief)]
+    return [line for info in merged for line in info.lines()]
 
 
 def system_name(system: object) -> str:
@@ -166,24 +162,35 @@ def has_faults_in_restarts(system: System) -> bool:
     return bool(abilities_of(_owner_of_files(system))._faults_in_restarts)
 
 
-def describe_edition(system: System, excluded: Collection[str] = ()) -> str:
-    """Return the part of the fault model that names the edition of *system*, and the opt-ins that are off."""
-    edition, off = edition_of(system), missing_opt_ins(system)
-    off = {**off, **dict.fromkeys(sorted(edition.opt_out & {*SWARM_BUDGETS, "late_writes"}), "")}
+def _omissions(system: System, excluded: Collection[str], unspent: Collection[str]) -> Iterator[str]:
+    """Yield the parts of the fault model that name what was left out, and what *system* cannot support."""
+    if names := sorted({*left_out(system), *unspent}):
+        yield f"{LEFT_OUT}: {', '.join(names)}"
     faults = {*crash_effects_of(system), *(kind.name for kind in system.local_kinds if armed_by(kind.name))}
-    if faults.issubset(excluded):  # the disk does not matter
-        off = {name: need for name, need in off.items() if NODES not in OPT_INS[name].systems}
-    off |= dict.fromkeys(sorted(edition.opt_out & _ALWAYS_NAMED), "")
-    text = edition.describe(off)
-    return text and (f"edition {text}" if text == edition.name else _EDITION + text)
+    groups: dict[str, list[str]] = {}
+    for name, need in not_tried(system).items():
+        is_about_disk = name in FAULTS and FAULTS[name].concerns == NODES and name != "clock"
+        if not (is_about_disk and faults.issubset(excluded)):  # without crashes, the disk does not matter
+            groups.setdefault(need, []).append(name)
+    if groups:
+        yield f"{NOT_POSSIBLE}: " + ", ".join(f"{', '.join(names)} (needs {need})" for need, names in groups.items())
 
 
 def describe_fault_model(
-    system: System, network: str, excluded: Collection[str] = (), *, has_torn: bool = False
+    system: System,
+    network: str,
+    excluded: Collection[str] = (),
+    *,
+    has_torn: bool = False,
+    unspent: Collection[str] = (),
 ) -> str:
-    """Return for example `a crash loses unsynced writes; network fifo (drop, duplicate)`."""
+    """Return for example `a crash loses unsynced writes; network fifo (drop, duplicate)`.
+
+    *unspent* has the budgets that the user has taken from a random simulation.
+    """
     if (own := abilities_of(system)._fault_model) is not None:
-        return str(own())
-    crashes = describe_crashes(system, excluded, has_torn=has_torn)
-    parts = crashes, describe_network(network, excluded), abilities_of(system).unexplored_races()
-    return "; ".join(filter(None, [*parts, describe_edition(system, excluded)]))
+        parts = [str(own())]
+    else:
+        crashes = describe_crashes(system, excluded, has_torn=has_torn)
+        parts = [crashes, describe_network(network, excluded), abilities_of(system).unexplored_races()]
+    return "; ".join(filter(None, [*parts, *_omissions(system, excluded, unspent)]))

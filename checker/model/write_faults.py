@@ -29,7 +29,7 @@ FINISH_WRITE: Final = "finish_write"
 FAIL_WRITE: Final = "fail write"
 REPAIR_DISK: Final = EventKind("repair disk", "repairs", is_expected=False)
 
-# The budget of each of these events has the name of its opt-in.
+# The budget of each of these events has the name of its fault.
 TEAR_WRITES: Final = EventKind("tear writes", "torn_writes", is_expected=False)
 SHORTEN_WRITES: Final = EventKind("shorten failed writes", "partial_writes", is_expected=False)
 SHUFFLE_LISTINGS: Final = EventKind("shuffle listings", "listing_order", is_expected=False)
@@ -54,6 +54,8 @@ MESSAGES_ARRIVE: Final = "its last messages arrive"
 """The choice of a crash within a step, in which all that the node has sent until then reaches its peers."""
 STORES_PART: Final = "stores {} of {} bytes"
 """The choice of a failed write after `shorten failed writes`."""
+LOSES_FOLDERS, LOSES_WRITES, TEARS_FILE = "loses changes of folders", "loses writes to ", "tears "
+"""The choices of a power failure. The name of a file follows the last two."""
 ARMED_FOR_RESTART: Final = "armed_for_restart"
 """The mark of a step that arms a fault while another one waits."""
 
@@ -152,15 +154,3 @@ def late_write_warning(system: System, kinds: Iterable[str]) -> str:
     noted = abilities_of(system).not_explored() if gaps else None
     late = sorted(gaps.intersection((noted or "").splitlines()))
     return "; ".join([LATE_WRITE, *late]) if late else ""
-
-
-def disk_budget_hint(budget: str) -> str:
-    """Return how a system gets *budget* if only disk faults spend it, and else an empty string."""
-    if budget in DAMAGE_BUDGETS:
-        return "it needs edition 0.8 and a simulated disk, and an adapted Raft has no wiped_disks"
-    if all(kinds[0].budget != budget for kinds in SEARCHED_FAULTS.values()):
-        return ""
-    return (
-        "turn on disk faults with ObjectSystem(..., disk_faults=True), an adapter's features crash_points and "
-        "disk_faults, or the built-in Raft's option async_storage; `raftframe help world` covers the SDKs"
-    )

@@ -33,10 +33,10 @@ from checker.errors import NondeterminismError, StaleCheckpointError, UsageError
 from checker.model.describing.debugging import DEBUGGING, HandlerCall
 from checker.model.describing.description import describe_as_message
 from checker.model.describing.source_lines import LineTracer
-from checker.model.editions import NO_EDITION, NODES, Edition, read_edition
 from checker.model.live import LiveNodes
 from checker.model.system import ActorId, Event, EventKind, Local, Message, Send, Step
 from checker.model.system_info import default_crash_effects
+from checker.model.without import FAULTS_AND_DEMANDS, RAFT, read_without, split_settings
 from checker.model.write_faults import FAIL_WRITE, FINISH_WRITE
 from checker.objects.ground.values import freeze
 from checker.pipes.connection import connection_for
@@ -126,10 +126,12 @@ class PipeSystem:
     It may take a minute to start, and *timeout_s* for an answer. It is started once, and again if it ends. So make a
     new PipeSystem after you have changed it.
 
-    The program finds the opt-ins of *edition*, except those in *opt_out*, in the variable RAFTFRAME_OPT_INS.
+    *without* names the faults, demands and budgets that tests leave out. The program finds the other faults and
+    demands in the variable RAFTFRAME_OPT_INS.
     """
 
     states_per_step = 256
+    _takes_without = True
 
     def __init__(
         self,
@@ -137,8 +139,7 @@ class PipeSystem:
         *,
         nodes: Sequence[ActorId] | None = None,
         timeout_s: float = 10.0,
-        edition: str | None = None,
-        opt_out: Iterable[str] = (),
+        without: Iterable[str] = (),
     ) -> None:
         if isinstance(command, str) or not command:
             raise UsageError(f"command is {command!r}; write a list: the program, then its arguments")
@@ -146,17 +147,22 @@ class PipeSystem:
             named = None if nodes is None else read_nodes(nodes)
         except FormatError as error:
             raise UsageError(str(error)) from None
-        own, outer = read_edition(edition, opt_out, NODES, self), _DEFAULT_EDITION.get()
-        is_inherited = outer.name and (own.is_implicit or not own.name)
-        self._connect(tuple(map(str, command)), timeout_s, named, outer if is_inherited else own)
+        outer, is_adapted = _WRAPPER.get()
+        self._connect(tuple(map(str, command)), timeout_s, named, read_without(without) | outer, is_adapted=is_adapted)
 
     def _connect(
-        self, command: tuple[str, ...], timeout_s: float, named: tuple[ActorId, ...] | None, edition: Edition
+        self,
+        command: tuple[str, ...],
+        timeout_s: float,
+        named: tuple[ActorId, ...] | None,
+        without: frozenset[str],
+        *,
+        is_adapted: bool,
     ) -> None:
-        self._edition = edition
-        self._connection = connection_for(
-            command, timeout_s, named, {OPT_INS_VARIABLE: " ".join(sorted(edition.opt_ins))}
-        )
+        self._without, self._is_adapted = without, is_adapted
+        words = {name for name, row in FAULTS_AND_DEMANDS.items() if is_adapted or row.concerns != RAFT} - without
+        words.add("media_faults")  # An SDK announces their events only then.
+        self._connection = connection_for(command, timeout_s, named, {OPT_INS_VARIABLE: " ".join(sorted(words))})
         self._announced = announced = self._connection.announcement
         self.actors = named or announced.nodes
         self.takes_commands, self.is_partial = announced.takes_commands, announced.is_partial
@@ -166,23 +172,22 @@ class PipeSystem:
         self._original: PipeSystem | None = None  # the system with the default settings, if this is another one
         self._configure({})
 
-    def _with_edition(self, edition: Edition) -> PipeSystem:
-        """Return a system of the same program with the *edition* of an adapter or a service."""
-        if edition == self._edition:
+    def _leaving_out(self, names: frozenset[str], *, is_adapted: bool = False) -> PipeSystem:
+        """Return a system of the same program without *names* too. If it *is_adapted*, a `RaftAdapter` wraps it."""
+        if names <= self._without and is_adapted <= self._is_adapted:
             return self
-        other = object.__new__(type(self))
+        other, connection, is_adapted = object.__new__(type(self)), self._connection, is_adapted or self._is_adapted
         vars(other).update({name: value for name, value in vars(self).items() if name != "_shown"})
-        other._connect(self._connection.command, self._connection.timeout_s, self.actors, edition)
+        other._connect(
+            connection.command, connection.timeout_s, self.actors, self._without | names, is_adapted=is_adapted
+        )
         return other.with_settings(self._chosen)
 
-    def _missing_opt_ins(self) -> dict[str, str]:
+    def _not_tried(self) -> dict[str, str]:
         events = {kind.name for kind in self._announced.kinds}
-        off = dict.fromkeys(self._edition.opt_out & {"file_faults"}, "")  # a Go node warns if it uses its folder then
         if FAIL_WRITE in events:
-            return off
-        if FINISH_WRITE in events:
-            return {"disk_faults": f"an event `{FAIL_WRITE}`", **off}
-        return {"disk_faults": "a simulated disk"} if self._edition.name else {}
+            return {}
+        return {"disk_faults": f"an event `{FAIL_WRITE}`" if FINISH_WRITE in events else "a simulated disk"}
 
     def _configure(self, chosen: dict[str, Any]) -> None:
         self._chosen = chosen
@@ -224,9 +229,9 @@ class PipeSystem:
 
     def with_settings(self, values: Mapping[str, Any]) -> PipeSystem:
         """Return the same system with *values* for some of its settings. Both share one program."""
-        edition, values = self._edition.split_settings(values)
-        if edition != self._edition:
-            return self._with_edition(edition).with_settings(values)
+        names, values = split_settings(values)
+        if not names <= self._without:
+            return self._leaving_out(names).with_settings(values)
         original, chosen = self._original or self, dict(self._chosen)
         for name, value in values.items():
             if name not in self.settings:
@@ -531,23 +536,24 @@ class PipeSystem:
         if self._original is not None:
             return PipeSystem.with_settings, (self._original, self._chosen)
         connection = self._connection
-        return _restore_system, (self._name, connection.command, connection.timeout_s, self.actors, self._edition)
+        arguments = self._name, connection.command, connection.timeout_s, self.actors, self._without, self._is_adapted
+        return _restore_system, arguments
 
 
 _NUMBERS = count()
 _ADOPTER: ContextVar[PipeSystem | None] = ContextVar("adopter", default=None)
 _SYSTEMS: WeakValueDictionary[str, PipeSystem] = WeakValueDictionary()
-_DEFAULT_EDITION: ContextVar[Edition] = ContextVar("edition", default=NO_EDITION)
+_WRAPPER: ContextVar[tuple[frozenset[str], bool]] = ContextVar("wrapper", default=(frozenset(), False))
 
 
 @contextmanager
-def programs_of_edition(edition: Edition) -> Iterator[None]:
-    """Start new programs with *edition*, so that their adapter or service need not start them a second time."""
-    token = _DEFAULT_EDITION.set(edition)
+def programs_without(names: frozenset[str], *, is_adapted: bool) -> Iterator[None]:
+    """Start new programs as `_leaving_out` would, so that their adapter need not start them a second time."""
+    token = _WRAPPER.set((names, is_adapted))
     try:
         yield
     finally:
-        _DEFAULT_EDITION.reset(token)
+        _WRAPPER.reset(token)
 
 
 def _restore_system(
@@ -555,12 +561,13 @@ def _restore_system(
     command: tuple[str, ...],
     timeout_s: float,
     nodes: tuple[ActorId, ...] | None = None,
-    edition: Edition = NO_EDITION,
+    without: frozenset[str] = frozenset(),
+    is_adapted: bool = False,
 ) -> PipeSystem:
     """Return the system of this name. Another process has one of its own, which all states there share."""
     system = _ADOPTER.get() or _SYSTEMS.get(name)
     if system is None:
-        with programs_of_edition(edition):
+        with programs_without(without, is_adapted=is_adapted):
             system = _SYSTEMS[name] = PipeSystem(command, nodes=nodes, timeout_s=timeout_s)
         system._name = name
     return system

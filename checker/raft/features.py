@@ -10,7 +10,6 @@ from typing import Final
 
 from attrs import frozen
 
-from checker.model import editions
 from checker.model.properties import Invariant, Property
 from checker.model.support.own_code import origin_of
 from checker.model.system import Bounds, Feature
@@ -47,11 +46,11 @@ EXPIRIES: Final = (EXPIRE_LEADER, EXPIRE_TRANSFER, EXPIRE_QUORUM)
 FAIL_CALL: Final = "fail_call"
 """A system's own event: an open call ends with an error. It implies the feature failing_calls, and the habit calls."""
 ELAPSE: Final = "elapse"
-"""One tick passes on the clock of a server in any role, and the timers that are due fire. It needs the opt-in clock."""
+"""One tick passes on the clock of a server in any role, and the timers that are due fire."""
 LONG_ELAPSE: Final = "long elapse"
 """The same for an eighth of an election timeout, even if a tick is shorter because of the Raft's RPC timeouts. No
-search takes it. It is the `elapse` of the files that 0.7.0 has saved, and of scenarios before edition 0.8."""
-SHORT_ELAPSE: Final = "short elapse"  # the name of `ELAPSE` in those scenarios
+search takes it. It is the `elapse` of the files that 0.7.0 has saved."""
+SHORT_ELAPSE: Final = "short elapse"  # another name of `ELAPSE`, which saved files have
 TICKS: Final = (ELAPSE, LONG_ELAPSE, SHORT_ELAPSE)
 ELAPSES: Final = "clock_ticks"  # their budget
 PASS_TIME: Final = "pass time"  # an event of scenarios only
@@ -160,10 +159,6 @@ SIZES: Final = (3, 3, 3, 2, 4, 5)
 """The numbers of servers that sampled runs draw. Majorities of an even number differ, and only four or more can be
 split in two ways. Three take the fewest events."""
 PORTABLE_FEATURES: Final = tuple(name for name, feature in FEATURES.items() if feature.is_portable)
-OPT_INS: Final[Mapping[str, str]] = {
-    name: row.text for name, row in editions.OPT_INS.items() if row.is_feature and editions.RAFT in row.systems
-}
-"""The opt-ins that are features of an adapter. While one is off, its conformance scenarios are skipped or warn."""
 
 
 def features_with(options: Options) -> frozenset[str]:

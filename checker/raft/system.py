@@ -289,6 +289,8 @@ class RaftSystem:
     GUIDE = "checker.raft.simulation.builtin:BuiltinGuide"  # of the search without bounds
     APPLICATION_SEARCH = "checker.raft.application_search:search_application"
 
+    _without: frozenset[str] = frozenset()  # the demands that the command or the project leaves out
+
     def __init__(
         self,
         states: StandardStateMap,

@@ -53,7 +53,8 @@ def with_scope(report: Report, problem: SearchProblem) -> Report:
         no_success or lacks_evidence or (nothing and temporal and space.start is None)
     )
     has_torn = any(kind.budget == "tears" and kind.name in seen for kind in space.system.local_kinds)
-    fault_model = describe_fault_model(space.system, space.network, excluded, has_torn=has_torn)
+    unspent = [name for name, count in space.bounds.budgets.items() if not count] if report.sampling else []
+    fault_model = describe_fault_model(space.system, space.network, excluded, has_torn=has_torn, unspent=unspent)
     return evolve(
         report,
         verdict="unknown" if is_void else report.verdict,

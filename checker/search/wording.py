@@ -13,10 +13,9 @@ from typing import Final
 from checker.model.caveats import Caveat, CaveatKind, Remedy, split_caveats
 from checker.model.describing.description import assignments
 from checker.model.determinism.second_process import SWITCHED_OFF
-from checker.model.editions import edition_of
-from checker.model.environment import elapsed_ms
 from checker.model.support.advice import phrase
-from checker.model.write_faults import CRASHED_IN_WRITE, MEDIA_BUDGETS, POWER_FAILURE, REPEAT_START, armed_by
+from checker.model.system_info import NOT_POSSIBLE
+from checker.model.write_faults import MEDIA_BUDGETS, REPEAT_START, armed_by
 from checker.runs import RECOVERS
 from checker.search.counterexample import Counterexample
 from checker.search.facts import (
@@ -31,6 +30,7 @@ from checker.search.facts import (
     UnreachedCode,
     Why,
 )
+from checker.search.needed_faults import needed_faults
 from checker.traces.fitting import counted
 from checker.traces.lines import one_line
 from checker.traces.signature import SHARED_SIGNATURE
@@ -228,7 +228,6 @@ def brief_notes(report: ReportFacts, details: str) -> Iterator[str]:
     if report.violations:
         clues = [caveat for caveat in split_caveats(report.not_explored) if not caveat.kind.is_untried]
         yield from _last_notes(report, [*report.not_resumed, *clues])
-        yield from _instant_restarts(report)
         return
     sampling, checked = report.sampling, _checked(report)
     if checked and (sampling is None or len(checked) <= MOST_NAMES):
@@ -308,8 +307,8 @@ def _checked(report: ReportFacts) -> list[str]:
 def _first_notes(report: ReportFacts, *, is_brief: bool = False) -> Iterator[str]:
     if len(report.violations) > 1:
         yield from (f"{number}. {_finding(found)}" for number, found in enumerate(report.violations, 1))
-    for label, text in report.system_info.labelled(is_brief=is_brief).items():
-        if not (is_brief and report.violations and label == "edition"):  # Checks that are off explain no failure.
+    for label, text in report.system_info.labelled().items():
+        if not (is_brief and report.violations and label == NOT_POSSIBLE):  # That explains no failure.
             yield f"{label}: {text}"
     if report.verdict != "fail" and report.sampling and (rates := report.sampling.messages_per_operation):
         yield _MESSAGE_RATES.format_map(rates)
@@ -320,24 +319,15 @@ def _last_notes(report: ReportFacts, doubts: Iterable[str]) -> Iterator[str]:
         if run.sampled_size is not None:
             size = counted(run.sampled_size, "server")
             yield f"this run of {run.property} has {size}, but other sizes may fail too: {_fixed_size(report)}"
+    yield from dict.fromkeys(
+        line for run in report.violations for line in needed_faults(run, is_sampled=report.sampling is not None)
+    )
     yield from unfinished_shrink(report.violations)
     if any(known.counterexample.signature().names_statement for known in report.known):
         yield f"note: {SHARED_SIGNATURE}"
     yield from (f"warning: {text}" for text in doubts)
     if (step := next_step(report)) is not None:
         yield f"next: {step}"
-
-
-def _instant_restarts(report: ReportFacts) -> Iterator[str]:
-    """Yield a hint if the code reads the wall clock, and a node has restarted in a run in which no time passes."""
-    trace = report.violations[0].trace
-    kinds = {step.name.partition(" (")[0] for step in trace.steps}
-    has_restart = kinds & {"restart", POWER_FAILURE} or any(CRASHED_IN_WRITE in step.marks for step in trace.steps)
-    is_timed = trace.logs or trace.faults_end is not None or "timer" in kinds or any(map(elapsed_ms, kinds))
-    is_timed = is_timed or "timed_restarts" in edition_of(report.violations[0].space.system).opt_ins
-    reads_wall_clock = any(caveat.kind is CaveatKind.WALL_CLOCK for caveat in split_caveats(report.not_explored))
-    if has_restart and not is_timed and reads_wall_clock:
-        yield "a restart takes no time: if ids from the wall clock repeat after it, use `timed_restarts` of edition 0.9"
 
 
 def unfinished_shrink(runs: Sequence[Counterexample]) -> list[str]:

@@ -19,7 +19,6 @@ from checker.model.abilities import abilities_of, inner_system
 from checker.model.caveats import split_caveats
 from checker.model.describing.tracebacks import condition_of
 from checker.model.determinism.second_process import RecordedStep
-from checker.model.editions import edition_of
 from checker.model.environment import seed_kind
 from checker.model.lanes import Lanes, set_urgent
 from checker.model.live import StaleState, TimeIsUp
@@ -136,7 +135,6 @@ class Sampler:
     """A worker of *task*. Its runs depend on its *seed*, and not on any clock. Close it after use.
 
     budget: its time limit. The caller sets the end.
-    needs_whole_core: a search passes only after each plan of the core has run.
     """
 
     def __init__(self, task: Task, seed: int, clock: SearchClock = REAL_CLOCK) -> None:
@@ -146,7 +144,6 @@ class Sampler:
         self._tests_recovery = task.checks_recovery and self.guide.can_recover_in(task.config.space)
         self._portfolio = portfolio_of(task.config, self.guide, seed)
         self.choices = self._portfolio.choices
-        self.needs_whole_core = "whole_core" in edition_of(task.config.space.system).opt_ins
         self._own, self._counts, self._coverage = Tally(), MoveCounts(original(clock.wall)), CoverageCounts()
         self.budget = TimeBudget(clock.wall, clock.cpu, task.shrink_time_s, task.time_s)
         self._triage = Triage(self._variants, self.budget, stop_at_first=task.stop_at_first)
@@ -401,7 +398,7 @@ class Sampler:
         own.outcomes += variant.guide.call_outcomes(run)
         if recipe.strategy == CORE:
             own.core_sizes[recipe.subject] = len(run.states)
-        if recipe.strategy != CORE or not self.needs_whole_core:  # a pass then needs the coverage beside the core
+        if recipe.strategy != CORE:  # a pass needs the coverage beside the core
             own.coverage += variant.guide.coverage_of(run)
         own.progressed += variant.guide.has_progress(run)
         own.succeeded.update(variant.guide.succeeded_operations(run))

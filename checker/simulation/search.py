@@ -17,7 +17,6 @@ from checker.errors import ForcedStop, ProgramInterrupt, UsageError, expect
 from checker.model.abilities import abilities_of
 from checker.model.caveats import join_caveats, split_caveats, untried
 from checker.model.determinism.second_process import SWITCH, SWITCHED_OFF, CannotCompare
-from checker.model.editions import edition_of
 from checker.model.live import TimeIsUp
 from checker.model.preemption import ADAPTER_GAP, JOB_THREADS, LOCK_GAP, PREEMPT
 from checker.model.properties import StepRule
@@ -27,6 +26,7 @@ from checker.model.support.activity import ACTIVITY, CommandPhase
 from checker.model.support.machine import peak_resident_bytes, usable_cores
 from checker.model.system import Bounds, System, kinds_by_name
 from checker.model.system_info import system_name
+from checker.model.without import budgets_of, left_out
 from checker.model.write_faults import LATE_CRASH_GAP, LATE_FAILURE_GAP, MEDIA_FAULTS
 from checker.objects.runtimes.aio.executors import THREAD_GAP
 from checker.objects.world.boundary import SUBMIT_GAP
@@ -63,18 +63,19 @@ MEMORY_SLACK_BYTES: Final = 64 << 20  # beyond the limit on memory, for modules 
 
 JOB_GAPS: Final = frozenset({SUBMIT_GAP, TIMER_GAP, THREAD_GAP})  # The setting `job_threads` closes these.
 _CLOSED_GAPS: Final = {"late_writes": (LATE_CRASH_GAP, LATE_FAILURE_GAP), "listing_order": (ORDER_GAP, SORTED_RUNS_GAP)}
-"""The warnings that an opt-in makes needless in random runs."""
+"""The warnings that a fault makes needless in random runs."""
 
 
 def without_bounds(system: System, network: str, bounds: Bounds | None, *, has_temporal: bool) -> Bounds:
-    """Return *bounds*, with no bound for each budget that they do not name."""
+    """Return *bounds*, with no bound for each budget that they do not name, unless *system* leaves it out."""
     if has_temporal:
         raise UsageError("a temporal property needs an exhaustive search: give bounds, and leave Unbounded out")
     validate_system(system)
     expect("bounds", bounds or Bounds(), Bounds)
     own = (kind.budget for kind in system.local_kinds if kind.budget is not None and kind not in MEDIA_FAULTS)
-    names = (*own, *FAULTS.get(network, ()))
-    return Bounds({**{name: NO_BOUND for name in names if name not in CLOCK_BUDGETS}, **(bounds or Bounds()).budgets})
+    unwanted = CLOCK_BUDGETS | budgets_of(left_out(system))
+    names = (name for name in (*own, *FAULTS.get(network, ())) if name not in unwanted)
+    return Bounds({**dict.fromkeys(names, NO_BOUND), **(bounds or Bounds()).budgets})
 
 
 def report_if_too_slow(
@@ -409,16 +410,19 @@ class _UnboundedSearch:
     # The report
 
     def _not_explored(self, tally: Tally) -> str | None:
-        abilities, opt_ins = abilities_of(self._system), edition_of(self._system).opt_ins
+        abilities, without = abilities_of(self._system), left_out(self._system)
         lines, named = [*split_caveats(abilities.not_explored()), *tally.not_explored], abilities._named_environment()
-        closed = [*self._guide.moot_gaps, *(gap for name in opt_ins for gap in _CLOSED_GAPS.get(name, ()))]
+        closed = [
+            *self._guide.moot_gaps,
+            *(gap for name in _CLOSED_GAPS.keys() - without for gap in _CLOSED_GAPS[name]),
+        ]
         if "random" in named and tally.runs > 1:  # those had seeds
             closed.append(FIXED_GAP)
         if tally.events[PREEMPT.name] and PREEMPT in self._system.local_kinds:
             closed += LOCK_GAP, ADAPTER_GAP
             if tally.values[JOB_THREADS, 1]:
                 closed += JOB_GAPS
-        if "clock" in named and "clock" in opt_ins and tally.runs:
+        if "clock" in named and "clock" not in without and tally.runs:
             closed.append(CLOCK_GAP)
         lines = [line for line in lines if line not in closed]
         if not tally.findings:
@@ -562,7 +566,7 @@ class _UnboundedSearch:
         if availability is not None and availability < self._guide.least_availability:
             shortfall = shortfall or Shortfall.LOW_AVAILABILITY
         core = self._sampler.core_coverage(tally)
-        if core and core.ended < core.plans and self._sampler.needs_whole_core and not self._rounds.is_whole:
+        if core and core.ended < core.plans and not self._rounds.is_whole:
             shortfall = shortfall or Shortfall.UNFINISHED_CORE
         calls, sent, between = tally.messages
         timed, least = sorted({*deadlines, *measured}), self._sampler.least_coverage

@@ -14,13 +14,13 @@ from itertools import accumulate, product
 from typing import Any, Final, TypeAlias, TypeVar
 
 from checker.model.abilities import abilities_of
-from checker.model.editions import edition_of
 from checker.model.environment import elapse_kind
 from checker.model.network import PEERS_HEAR_NOTHING, SHORT_READ, SIGTERM, STREAMS_END
 from checker.model.preemption import BEFORE_LINE, HELD, LOOP_TURN, PREEMPT, holds_thread
 from checker.model.searched_events import is_searched
 from checker.model.state_space import DISCONNECTS, DUPLICATES
 from checker.model.system import EventKind
+from checker.model.without import left_out
 from checker.model.write_faults import CRASH, FAIL, REPAIR_DISK
 from checker.objects.runtimes.base import TIMER
 from checker.objects.world.network.packets import Segment
@@ -146,7 +146,7 @@ class RandomStrategy:
     def _pace_ms(self) -> float:
         """The scale of time in this run, or 0 if no code could notice that time passes between its timers."""
         rules = self.run.rules
-        is_polled = "clock" in rules.named_environment and "clock" in edition_of(rules.system).opt_ins
+        is_polled = "clock" in rules.named_environment and "clock" not in left_out(rules.system)
         return self.log_uniform(*PACE_MS) if is_polled else 0.0
 
     def pass_time(self) -> None:

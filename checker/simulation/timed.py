@@ -13,7 +13,7 @@ from collections.abc import Collection, Hashable, Sequence
 from functools import partial
 from typing import Final
 
-from checker.model.editions import edition_of
+from checker.model.without import left_out
 from checker.objects.runtimes.base import LOOP_TURN
 from checker.runs.clock import Condition, NodeTimers, VirtualClock
 from checker.runs.run import Packet, Run
@@ -51,7 +51,7 @@ class TimedStrategy(RandomStrategy):
         self._fault_rate, self._faults = choice(FAULT_RATES), self.random.sample(FAULTS, FAULT_KINDS)
         self._victim, self._straggler_rate = self.requests.pick_victim(), choice(STRAGGLER_RATES)
         rules = run.rules
-        moves_clocks = "clock" not in rules.named_environment or "clock" in edition_of(rules.system).opt_ins
+        moves_clocks = "clock" not in rules.named_environment or "clock" not in left_out(rules.system)
         self._timers = NodeTimers(run, guide.deadline_kinds, moves_clocks=moves_clocks)
         is_polled = moves_clocks and "clock" in rules.named_environment and self.chance(POLLED_RATE)
         self._polled_ms = self.log_uniform(*POLLED_TIMEOUT_MS) if is_polled else 0.0

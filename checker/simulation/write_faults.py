@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Final
 
 from checker.model.abilities import abilities_of, innermost_system
-from checker.model.editions import edition_of
 from checker.model.searched_events import is_searched
+from checker.model.without import left_out
 from checker.model.write_faults import (
     CRASH,
     DISK_MODES,
@@ -35,7 +35,7 @@ class WriteFaults:
     def __init__(self, guide: Hints, run: Run) -> None:
         self._run, self._writes = run, guide.write_kinds
         self._aimed: dict[int, tuple[str, int, bool]] = {}  # by actor: the fault, its distance, and `restarts`
-        self._has_late_writes = "late_writes" in edition_of(run.rules.system).opt_ins
+        self._has_late_writes = "late_writes" not in left_out(run.rules.system)
         self._start_faults = guide.start_faults
 
     def begin_run(self) -> None:

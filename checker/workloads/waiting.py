@@ -24,8 +24,8 @@ from random import Random
 from typing import Final
 
 from checker.model.abilities import abilities_of
-from checker.model.editions import edition_of
 from checker.model.environment import elapse_kind
+from checker.model.without import left_out
 from checker.objects.world.network.calls import FAIL_CALL
 from checker.runs.clock import PERIOD_MS, Condition, NodeTimers, VirtualClock
 from checker.runs.run import MOST_MESSAGES, Run
@@ -74,14 +74,11 @@ class ServiceClock(VirtualClock):
     limit_ms: the longest that the next round may last. With such a limit, it also takes time if nothing is due.
     rare_ms: such a round does not wait for a timer that is further away than this. An hour between two ticks would end
         a timeout that each tick restarts.
-    has_outrun_timer: that has happened.
-    is_patient: the next round waits for such a timer too.
     """
 
     tick_ms: int | None = None
     limit_ms: int | None = None
     rare_ms: float = math.inf
-    has_outrun_timer = is_patient = False
 
     def __init__(
         self,
@@ -112,8 +109,7 @@ class ServiceClock(VirtualClock):
         """
         fired, remaining_ms = self.timers.fired, self.timers.remaining_ms()
         begin_ms, limit_ms, self.limit_ms = self.now_ms, self.limit_ms, None
-        rare_ms = self.rare_ms if self.has_ticks and not (self.period_ms or self.is_patient) else math.inf
-        self.is_patient = False
+        rare_ms = self.rare_ms if self.has_ticks and not self.period_ms else math.inf
         self._fails_calls = number < 2 or (number // 10).bit_count() == 1
         for _ in range(MOST_TIMERS if remaining_ms and number // 10 % 2 and not self.period_ms else 1):
             self.tick_after(0)
@@ -122,7 +118,6 @@ class ServiceClock(VirtualClock):
             most = min(MOST_TIMERS, number + 1)
             remaining_ms = self.timers.remaining_ms()
             length_ms = max((left_ms for left_ms in remaining_ms if left_ms <= rare_ms), default=0)
-            self.has_outrun_timer |= max(remaining_ms, default=0) > rare_ms
             if self.period_ms:
                 length_ms, most = self.period_ms, MOST_MOVES_PER_NODE
             elif self.has_ticks and self.tick_ms is not None:
@@ -218,16 +213,11 @@ class ServiceWaits:
                 yield from self._after_jumps([longest_ms])
         if has_jumped:
             yield from self._with_backlog(count)
-        has_rare_ticks = "frequent_ticks" not in edition_of(self._service).opt_ins
-        if self.clock.has_outrun_timer and not self.clock.is_polled and has_rare_ticks:
-            for _ in self._with_backlog(2 * count):  # Ticks may be slower than any timer.
-                self.clock.is_patient = True
-                yield
 
     def quick_rounds(self) -> Iterator[None]:
         """Do `rounds`, but let the clock jump far from the start. Most services that recover at all do so soon then."""
         clock = self.clock
-        may_jump = not clock.is_polled or "clock" in edition_of(self._service).opt_ins
+        may_jump = not clock.is_polled or "clock" not in left_out(self._service)
         for jump_ms in QUICK_JUMPS_MS:
             if may_jump and (clock.has_ticks or not clock.timers.remaining_ms()):
                 clock.jump(jump_ms)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import copy
-from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from functools import cached_property
 from itertools import permutations
 from typing import Any, Final, cast
@@ -18,7 +18,6 @@ from checker.linearizability.search import NO_LIMITS, SearchLimits
 from checker.model.caveats import Remedy, join_caveats, split_caveats, untried
 from checker.model.describing.description import show
 from checker.model.describing.tracebacks import with_condition
-from checker.model.editions import Edition
 from checker.model.properties import as_tuple
 from checker.objects.ground.values import thaw
 from checker.workloads.operations import NEW, OLD, Operation, operation_text, parse_operation, value_of, value_text
@@ -39,7 +38,7 @@ class Workload:
     *templates* are the operations that a search calls, as in `put x {new}`. `{new}` is a number that no other call has,
     and `{old}` is the client's last `value_seen` with the same `key_of`.
     *probes* are those of them that must succeed after the faults, one after the other. By default that is the first
-    one without `{old}`, and with an edition each other operation must get an answer. While one waits or is refused,
+    one without `{old}`, and each other operation must get an answer. While one waits or is refused,
     clients call the others, since `dequeue` may need an `enqueue`.
     """
 
@@ -228,21 +227,21 @@ class KeyValue(_Sequential):
     `get KEY` returns the value, or None. `cas KEY OLD NEW` returns whether the value was OLD. The results of
     `put KEY VALUE`, `append KEY VALUE` and `delete KEY` are ignored. Values are compared as strings.
 
-    A client calls `cas` with a value that it has seen. With an edition, a client that has seen none also calls it, with
-    an OLD that another call may write later. The operation `cas-none` has all those calls, and also calls whose OLD is
-    None. They must create an absent key.
+    A client calls `cas` with a value that it has seen. If it has seen none, OLD is a value that another call may write
+    later (`cas_on_absent_keys`). In a `Service`, OLD can also be None, and such a call must create an absent key
+    (`cas-none`).
     """
 
     _GET, _PUT = "get", "put"
     reads = ("get",)
     _probes_all, _may_refuse = True, False
     without_result: tuple[str, ...] = ("put", "append", "delete")
-    _creates = _has_cas = _has_edition = False
+    _creates, _guesses_old = False, True
     _ARGUMENTS: Final = {"put": NEW, "get": "", "cas": f"{OLD} {NEW}", "append": NEW, "delete": ""}
 
     def __init__(self, operations: Iterable[str] = ("get", "put", "cas"), keys: Iterable[str] = ("x", "y")) -> None:
         names, keys = as_tuple("operations", operations), as_tuple("keys", keys, MOST_KEYS)
-        self._creates, self._has_cas = _CAS_NONE in names, "cas" in names
+        self._creates = _CAS_NONE in names
         names = tuple("cas" if name == _CAS_NONE else name for name in names)
         for name in (name for name in names if name not in self._ARGUMENTS):
             raise UsageError(f"KeyValue has no operation {name!r}; {did_you_mean(name, [*self._ARGUMENTS, _CAS_NONE])}")
@@ -263,21 +262,18 @@ class KeyValue(_Sequential):
         """Return `cas` first, while the key has the value that the last probe has read."""
         return dict(sorted(super()._other_operations().items(), key=lambda item: item[0] != "cas"))
 
-    def _with_edition(self, edition: Edition) -> KeyValue:
-        """Return this workload with the calls that *edition* adds to `cas`."""
+    def _leaving_out(self, names: Collection[str]) -> KeyValue:
+        """Return this workload with the further calls of `cas`, except for those that *names* leaves out."""
         other = copy.copy(self)
-        other._has_edition = "cas_on_absent_keys" in edition.opt_ins
-        if _CAS_NONE in edition.opt_ins:
+        other._guesses_old = "cas_on_absent_keys" not in names
+        if _CAS_NONE not in names:
             creating = [("cas", template[1], None, NEW) for template in self.templates if template[0] == "cas"]
             other.templates, other._creates = tuple(dict.fromkeys((*self.templates, *creating))), True
         return other
 
-    def _missing_opt_ins(self) -> dict[str, str]:
-        return {_CAS_NONE: ""} if self._has_cas and not self._creates else {}
-
     def may_guess_old(self, template: Operation) -> bool:
         """Check whether *template* is a `cas` that may meet an absent key. Many stores answer that with an error."""
-        return template[0] == "cas" and (self._has_edition or self._creates)
+        return template[0] == "cas" and (self._guesses_old or self._creates)
 
     def read_result(self, operation: Operation, result: Any) -> Any:
         """Return a number for the text of a number, and None for an empty text."""

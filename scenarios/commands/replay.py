@@ -13,7 +13,7 @@ from attrs import evolve
 
 from checker.errors import UsageError
 from checker.model.late_threads import restarts_for_threads
-from checker.model.system_info import SystemInfo, describe_fault_model, without_edition
+from checker.model.system_info import SystemInfo, describe_fault_model
 from scenarios.commands.common import (
     EXIT_CODES,
     PATH,
@@ -177,10 +177,7 @@ def _print_source(trace: Trace, steps: Sequence[str]) -> None:
 def _relabelled(trace: Trace) -> Trace:
     """Avoid the label `fault model`. The search that saved the run may have allowed fewer faults than the system."""
     label = "faults that the system supports (the run has only those in its steps)"
-    pairs = (
-        (label, without_edition(text)) if name == "fault model" else (name, text) for name, text in trace.about.items()
-    )
-    return evolve(trace, about=dict(pairs))
+    return evolve(trace, about={label if name == "fault model" else name: text for name, text in trace.about.items()})
 
 
 @restarts_for_threads

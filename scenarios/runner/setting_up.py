@@ -19,15 +19,15 @@ from attrs import evolve
 
 from checker.errors import UsageError, did_you_mean
 from checker.model.abilities import abilities_of
-from checker.model.editions import edition_of
 from checker.model.late_threads import request_if_named
 from checker.model.live import DEADLINE_SUFFIX
 from checker.model.properties import as_property
 from checker.model.step_runner import NOT_USER_CODE
-from checker.model.support.advice import phrase, with_feature
+from checker.model.support.advice import phrase
 from checker.model.support.programs import programs_of
 from checker.model.system import Bounds, System
 from checker.model.temporal import Eventually, TemporalProperty
+from checker.model.without import WITHOUT, left_out, require_known, split_settings, without_setting
 from checker.model.write_faults import SLOW_DISK
 from scenarios.dialects import STANDARD_DIALECT, STANDARD_NAME, dialect_reference, imported
 from scenarios.language.diagnostics import Diagnostic, Severity
@@ -260,6 +260,9 @@ def own_dialect(
     """
     with _about("system"):
         system = _load_system(header, path) if system is None else system
+        require_known(system, left_out(system), phrase(WITHOUT))
+        require_known(system, header.without, f"[tool.raftframe]: {WITHOUT}")
+        header = leaving_out(header, system, header.without)
     with _about("settings"):
         system = with_named_settings(system, header.settings)
     with _about("system"):
@@ -284,6 +287,13 @@ def own_dialect(
     return dialect
 
 
+def leaving_out(header: Header, system: System, names: Collection[str]) -> Header:
+    """Return *header* with the setting that takes the faults and demands *names* from *system*."""
+    settings = dict(header.settings)
+    added = without_setting(system, {*names, *split_settings(settings)[0]}) if names else {}
+    return evolve(header, settings=tuple((settings | added).items()))
+
+
 def with_named_settings(system: System, texts: Iterable[tuple[str, str]]) -> System:
     """Return *system* with the settings whose values have these *texts*. Raise UsageError for an unknown one."""
     values = named_settings(system, texts)
@@ -298,10 +308,11 @@ def named_settings(system: System, texts: Iterable[tuple[str, str]]) -> dict[str
     for name, text in texts:
         if name not in known and name.endswith(DEADLINE_SUFFIX):
             if abilities_of(system).deadlines is None:
-                raise UsageError(f"a deadline needs a {phrase('RaftAdapter')} with {with_feature('clock')}")
+                raise UsageError(f"a deadline needs a {phrase('RaftAdapter')} with a clock")
             values[name] = text  # the system checks it
             continue
-        if not edition_of(system).split_settings({name: text})[1]:  # It is the setting of `--without`.
+        if name == WITHOUT and abilities_of(system)._leaving_out:
+            require_known(system, split_settings({name: text})[0], f"the setting {WITHOUT}")
             values[name] = text
             continue
         if name not in known:

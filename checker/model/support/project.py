@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import os
 import warnings
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Mapping
 from functools import cache, lru_cache
 from pathlib import Path
 from typing import Any, Final
@@ -16,7 +15,6 @@ MOST_BYTES: Final = 16 << 20
 FILES: Final = ("raftframe.toml", "pyproject.toml")
 """The files that can have the table. If both have a key, the last one wins."""
 KEYS: Final[Mapping[str, tuple[type, str]]] = {
-    "edition": (str, '"0.9"'),
     "app": (str, '"shop.py:Shop"'),
     "system": (str, '"lock.py:workers"'),
     "invariants": (list, '["shop.py:ships_once"]'),
@@ -27,6 +25,7 @@ KEYS: Final[Mapping[str, tuple[type, str]]] = {
     "commands": (list, '["ship book"]'),
     "paths": (list, '["tests"]'),
     "known_failures": (str, '"known_failures.json"'),
+    "edition": (str, '"0.9"'),  # 0.8.0 and 0.9.0 have stored it; it has no effect on a test
 }
 """The type of each key, and an example. Lists contain text."""
 
@@ -56,24 +55,6 @@ def unknown_key(key: str) -> str:
 def warn_once(text: str) -> None:
     """Warn of a mistake in a project's settings. Each system and each scenario reads them."""
     warnings.warn_explicit(text, UserWarning, "raftframe", 0)
-
-
-def naming_project(modules: Sequence[Mapping[str, Any]]) -> Path | None:
-    """Return the project whose key `system` names one of these *modules*, which are namespaces, or None.
-
-    The project is a folder above one of the modules, or the current folder, or one above that.
-    """
-    places = {str(module.get(key)) for module in modules for key in ("__name__", "__file__")}
-    files = [Path(place).resolve() for place in sorted(places) if place.endswith(".py")]
-    starts = [*files, Path.cwd() / FILES[0]] if modules else []
-    for root in dict.fromkeys(folder for file in starts for folder in file.parents):
-        for name in FILES:
-            with suppress(UsageError):  # Another project's mistake must not stop this one.
-                table = read_table(root / name, "system") if os.path.isfile(root / name) else None  # noqa: PTH113
-                place = str((table or {}).get("system", "")).rpartition(":")[0]
-                if (root / place).resolve() in files if place.endswith(".py") else place in places:
-                    return root
-    return None
 
 
 def read_table(file: Path, key: str = "") -> dict[str, Any] | None:

@@ -33,5 +33,5 @@ def run_or_exit(node: Node, handle: Callable[..., Any], *given: Any) -> Any:
         memory.sockets = memory.runtime.sockets = memory.sockets.after_exit()
         memory.runtime.halt()
     node.mark("exited")
-    node._note_run_gap(EXIT_GAP.format("" if "graceful_stops" in node.opt_ins else "atexit functions or "))
+    node._note_run_gap(EXIT_GAP.format("atexit functions or " if "graceful_stops" in node.without else ""))
     return None

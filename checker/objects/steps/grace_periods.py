@@ -1,4 +1,4 @@
-"""The deadline of a graceful stop, with the opt-in `timely_stops`.
+"""The deadline of a graceful stop.
 
 A search can delay a message or an event for ever, and fire any number of timers meanwhile. So a single step can blame
 a process only if it is *alone*: it waits for no peer and no event. The recovery check of a `Service` judges all others,
@@ -14,14 +14,12 @@ from checker.model.caveats import Remedy, untried
 from checker.model.network import SIGTERM
 from checker.objects.world.node import Node
 
-TIMELY_STOPS: Final = "timely_stops"
 GRACE_PERIOD_S: Final = 30.0  # as in Kubernetes
 GRACE_GAP: Final = untried(
     "a node that could be waiting for a peer or an event had no deadline after SIGTERM: the recovery check of a "
     "Service gives it one",
     Remedy.CODE,
 )
-_ADVICE: Final = f"; `{TIMELY_STOPS}` of edition 0.9 gives an ObjectSystem or a Service a deadline for that"
 
 
 class GracePeriodError(RuntimeError):
@@ -58,9 +56,8 @@ class StopWatch:
     @property
     def gaps(self) -> list[str]:
         """A warning for each node whose graceful stops have never ended."""
-        advice = _ADVICE if self._grace_period_s is None else ""
         names = sorted(str(name) for name, has_ended in self._has_ended.items() if not has_ended)
-        return [untried(f"{name} got SIGTERM, and did not exit{advice}", Remedy.CODE) for name in names]
+        return [untried(f"{name} got SIGTERM, and did not exit", Remedy.CODE) for name in names]
 
 
 def overdue_text(name: object, grace_period_s: float) -> str:

@@ -183,8 +183,8 @@ def sends_without_reset(node: Node, image: CrashImage | None, *, loses_power: bo
     for send in node.sends[len(early) :]:  # The step has run on after its crash point, and closed these.
         if segment_kind(message := cast(Segment, send.message)) in ("end", "reset"):
             last.append(Send(send.target, evolve(message, kind="silence")) if loses_power else send)
-    opt_in, choice = ("silent_peers", PEERS_HEAR_NOTHING) if loses_power else ("stream_ends", STREAMS_END)
+    fault, choice = ("silent_peers", PEERS_HEAR_NOTHING) if loses_power else ("stream_ends", STREAMS_END)
     is_graceful = image is not None and image.write == SIGTERM.name
-    if is_graceful or (last and opt_in in node.opt_ins and not sockets.has_grpc and node.choices.decide(choice)):
+    if is_graceful or (last and fault not in node.without and not sockets.has_grpc and node.choices.decide(choice)):
         return [*early, *last]
     return None

@@ -1,4 +1,6 @@
-"""SIGTERM and the exit functions of a node, with the opt-in `graceful_stops`. No other signal ever comes.
+"""SIGTERM and the exit functions of a node, unless `without` has `graceful_stops`.
+
+No other signal ever comes.
 
 `lifecycle.py` has the rules of a graceful stop.
 """
@@ -24,7 +26,7 @@ from checker.objects.world.disk import fail
 from checker.objects.world.node import Node
 from checker.objects.world.refusals import REPLACE, refusal
 
-SIGTERM_GAP: Final = untried('a handler of SIGTERM never ran: `graceful_stops` of edition="0.8" runs it', Remedy.CODE)
+SIGTERM_GAP: Final = untried("a handler of SIGTERM never ran: the fault `graceful_stops` runs it", Remedy.CODE)
 BESIDE_HANDLER_GAP: Final = (
     "the handler of SIGTERM ran beside another handler, and not inside it as on Linux, so it neither shared that one's "
     "locks nor unwound it at an exit: node.run_program does both"
@@ -43,7 +45,7 @@ def install() -> None:
 
 
 def _is_simulated(number: int = signal.SIGTERM) -> bool:
-    return number == signal.SIGTERM and "graceful_stops" in RUNNING.node.opt_ins
+    return number == signal.SIGTERM and "graceful_stops" not in RUNNING.node.without
 
 
 def set_handler(number: int, handler: object) -> object:

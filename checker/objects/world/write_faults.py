@@ -36,7 +36,7 @@ INJECTED: Final = " (injected by raftframe)"  # in the text of the error
 _REFUSALS: Final = 3  # after a short write; a text file tries the rest in `flush`, and twice more in `close`
 SYNC_GAP: Final = untried(
     "a sync succeeded after a failed sync and stored everything, but Linux may have dropped the data: "
-    'edition="0.8" tries that, and so does an ObjectSystem with failed_sync_loses_data=True',
+    "the fault `failed_sync_loses_data` tries that",
     Remedy.CODE,
 )
 MAP_SYNC_GAP: Final = untried(
@@ -48,8 +48,7 @@ FOLDER_SYNC_GAP: Final = untried(
     "after a failed sync of a folder, a retry would store its changes, but Linux may have dropped them", Remedy.NONE
 )
 RESTART_GAP: Final = untried(
-    "a node writes while it restarts, and no fault reached those writes: "
-    'edition="0.8" tries that, and so does an ObjectSystem with faults_in_restarts=True'
+    "a node writes while it restarts, and no fault reached those writes: the fault `faults_in_restarts` tries that"
 )
 FIRST_START_GAP: Final = untried(
     "a node writes in its first start, and no fault reached those writes: "

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Hashable, Sequence
+from collections.abc import Collection, Hashable, Iterable, Sequence
 from functools import partial
 from typing import Any, Final
 
@@ -149,7 +149,9 @@ def _reply(reply: fx.Reply) -> dict[str, object] | None:
     return {kind: int(number), "value": reply.outcome.answer}
 
 
-def adapt(options: Options | None = None, *, mixin: type[Any] | None = None, edition: str | None = None) -> RaftAdapter:
+def adapt(
+    options: Options | None = None, *, mixin: type[Any] | None = None, without: Iterable[str] = ()
+) -> RaftAdapter:
     """Return raftframe's Raft with *options*. The methods of *mixin*, such as a mutant, replace its rules."""
     states = StandardStateMap(NumberList(), options or Options(), mixin=mixin)
     features = [feature for feature in PORTABLE_FEATURES if feature in features_with(states.options)]
@@ -162,9 +164,9 @@ def adapt(options: Options | None = None, *, mixin: type[Any] | None = None, edi
         server=_server,
         message=read_message,
         reply=_reply,
-        features=(*features, "guarded_commands", "ticks", "any_role"),
+        features=features,
         settings={OUTSIDERS: (0, 1, 2)} if "membership" in features else None,
-        edition=edition,
+        without=without,
     )
 
 

@@ -6,7 +6,7 @@ all its events.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from operator import itemgetter
 
 from attrs import frozen
@@ -21,9 +21,9 @@ from checker.raft.adapter.reading.fields import ReadFields
 from checker.raft.adapter.reading.reader import Reader
 
 
-def printed_field(name: str, system: System, features: Collection[str]) -> ReadFields | None:
-    """Return a reader of the field *name*, if *system* is a program that prints it, and has opted in."""
-    if "forward_only" not in features or not isinstance(system, PipeSystem):
+def printed_field(name: str, system: System) -> ReadFields | None:
+    """Return a reader of the field *name*, if *system* is a program that prints it."""
+    if not isinstance(system, PipeSystem):
         return None
     state = system.initial(system.actors[0])
     fields = state.contents if isinstance(state, PipeState) else None

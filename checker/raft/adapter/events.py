@@ -70,7 +70,7 @@ def has_plain_event(system: System, name: str) -> bool:
 def replaced_events(system: System) -> tuple[str, ...]:
     """Return the events of *system* that are never passed through.
 
-    `deadline` ends a call as `fail_call` does, but for free. The `elapse` of an SDK needs the opt-in clock.
+    `deadline` ends a call as `fail_call` does, but for free. The `elapse` of an SDK is the adapter's `clock`.
     """
     names = {kind.name: kind.budget for kind in system.local_kinds}
     deadline = ("deadline",) if FAIL_CALL in names and names.get("deadline", "") is None else ()

@@ -101,7 +101,7 @@ class Facts:
         self.errors: dict[str, str] = {}
         known = cast(KnownFacts, self)  # mypy takes the probes for read-only attributes
         self.original = Stepper(known, is_forward_only=False)
-        self.stepper = Stepper(known, is_forward_only=True) if "forward_only" in stated.features else self.original
+        self.stepper = Stepper(known, is_forward_only=True)
         self._names, self._first = self.stepper.names, self.stepper.names[0]  # probes elect the first server
 
     def known(self) -> dict[str, Any]:

@@ -1,4 +1,4 @@
-"""The opt-in faults of an adapted Raft: at its writes, in its state machine, and requests to the wrong server."""
+"""The faults of an adapted Raft: at its writes, in its state machine, and requests to the wrong server."""
 
 from __future__ import annotations
 
@@ -17,7 +17,6 @@ from checker.model.write_faults import (
     REPAIR_DISK,
     SEARCHED_FAULTS,
 )
-from checker.raft.adapter.errors import AdapterError
 
 APPLY: Final = "apply"  # the background event in which a state machine applies committed entries
 MISDIRECTED: Final = "misdirected"
@@ -26,11 +25,6 @@ they take no commands away from leaders, and leave the space of an existing boun
 UNGUARDED_COMMAND: Final = "command in any role"  # no run takes it; it shows whether a follower would append a command
 MISDIRECTED_COMMAND: Final = f"{MISDIRECTED} command"
 FIRST_MISDIRECTED: Final = 100_000  # the number of the first such command; no other command gets that far
-
-_NEEDED_EVENTS: Final = {
-    "disk_faults": f"an event {FAIL_WRITE!r}, or an ObjectSystem that restarts from its files",
-    "slow_apply": f"an event {APPLY!r} without a budget",
-}
 
 
 def counts_writes(system: System, events: Mapping[str, str]) -> bool:
@@ -45,32 +39,26 @@ def write_kinds(background: Sequence[str]) -> Sequence[str]:
     return tuple(kind for kind in background if kind not in ("timer", APPLY))
 
 
-def fault_features(system: System, events: Mapping[str, str], declared: Collection[str]) -> dict[str, bool]:
-    """Return whether each opt-in fault that concerns *system* is on. Raise AdapterError if a declared one cannot be."""
+def possible_faults(system: System, events: Mapping[str, str]) -> dict[str, bool]:
+    """Return whether the events of *system* allow each fault that concerns them."""
     budgets = {kind.name: kind.budget for kind in system.local_kinds}
     found = {"disk_faults": FAIL_WRITE in budgets, "slow_apply": budgets.get(APPLY, "") is None}
     features = {name: is_on for name, is_on in found.items() if is_on or FINISH_WRITE in budgets}
     if "restart" in events and write_kinds([name for name, budget in budgets.items() if budget is None]):
         features["crash_points"] = True  # a crash could always come between two events
-    if counts_writes(system, events):
-        features["crash_points"] = "crash_points" in declared or REPAIR_DISK.name in budgets
-        features["disk_faults"] = "disk_faults" in declared or found["disk_faults"]
-    for name, needed in _NEEDED_EVENTS.items():
-        if name in declared and not features.get(name):
-            raise AdapterError(f"the feature {name!r} needs {needed}; the guide of each SDK says how to add it")
     return features
 
 
 def fault_kinds(
-    system: System, events: Mapping[str, str], declared: Collection[str], names: Sequence[str]
+    system: System, events: Mapping[str, str], enabled: Collection[str], names: Sequence[str]
 ) -> Iterator[EventKind]:
-    """Yield the events that the *declared* opt-ins add to a cluster of *names*."""
-    if "any_role" in declared:
+    """Yield the events that the *enabled* faults and demands add to a cluster of *names*."""
+    if "any_role" in enabled:
         yield EventKind(MISDIRECTED_COMMAND, MISDIRECTED, numbered=True, is_expected=False)
         for name in names if "transfer" in events else ():
             yield EventKind(f"{MISDIRECTED} transfer to {name}", MISDIRECTED, is_expected=False)
     own = kinds_by_name(system)
-    faults = [fault for fault, name in ((CRASH, "crash_points"), (FAIL, "disk_faults")) if name in declared]
+    faults = [fault for fault, name in ((CRASH, "crash_points"), (FAIL, "disk_faults")) if name in enabled]
     loses_power = events.get("restart") == POWER_FAILURE and crash_effects_of(system)[POWER_FAILURE] == LOSES_UNSYNCED
     faults += [POWER_FAILURE] * (CRASH in faults and loses_power)
     if faults and counts_writes(system, events):

@@ -13,7 +13,6 @@ from typing import Any, Final, NamedTuple
 
 from attrs import evolve, frozen
 
-from checker.model.editions import Edition, fails_with
 from checker.model.preemption import holds_thread
 from checker.model.properties import Invariant, Monitor, MonitorMove, Property, Reason, StepRule
 from checker.model.support.advice import IN_MESSAGE, IN_SERVER
@@ -416,8 +415,6 @@ def _follow_sessions(known: _SeenCommands, news: tuple[Any, ...]) -> MonitorMove
 # and fail unseen, so entries are released as soon as any server has a later term. The vote itself is no promise: a
 # server may forget it, if it refuses all candidates of that term.
 
-PROMISES: Final = "promises"  # the opt-in
-
 
 class _Acknowledgement(NamedTuple):
     """A server has said yes to the entry of `term` at `position`. If it `is_bare`, the response has named no index."""
@@ -514,12 +511,12 @@ def _broken_promise(known: _Promises, news: _PromiseNews) -> Reason:
     return None
 
 
-def _check_promises(remark: str, known: _Promises, news: _PromiseNews) -> MonitorMove:
+def _check_promises(known: _Promises, news: _PromiseNews) -> MonitorMove:
     server = news.server
     if news.term > known.newest_term:
         known = known._replace(newest_term=news.term, entries=frozenset(), unrepeated=frozenset())
     if reason := _broken_promise(known, news):
-        return MonitorMove(known, f"{server} {reason}{remark}")
+        return MonitorMove(known, f"{server} {reason}")
     if news.has_voted:
         known = known._replace(votes=frozenset({**dict(known.votes), server: news.term}.items()))
     if news.term < known.newest_term:
@@ -540,25 +537,22 @@ def _changed_log(actor: ActorId, before: State, event: Event, step: Step) -> tup
     return None if now is then or now == then or (_is_half_done(step) and not is_crash(event, step)) else (actor, now)
 
 
-def _check_log_terms(remark: str, _state: object, news: tuple[ActorId, Log]) -> MonitorMove:
+def _check_log_terms(_state: object, news: tuple[ActorId, Log]) -> MonitorMove:
     actor, log = news
     terms = log.base_term, *(entry.term for entry in log)
     for index, (earlier, later) in enumerate(pairwise(terms), log.base_index + 1):
         if later < earlier:
             previous = "its snapshot" if index == log.base_index + 1 else "one"
             entry = f"an entry of term {later} at index {index}"
-            return MonitorMove((), f"{actor} has {entry}, after {previous} of term {earlier}{remark}")
+            return MonitorMove((), f"{actor} has {entry}, after {previous} of term {earlier}")
     return MonitorMove(())
 
 
-def promise_properties(reader: Reader, edition: Edition) -> tuple[Monitor, ...]:
-    """Return the properties, unless *edition* opts out. In an earlier one they only warn, and their reasons say so."""
-    if PROMISES in edition.opt_out:
-        return ()
-    remark = "" if PROMISES in edition.opt_ins else fails_with(PROMISES)
+def promise_properties(reader: Reader) -> tuple[Monitor, ...]:
+    """Return the properties of the demand `promises`."""
     return (
-        Monitor("promises_kept", _Promises(), partial(_promise_news, reader), partial(_check_promises, remark)),
-        Monitor("monotonic_log_terms", (), _changed_log, partial(_check_log_terms, remark)),
+        Monitor("promises_kept", _Promises(), partial(_promise_news, reader), _check_promises),
+        Monitor("monotonic_log_terms", (), _changed_log, _check_log_terms),
     )
 
 

@@ -77,7 +77,7 @@ def _longest_wait(raft: RaftAdapter, run: Run) -> int:
 def why_untimed(raft: RaftAdapter) -> str | None:
     """Return why the clocks of *raft* cannot advance together, or None."""
     if raft.stepper.clock is None:
-        return "it needs the edition's clock" if "clock" in raft.opt_ins_off else NO_CLOCK
+        return "`without` names the clock" if "clock" in raft._without else NO_CLOCK
     ticks, event = election_ticks(raft), raft.stepper.clock.kind
     if not ticks:
         return f"the event `{event}` must be possible at a leader, and {MOST_TICKS:,} must make a follower campaign"

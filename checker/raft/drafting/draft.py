@@ -10,15 +10,12 @@ from attrs import evolve
 
 from checker.errors import CheckerError, UsageError
 from checker.model.describing.description import CARRIERS
-from checker.model.editions import LATEST, module_edition
 from checker.model.late_threads import restarts_for_threads
 from checker.model.system import Bounds
 from checker.objects.ground.installation import is_user_file
 from checker.raft.adapter import RaftAdapter
 from checker.raft.adapter.inference.drafter import Drafter
-from checker.raft.adapter.inference.guesses import Guess
 from checker.raft.adapter.inference.source import PROGRAM_HINTS, AdapterSource
-from checker.raft.adapter.inference.values import literal
 from checker.raft.adapter.programs import LEAST_SERVERS, RaftProgram
 from checker.raft.drafting.hints import check_options, unused_hints
 
@@ -81,8 +78,6 @@ def _source_of(namespace: dict[str, Any], start: str | Sequence[str]) -> Adapter
         if size < LEAST_SERVERS or (source.size_reason and size != source.size):
             raise UsageError(f"servers is {size}; write {LEAST_SERVERS} or more, and give one command line or as many")
         source.size, source.size_reason = size, "the hint `servers`"
-    if not module_edition(namespace):
-        source.options["edition"] = Guess(literal(LATEST), "")
     return source
 
 

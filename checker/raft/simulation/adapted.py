@@ -10,14 +10,12 @@ from random import Random
 from typing import Any
 
 from checker.model.abilities import abilities_of
-from checker.model.editions import edition_of
 from checker.model.properties import Monitor, Property
 from checker.model.state_space import StateSpace
 from checker.model.system import Event, EventKind, State, Step
 from checker.raft.adapter.fault_free import live_leader
 from checker.raft.adapter.faults import MISDIRECTED, counts_writes, write_kinds
 from checker.raft.adapter.live import HOLDING_RATE, Moment, timer_names
-from checker.raft.adapter.properties import PROMISES
 from checker.raft.adapter.rules import rules_at_risk
 from checker.raft.adapter.settings import required_settings
 from checker.raft.adapter.system import RaftAdapter
@@ -62,21 +60,20 @@ class AdapterGuide(RaftGuide):
     turns = 15  # an implementation may count heartbeats to tell that an election timeout has passed
     shows_earlier_states = True
     shrinker = "checker.raft.simulation.timed:TickShrinker"
+    has_events_that_look_ahead = True
 
     def __init__(self, raft: RaftAdapter) -> None:
         super().__init__(raft)
         self._raft, self._features, stepper = raft, raft.features, raft.stepper
         self.background, self.looking_ahead = raft.background_kinds, raft.rules_about_crashes
-        promises = () if PROMISES in edition_of(raft).opt_ins else raft._promises
-        self.warnings = *raft.rules, *promises, *causal_rules(self)
-        self._warned_promises = [one.name for one in promises]
+        self.warnings = *raft.rules, *causal_rules(self)
         self._forgetting, self._giving_up = stepper.expiry(EXPIRE_LEADER), stepper.expiry(EXPIRE_TRANSFER)
         self._has_expire = self._forgetting in stepper.events
         # Without the event, forgetting a leader means looking ahead, which is slow. Only these features need it.
         self._sticks = not self._features.isdisjoint({"prevote", "check_quorum"})
         self.costly = {"timer"} if "expire" in stepper.events or self._sticks else {"timer", "expire"}
         self.costly -= {*self.background}
-        if self._features >= {"forward_only", "clock"}:  # `elapse` fires the same timers
+        if "clock" in self._features:  # `elapse` fires the same timers
             self.redundant = self.costly - ({"expire"} if stepper.countdown else set())
         has_partial_expire = stepper.is_forward_only and stepper.make_live and stepper.timer and not self._has_expire
         self._replaced = ("expire", PASS_TIME) if has_partial_expire and not stepper.countdown else ()
@@ -85,9 +82,7 @@ class AdapterGuide(RaftGuide):
         # An exhaustive search takes a snapshot after each poll, and starts a program again for each step. It cannot
         # stop within a timeout or a normal form, so it would exceed its share before it had covered any bound.
         self.has_exhaustive_part = self.polling_factor == 1 and not raft._is_program
-        self.view, self.has_strict_recovery = _view_of, "strict_recovery" in self._features
-        self.has_lasting_faults = "lasting_faults" in edition_of(raft).opt_ins
-        self.has_brief_timers = "brief_timers" in edition_of(raft).opt_ins
+        self.view = _view_of
         self.has_late_requests = "late_requests" in self._features
         self.write_kinds = () if counts_writes(raft.system, stepper.events) else write_kinds(self.background)
         # Only a timer can have further timers for other followers, and only a write can delay a campaign.
@@ -129,7 +124,7 @@ class AdapterGuide(RaftGuide):
         Replace the events that find a follower's last tick by firing it. They matter only if followers stick.
         """
         state = run.states[actor]
-        if name == "timer" and self.has_brief_timers:
+        if name == "timer":
             working = {timer for _, timer in self._raft.trial.working_timers if timer}
             return "" if working and working.isdisjoint(timer_names(self._raft.stepper, run.nodes, state)) else name
         if name not in self._replaced or self.view(state).role != FOLLOWER:
@@ -155,8 +150,8 @@ class AdapterGuide(RaftGuide):
         return (twins.keys(), partial(RaftWatch, self._raft.stepper.reader, twins.keys(), clients)) if twins else None
 
     def warnings_at_risk(self, before: Any, event: Event, step: Step) -> Sequence[str]:
-        """Return the rules of figure 2 that *step* may break, and the promises if they only warn."""
-        return rules_at_risk(self._raft.stepper.reader, before, event, step) + self._warned_promises
+        """Return the rules of figure 2 that *step* may break."""
+        return rules_at_risk(self._raft.stepper.reader, before, event, step)
 
     def meets(self, requires: Collection[str]) -> bool:
         """Also leave out the scenarios that a habit rules out. Newcomers can begin as outsiders instead."""
@@ -274,11 +269,9 @@ class AdapterGuide(RaftGuide):
         return self._raft.deadlines
 
     def unchecked(self, space: StateSpace) -> Mapping[str, str]:
-        """Return the opt-ins of recovery that are off, and why no time is measured."""
-        parts = {"strict_recovery": "idle catch-up, transfers and campaigns", "answers": "unanswered requests"}
-        off = {part: f"the edition's {name}" for name, part in parts.items() if name in self._raft.opt_ins_off}
-        edition = edition_of(self._raft)
-        has_split_votes = "split_votes" in edition.opt_ins or edition.warns_of("split_votes")
+        """Return the parts of recovery that cannot be checked, each with the reason."""
+        off = {}
+        has_split_votes = "split_votes" not in self._raft._without
         if has_split_votes and "clock" in self._features and self._raft.shows(may_have_pinned_timeouts):
             off[SPLIT_VOTES] = "an SDK, an import or the start of a server may have pinned the election timeouts"
         return off | ({"time": reason} if (reason := self._why_untimed(space)) else {})
@@ -286,7 +279,7 @@ class AdapterGuide(RaftGuide):
     def excuse(self, run: Run, demand: str) -> bool:
         """Excuse a cluster that has no leader because its servers know different members, and none can win.
 
-        With the opt-in `availability`, that is an excuse only if some configuration may lack a live majority.
+        That is an excuse only if some configuration may lack a live majority.
         """
         if self.has_transfers(run) and self._giving_up is None and self._raft.stepper.timer is None:
             raise Inconclusive  # no event lets a leader give its transfer up
@@ -296,7 +289,9 @@ class AdapterGuide(RaftGuide):
             return False
         gone = [at for at, state in enumerate(run.states) if not self.view(state).is_up or self.has_exited(state)]
         lacks_majority = not self.can_do_without(run.states, gone) or self.may_need_unseen(run, gone)
-        return lacks_majority or AVAILABILITY not in edition_of(self._raft).opt_ins
+        if not lacks_majority and AVAILABILITY in self._raft._without:
+            raise Inconclusive
+        return lacks_majority
 
     def _adds_a_removed_server(self, run: Run) -> bool:
         """Check whether *run* asks for a server as a member after it has asked for its removal."""

@@ -70,7 +70,9 @@ class ResizableCluster(RaftSystem):
         """Return the same cluster with *count* servers. Raise UsageError if it would have none."""
         if count < 1:
             raise UsageError(f"a cluster has at least one server, not {count}")
-        return ResizableCluster(self.states, self._operations_by_text, servers=count, lost_disks=self.lost_disks)
+        other = ResizableCluster(self.states, self._operations_by_text, servers=count, lost_disks=self.lost_disks)
+        other._without = self._without
+        return other
 
     def with_fixed_size(self) -> ResizableCluster:
         """Return the same cluster, for which sampled runs draw no other number of servers."""

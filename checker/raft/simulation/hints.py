@@ -42,9 +42,7 @@ class RaftHints(Guide, ABC):
     demands: the requests of clients that a leader must answer when the faults have ended, a command first.
     turns: the rounds for each server after which a cluster is stuck, if no log has changed in them.
     spares: the servers that wait to be added, and that the size of the cluster does not count.
-    has_strict_recovery: recovery also demands idle catch-up, a transfer, and that every voter can campaign.
-    has_lasting_faults: a majority that makes no progress beside a faulty minority fails, and does not only warn.
-    has_brief_timers: a recovery check lets no event look ahead, unless the cluster has stalled.
+    has_events_that_look_ahead: a recovery check replaces those, unless the cluster has stalled.
     has_late_requests: a server can leave a request unread while it handles one of another connection.
     followers_answer_reads: a follower has been seen to answer a read, so every follower must.
     """
@@ -54,8 +52,7 @@ class RaftHints(Guide, ABC):
     tests_recovery = True
     demands: Sequence[str] = ("command",)
     turns = 6
-    has_strict_recovery = True
-    has_lasting_faults = has_brief_timers = has_late_requests = False
+    has_events_that_look_ahead = has_late_requests = False
     slow_disks_rate = 0.0  # such a run would hardly elect a leader
     spares = 0
     followers_answer_reads = False

@@ -16,7 +16,7 @@ from checker.model.live import StaleState
 from checker.model.properties import Property
 from checker.model.state_space import GlobalState, StateSpace
 from checker.model.system import Bounds, System
-from checker.raft.simulation.hints import SPLIT_VOTES, RaftHints
+from checker.raft.simulation.hints import RaftHints
 from checker.runs.run import Found, MoveCounts, Run, RunEnds
 from checker.search.report import Counterexample
 from checker.simulation import RECOVERS
@@ -115,9 +115,7 @@ class RecoveryCheck:
         if is_other_bug(with_condition(stuck.reason, condition), self.signature):
             self.other_bugs[condition] = f"{OTHER_BUG}: {RECOVERS} [{condition}]"
             return None
-        # Edition 0.7 only warns of split votes, but 0.8.0 has saved them as failures, without `strictly`.
-        is_strict = self.is_strict or (stuck.demand == SPLIT_VOTES and bool(self.signature))
-        return FailedRun(run, stuck.reason, length, evolve(stuck, is_excused=stuck.is_excused and not is_strict))
+        return FailedRun(run, stuck.reason, length, evolve(stuck, is_excused=stuck.is_excused and not self.is_strict))
 
 
 def recovery_config(

@@ -12,9 +12,8 @@
 
 Demands 6 and 7 replace the leader that the faults have left, so a timed check runs an experiment of `timing.py` in
 their place. It also leaves out 4 and 8, since an experiment needs a server to spare.
-An adapter opts in to applying, 6 and 7 with `strict_recovery`, and to 5 with `answers`. Demand 8 only warns without
-`availability`. If only a majority heals, it gets the demands 1 to 3, and must give up a transfer to a faulty server.
-These only warn without `lasting_faults`.
+Applying, 6 and 7 are the demand `strict_recovery`, 5 is `answers`, and 8 is `availability`. If only a majority heals
+(`lasting_faults`), it gets the demands 1 to 3, and must give up a transfer to a faulty server.
 
 Time passes in the rounds of `fair.py`. A cluster that does not recover in them does not recover by luck
 either.
@@ -30,13 +29,11 @@ from functools import partial
 from itertools import cycle
 from typing import Final, NamedTuple
 
-from attrs import evolve
-
 from checker.model.abilities import abilities_of
-from checker.model.editions import edition_of, fails_with
 from checker.model.lanes import set_urgent
 from checker.model.network import segment_kind
 from checker.model.system import Deliver
+from checker.model.without import left_out
 from checker.raft.features import ELAPSE
 from checker.raft.simulation.fair import FairScheduler
 from checker.raft.simulation.hints import RaftHints
@@ -52,7 +49,7 @@ LEADER_OUTSIDE_RATE: Final = 0.6  # the faults that last are those of a leader
 HEALING_RATE: Final = 0.25  # a server heals although the majority could do without it
 MOST_MOVES: Final = 6_000  # of one test, whose cluster keeps changing and never gets anywhere
 MOST_IDLE_MOVES: Final = 200  # for each turn; messages that never cease make rounds long
-EXACT_TURNS: Final = range(1, 4)  # of each server without progress; with `brief_timers`, only these look ahead
+EXACT_TURNS: Final = range(1, 4)  # of each server without progress; only these look ahead
 HASTY_TURNS: Final = 2  # of each server without progress; few clusters recover after that
 TERM_COUNTS: Final = 2  # for each server and demand; after so many, no follower deposes a leader
 READS: Final = 3  # at the same time; a queue of reads can be wrong about its first, its last, or one in between
@@ -60,7 +57,7 @@ LEADERLESS, COMMIT, JOINT, COMMAND = "leader", "commit", "joint", "command"
 LOGS, READ, CHANGE = "logs", "read", "change"
 APPLY, ANSWER, TRANSFER, CAMPAIGN = "apply", "answer", "transfer", "campaign"
 DISRUPTION: Final = "undisturbed leader"
-AVAILABILITY: Final = "availability"  # the opt-in
+AVAILABILITY: Final = "availability"  # the demand
 ATTEMPTS: Final = 3  # of a transfer or a campaign; an earlier transfer or an open RPC may spoil the first ones
 TRANSFER_ROUNDS: Final = 4  # of heartbeats; a leader may hand over only after the target's next response
 
@@ -95,7 +92,11 @@ class RaftRecoveryCheck(Recovery):
         turns: int,
         time_check: Callable[[Run, int], TimeCheck | None],
     ) -> None:
+        self._without = left_out(run.rules.system)
+        if "lasting_faults" in self._without:
+            ending = ending._replace(keeps_faults=False)
         super().__init__(run, ending)
+        self._is_strict = "strict_recovery" not in self._without
         self._guide, self._turns, self._time_check = guide, turns, time_check
         timing = time_check(run, ending.seed)
         self._gone = self._find_minority() if ending.keeps_faults else self._find_gone()
@@ -151,8 +152,6 @@ class RaftRecoveryCheck(Recovery):
         stuck = stuck or (self._timing.conclude() if self._timing else None)
         if stuck is not None and self._keeps_faults and self._guide.may_need_unseen(run, self._gone):
             raise Inconclusive
-        if stuck is not None and self._keeps_faults and not self._guide.has_lasting_faults:
-            return evolve(stuck, is_excused=True)
         return stuck
 
     def _is_still_majority(self, stuck: Stuck | None) -> bool:
@@ -253,7 +252,7 @@ class RaftRecoveryCheck(Recovery):
         An idle poll lets time pass at one server alone. No time is measured meanwhile: `RaftTicks` takes no polls.
         """
         guide, turns = self._guide, idle_turns // len(self._servers)
-        if not guide.has_brief_timers or turns in EXACT_TURNS:
+        if not guide.has_events_that_look_ahead or turns in EXACT_TURNS:
             self._run.replace_kind = None
         elif turns or (idle_turns and self._fair.busy_moves):  # a leader's polls may be what keeps the cluster busy
             self._run.replace_kind = guide.cautious_kind
@@ -323,7 +322,7 @@ class RaftRecoveryCheck(Recovery):
 
     def _commit(self) -> None:
         self._achieve(self._unmet_quiet)
-        if self._guide.has_strict_recovery:
+        if self._is_strict:
             self.prefer_failure_of([self._serve], partial(self._achieve, self._unmet_apply))
 
     def _unmet_apply(self, leader: int) -> UnmetCondition | None:
@@ -466,7 +465,8 @@ class RaftRecoveryCheck(Recovery):
                     return self._lack_of(server, ANSWER, f"never answers `{requests[0]}`, not even with an error")
             return None
 
-        self._achieve(lacking)
+        if "answers" not in self._without:
+            self._achieve(lacking)
 
     def _voters(self, leader: int) -> list[int]:
         return [server for server in self._guide.electorates(self._view(leader))[0] if server in self._servers]
@@ -481,7 +481,7 @@ class RaftRecoveryCheck(Recovery):
     def _transfer(self) -> None:
         """No election timer fires during an attempt: the target could win by luck after a transfer has failed."""
         guide, run = self._guide, self._run
-        if not guide.has_strict_recovery or self._gone or self._timing or not guide.kinds_of("transfer"):
+        if not self._is_strict or self._gone or self._timing or not guide.kinds_of("transfer"):
             return
         order = run.random.sample(self._servers, len(self._servers))
         self._end_campaigns()
@@ -532,7 +532,7 @@ class RaftRecoveryCheck(Recovery):
 
     def _campaign(self) -> None:
         """Let each follower time out before it hears of the others. The leader has campaigned already."""
-        if not self._guide.has_strict_recovery:
+        if not self._is_strict:
             return
         untried = self._servers
         self._settled_leader()
@@ -564,8 +564,8 @@ class RaftRecoveryCheck(Recovery):
     def _return(self) -> None:
         """Let a follower time out that lacks a committed entry. It can get no pre-votes (dissertation §9.6)."""
         run, system = self._run, self._run.rules.system
-        edition, [has_prevote, *_] = edition_of(system), abilities_of(system).settings.get("prevote", [True])
-        is_demanded = edition.name and AVAILABILITY not in edition.opt_out and has_prevote is True
+        [has_prevote, *_] = abilities_of(system).settings.get("prevote", [True])
+        is_demanded = AVAILABILITY not in self._without and has_prevote is True
         if not is_demanded or "prevote" not in self._guide.reader.features or self._gone or self._timing:
             return
         text = "lacks a committed entry, and deposes a healthy leader when it times out, despite pre-vote"
@@ -621,12 +621,10 @@ class RaftRecoveryCheck(Recovery):
         if len(rounds) > 1:
             loop = self._loops.loop(first, last, first if self._fair.busy_moves else rounds[-2])
             end = last
-        is_opt_in = AVAILABILITY in edition_of(self._run.rules.system).opt_ins
-        is_excused = self._guide.excuse(self._run, unmet.demand) or (unmet.demand == DISRUPTION and not is_opt_in)
-        remark = fails_with(AVAILABILITY) * (is_excused and not is_opt_in and unmet.demand in (LEADERLESS, DISRUPTION))
+        is_excused = self._guide.excuse(self._run, unmet.demand)
         return Stuck(
             unmet.demand,
-            f"even after message loss has stopped{without}, {unmet.text}{remark}",
+            f"even after message loss has stopped{without}, {unmet.text}",
             loop or (end, end),
             {name: text for name, text in about.items() if text},
             is_excused,

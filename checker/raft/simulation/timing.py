@@ -18,9 +18,9 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Final
 
-from checker.model.editions import edition_of
 from checker.model.lanes import set_urgent
 from checker.model.system import Deliver, Event, State, Step
+from checker.model.without import line_without
 from checker.raft.adapter.live import LiveRaft
 from checker.raft.adapter.properties import server_of
 from checker.raft.adapter.tick_lengths import election_ticks
@@ -130,11 +130,8 @@ class TimeCheck:
                 self._fail_over(leader)
             elif leader is not None:
                 self._lose_follower(leader, self._run.random.uniform(*ABSENCES[self._experiment]))
-            edition = edition_of(self._raft)
-            is_warning = edition.warns_of("split_votes")
-            is_checked = is_warning or "split_votes" in edition.opt_ins
-            if is_checked and self._raft.shows(has_equal_timeouts):
-                self._split_votes(is_warning=is_warning)
+            if "split_votes" not in self._raft._without and self._raft.shows(has_equal_timeouts):
+                self._split_votes()
             return (REPAIR, math.inf) not in self._times
         return bool(self._run.cut) or not all(self._view(server).is_up for server in members)
 
@@ -270,7 +267,7 @@ class TimeCheck:
         others = " and ".join(self._names[server] for server in side if server != leader)
         self._measure(goals, f"the leader {self._names[leader]} is cut off{f' with {others}' * bool(others)}", [leader])
 
-    def _split_votes(self, *, is_warning: bool) -> None:
+    def _split_votes(self) -> None:
         """Show the effect of equal election timeouts: the last heartbeat has started all of them at the same time."""
         self._cut_off(())
         if (leader := self._await_leader()) is None:
@@ -283,8 +280,8 @@ class TimeCheck:
             self._wait(0, bool, rest)
         if self._is_quorum(rest, leader) and self._leader() not in rest:
             text = "all servers have the same election timeout, so they keep splitting the vote (§5.2); randomize it"
-            text += ', or write opt_out=["split_votes"] if only your adapter pins it'
-            self._add(SPLIT_VOTES, text + "; edition 0.8 fails this" * is_warning, (), is_warning=is_warning)
+            text += f", or write {line_without(self._raft, 'split_votes')} if only your adapter pins it"
+            self._add(SPLIT_VOTES, text, ())
         self._cut_off(())
 
     def _checks_quorum(self, leader: int) -> bool:

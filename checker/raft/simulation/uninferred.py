@@ -81,6 +81,11 @@ class UninferredRaft(RaftAdapter):
             evolve(kind, is_expected=False) if kind.name in ("timeout", "heartbeat") else kind for kind in kinds
         )
 
+    @cached_property
+    def _enabled(self) -> frozenset[str]:
+        """Only the clock drives these runs, so they have it in any case."""
+        return super()._enabled | {"clock"}
+
     def _clock(self, length_s: Callable[[], float]) -> ServerClock | None:
         return super()._clock(cast(UninferredRaft, self._original).tick_s)
 
@@ -123,11 +128,11 @@ def without_inference(raft: RaftAdapter) -> RaftAdapter:
     whole = raft._original
     if not whole._is_program:
         raise AdapterError(f"only an adapter with a command line has {_ATTRIBUTE}; leave it out")
-    if _ATTRIBUTE not in whole._opted_out:
+    if _ATTRIBUTE not in whole._copies:
         other = whole._new_original(_ATTRIBUTE)
-        other.__class__, other._declared = UninferredRaft, whole._declared | {"clock"}
+        other.__class__ = UninferredRaft
         cast(UninferredRaft, other).whole = whole
-    return whole._opted_out[_ATTRIBUTE]._variant(raft._servers, raft.chosen_settings, pins=raft._is_pinned)
+    return whole._copies[_ATTRIBUTE]._variant(raft._servers, raft.chosen_settings, pins=raft._is_pinned)
 
 
 class _ClockedServers(UnknownServers):

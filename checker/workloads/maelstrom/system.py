@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from functools import cached_property, partial
 from pathlib import Path
 from types import SimpleNamespace
@@ -62,6 +62,7 @@ class MaelstromTest(Service):
     *nodes* names the nodes; without it, there are *node_count* of them, from n0. *availability* is the fraction of
     the requests of all runs that must succeed. *hash_seed* and *unbuffered* are the PYTHONHASHSEED and the
     PYTHONUNBUFFERED of the nodes. *control* names large libraries whose global variables belong to each node.
+    *without* is that of a `Service`.
     """
 
     GUIDE = "checker.workloads.maelstrom.guide:MaelstromGuide"
@@ -90,6 +91,7 @@ class MaelstromTest(Service):
         availability: float = 0,
         unbuffered: bool = False,
         control: Sequence[str] = (),
+        without: Iterable[str] = (),
     ) -> None:
         _expect_choice("workload", workload, WORKLOADS)
         _expect_choice("topology", topology, TOPOLOGIES)
@@ -124,7 +126,9 @@ class MaelstromTest(Service):
         if workload == "broadcast":
             self.setup_requests[TOPOLOGY] = {"topology": neighbours_in(topology, nodes)}
         system = self._node_system((*env, str(Path(program).resolve()), *args), nodes, actors, concurrency, control)
-        super().__init__(system, WORKLOADS[workload](), clients=concurrency, faults_at=(), recovery_time_s=10)
+        super().__init__(
+            system, WORKLOADS[workload](), clients=concurrency, faults_at=(), recovery_time_s=10, without=without
+        )
         if not rate:  # a test without requests can pass although none has succeeded
             self.success_mark = None
         self.clients = {

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import math
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
 from random import Random
 from typing import Any, Final
@@ -160,7 +160,6 @@ class RegisterWorkload(MaelstromWorkload, KeyValue):
     _GET, _PUT = "read", "write"
     reads = ("read",)
     without_result = ("write",)
-    _has_edition = True  # Maelstrom's clients call `cas` on absent keys too
 
     def __init__(self) -> None:
         calls = [("read", ""), ("write", NEW), ("cas", f"{OLD} {NEW}")]
@@ -172,6 +171,10 @@ class RegisterWorkload(MaelstromWorkload, KeyValue):
             "write": RpcSchema(("key", "value")),
             "cas": RpcSchema(("key", "from", "to")),
         }
+
+    def _leaving_out(self, names: Collection[str]) -> KeyValue:
+        """In Maelstrom, a `cas` never creates a key."""
+        return super()._leaving_out({*names, "cas-none"})
 
     def draw_templates(self, random: Random, *, repeats_values: bool) -> Sequence[Operation]:
         """Use one key or two. Unique values expose more stale reads, but some bugs need a 0 or an equal value."""

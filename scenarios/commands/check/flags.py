@@ -101,7 +101,7 @@ class CheckOptions:
     """The options of one call of the command, in the order in which `command_line` writes them."""
 
     start_file: Path | None = None
-    ruled_out: tuple[str, ...] = ()  # `without` of the project, which only a search without bounds takes
+    ruled_out: tuple[str, ...] = ()  # `without` of the project
     names_built_in: bool = False  # `--system builtin`, which leaves `reference` None
     # fmt: off
     reference: str | None = _flag(
@@ -117,8 +117,8 @@ class CheckOptions:
         None, "--shrink-time SECONDS", METHOD, "Random simulation: time to shrink a finding (default 10).",
         type=_COUNT, searches=SearchKind.SAMPLED)
     without: tuple[str, ...] = _flag(
-        (), "--without NAME", SIZE, "Random simulation: disable these events, such as drops.",
-        searches=SearchKind.SAMPLED, is_common=True)
+        (), "--without NAME", SIZE, "Leave out a fault, a demand or a budget (raftframe help faults).",
+        searches=NO_RECOVERY, is_common=True)
     with_faults: tuple[str, ...] = _flag(
         (), "--with NAME", SIZE, "Random simulation: add a media fault, such as wiped_disks.",
         searches=SearchKind.SAMPLED)

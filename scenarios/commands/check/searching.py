@@ -20,16 +20,17 @@ from checker.explore import (
     check,
     check_deepening,
     conclusive_round,
+    has_budgets,
 )
 from checker.model.describing.description import assignments
-from checker.model.editions import FAULTS_WITHOUT_BUDGET, Edition, edition_of, event_hint
 from checker.model.late_threads import request_if_named
+from checker.model.preemption import PREEMPTIONS
 from checker.model.properties import ExactProperties, Predicate, as_predicate
 from checker.model.state_space import FAULTS
 from checker.model.system import Bounds, expect_events
 from checker.model.temporal import AlwaysEventually, Eventually
-from checker.model.write_faults import disk_budget_hint
-from checker.runs import CLOCK_BUDGETS, NO_BOUND, RECOVERS
+from checker.model.without import budgets_of, event_hint, require_known
+from checker.runs import NO_BOUND, RECOVERS
 from checker.search.facts import GapKind
 from checker.search.strategy import RandomWalks, Strategy
 from scenarios.commands.check.deadlines import CommandClock
@@ -38,7 +39,6 @@ from scenarios.commands.check.progress import PartialResults
 from scenarios.commands.check.subject import Subject
 from scenarios.commands.common import pairs
 from scenarios.dialects import dialect_reference
-from scenarios.language.vocabulary import NETWORK_BUDGETS
 from scenarios.runner.crashed import WithCrashed, seeing_through
 from scenarios.runner.user_code import load_name
 
@@ -128,11 +128,10 @@ def _goal(options: CheckOptions, subject: Subject) -> Predicate | None:
 
 def _kind_of(options: CheckOptions, subject: Subject) -> SearchKind:
     """Return the first search that takes the flags. A system without budgets bounds itself, and is searched whole."""
-    has_budgets = any(kind.budget not in (None, *CLOCK_BUDGETS) for kind in subject.system.local_kinds)
     possible = list(options.searches)
     return (
         possible[0]
-        if has_budgets or subject.start
+        if has_budgets(subject.system) or subject.start
         else next((one for one in possible if one is not SearchKind.SAMPLED), possible[0])
     )
 
@@ -159,33 +158,23 @@ def bounds_and_limits(options: CheckOptions, subject: Subject) -> tuple[Bounds, 
     if "crashes" in numbers and "restarts" in own:
         budgets.setdefault("restarts", numbers["crashes"])
     spent = list(dict.fromkeys((*own, *FAULTS[subject.network])))
-    edition = edition_of(subject.system)
-    for name in (name for name in options.without if name not in FAULTS_WITHOUT_BUDGET & edition.opt_out):
-        if name not in spent and "," in name:
-            flags = " ".join(f"--without {one.strip()}" for one in name.split(","))
-            raise UsageError(f"--without takes one name: write {flags}, or list them as `without` in the settings")
-        if name not in spent:
-            raise UsageError(f"--without {name}: no event has this budget; {_hint_for_without(name, spent, edition)}")
+    for name in (name for name in options.without if "," in name and name not in spent):
+        flags = " ".join(f"--without {one.strip()}" for one in name.split(","))
+        raise UsageError(f"--without takes one name: write {flags}, or list them as `without` in the settings")
+    require_known(subject.system, options.without, "--without")
+    require_known(subject.system, (*options.ruled_out, *subject.ruled_out), "[tool.raftframe]: without")
+    for name in (name for name in budgets_of(options.without) if budgets.get(name) or name in options.with_faults):
+        raise UsageError(f"--without leaves out {name}, and another flag asks for it: remove one of them")
     for name in options.with_faults:
         if name not in own:
-            raise UsageError(
-                f"--with {name}: no event has this budget; {disk_budget_hint(name) or did_you_mean(name, own)}"
-            )
+            raise UsageError(f"--with {name}: no event has this budget; {event_hint(name) or did_you_mean(name, own)}")
         budgets[name] = NO_BOUND
-    ruled_out = (*options.ruled_out, *subject.ruled_out) if _kind_of(options, subject) is SearchKind.SAMPLED else ()
-    for name in ruled_out:
-        if name not in (*spent, *NETWORK_BUDGETS.values()):
-            hint = _hint_for_without(name, spent, edition)
-            raise UsageError(f"[tool.raftframe]: without: no event has the budget {name!r}; {hint}")
-    budgets |= {name: 0 for name in spent if name in (*ruled_out, *options.without)}
+    # An exhaustive search spends only the budgets that it names. Its threads for jobs are the exception.
+    unwanted = {*options.ruled_out, *subject.ruled_out, *options.without}
+    zero = spent if _kind_of(options, subject) is SearchKind.SAMPLED else {*spent} & {PREEMPTIONS}
+    budgets = {name: 0 for name in zero if name in budgets_of(unwanted)} | budgets
     limits = Limits(**{LIMITS[name][0]: n * LIMITS[name][1] for name, n in cuts.items()})
     return Bounds(budgets), sizes, limits
-
-
-def _hint_for_without(name: str, budgets: Sequence[str], edition: Edition) -> str:
-    if name in edition.opt_ins:
-        return f'give the system opt_out=["{name}"]'
-    return did_you_mean(name, [*budgets, *sorted(FAULTS_WITHOUT_BUDGET & edition.opt_ins - {*budgets})])
 
 
 def _numbers(
@@ -198,7 +187,7 @@ def _numbers(
         if name not in names:
             if name in other_names:
                 raise UsageError(f"{name} is a {other_option}, not a {option}: write --{other_option} {name}={text}")
-            if option == "bound" and (hint := disk_budget_hint(name) or event_hint(name)):
+            if option == "bound" and (hint := event_hint(name)):
                 raise UsageError(f"no event of this system spends the bound {name!r}; {hint}")
             raise UsageError(f"there is no {option} {name!r}; {did_you_mean(name, (*names, *other_names))}")
         if not text.isdecimal():

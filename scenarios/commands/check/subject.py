@@ -17,11 +17,11 @@ from attrs import evolve, field, frozen
 from checker.errors import UsageError, did_you_mean
 from checker.model.abilities import abilities_of
 from checker.model.describing.logged_errors import LOGGED_ERRORS
-from checker.model.editions import FAULTS_WITHOUT_BUDGET, OPT_OUT, edition_of
 from checker.model.properties import Property
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.system import System
 from checker.model.temporal import TemporalProperty
+from checker.model.without import FAULTS_AND_DEMANDS
 from checker.search.facts import Missed
 from checker.search.report import Counterexample
 from checker.simulation import RECOVERS
@@ -97,7 +97,7 @@ def _invariants(options: CheckOptions) -> dict[str, Any]:
 
 
 def _own(options: CheckOptions) -> Subject:
-    from scenarios.runner.setting_up import named_settings, own_dialect, with_recovery
+    from scenarios.runner.setting_up import leaving_out, named_settings, own_dialect, with_recovery
 
     assert options.reference is not None
     system = load_system(options.reference, options.servers)
@@ -113,8 +113,7 @@ def _own(options: CheckOptions) -> Subject:
         fairness=tuple(pairs(options.fairness, "--fairness", "timeout=weak").items()),
     )
     system = with_recovery(system, header, "")
-    if faults := sorted(FAULTS_WITHOUT_BUDGET & edition_of(system).opt_ins & {*options.without}):
-        header = evolve(header, settings=(*header.settings, (OPT_OUT, "+".join(faults))))
+    header = leaving_out(header, system, (*options.ruled_out, *options.without))
     pinned = named_settings(system, header.settings)
     setup = own_dialect(header, "", system=system, renames=False)
     offered = abilities_of(setup.system).settings if pinned else {}
@@ -217,6 +216,7 @@ def _built_in(options: CheckOptions) -> Subject:
         options=chosen,
     )
     system = plain if is_recovery else _with_clients(options, plain)
+    system._without = frozenset({*options.ruled_out, *options.without} & FAULTS_AND_DEMANDS.keys())
     own = {reference: own_property(given, reference) for reference, given in _invariants(options).items()}
     if SearchKind.SAMPLED in options.searches:
         properties = [*_without_ignored(options, promised_properties(system)), *own.values()]

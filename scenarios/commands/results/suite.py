@@ -160,7 +160,7 @@ class SuitePrinter:
                 click.echo(f"{len(group)} scenarios fail for one cause; {hint}\n")
         if table := table_of(self._results, width):
             click.echo("\n".join([*table, ""]))
-        systems = summarize_systems((result.system_info for result in self._results), is_brief=not self.is_verbose)
+        systems = summarize_systems(result.system_info for result in self._results)
         for line in (*self._skips(), *systems):
             print_wrapped(line)
 

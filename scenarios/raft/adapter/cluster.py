@@ -135,7 +135,7 @@ class AdaptedCluster(RaftCluster):
         return super().choose(name, event, choice)
 
     def _has_several(self, name: str, event: Event) -> bool:
-        if self.system.stepper.is_forward_only and type(event) is Local and not self._effective(name, event):
+        if type(event) is Local and not self._effective(name, event):
             return True  # this selects the verb `event`; Raft's own verbs refuse an event without effect
         return not self._may_pause or super()._has_several(name, event)  # a written scenario has all outcomes
 

@@ -42,9 +42,7 @@ class AdaptedControl(ScenarioControl):
         return raft.stepper.events["command"] in idle and self.can(server, FAIL_CALL)
 
     def may_time_out(self, server: int) -> bool:
-        """With `forward_only`, only the turn of *server* fires its timer."""
-        if not self._raft.stepper.is_forward_only:
-            return self.can(server, "timeout")
+        """Only the turn of *server* fires its timer."""
         return server not in self.timer_is_off and self._is_election_pending(server) is not False
 
     def _is_election_pending(self, server: int) -> bool | None:

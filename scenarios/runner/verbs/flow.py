@@ -8,9 +8,9 @@ from typing import Final
 
 from checker.errors import did_you_mean
 from checker.model.abilities import abilities_of
-from checker.model.editions import event_hint
 from checker.model.environment import elapse_kind
 from checker.model.system import ClientCommand
+from checker.model.without import event_hint
 from checker.model.write_faults import POWER_FAILURE, armed_by, arming_kind
 from checker.runs.clock import PERIOD_MS, VirtualClock
 from scenarios.language import tree

@@ -173,7 +173,7 @@ class Scheduler:
 
     @property
     def is_interrupted(self) -> bool:
-        """True if code has stopped at a place at which only the opt-in `preemptions` stops it."""
+        """True if code has stopped at a place at which only the fault `preemptions` stops it."""
         if self.step.has_serial_handlers and not self.node.memory.has_exited:
             return bool(self._handlers()) or self.has_held()
         return any(thread.is_at_line and thread.is_held for thread in self.threads)

@@ -69,9 +69,9 @@ def known_name(option: Option) -> str:
 
 
 def refuse_option(use: str) -> None:
-    """End the step for a *use* of an option that is not modelled. Without the opt-in `socket_options`, only warn."""
-    if "socket_options" in RUNNING.node.opt_ins:
-        refuse(f"{use}, which is not modelled: leave that option out during the test")
+    """End the step for a *use* of an option that is not modelled. Without `socket_options`, it has no effect."""
+    if "socket_options" not in RUNNING.node.without:
+        refuse(f'{use}, which is not modelled: leave that option out, or ignore it with without=["socket_options"]')
     RUNNING.node._note_run_gap(f"a node {use}, which is not modelled, so that option had no effect")
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import marshal
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final, TypeVar
 
 from checker.errors import did_you_mean
@@ -16,9 +16,6 @@ from checker.raft.adapter.errors import AdapterError, ImpossibleValueError, impo
 from checker.raft.adapter.views import VIEW_FIELDS
 
 SERVER_FIELDS: Final = (*VIEW_FIELDS, "snapshot", "outgoing_voters", "executed", "open_requests")
-OPT_IN_FIELDS: Final = {"open_requests": "answers"}  # no version of the pipe protocol reserves these names
-FEATURE_FIELDS: Final = {"executed": "sessions", "outgoing_voters": "membership", **OPT_IN_FIELDS}
-"""Without its feature, an attribute of such a name may mean anything. Every new field of a server needs a row here."""
 MESSAGE_FIELDS: Final = ("type", "term", "index", "log_term", "entries", "commit", "grant")
 REPLY_FIELDS: Final = ("command", "read", "value")
 
@@ -43,23 +40,16 @@ class ReturnedFields:
             fact = f"the adapter's {argument}= raised {describe_error(error)} on {_named(thing)}"
             if RUNNING.is_here and RUNNING.node.memory.has_failed_write:
                 fact += ", which has gone on after a simulated write failed"
-                way_out += ', or write opt_out=["disk_faults"] to test without such failures'
+                way_out += ', or write without=["disk_faults"] to test without such failures'
             blame = AdapterError(f"{fact}; {way_out}")
             blame.needs_run = argument == "server"
             raise blame from error
         given = self.given
         is_mapping = isinstance(given, (dict, Mapping))  # the test for a dict is much faster
         self.get: Callable[[str], Any] = given.get if is_mapping else lambda name: getattr(given, name, None)
-        self._is_explicit = read is not None and is_mapping
-        for name in given if self._is_explicit else ():
+        for name in given if read is not None and is_mapping else ():
             if name not in known:
                 raise self.wrong(f"the unknown field {name!r}", did_you_mean(name, known))
-
-    def hide(self, names: Collection[str]) -> None:
-        """Treat the fields *names* as missing, unless the user's function has returned them in a dict."""
-        if names and not self._is_explicit:
-            get = self.get
-            self.get = lambda name: None if name in names else get(name)
 
     def need(self, name: str) -> Any:
         """Return the field. Raise AdapterError if there is none."""

@@ -52,7 +52,6 @@ class Reader(MessageReader):
 
     `server` and `message` remember hashable states and messages. `read_server` and `read_message` take any.
     The last *outsiders* actors begin outside the cluster, and the others are its `founders`.
-    The server fields *unread* count only in a dict that *server* returns.
     """
 
     def __init__(
@@ -63,11 +62,10 @@ class Reader(MessageReader):
         reply: ReadFields | None,
         first_index: int,
         outsiders: int = 0,
-        unread: Collection[str] = (),
         has_spellings: Callable[[], bool] | None = None,
     ) -> None:
         super().__init__(message, first_index, has_spellings)
-        self.translate_server, self._reply, self._unread = server, reply, unread
+        self.translate_server, self._reply = server, reply
         self.ask = state_reader(system)
         self.names: dict[ActorId, str] = {actor: f"s{number}" for number, actor in enumerate(system.actors, 1)}
         self.has_background = any(kind.budget is None for kind in system.local_kinds)
@@ -119,7 +117,6 @@ class Reader(MessageReader):
 
     def _read_server(self, thing: Any) -> ServerView:
         fields = ReturnedFields("server", self.translate_server, thing, SERVER_FIELDS)
-        fields.hide(self._unread)
         role, log = word_of(fields.need("role")), as_pairs(fields.need("log"))
         content = role, log, *map(fields.get, _BESIDE_ROLE_AND_LOG)
         return self._views.result(content, self._server_view, fields, role, log)
@@ -148,7 +145,7 @@ class Reader(MessageReader):
             self._names(fields, "learners", "learner"),
             self._names(fields, "outgoing_voters", "outgoing voter"),
             executed,
-            None if "open_requests" in self._unread else _open_requests(fields),
+            _open_requests(fields),
         )
 
     def _members(self, fields: ReturnedFields) -> tuple[str, ...] | None:

@@ -1,0 +1,88 @@
+"""Names the faults of a counterexample, and says how to leave each one out.
+
+Every test has all faults, although not every system claims to survive them. A shrunk run keeps only the faults that
+its failure needs, so its steps tell which ones to name.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final
+
+from checker.model.abilities import abilities_of
+from checker.model.environment import elapsed_ms
+from checker.model.network import (
+    BUFFER_FULL,
+    DISCONNECTS,
+    DROPS,
+    DUPLICATES,
+    FAULT_EVENTS,
+    PEERS_HEAR_NOTHING,
+    STREAMS_END,
+)
+from checker.model.preemption import JOB_THREADS, PREEMPTIONS
+from checker.model.system import kinds_by_name
+from checker.model.without import FAULTS, fault_of_budget, line_without
+from checker.model.write_faults import (
+    FAIL_READ,
+    LOSES_FOLDERS,
+    LOSES_WRITES,
+    POWER_FAILURE,
+    TEARS_FILE,
+    armed_by,
+    arming_kind,
+)
+from checker.search.counterexample import Counterexample
+from checker.traces.trace import TraceStep
+
+_PLAIN_FAULTS: Final = {
+    "crashes": "a crash",
+    "restarts": "a crash and a restart",
+    "failed_calls": "a call that fails",
+    DROPS: "a lost message",
+    DUPLICATES: "a duplicated message",
+    DISCONNECTS: "a lost connection",
+}
+"""The faults that are only a budget. Every Raft claims to survive these."""
+_NETWORK_BUDGETS: Final = {event: budget for budget, event in FAULT_EVENTS.items()}
+_SIGNS: Final = {
+    **dict.fromkeys((LOSES_FOLDERS, LOSES_WRITES, TEARS_FILE), "power_failures"),  # A Raft's event is `restart`.
+    STREAMS_END: "stream_ends",
+    PEERS_HEAR_NOTHING: "silent_peers",
+    BUFFER_FULL: "backpressure",
+}
+"""The faults that no event names, by the choice or the mark that shows them."""
+
+
+def needed_faults(found: Counterexample, *, is_sampled: bool) -> Iterator[str]:
+    """Yield a line for each fault of *found*. In an exhaustive search, the user has asked for the events."""
+    trace, system = found.trace, found.space.system
+    budgets = {name: kind.budget for name, kind in kinds_by_name(system).items()}
+    steps = trace.steps[: trace.faults_end]  # The recovery check restarts nodes too, and lets time pass.
+    names = [name for step in steps for name in _outcomes_of(step)]
+    if [*abilities_of(system).settings.get(JOB_THREADS, ())] == [True]:
+        names.append(PREEMPTIONS)
+    if is_sampled:
+        names = [*(name for step in steps for name in _events_of(step, budgets)), *names]
+    texts = {name: row.text for name, row in FAULTS.items()} | ({} if trace.logs else _PLAIN_FAULTS)
+    verb = "has" if found.is_cut_short else "needs"
+    for name in dict.fromkeys(name for name in names if name in texts):
+        yield f"{verb} {texts[name]}; if you need not survive that: {line_without(system, name)}"
+
+
+def _events_of(step: TraceStep, budgets: dict[str, str | None]) -> Iterator[str]:
+    """Yield the faults or the budgets of the event of *step*."""
+    kind = step.name.partition(" (")[0]
+    if (armed := armed_by(kind)) and armed[0] != FAIL_READ:  # A late write has no declared event.
+        yield str(fault_of_budget(arming_kind(*armed).budget))
+        if armed[0] == POWER_FAILURE:
+            yield "power_failures"
+    elif elapsed_ms(kind):
+        yield "clock"
+    elif budget := budgets.get(kind) or _NETWORK_BUDGETS.get(kind.partition(" ")[0]):
+        yield fault_of_budget(budget) or budget
+
+
+def _outcomes_of(step: TraceStep) -> Iterator[str]:
+    choice = step.name.partition(" (")[2]
+    return (name for sign, name in _SIGNS.items() if sign in choice or sign in step.marks)
