@@ -201,7 +201,7 @@ class ReceiveResult:
 
     `message` is a complete message; `drop` says why the datagram was dropped; at most one of them is set. `reply` is a
     handshake or an acknowledgement, and `fragments` follow it: the parts of large messages that an acknowledgement
-    released, or a probe. Both are to be sent to `reply_to`. `locates` names the sender if the datagram is of a
+    released. Both are to be sent to `reply_to`. `locates` names the sender if the datagram is of a
     new incarnation, whose address may be new too.
     """
 
