@@ -34,12 +34,12 @@ type Program struct {
 	New func(Start) Node
 }
 
-// EnableDiskFaults lets writes fail, and lets unsynced writes survive a crash. It applies to the disks of package
-// goroutines and of the packages that build on it. Call it before their Main.
+// EnableDiskFaults turns on the fault disk_faults, also if the test leaves it out: writes can fail, and unsynced writes
+// can survive a crash. It applies to package goroutines and to the packages that build on it. Call it before their Main.
 func EnableDiskFaults() { shared.HasDiskFaults = true }
 
-// FailedSyncLosesData makes the failures of [EnableDiskFaults] as harsh as on Linux: after a failed sync, the next one
-// succeeds, but stores nothing unless the file was written again. Call it before Main.
+// FailedSyncLosesData turns on the fault failed_sync_loses_data, also if the test leaves it out: after a failed sync,
+// the next one succeeds, but stores nothing unless the file was written again. Call it before Main.
 func FailedSyncLosesData() { shared.FailedSyncLosesData = true }
 
 // EventKind is a kind of event without a message: a timer, a request, a crash.

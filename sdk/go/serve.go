@@ -44,12 +44,6 @@ func (p Program) Serve(requests io.Reader, answers io.Writer) error {
 		} else if err != nil && !errors.Is(err, io.EOF) {
 			return err
 		}
-		if line[0] == '{' {
-			if err := server.replay(line, answers); err != nil {
-				return err
-			}
-			continue
-		}
 		clear(batch) // Unmarshal keeps the fields that a request lacks
 		if err := json.Unmarshal(line, &batch); err != nil {
 			return fmt.Errorf("cannot read the requests: %w", err)
@@ -83,14 +77,11 @@ func (p Program) announcement() map[string]any {
 		}
 		events = append(events, event)
 	}
-	announcement := map[string]any{
+	return map[string]any{
 		"version": 2, "nodes": p.Nodes, "events": events, "settings": p.Settings, "seeds": p.Seeds,
 		"commands": p.Commands, "partial": p.Partial, "races": shared.Races, "waits": shared.Waits != nil,
+		"losses": shared.ChoosesLosses,
 	}
-	if shared.ChoosesLosses { // an older checker refuses this field
-		announcement["losses"] = true
-	}
-	return announcement
 }
 
 type request struct {
@@ -115,32 +106,6 @@ type liveNode struct {
 	Node
 	state State
 	shown bool
-}
-
-// replay answers a request of version 1, which has all events of a node. Such a line repeats a step from a shell.
-func (s *server) replay(line []byte, answers io.Writer) error {
-	var history struct {
-		Node   string  `json:"node"`
-		Events []Event `json:"events"`
-	}
-	if err := json.Unmarshal(line, &history); err != nil || len(history.Events) == 0 {
-		return fmt.Errorf("cannot read the requests: %.200s is neither an array nor a node's history", line)
-	}
-	defaults := map[string]any{}
-	for name, values := range s.Settings {
-		defaults[name] = values[0]
-	}
-	next := request{ID: -1, Complete: true}
-	next.Event.Start = Start{Node: history.Node, Nodes: s.Nodes, Settings: appendJSON(nil, defaults)}
-	var printed []byte
-	for _, next.Event.Event = range history.Events {
-		if printed = s.answer(printed[:0], &next); s.nodes[next.ID] == nil {
-			break // it has failed
-		}
-	}
-	s.drop(next.ID)
-	_, err := answers.Write(append(printed, '\n'))
-	return err
 }
 
 // answer appends the answer to a request.

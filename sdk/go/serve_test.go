@@ -101,17 +101,6 @@ func TestMessageWithoutJSONIsAnError(t *testing.T) {
 	}
 }
 
-func TestHistoryOfVersion1GetsItsLastAnswer(t *testing.T) {
-	var output strings.Builder
-	program := Program{New: func(Start) Node { return &counter{} }}
-
-	err := program.Serve(strings.NewReader(`{"node":"a","events":[{"name":"start"},{"name":"count"},{"name":"grow"}]}`), &output)
-
-	if err != nil || !strings.HasSuffix(output.String(), "\n"+`{"state":{"count":1,"list":[1]}}`+"\n") {
-		t.Errorf("got %s and %v", output.String(), err)
-	}
-}
-
 func TestUnreadableLineEndsTheProgram(t *testing.T) {
 	err := Program{}.Serve(strings.NewReader("{}\n"), &strings.Builder{})
 

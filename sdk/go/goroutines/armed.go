@@ -32,7 +32,7 @@ func (n *Node) faultPoint(canFail bool, operation string) error {
 	default:
 		return nil
 	}
-	if n.crashIfDue(fault); n.hasStopped && hasDiskDamage {
+	if n.crashIfDue(fault); n.hasStopped {
 		n.freeze()
 	}
 	if !fault.isArmed() || !fault.isCrash && !canFail {

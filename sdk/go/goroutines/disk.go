@@ -40,7 +40,7 @@ type pendingWrite struct {
 func (n *Node) Write(commit func()) { _ = n.writeSimulated(commit, false, "write") }
 
 // TryWrite is a [Node.Write] that the event "fail write" can end while it waits. It then returns [ErrWriteFailed], and
-// commit is never called. See [raftframe.EnableDiskFaults].
+// commit is never called. That fault is called disk_faults.
 func (n *Node) TryWrite(commit func()) error { return n.writeSimulated(commit, true, "write") }
 
 func (n *Node) writeSimulated(commit func(), canFail bool, operation string) error {
@@ -109,9 +109,9 @@ func crashEffect() string {
 	if shared.HasDiskFaults && shared.FailedSyncLosesData {
 		return effect
 	} else if shared.HasDiskFaults {
-		return effect + ", a failed sync loses no data (raftframe.FailedSyncLosesData)"
+		return effect + ", a failed sync loses no data"
 	}
-	return "loses unsynced writes (to let them survive or fail: raftframe.EnableDiskFaults)"
+	return "loses unsynced writes"
 }
 
 // IsWriting reports whether a goroutine waits for the disk.
@@ -126,8 +126,7 @@ func (n *Node) WriteFile(name string, data []byte) {
 	n.file(name).set(append([]byte{}, data...))
 }
 
-// AppendFile is like [Node.WriteFile], but adds to the end of the file. From edition 0.8 on, a crash can keep a part
-// of the data.
+// AppendFile is like [Node.WriteFile], but adds to the end of the file. A crash can keep a part of the data.
 func (n *Node) AppendFile(name string, data []byte) {
 	_ = n.faultPoint(false, "write to "+name)
 	f := n.file(name)
@@ -148,8 +147,8 @@ func (n *Node) RemoveFile(name string) {
 // Sync makes a file durable as it is now. It takes the time of a [Node.Write].
 func (n *Node) Sync(name string) { _ = n.sync(name, false) }
 
-// TrySync is a [Node.Sync] that can fail like [Node.TryWrite]. The changes of the file then stay unsynced. With
-// [raftframe.FailedSyncLosesData], no later sync stores them until the file is written again.
+// TrySync is a [Node.Sync] that can fail like [Node.TryWrite]. As on Linux, no later sync then stores the changes
+// until the file is written again. That fault is called failed_sync_loses_data.
 func (n *Node) TrySync(name string) error { return n.sync(name, true) }
 
 func (n *Node) sync(name string, canFail bool) error {
@@ -163,7 +162,7 @@ func (n *Node) sync(name string, canFail bool) error {
 		f.failed = max(f.failed, changes)
 	} else if f.failed > 0 && !shared.FailedSyncLosesData {
 		calls := make([]uintptr, 32)
-		warnOnce(calls[:runtime.Callers(3, calls)], syncedAfterFailure+"; raftframe.FailedSyncLosesData tries that")
+		warnOnce(calls[:runtime.Callers(3, calls)], syncedAfterFailure+"; to try that, do not leave out failed_sync_loses_data")
 	}
 	return err
 }

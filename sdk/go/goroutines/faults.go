@@ -9,13 +9,6 @@ import (
 	"slices"
 )
 
-// hasDiskDamage says that the edition is 0.8 or later.
-var hasDiskDamage = slices.ContainsFunc(
-	[]string{"torn_writes", "partial_writes", "listing_order", "faults_in_starts", "late_writes", "media_faults"},
-	shared.HasOptIn)
-
-var hasMediaFaults = shared.HasOptIn("media_faults")
-
 // Each of the first writes and reads has an event of its own. One more event stands for all later writes.
 const numberedWrites, numberedReads = 12, 4
 
@@ -43,14 +36,11 @@ func (events *faultEvents) add(name, budget string, happen func(*machine, *raftf
 	*events = append(*events, faultEvent{raftframe.EventKind{Name: name, Budget: budget, Optional: true}, happen})
 }
 
-// faultEventsOf returns the events that the edition adds to a program.
+// faultEventsOf returns the events that damage the disk of a program.
 func faultEventsOf(program raftframe.Program) (events faultEvents) {
-	if !hasDiskDamage {
-		return nil
-	}
 	if hasFileFaults {
 		events.addMode("shuffle listings", "listing_order", func(f *diskFaults) *bool { return &f.shufflesListings })
-		for number := 1; hasMediaFaults && number <= numberedReads; number++ {
+		for number := 1; number <= numberedReads; number++ {
 			events.add(fmt.Sprint("fail file read ", number), "failed_reads", func(m *machine, _ *raftframe.Step) bool {
 				return m.folder.tree != nil && setOnce(&m.faults.untilFailedRead, number)
 			})
@@ -62,9 +52,7 @@ func faultEventsOf(program raftframe.Program) (events faultEvents) {
 	if slices.ContainsFunc(program.Events, func(kind raftframe.EventKind) bool { return kind.Name == "restart" }) {
 		events.addRestarts(!shared.HasOwnHandle && (program.Commands || len(program.Events) > 1))
 	}
-	if hasMediaFaults {
-		events.add("flip byte", "flipped_bytes", (*machine).flipByte)
-	}
+	events.add("flip byte", "flipped_bytes", (*machine).flipByte)
 	events.add("repair disk", "repairs", (*machine).disarm)
 	return events
 }
@@ -72,22 +60,20 @@ func faultEventsOf(program raftframe.Program) (events faultEvents) {
 // addRestarts adds the faults that only a program with restarts must survive.
 func (events *faultEvents) addRestarts(callsHandle bool) {
 	events.addMode("tear writes", "torn_writes", func(f *diskFaults) *bool { return &f.tearsWrites })
-	if hasMediaFaults {
-		events.add("wipe disk", "wiped_disks", (*machine).wipe)
-	}
-	if interrupts.starts = shared.HasOptIn("faults_in_starts"); interrupts.starts {
+	events.add("wipe disk", "wiped_disks", (*machine).wipe)
+	if interrupts.starts = shared.IsEnabled("faults_in_starts"); interrupts.starts {
 		events.add("repeat first start", "faults_in_starts", (*machine).repeatFirstStart)
 		events.addArming("start", "faults_in_starts", func(f *diskFaults, fault armedFault) bool { f.inStart = fault; return true })
 	}
-	if interrupts.handlers = callsHandle && shared.HasOptIn("late_writes"); interrupts.handlers {
+	if interrupts.handlers = callsHandle && shared.IsEnabled("late_writes"); interrupts.handlers {
 		events.addArming("handler", "late_writes", func(f *diskFaults, fault armedFault) bool { return setOnce(&f.inHandle, fault) })
 	}
 }
 
 // addMode adds an event that turns a fault on for the rest of the run.
-func (events *faultEvents) addMode(name, optIn string, mode func(*diskFaults) *bool) {
-	if shared.HasOptIn(optIn) {
-		events.add(name, optIn, func(m *machine, _ *raftframe.Step) bool { return setOnce(mode(&m.faults), true) })
+func (events *faultEvents) addMode(name, fault string, mode func(*diskFaults) *bool) {
+	if shared.IsEnabled(fault) {
+		events.add(name, fault, func(m *machine, _ *raftframe.Step) bool { return setOnce(mode(&m.faults), true) })
 	}
 }
 
@@ -103,7 +89,7 @@ func (events *faultEvents) addArming(place, budget string, arm func(*diskFaults,
 			return arm(&m.faults, armedFault{isCrash: isCrash, writes: drawLateWrite(m.random())})
 		})
 	}
-	if shared.HasOptIn("crash_points") {
+	if shared.IsEnabled("crash_points") {
 		add("crash after", true)
 	}
 	if shared.HasDiskFaults {

@@ -40,11 +40,11 @@ type realFolder struct {
 // of a run, survives restarts, and is removed when the run is over. No other node or run has it, so its path differs
 // between runs: states, messages and errors show it as /node/NAME/data.
 //
-// A crash releases the locks of its files. From edition 0.7 on, a crash can also undo each change that was not synced.
+// A crash releases the locks of its files, and can undo each change that was not synced.
 // With slow_disk=true, each creation, truncation, write, rename, removal and sync waits like a [Node.Write]. Writes,
 // renames and syncs can then fail with EIO. Marks name each such operation, and each loss of a crash.
 //
-// Without that edition, the folder has no faults, and reports warn of that.
+// If the test leaves out file_faults, the folder has no faults, and reports warn of that.
 func (n *Node) Folder() string {
 	calls := make([]uintptr, 32)
 	n.folder.warn(calls[:runtime.Callers(2, calls)])
@@ -82,7 +82,7 @@ func (f *realFolder) warn(calls []uintptr) {
 	if !f.hasWarned && !hasFileFaults {
 		f.hasWarned = true
 		warnOnce(calls, "a node uses its real folder, where a crash loses no unsynced write and no write fails; "+
-			"to test that, use edition 0.7 with its file_faults, on Linux")
+			"to test that, run on Linux, and do not leave out file_faults")
 	}
 }
 

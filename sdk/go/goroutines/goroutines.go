@@ -21,19 +21,19 @@
 // the seed selects the next one, also at each lock, channel operation and go statement. With order=paused, a goroutine
 // that holds no mutex may also stop there.
 //
-// [raftframe.EnableDiskFaults] adds the event "fail write", which fails a pending [Node.TryWrite] or [Node.TrySync], and
+// The fault disk_faults adds the event "fail write", which fails a pending [Node.TryWrite] or [Node.TrySync], and
 // the setting unsynced_writes. In a crash, pending writes and unsynced changes are "lost" or "kept". With "drawn", the
 // seed decides for each write, and each file keeps any prefix of its changes. A service may panic at a failed write: its
 // node then restarts, and the step has the mark crashed_in_write.
 //
 // # Real files
 //
-// From edition 0.7 on, these faults also reach the files in [Node.Folder], whichever package writes them. That needs
-// Linux on amd64 or arm64. The opt-in is called file_faults.
+// With file_faults, these faults also reach the files in [Node.Folder], whichever package writes them. That needs
+// Linux on amd64 or arm64.
 //
 // # Damaged disks
 //
-// Edition 0.8 adds these events. The first three turn a fault on for the rest of the run.
+// These events damage a disk. The first three turn a fault on for the rest of the run.
 //
 //	tear writes                     a crash can keep a write up to a boundary of 512 bytes
 //	shorten failed writes           a failed write to a real file can store a part
@@ -242,7 +242,7 @@ func (m *machine) newLife(life int) *Node {
 }
 
 func (m *machine) restart(step *raftframe.Step) {
-	if m.faults.inStart.isArmed() && !shared.HasOptIn("faults_in_restarts") {
+	if m.faults.inStart.isArmed() && !shared.IsEnabled("faults_in_restarts") {
 		m.faults.inStart = armedFault{}
 	}
 	node := m.newLife(m.current().life + 1)

@@ -16,14 +16,14 @@ import (
 	"unsafe"
 )
 
-var hasFileFaults = shared.HasOptIn("file_faults")
+var hasFileFaults = shared.IsEnabled("file_faults")
 
 var initialCgoCalls = runtime.NumCgoCall()
 
 const (
 	writableMapping = "a node maps a file for writing, and writes through a mapping are not seen: a crash loses no write to that file"
 	writeInStart    = "a node writes files while it starts (%s), and no crash or failure comes between those writes; " +
-		"to try that, use edition 0.8 with its faults_in_starts, or open the store at the first request"
+		"to try that, do not leave out faults_in_starts, or open the store at the first request"
 	writeInHandle = "a node writes files in Handle, and no crash or failure comes between those writes; write in a goroutine"
 
 	workingFolder, keepSize         = -100, 1 // AT_FDCWD and FALLOC_FL_KEEP_SIZE
@@ -76,7 +76,7 @@ func (c fileCall) handle() (uintptr, syscall.Errno) {
 	case syscall.SYS_READ, syscall.SYS_PREAD64, syscall.SYS_READV, syscall.SYS_PREADV, sysPreadv2:
 		return c.read()
 	case syscall.SYS_GETDENTS64:
-		if folder := c.inodeOf(c.integer(0)); hasDiskDamage && folder != nil && folder.isFolder() && !c.node.folder.isOver {
+		if folder := c.inodeOf(c.integer(0)); folder != nil && folder.isFolder() && !c.node.folder.isOver {
 			return c.list()
 		}
 	case syscall.SYS_FSYNC, syscall.SYS_FDATASYNC:

@@ -324,7 +324,7 @@ func (t *fileTree) crashFolders(keep keeper) (undone []string) {
 				undone = append(undone, "undoes the "+change)
 			}
 		}
-		if hasDiskDamage && t.committedOnExt4 == t.version {
+		if t.committedOnExt4 == t.version {
 			undone = append(undone, "impossible_on_ext4")
 		}
 		for name := range t.present {

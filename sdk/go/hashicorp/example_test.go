@@ -90,5 +90,5 @@ func ExampleApplicationSystem() {
 
 // The function main of a program for a RaftAdapter.
 func ExampleMainWith() {
-	hashicorp.MainWith(func() hashicorp.Application { return &list{} }, hashicorp.SlowApply, hashicorp.MonotonicLogs)
+	hashicorp.MainWith(func() hashicorp.Application { return &list{} }, hashicorp.MonotonicLogs)
 }

@@ -5,7 +5,7 @@ import (
 	"raftframe/goroutines/adapter"
 )
 
-// Option turns on a fault. List the feature of the same name in the RaftAdapter too.
+// Option changes the program. The first three turn on what the checker tries anyway, unless the test leaves it out.
 type Option func(*adapter.Program)
 
 // AnyRole lets commands, reads and transfers reach servers that do not lead.
@@ -17,6 +17,5 @@ func SlowApply(program *adapter.Program) { program.SlowApply = true }
 // DiskFaults lets the writes of all three stores fail.
 func DiskFaults(*adapter.Program) { raftframe.EnableDiskFaults() }
 
-// MonotonicLogs makes the log store a raft.MonotonicLogStore, which rejects a gap as raft-wal does. It is no feature of
-// the RaftAdapter.
+// MonotonicLogs makes the log store a raft.MonotonicLogStore, which rejects a gap as raft-wal does.
 func MonotonicLogs(program *adapter.Program) { program.Settings["monotonic_logs"] = []any{true} }

@@ -34,11 +34,11 @@ type server struct {
 // Main serves the checker. It calls newApplication at each start of a server.
 func Main(newApplication func() Application) { MainWith(newApplication) }
 
-// MainWith is Main with further faults.
+// MainWith is Main with options.
 func MainWith(newApplication func() Application, options ...Option) {
 	settings := map[string][]any{"prevote": {true, false}, "max_append_entries": {64, 1}, "trailing_logs": {0, 2}, "pipelines": {false, true}, "fast_heartbeats": {true, false}}
 	program := adapter.Program{Settings: settings, Calls: calls, Election: 4 * time.Second, Heartbeat: 400 * time.Millisecond, Lease: 2 * time.Second, Transfer: 2 * time.Second, WaitsForDisk: true}
-	program.SlowApply = shared.HasOptIn("slow_apply")
+	program.SlowApply = shared.IsEnabled("slow_apply")
 	for _, option := range options {
 		option(&program)
 	}

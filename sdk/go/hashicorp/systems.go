@@ -9,15 +9,12 @@ func ServiceSystem(workload raftframetest.Workload, start Start) raftframetest.S
 	return raftframetest.System{Main: func() { Serve(start) }, Workload: &workload}
 }
 
-// ApplicationSystem returns the system for go test that runs [Main] as a Raft, with all opt-in checks.
+// ApplicationSystem returns the system for go test that runs [Main] as a Raft.
 func ApplicationSystem(newApplication func() Application) raftframetest.System {
 	serve := func(newApplication func() Application) func() {
-		return func() { MainWith(newApplication, AnyRole, DiskFaults, SlowApply) }
+		return func() { Main(newApplication) }
 	}
-	features := []string{
-		"prevote", "check_quorum", "snapshots", "reads", "transfer", "membership", "learners",
-		"guarded_commands", "forward_only", "strict_recovery", "clock", "any_role", "disk_faults", "slow_apply", "answers",
-	}
+	features := []string{"prevote", "check_quorum", "snapshots", "reads", "transfer", "membership", "learners"}
 	// The library caps the back-off of heartbeats at half of its HeartbeatTimeout.
 	deadlines := map[string]float64{"contact": 1}
 	return raftframetest.System{

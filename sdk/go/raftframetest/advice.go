@@ -11,7 +11,6 @@ import (
 var advice = map[string]string{
 	"RaftAdapter":   "System.Raft",
 	"add_event":     "add it to Program.Events",
-	"edition":       `System.Edition: "{name}"`,
 	"faults_at":     "System.FaultsAt",
 	"feature":       `Raft.Features: []string{{"{name}"}}`,
 	"in_message":    "in the message",
@@ -21,7 +20,6 @@ var advice = map[string]string{
 	"more_clients":  "",
 	"more_runs":     "raise Search.Runs",
 	"node_fails":    "your code fails when node {node} starts{detail}",
-	"opt_out":       "System.OptOut",
 	"properties":    "System.Invariants or System.Workload",
 	"recovered":     "System.Recovered",
 	"retries":       "Workload.Retries: true",
@@ -30,6 +28,7 @@ var advice = map[string]string{
 	"skip_trial":    "",
 	"time_limit":    "Search.Time",
 	"timers":        "System.Timers",
+	"without":       "System.Without",
 }
 
 // adviceVariable returns the environment variable that gives the command these phrases.

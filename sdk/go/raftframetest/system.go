@@ -32,10 +32,8 @@ import (
 type System struct {
 	// Main serves the nodes, like the function main of a program for raftframe.
 	Main func() `json:"-"`
-	// Edition, such as "0.8", turns on all opt-in checks and faults of that release that the system supports.
-	Edition string `json:"edition"`
-	// OptOut names the checks and faults that the edition leaves off.
-	OptOut []string `json:"opt_out"`
+	// Without names the faults and demands that the test leaves out, such as "torn_writes". All others are tried.
+	Without []string `json:"without"`
 	// Invariants must hold after each step.
 	Invariants []Invariant `json:"invariants"`
 	// Network is "unordered" (the default), "fifo" or "tcp".

@@ -89,7 +89,8 @@ impl Program {
         self.for_tasks().serve_nodes(requests, answers, NodeThread::new::<S>, waits)
     }
 
-    /// Lets writes fail, and lets unfinished writes survive a crash.
+    /// Lets writes fail, and lets unfinished writes survive a crash. The checker does so anyway, unless the test leaves
+    /// out `disk_faults`.
     ///
     /// The event `fail write` fails a pending [`Disk::try_write`]. If the service panics at that, its node restarts. With
     /// the setting `unsynced_writes`, unfinished writes are `lost`, `kept`, or kept up to a `drawn` one.
@@ -108,13 +109,13 @@ impl Program {
     }
 
     fn for_tasks(mut self) -> Program {
-        let opt_ins = std::env::var("RAFTFRAME_OPT_INS").unwrap_or_default();
+        let enabled = std::env::var("RAFTFRAME_OPT_INS").unwrap_or_default();
         let has_disk_faults = self.events.iter().any(|own| own.name == FAIL_WRITE);
-        if !has_disk_faults && opt_ins.split(' ').any(|name| name == "disk_faults") {
+        if !has_disk_faults && enabled.split(' ').any(|name| name == "disk_faults") {
             self = self.with_disk_faults();
         }
         CRASH_EFFECT.set(Some(match self.settings[UNSYNCED_WRITES] {
-            Value::Null => "loses unsynced writes (to let them survive or fail: Program::with_disk_faults)",
+            Value::Null => "loses unsynced writes",
             _ => "loses or keeps unsynced writes (setting unsynced_writes)",
         }));
         RACES.set(Some("no races without an await, as around std::sync::Mutex or atomics"));

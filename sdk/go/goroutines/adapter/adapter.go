@@ -144,7 +144,7 @@ func Main[S Server](program Program, start func(*Node) S) {
 		announce(true, "add", "remove", "demote")
 		settings["outsiders"] = []any{0, 1, 2}
 	}
-	program.AnyRole = program.AnyRole || shared.HasOptIn("any_role")
+	program.AnyRole = program.AnyRole || shared.IsEnabled("any_role")
 	if program.SlowApply {
 		events = append(events, raftframe.EventKind{Name: "apply", Free: true, Optional: true, If: "pending_applies"})
 		settings["slow_apply"] = []any{false, true}

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// HasDiskFaults says that the edition or raftframe.EnableDiskFaults has turned them on.
-var HasDiskFaults = HasOptIn("disk_faults")
+// HasDiskFaults says that the checker or raftframe.EnableDiskFaults has turned them on.
+var HasDiskFaults = IsEnabled("disk_faults")
 
 // CrashEffect says what the event "restart" does to the disk, for reports.
 var CrashEffect string

@@ -45,8 +45,8 @@ impl<T: Clone> Disk<T> {
         self.submit(change, false).await.expect("only try_write can fail")
     }
 
-    /// Is a [`Disk::write`] that the event `fail write` can undo while it waits, together with all later writes. See
-    /// [`Program::with_disk_faults`](crate::Program::with_disk_faults).
+    /// Is a [`Disk::write`] that the event `fail write` can undo while it waits, together with all later writes. That
+    /// fault is called `disk_faults`.
     pub async fn try_write<R>(&self, change: impl FnOnce(&mut T) -> R) -> io::Result<R> {
         self.submit(change, true).await
     }

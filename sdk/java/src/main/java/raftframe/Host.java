@@ -158,7 +158,7 @@ public final class Host {
     }
 
     /**
-     * Is a {@link #write} that can fail while it is pending, with {@link Program#diskFaults}. The change is then not run,
+     * Is a {@link #write} that can fail while it is pending, with {@code disk_faults}. The change is then not run,
      * and the future fails with an {@code IOException}.
      */
     public CompletableFuture<Void> tryWrite(Runnable change) {

@@ -98,7 +98,8 @@ public final class Program {
     /**
      * Adds to {@link #slowWrites} that writes can fail, and that pending writes can survive a crash. The event {@code fail
      * write} fails a {@link Host#tryWrite}. With the setting {@code unsynced_writes}, pending writes are {@code lost} or
-     * {@code kept}, or that is {@code drawn} for each.
+     * {@code kept}, or that is {@code drawn} for each. The checker does all this anyway, unless the test leaves out
+     * {@code disk_faults}.
      */
     public Program diskFaults() {
         defaultSetting(UNSYNCED_WRITES, "lost", "kept", "drawn");
@@ -171,8 +172,8 @@ public final class Program {
             defaultSetting("order", "fixed", "drawn", "paused");
             event(EventKind.of("resume").budget(null).optional().onlyIf("paused_tasks?"));
         }
-        String optIns = System.getenv().getOrDefault("RAFTFRAME_OPT_INS", "");
-        if (List.of(optIns.split(" ")).contains("disk_faults") && !hasEvent("fail write")) {
+        String enabled = System.getenv().getOrDefault("RAFTFRAME_OPT_INS", "");
+        if (List.of(enabled.split(" ")).contains("disk_faults") && !hasEvent("fail write")) {
             diskFaults();
         }
         describeCrash();
@@ -202,12 +203,12 @@ public final class Program {
     }
 
     private void describeCrash() {
-        String effect = "keeps all writes (to lose or fail them: Program.diskFaults)";
+        String effect = "keeps all writes";
         if (announcement.path("settings").has(UNSYNCED_WRITES)) {
             defaultSetting(UNSYNCED_WRITES, "lost", "kept", "drawn");
             effect = "loses or keeps unsynced writes (setting unsynced_writes)";
         } else if (hasEvent("finish_write")) {
-            effect = "loses unsynced writes (to let them survive or fail: Program.diskFaults)";
+            effect = "loses unsynced writes";
         }
         for (JsonNode event : announcement.path("events")) {
             if (event.path("name").asText().equals("restart")) {
