@@ -34,21 +34,27 @@ class Solution:
 
 
 def lab_adapter(
-    folder: str | Path, *, fields: str | Path | None = None, trial: bool = True, features: Sequence[str] = ()
+    folder: str | Path,
+    *,
+    fields: str | Path | None = None,
+    trial: bool = True,
+    features: Sequence[str] = (),
+    without: Sequence[str] = (),
 ) -> RaftAdapter:
     """Return the adapter of a solution of MIT's lab 6.5840, whose package `raft` is in *folder*.
 
-    *fields* is a file with lines such as `commit = rf.log.committed`, for fields without a usual name. *trial* is that
-    of `RaftAdapter`, and *features* are opt-in checks such as `clock`.
+    *fields* is a file with lines such as `commit = rf.log.committed`, for fields without a usual name. The other
+    arguments are those of `RaftAdapter`.
     Raise UsageError if the solution cannot be built, or a field is not found.
     """
     solution = build_solution(folder, fields)
     return RaftAdapter(
         lambda names: PipeSystem(solution.command, nodes=names),
         reply=lambda output: output,
-        features=(*solution.features, "guarded_commands", *features),
+        features=(*solution.features, *features),
         habits=["calls", "no_single_server"],  # labrpc repeats no reply, and no test of the course has one server
         trial=trial,
+        without=without,
     )
 
 

@@ -20,9 +20,8 @@ _ADAPTER: Final = '''"""A solution of the lab, for --system of any command. `raf
 
 from checker import lab_adapter
 
-raft = lab_adapter({folder!r}, fields={fields!r}, trial={trial}, features={features})
+raft = lab_adapter({folder!r}, fields={fields!r}, trial={trial}, without={without})
 '''
-_STRICT: Final = ("strict_recovery", "clock", "any_role")
 
 
 @click.command("lab")
@@ -40,7 +39,12 @@ _STRICT: Final = ("strict_recovery", "clock", "any_role")
     metavar="N",
     help="Seconds of random simulation if the suite passes (default 30); 0 skips it.",
 )
-@click.option("--strict", is_flag=True, help="Turn on the opt-in checks strict_recovery, clock and any_role.")
+@click.option(
+    "--without",
+    multiple=True,
+    metavar="NAME",
+    help="Leave out a fault or a demand, such as clock or strict_recovery. Repeatable.",
+)
 @click.option("--no-trial", is_flag=True, help="Continue even if the fault-free smoke test fails.")
 @click.option(
     "--reports",
@@ -49,7 +53,7 @@ _STRICT: Final = ("strict_recovery", "clock", "any_role")
     help="Folder for the adapter and HTML traces of failures (default reports).",
 )
 def command(
-    folder: Path, fields: Path | None, seconds: int, strict: bool, no_trial: bool, reports: Path | None
+    folder: Path, fields: Path | None, seconds: int, without: tuple[str, ...], no_trial: bool, reports: Path | None
 ) -> None:
     """Test a solution to the MIT 6.5840 (6.824) Raft lab. FOLDER contains raft.go, and is not modified.
 
@@ -65,13 +69,10 @@ def command(
     click.echo(textwrap.indent("\n".join(solution.lines), "  "))
     if "snapshots" not in solution.features:
         click.echo("snapshots are not checked: Raft has no method Snapshot(index int, snapshot []byte) with a body")
-    if not strict:
-        click.echo(f"--strict turns on the opt-in checks {', '.join(_STRICT)}")
-    if not no_trial:
-        _validate(folder, fields)
+    _validate(folder, fields, without, trial=not no_trial)
     adapter = reports / "lab_solution.py"
     paths = {"folder": str(folder.resolve()), "fields": fields and str(fields.resolve())}
-    write_file(adapter, _ADAPTER.format(**paths, trial=not no_trial, features=list(_STRICT) if strict else []))
+    write_file(adapter, _ADAPTER.format(**paths, trial=not no_trial, without=[*without]))
     click.echo(f"{adapter}:raft runs the solution in {folder}; a crash keeps only what it has saved with its Persister")
     system = ["--system", f"{adapter}:raft"]
     search = [*system, "--limit", f"time={seconds or 30}", "--html", str(reports / "search.html")]
@@ -99,14 +100,16 @@ def _reports_folder(named: Path | None, solution: Path) -> Path:
     return Path(os.path.relpath(solution.parent / "reports"))
 
 
-def _validate(folder: Path, fields: Path | None) -> None:
-    """Raise UsageError, in the words of this command, if the solution fails the run without faults."""
+def _validate(folder: Path, fields: Path | None, without: tuple[str, ...], *, trial: bool) -> None:
+    """Raise UsageError if *without* has an unknown name, or if the solution fails the *trial* run without faults."""
     from checker import AdapterError, lab_adapter
     from checker.raft.adapter.trial import TrialError
     from checker.raft.lab import build_solution, describe_structs
 
     try:
-        lab_adapter(folder, fields=fields).validate()
+        raft = lab_adapter(folder, fields=fields, trial=trial, without=without)
+        if trial:
+            raft.validate()
     except AdapterError as error:
         facts = error.facts if isinstance(error, TrialError) else str(error)
         way_out = "check the lines above; if they are right, the Raft is wrong, and --no-trial shows how"

@@ -135,13 +135,11 @@ def test_a_heartbeat_must_reset_the_election_timer(heard, verdict, solution, mon
     assert (result.verdict, "election timer of s2" in repr(result.failures)) == (verdict, verdict == "fail")
 
 
-@pytest.mark.parametrize(
-    ("timeout", "features", "verdict"), [(5, [], "skip"), (5, ["clock"], "fail"), (30, ["clock"], "pass")]
-)
-def test_only_the_opt_in_clock_fails_an_rpc_timeout_below_one_tick(timeout, features, verdict, solution, monkeypatch):
+@pytest.mark.parametrize(("timeout", "without", "verdict"), [(5, ["clock"], "skip"), (5, [], "fail"), (30, [], "pass")])
+def test_the_clock_fails_an_rpc_timeout_below_one_tick(timeout, without, verdict, solution, monkeypatch):
     call = 'peer.Call("Raft.RequestVote"', f'callWithin({timeout}, peer, "Raft.RequestVote"'
     polling = "10 * time.Millisecond", "25 * time.Millisecond"
-    adapter = solution(call, polling, more=WITH_TIMEOUT, features=features)
+    adapter = solution(call, polling, more=WITH_TIMEOUT, without=without)
     monkeypatch.setattr(sys.modules[__name__], "under_test", adapter)
 
     (result,) = run_file(
@@ -170,8 +168,11 @@ def test_a_repeated_rpc_is_not_taken_for_a_timer(method, lines, backoff_ms, solu
     assert (result.verdict, list(result.failures)) == ("pass", [])
 
 
-@pytest.mark.parametrize(("flags", "features"), [([], set()), (["--strict"], {"strict_recovery", "clock", "any_role"})])
-def test_strict_turns_the_opt_in_checks_on(flags, features, tmp_path, monkeypatch):
+@pytest.mark.parametrize(
+    ("flags", "features"),
+    [([], {"strict_recovery", "clock", "any_role"}), (["--without=clock", "--without=any_role"], {"strict_recovery"})],
+)
+def test_the_written_adapter_lacks_only_what_is_left_out(flags, features, tmp_path, monkeypatch):
     monkeypatch.setattr(lab, "_call", lambda *_: 0)
     write(tmp_path, {"raft1/raft.go": COPIER})
     monkeypatch.chdir(tmp_path)
@@ -180,6 +181,16 @@ def test_strict_turns_the_opt_in_checks_on(flags, features, tmp_path, monkeypatc
 
     raft = runpy.run_path("reports/lab_solution.py")["raft"]
     assert raft.features & {"strict_recovery", "clock", "any_role"} == features
+
+
+def test_an_unknown_name_of_without_is_refused_before_anything_is_written(tmp_path, monkeypatch):
+    write(tmp_path, {"raft1/raft.go": COPIER})
+    monkeypatch.chdir(tmp_path)
+
+    with pytest.raises(UsageError, match="did you mean .?clock"):
+        lab.command.main(["raft1", "--no-trial", "--without=clok"], standalone_mode=False)
+
+    assert not (tmp_path / "reports").exists()
 
 
 LAYOUTS = {
