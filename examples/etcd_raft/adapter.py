@@ -17,7 +17,7 @@ def build() -> Path:
 def adapt(*flags: str) -> RaftAdapter:
     """Return servers that run with the *flags* of `main.go`."""
     features = (*FEATURES, "prevote") if "-prevote" in flags else FEATURES
-    return RaftAdapter(lambda names: PipeSystem([build(), *flags], nodes=names), features=features, edition="0.9")
+    return RaftAdapter(lambda names: PipeSystem([build(), *flags], nodes=names), features=features)
 
 
 raft = adapt("-prevote")

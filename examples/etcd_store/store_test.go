@@ -17,7 +17,7 @@ import (
 
 func TestStore(t *testing.T) {
 	workload := &raftframetest.Workload{Name: "key-value", Operations: []string{"get", "put"}}
-	system := raftframetest.System{Main: serve, Workload: workload, Edition: "0.9"}
+	system := raftframetest.System{Main: serve, Workload: workload}
 	raftframetest.Check(t, system, raftframetest.Search{Runs: 500})
 }
 

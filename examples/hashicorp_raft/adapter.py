@@ -12,5 +12,4 @@ raft = RaftAdapter(
     features=FEATURES,
     habits=["calls"],
     deadlines=DEADLINES,
-    edition="0.9",
 )

@@ -4,7 +4,6 @@ package main
 import (
 	"encoding/json"
 	"io"
-	"raftframe"
 	"raftframe/hashicorp"
 	"strconv"
 
@@ -12,9 +11,7 @@ import (
 )
 
 func main() {
-	raftframe.FailedSyncLosesData()
-	newMachine := func() hashicorp.Application { return NewMachine() }
-	hashicorp.MainWith(newMachine, hashicorp.AnyRole, hashicorp.DiskFaults, hashicorp.SlowApply)
+	hashicorp.Main(func() hashicorp.Application { return NewMachine() })
 }
 
 // Machine is the application: a list of numbers.

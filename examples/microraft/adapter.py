@@ -32,6 +32,5 @@ raft = RaftAdapter(
     lambda names: PipeSystem([build_program(__file__)], nodes=names),
     message=message,
     features=["prevote", "check_quorum", "snapshots", "reads", "transfer", "membership"],
-    edition="0.9",
     habits=["own_commit_quorum", "no_return"],
 )

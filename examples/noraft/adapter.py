@@ -5,5 +5,4 @@ from checker import PipeSystem, RaftAdapter, build_program
 raft = RaftAdapter(
     lambda names: PipeSystem([build_program(__file__)], nodes=names),
     features=("snapshots", "reads", "membership"),
-    edition="0.9",
 )

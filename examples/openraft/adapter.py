@@ -24,7 +24,6 @@ raft = RaftAdapter(
     lambda names: PipeSystem([build_program(__file__)], nodes=names),
     message=message,
     features=("snapshots", "reads", "membership", "learners", "joint"),
-    edition="0.9",
     habits=("leads_after_restart", "several_votes"),
     first_index=0,
 )

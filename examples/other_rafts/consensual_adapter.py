@@ -82,4 +82,4 @@ def cluster(names: tuple[str, ...]) -> ObjectSystem:
     return ObjectSystem(names, make, Server.receive, events=events, control=["consensual"])
 
 
-raft = RaftAdapter(cluster, server=server, message=message, events={"restart": None}, edition="0.9")
+raft = RaftAdapter(cluster, server=server, message=message, events={"restart": None})

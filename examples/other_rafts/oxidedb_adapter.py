@@ -55,6 +55,8 @@ raft = RaftAdapter(
     server=server,
     message=message,
     features=["snapshots"],
-    edition="0.9",
-    opt_out=["power_failures", "disk_faults"],
+    without=[
+        "power_failures",  # JSONFileStorage syncs no file
+        "disk_faults",  # a server neither handles the error of a write, nor stops
+    ],
 )

@@ -105,8 +105,7 @@ raft = RaftAdapter(
     message=message,
     network="tcp",
     events={"restart": None},
-    edition="0.9",
-    opt_out=["any_role"],
+    without=["any_role"],  # `propose` refuses a command by raising an exception
     habits=["no_single_server"],
     trial=False,
 )

@@ -63,6 +63,10 @@ raft = RaftAdapter(
     cluster,
     server=server,
     message=message,
-    edition="0.9",
-    opt_out=["any_role", "power_failures", "crash_points", "disk_faults"],
+    without=[
+        "any_role",  # only a leader has `execute_command`, and the library raises NotALeaderException for the others
+        "power_failures",  # it syncs no file
+        "crash_points",  # it truncates the file with its term and vote, and then writes it again
+        "disk_faults",  # a failed write leaves that file empty too
+    ],
 )

@@ -6,7 +6,10 @@ from checker import ObjectSystem, RaftAdapter
 from examples.pysyncobj.store import EVENTS, Store, cluster, compact, text_of
 
 ROLES = ("follower", "candidate", "leader")
-OPT_OUT = ("power_failures", "disk_faults")
+WITHOUT = (
+    "power_failures",  # it syncs neither the file with its term and vote, nor its snapshot
+    "disk_faults",  # a server neither handles the error of a write to its journal, nor stops
+)
 SETTINGS = {"journalFile": "journal", "fullDumpFile": "dump", "appendEntriesBatchSizeBytes": 30}
 
 
@@ -35,6 +38,4 @@ def system(names: tuple[str, ...]) -> ObjectSystem:
     return cluster(names, EVENTS | {"compact": compact, "elapse": lambda s: s.wait(2)}, ignore=(), **SETTINGS)
 
 
-raft = RaftAdapter(
-    system, server=server, message=message, features=["snapshots"], edition="0.9", opt_out=OPT_OUT, network="tcp"
-)
+raft = RaftAdapter(system, server=server, message=message, features=["snapshots"], without=WITHOUT, network="tcp")

@@ -7,8 +7,5 @@ FEATURES = ("snapshots", "reads", "transfer", "membership", "learners", "joint",
 raft = RaftAdapter(
     lambda names: PipeSystem([build_program(__file__), "prevote"], nodes=names),
     features=(*FEATURES, "prevote"),
-    edition="0.9",
 )
-without_prevote = RaftAdapter(
-    lambda names: PipeSystem([build_program(__file__)], nodes=names), features=FEATURES, edition="0.9"
-)
+without_prevote = RaftAdapter(lambda names: PipeSystem([build_program(__file__)], nodes=names), features=FEATURES)

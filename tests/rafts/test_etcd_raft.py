@@ -305,11 +305,10 @@ def test_the_countdown_agrees_with_the_timer_of_the_library(slow_disk):
     assert compare_with_look_ahead(told, asked, kinds, seed=0, steps=500) == {True, False}
 
 
-@pytest.mark.parametrize(("features", "is_pending"), [(["forward_only"], True), ([], None)])
-def test_the_printed_field_ticks_left_is_read_only_with_its_opt_in(features, is_pending):
-    raft = RaftAdapter(PipeSystem([build()], nodes=("s1", "s2", "s3")), features=features)
+def test_the_printed_field_ticks_left_is_read():
+    raft = RaftAdapter(PipeSystem([build()], nodes=("s1", "s2", "s3")))
 
-    assert raft.stepper.is_election_pending(raft.initial("s1")) is is_pending
+    assert raft.stepper.is_election_pending(raft.initial("s1")) is True
 
 
 def test_each_plan_ends_with_the_leaders_logs_and_members_of_its_scenario():

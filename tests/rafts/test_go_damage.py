@@ -1,4 +1,4 @@
-"""Edition 0.8 damages the disk of a Go node: it tears and shortens writes, interrupts starts and shuffles listings."""
+"""The disk of a Go node is damaged: writes are torn and shortened, starts are interrupted, and listings shuffled."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ LONG = "x" * 1200
 @pytest.fixture(scope="module")
 def new_probe():
     program = build_program(PROBE / "files")
-    return lambda *start, edition="0.8", opt_out=(): PipeSystem([program, *start], edition=edition, opt_out=opt_out)
+    return lambda *start, without=(): PipeSystem([program, *start], without=without)
 
 
 @pytest.fixture(scope="module")
@@ -42,10 +42,10 @@ def contents(system, *events, **settings):
 
 
 @pytest.mark.parametrize("name", ["torn_writes", "partial_writes", "listing_order", "faults_in_starts", "late_writes"])
-def test_a_fault_needs_its_opt_in(name, probe, new_probe):
-    systems = probe, new_probe(edition="0.7"), new_probe(opt_out=[name])
+def test_without_removes_the_events_of_a_fault(name, probe, new_probe):
+    systems = probe, new_probe(without=[name])
 
-    assert [any(kind.budget == name for kind in system.local_kinds) for system in systems] == [True, False, False]
+    assert [any(kind.budget == name for kind in system.local_kinds) for system in systems] == [True, False]
 
 
 def test_a_recovery_check_takes_no_fault_for_a_timer(probe):
@@ -154,9 +154,9 @@ def test_a_start_may_go_on_or_stop_after_a_failed_write(verb, content, restarts,
     assert WRITE_FAILED in step.marks
 
 
-@pytest.mark.parametrize(("edition", "is_found"), [("0.8", True), ("0.7", False)])
-def test_a_search_finds_a_start_that_cannot_follow_an_interrupted_one(edition, is_found, new_probe):
-    system = new_probe("mkdir d; create d/a; remove d", edition=edition).with_settings({"unsynced_writes": "kept"})
+@pytest.mark.parametrize(("without", "is_found"), [([], True), (["faults_in_starts"], False)])
+def test_a_search_finds_a_start_that_cannot_follow_an_interrupted_one(without, is_found, new_probe):
+    system = new_probe("mkdir d; create d/a; remove d", without=without).with_settings({"unsynced_writes": "kept"})
 
     report = check(system, strategy=Unbounded(seed=0, runs=500 if is_found else 10, workers=1))
 
@@ -246,7 +246,7 @@ def test_a_mark_says_that_ext4_would_have_kept_the_names(script, is_marked, prob
     assert (NOT_ON_EXT4 in steps(probe, do(f"{STORED}; {script}"), "restart")[-1].marks) == is_marked
 
 
-# --- faults outside of the edition ------------------------------------------------------------------------------------
+# --- faults of the medium ---------------------------------------------------------------------------------------------
 
 
 def test_a_wiped_node_starts_on_an_empty_disk(probe):

@@ -9,7 +9,6 @@ import pytest
 
 from checker import PipeSystem, build_program
 from checker.model.system import ClientCommand
-from checker.model.system_info import describe_edition
 from checker.pipes import ProgramError
 from scenarios import check_scenario
 from tests.rafts.tools import PROBE, last, steps
@@ -18,8 +17,8 @@ STORED = "create a; write a old; sync a; sync ."
 FINISH, FAIL = "finish_write", "fail write"
 
 
-def new_probe(**edition):
-    return PipeSystem([build_program(PROBE / "files")], **({"edition": "0.7"} | edition))
+def new_probe(without=()):
+    return PipeSystem([build_program(PROBE / "files")], without=without)
 
 
 def __getattr__(name):
@@ -120,13 +119,11 @@ def test_the_numbered_losses_are_all_combinations(probe):
     assert steps(probe, script, "unsynced loss 9")[-1] is None
 
 
-@pytest.mark.parametrize("edition", [{"edition": "0.6"}, {"opt_out": ["file_faults"]}])
-def test_without_the_opt_in_nothing_is_lost_and_the_report_says_so(edition):
-    system = new_probe(**edition)
+def test_without_file_faults_nothing_is_lost_and_the_report_says_so():
+    system = new_probe(without=["file_faults"])
 
     assert after_restart(system, do("create a; write a new"), slow_disk=True) == {"a": "new"}
-    assert "use edition 0.7 with its file_faults" in system.not_explored()
-    assert ("file_faults (opted out)" in describe_edition(system)) == ("opt_out" in edition)
+    assert "do not leave out file_faults" in system.not_explored()
 
 
 # --- crash points and failed writes -----------------------------------------------------------------------------------

@@ -154,7 +154,7 @@ def test_an_own_log_store_without_syncs_fails():
 def test_a_file_of_c_code_survives_with_a_warning(monkeypatch):
     monkeypatch.setenv("CGO_ENABLED", "1")
     monkeypatch.setenv("CC", "gcc")
-    system = PipeSystem([build_program(PROBE / "cgo")], edition="0.7")
+    system = PipeSystem([build_program(PROBE / "cgo")])
 
     assert last(system, "create", "restart")["exists"]
     assert "calls C code, whose writes and syncs are not seen" in system.not_explored()

@@ -288,7 +288,7 @@ try event "fail write" s1
 sync
 expect s1.log == s2.log and s1.applied == 5
 """
-    check_on_slow_disks("disk_faults", body)
+    check_on_slow_disks("correct", body)
 
 
 @pytest.mark.parametrize("trait", ["correct", "monotonic"])

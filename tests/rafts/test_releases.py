@@ -1,10 +1,12 @@
 """The programs of releases that need a toolchain. `tests/releases` runs the others."""
 
+import re
+
 import pytest
 
 from tests.rafts.tools import BIN, run
 from tests.releases.programs import assert_program_works, programs
-from tests.releases.support import project_of, sample, since
+from tests.releases.support import sample, since
 
 
 @pytest.mark.always
@@ -17,21 +19,12 @@ def test_a_program_of_a_release_works(commit, line, tmp_path):
 @since("0.6.0")
 def test_a_go_test_module_finds_its_bug_with_its_own_sdk_and_after_an_update(release, tmp_path):
     sample(release, "go_module.tar.xz", tmp_path)
-    test = ("go", "test", "-C", "simtest", "-v", "-vet=off")
+    test, own = ("go", "test", "-C", "simtest", "-v", "-vet=off"), tmp_path / "simtest" / "service_test.go"
 
     before = run(tmp_path, *test, code=1)
     run(tmp_path, BIN / "raftframe", "init", "--language", "go")
+    own.write_text(re.sub(r".*Edition:.*\n", "", own.read_text()))  # the upgrade step of the changelog
     after = run(tmp_path, *test, code=1)
 
     for text in ("--- PASS: TestCorrect", "--- FAIL: TestKeeps", "both have the token"):
         assert text in before and text in after
-
-
-@pytest.mark.parametrize(("release", "language"), [("0.4.0", "go"), ("0.5.0", "go"), ("0.4.0", "java")])
-def test_a_project_of_a_release_passes_after_init_has_updated_it(release, language, tmp_path):
-    project = project_of(release, language, tmp_path)
-
-    run(project, BIN / "raftframe", "init", "--for", "raft", "--language", language)
-
-    run(project, BIN / "raftframe", "run", "tests")
-    run(project, *(["go", "vet", "./..."] if language == "go" else ["mvn", "test-compile", "--quiet", "--batch-mode"]))

@@ -69,8 +69,8 @@ def real_file(tmp_path_factory):
     shared_program.cache_clear()
 
 
-def new_program(name, mode="faults", **edition):
-    return PipeSystem([build_program(WORLD / name), mode, *(FAULTS | VARIANTS | REAL_CALLS)], **edition)
+def new_program(name, mode="plain", without=()):
+    return PipeSystem([build_program(WORLD / name), mode, *(FAULTS | VARIANTS | REAL_CALLS)], without=without)
 
 
 shared_program = cache(new_program)
@@ -229,36 +229,37 @@ def test_a_service_that_stops_at_a_failed_write_restarts(name):
 
 
 @pytest.mark.parametrize("name", SOURCES)
-def test_disk_faults_are_off_until_a_program_opts_in_and_reports_say_so(name):
-    program = new_program(name, "plain")
+def test_without_disk_faults_no_write_fails_or_survives(name):
+    program = new_program(name, without=["disk_faults"])
 
     assert {during_a_write(program, "restart", seed=seed).state["stored"] for seed in range(16)} == {0}
     assert "fail write" not in [kind.name for kind in program.local_kinds]
-    assert "to let them survive or fail" in describe_crashes(program)
+    assert "loses or keeps" not in describe_crashes(program)
     assert "loses or keeps" in describe_crashes(shared_program(name))
 
 
 @pytest.mark.parametrize("name", SOURCES)
-@pytest.mark.parametrize(
-    ("mode", "opt_out", "count"), [("plain", [], 1), ("faults", [], 1), ("plain", ["disk_faults"], 0)]
-)
-def test_an_edition_turns_on_the_disk_faults_of_a_program(name, mode, opt_out, count):
-    program = new_program(name, mode, edition="0.6", opt_out=opt_out)
+@pytest.mark.parametrize(("mode", "without"), [("plain", []), ("faults", []), ("faults", ["disk_faults"])])
+def test_disk_faults_are_on_by_default_and_if_the_program_asks(name, mode, without):
+    program = new_program(name, mode, without)
 
-    assert [kind.name for kind in program.local_kinds].count("fail write") == count
+    assert [kind.name for kind in program.local_kinds].count("fail write") == 1
 
 
 @pytest.mark.parametrize("name", ["go"])  # a failed write of the other SDKs is undone, so they have no second sync
 @pytest.mark.parametrize(
-    ("mode", "writes_again", "stored"), [("lossy", False, 0), ("lossy", True, 1), ("faults", False, 1)]
+    ("mode", "is_left_out", "writes_again", "stored"),
+    [("plain", False, False, 0), ("plain", False, True, 1), ("plain", True, False, 1), ("lossy", True, False, 0)],
 )
-def test_a_second_sync_stores_nothing_once_a_program_opts_in(name, mode, writes_again, stored):
-    system = new_program(name, mode).with_settings({"row": "second_sync", "fixed": writes_again, "slow_disk": True})
+def test_a_second_sync_stores_nothing_after_a_failed_one(name, mode, is_left_out, writes_again, stored):
+    program = new_program(name, mode, ["failed_sync_loses_data"] if is_left_out else [])
+    keeps_data = is_left_out and mode == "plain"
+    system = program.with_settings({"row": "second_sync", "fixed": writes_again, "slow_disk": True})
     failed = system.step("office", system.step("office", system.initial("office"), SELL).state, Local("fail write"))
 
     synced = system.step("office", failed.state, Local("finish_write"))
 
     assert not synced.sends[0].message.get("error")
     assert system.step("office", synced.state, Local("restart")).state["stored"] == stored
-    assert ("a failed sync loses no data" in describe_crashes(system)) == (mode == "faults")
-    assert bool(re.search(r"after a failed sync.*\(main.go:", system.not_explored() or "")) == (mode == "faults")
+    assert ("a failed sync loses no data" in describe_crashes(system)) == keeps_data
+    assert bool(re.search(r"after a failed sync.*\(main.go:", system.not_explored() or "")) == keeps_data

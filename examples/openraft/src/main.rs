@@ -182,5 +182,5 @@ fn main() -> std::io::Result<()> {
     let settings =
         json!({"max_payload_entries": [300, 1], "max_in_snapshot_log_to_keep": [0, 2], "outsiders": [0, 1, 2]});
     let program = Program { nodes: (1..=3).map(name).collect(), events, settings, ..Program::default() };
-    program.with_disk_faults().run_tasks::<Server>()
+    program.run_tasks::<Server>()
 }

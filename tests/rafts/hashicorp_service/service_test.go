@@ -12,7 +12,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"raftframe"
 	"raftframe/hashicorp"
 	"raftframe/raftframetest"
 	"strconv"
@@ -233,7 +232,7 @@ func TestApplication(t *testing.T) {
 	}
 	system := hashicorp.ApplicationSystem(newApplication)
 	system.Main = func() {
-		hashicorp.MainWith(newApplication, hashicorp.AnyRole, hashicorp.DiskFaults, hashicorp.SlowApply, hashicorp.MonotonicLogs)
+		hashicorp.MainWith(newApplication, hashicorp.MonotonicLogs)
 	}
 	raftframetest.Check(t, system, raftframetest.Search{Runs: 20})
 }
@@ -244,8 +243,6 @@ func TestService(t *testing.T) {
 	trait = strings.Trim(trait, "^$")
 	if trait == "" {
 		t.Skip("name a trait, as in -run TestService/correct")
-	} else if trait == "disk_faults" {
-		raftframe.EnableDiskFaults()
 	}
 	workload := raftframetest.Workload{Name: "key-value", Operations: []string{"get", "put"}}
 	system := hashicorp.ServiceSystem(workload, func(node hashicorp.Node) (*raft.Raft, hashicorp.Handler, error) {

@@ -61,7 +61,6 @@ func check(t *testing.T, runs int, systemOf func(kind, bug string) raftframetest
 	}
 	kind, bug, _ := strings.Cut(name, "-")
 	system := systemOf(kind, bug)
-	system.Edition = "0.8"
 	t.Run(name, func(t *testing.T) { raftframetest.Check(t, system, raftframetest.Search{Runs: runs}) })
 }
 

@@ -127,7 +127,6 @@ def system_of(row, is_fixed):
         Office.on_message,
         events={"buy": Customer.buy, "open": Office.open},
         interleave="locks" if row in (*WITH_THREADS, *WITH_SOCKETS) else "awaits",
-        disk_faults=True,
     )
 
 

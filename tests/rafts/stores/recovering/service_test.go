@@ -17,7 +17,6 @@ func system(open func(dir, bug string) Store, bug string) raftframetest.System {
 	return raftframetest.System{
 		Main:     func() { goroutines.Main(program, start) },
 		Workload: &raftframetest.Workload{Name: "key-value", Operations: []string{"get", "put"}},
-		Edition:  "0.7",
 	}
 }
 

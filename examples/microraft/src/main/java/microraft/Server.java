@@ -24,7 +24,7 @@ public final class Server implements Service, Transport, StateMachine, RaftNodeE
     private List<Object> commands = new ArrayList<>();
 
     public static void main(String[] arguments) {
-        var program = new Program().nodes("s1", "s2", "s3").diskFaults();
+        var program = new Program().nodes("s1", "s2", "s3");
         program.failOnLoggedExceptions("on termination", "already TERMINATED"); // A removed server has ended by then.
         program.events("timeout", "heartbeat", "expire", "expire_transfer", "restart", "compact");
         program.event(EventKind.of("tick").budget("ticks").optional()).setting("outsiders", 0, 1, 2);
