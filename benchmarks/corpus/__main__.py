@@ -116,7 +116,6 @@ def main() -> None:
     parser.add_argument("--seeds", type=int, default=3, help="search with so many seeds, from 0")
     parser.add_argument("--held-out", action="store_true", help="search the programs that are held out too")
     parser.add_argument("--bugs-only", action="store_true", help="leave out the correct programs")
-    parser.add_argument("--edition", help="replace the edition that each program's glue names")
     parser.add_argument("--verify", action="store_true", help="run each bug's own scenario, and search nothing")
     parser.add_argument("--keep", type=Path, metavar="FOLDER", help="keep all files in this new folder")
     given = parser.parse_args()
@@ -126,7 +125,7 @@ def main() -> None:
         versions = select(given.names, includes_held_out=given.held_out or given.verify)
     except ValueError as error:
         parser.error(str(error))
-    versions = [(evolve(one, edition=given.edition), bug) for one, bug in versions if bug or not given.bugs_only]
+    versions = [(one, bug) for one, bug in versions if bug or not given.bugs_only]
     with tempfile.TemporaryDirectory() as temporary:
         scratch = Path(given.keep or temporary).resolve()
         if given.verify:

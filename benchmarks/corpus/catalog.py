@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import shutil
 import tomllib
 from collections.abc import Mapping, Sequence
@@ -26,10 +25,7 @@ class CorpusBug:
 
 @frozen
 class CorpusProgram:
-    """A correct program with its bugs. `check` has the arguments of `raftframe check`.
-
-    An `edition` replaces the one that the program's glue names, in each copy.
-    """
+    """A correct program with its bugs. `check` has the arguments of `raftframe check`."""
 
     folder: Path
     summary: str
@@ -37,7 +33,6 @@ class CorpusProgram:
     check: Sequence[str]
     held_out: bool
     bugs: Mapping[str, CorpusBug]
-    edition: str | None = None
 
     @classmethod
     def read(cls, folder: Path) -> CorpusProgram:
@@ -62,7 +57,4 @@ class CorpusProgram:
         shutil.copytree(self.folder, folder, ignore=shutil.ignore_patterns("__pycache__"))
         for file, text in ({} if bug is None else self.edited_files(bug)).items():
             (folder / file).write_text(text, encoding="utf-8")
-        for path in folder.glob("*.py") if self.edition else ():
-            text = re.sub(r'edition="[\d.]+"', f'edition="{self.edition}"', path.read_text(encoding="utf-8"))
-            path.write_text(text, encoding="utf-8")
         return folder

@@ -58,4 +58,4 @@ def all_ended(nodes):
 
 
 system = ObjectSystem(["app"], App, events={"call": App.call, "cancel": App.cancel})
-service = Service(system, recovered=all_ended, timers=[], weights={"call": 4}, faults_at=[], edition="0.7")
+service = Service(system, recovered=all_ended, timers=[], weights={"call": 4}, faults_at=[])

@@ -29,4 +29,4 @@ def start(app, request):
     threading.Thread(target=serve, args=(request,)).start()
 
 
-service = Service(ObjectSystem(["app"], lambda name, node: App()), KeyValue(), start=start, edition="0.8")
+service = Service(ObjectSystem(["app"], lambda name, node: App()), KeyValue(), start=start)

@@ -23,7 +23,7 @@ def start(index, request):
 
 
 service = Service(
-    ObjectSystem(["app"], lambda name, node: diskcache.Index("index"), edition="0.7"),
+    ObjectSystem(["app"], lambda name, node: diskcache.Index("index")),
     KeyValue(),
     start=start,
 )

@@ -37,7 +37,6 @@ system = ObjectSystem(
     ["app"],
     lambda name, node: App(),
     events={"request": App.request},
-    edition="0.7",
     control=["filelock"],
     interleave="lines",
 )

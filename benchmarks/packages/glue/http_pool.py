@@ -57,6 +57,4 @@ system = ObjectSystem(
     lambda name, node: Client(node) if name == "client" else asyncio.start_server(echo, "0.0.0.0", 80),
     events={"fetch": Client.fetch, "cancel": Client.cancel, "shutdown": Client.shutdown},
 )
-service = Service(
-    system, network="tcp", recovered=all_released, timers=[], weights={"fetch": 4}, faults_at=["server"], edition="0.7"
-)
+service = Service(system, network="tcp", recovered=all_released, timers=[], weights={"fetch": 4}, faults_at=["server"])

@@ -75,4 +75,4 @@ def settled(nodes):
 
 events = {"thread": App.thread, "task": App.task, "cancel": App.cancel, "close": App.close}
 system = ObjectSystem(["app"], lambda name, node: App().open(node), events=events)
-service = Service(system, recovered=settled, timers=[], faults_at=[], edition="0.7")
+service = Service(system, recovered=settled, timers=[], faults_at=[])

@@ -65,4 +65,4 @@ def all_ran_alone(nodes):
 
 events = {"add": App.add, "edit": App.edit, "shutdown": App.stop}
 system = ObjectSystem(["app"], lambda name, node: App().open(node), events=events)
-service = Service(system, recovered=all_ran_alone, timers=[], weights={"shutdown": 0.1}, edition="0.7")
+service = Service(system, recovered=all_ran_alone, timers=[], weights={"shutdown": 0.1})

@@ -52,6 +52,4 @@ def make(name, node):
 
 
 system = ObjectSystem(["cache", "app"], make)
-service = Service(
-    system, KeyValue(["get", "put"]), start=start, nodes=["app"], faults_at=["app"], network="tcp", edition="0.8"
-)
+service = Service(system, KeyValue(["get", "put"]), start=start, nodes=["app"], faults_at=["app"], network="tcp")

@@ -52,4 +52,4 @@ def all_ended(nodes):
 
 
 system = ObjectSystem(list(KINDS), App, events={"call": App.call})
-service = Service(system, recovered=all_ended, timers=[], weights={"call": 4}, faults_at=[], edition="0.7")
+service = Service(system, recovered=all_ended, timers=[], weights={"call": 4}, faults_at=[])

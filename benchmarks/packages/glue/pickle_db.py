@@ -21,4 +21,4 @@ def start(db, request):
     request.ok(None)
 
 
-service = Service(ObjectSystem(["app"], make, edition="0.7"), KeyValue(["get", "put"]), start=start)
+service = Service(ObjectSystem(["app"], make), KeyValue(["get", "put"]), start=start)

@@ -35,6 +35,5 @@ def start(queue, request):
 system = ObjectSystem(
     ["app"],
     lambda name, node: persistqueue.SQLiteQueue("queue", multithreading=True),
-    edition="0.7",
 )
 service = Service(system, Linearizable(Fifo, ["put {new}", "get"]), start=start)

@@ -49,4 +49,4 @@ def start(client, request):
 
 
 system = ObjectSystem(["server", "app"], lambda name, node: Server() if name == "server" else Client())
-service = Service(system, UniqueIds(), start=start, nodes=["app"], network="tcp", edition="0.8")
+service = Service(system, UniqueIds(), start=start, nodes=["app"], network="tcp")

@@ -39,5 +39,5 @@ def make(name, node):
     return FakeRedis().open() if name == "server" else redis.asyncio.Redis(host="server")
 
 
-system = ObjectSystem(["app", "server"], make, edition="0.7")
+system = ObjectSystem(["app", "server"], make)
 service = Service(system, KeyValue(["get", "put"]), start=start, nodes=["app"], faults_at=["app"], network="tcp")

@@ -37,4 +37,4 @@ def all_ended(nodes):
 
 
 system = ObjectSystem(["fast", "slow"], App, events={"use": App.use, "cancel": App.cancel})
-service = Service(system, recovered=all_ended, timers=[], weights={"use": 4}, faults_at=[], edition="0.7")
+service = Service(system, recovered=all_ended, timers=[], weights={"use": 4}, faults_at=[])

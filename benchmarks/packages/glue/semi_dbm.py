@@ -15,7 +15,5 @@ def start(db, request):
     request.ok(None)
 
 
-system = ObjectSystem(
-    ["app"], lambda name, node: semidbm.open("db", "c"), events={"compact": lambda db: db.compact()}, edition="0.7"
-)
+system = ObjectSystem(["app"], lambda name, node: semidbm.open("db", "c"), events={"compact": lambda db: db.compact()})
 service = Service(system, KeyValue(["get", "put"]), start=start)

@@ -25,4 +25,4 @@ def start(app, request):
     threading.Thread(target=serve, args=(app, request)).start()
 
 
-service = Service(ObjectSystem(["app"], make, edition="0.7"), KeyValue(["get", "put"]), start=start)
+service = Service(ObjectSystem(["app"], make), KeyValue(["get", "put"]), start=start)

@@ -45,7 +45,7 @@ def every_call_has_ended(nodes):
     return not nodes["client"]
 
 
-system = ObjectSystem(["client", "server"], lambda name, node: listen() if name == "server" else [], edition="0.7")
+system = ObjectSystem(["client", "server"], lambda name, node: listen() if name == "server" else [])
 service = Service(
     system,
     Linearizable(Echo, ["echo {new}"]),

@@ -43,7 +43,7 @@ def start(db, request):
 
 # ZODB closes its storage on purpose if a commit cannot be finished, and this glue does not reopen it.
 service = Service(
-    ObjectSystem(["app"], make, edition="0.7", opt_out=["disk_faults"], control=["ZODB", "transaction"]),
+    ObjectSystem(["app"], make, without=["disk_faults"], control=["ZODB", "transaction"]),
     Transfers(BALANCES),
     start=start,
 )

@@ -20,11 +20,10 @@ async def start(app, request):
 
 
 system = Service(
-    ObjectSystem(["server", "app"], make, edition="0.9"),
+    ObjectSystem(["server", "app"], make),
     AtomicCounter(),
     start=start,
     nodes=["app"],
     faults_at=["server"],
     network="tcp",
-    edition="0.9",
 )

@@ -13,4 +13,4 @@ async def start(cache, request):
 
 
 nodes = ObjectSystem(["db", "x", "y"], make, Peer.on_message)
-system = Service(nodes, KeyValue(["get", "put"]), start=start, nodes=["x", "y"], faults_at=["x", "y"], edition="0.6")
+system = Service(nodes, KeyValue(["get", "put"]), start=start, nodes=["x", "y"], faults_at=["x", "y"])

@@ -17,4 +17,4 @@ def start(replica, request):
 
 system = ObjectSystem(["master", *CHAIN], make, Replica.on_message, events={"tick": Replica.tick})
 # No node has a disk, so none restarts. A partition stands for a failed replica.
-service = Service(system, KeyValue(["get", "put"]), start=start, nodes=CHAIN, faults_at=[], edition="0.6")
+service = Service(system, KeyValue(["get", "put"]), start=start, nodes=CHAIN, faults_at=[])

@@ -20,4 +20,4 @@ def caught_up(nodes: Any) -> bool:
 
 
 nodes = ObjectSystem(["publisher", "subscriber"], make, events={"change": Publisher.change})
-system = Service(nodes, recovered=caught_up, timers=[], network="tcp", edition="0.8")
+system = Service(nodes, recovered=caught_up, timers=[], network="tcp")

@@ -12,7 +12,6 @@ system = ObjectSystem(
     make,
     Broker.on_message,
     events={"produce": Broker.produce, "poll": Consumer.poll},
-    edition="0.6",
 )
 
 

@@ -14,5 +14,4 @@ system = Service(
     nodes,
     GrowingSet(),
     start=lambda replica, request: request.ok(getattr(replica, request.name)(*request.args)),
-    edition="0.6",
 )

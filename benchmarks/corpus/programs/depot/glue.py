@@ -35,5 +35,4 @@ system = Service(
     start=start,
     nodes=DESKS,
     faults_at=DESKS,  # the depot has no disk
-    edition="0.7",
 )

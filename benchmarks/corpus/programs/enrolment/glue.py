@@ -23,5 +23,4 @@ system = Service(
     ObjectSystem(["registry", *MEMBERS], make, on_message=Member.on_message),
     recovered=all_enrolled,
     recovery_time_s=12,
-    edition="0.7",
 )

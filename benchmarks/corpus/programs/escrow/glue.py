@@ -9,7 +9,7 @@ def make(name, node):
     return Shop(name, [peer for peer in SHARES if peer != name], SHARES[name], node.send)
 
 
-system = ObjectSystem(list(SHARES), make, Shop.on_message, events={"order": Shop.order}, edition="0.6")
+system = ObjectSystem(list(SHARES), make, Shop.on_message, events={"order": Shop.order})
 
 
 def never_oversold(nodes):

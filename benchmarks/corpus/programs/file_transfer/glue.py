@@ -29,7 +29,7 @@ def upload(node):
     return isinstance(node, Terminal) and node.upload()
 
 
-system = ObjectSystem(list(COMMANDS), make, events={"upload": upload}, files=FILES, edition="0.6")
+system = ObjectSystem(list(COMMANDS), make, events={"upload": upload}, files=FILES)
 
 
 def delivered_intact(nodes):

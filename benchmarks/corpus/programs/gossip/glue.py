@@ -24,7 +24,7 @@ def retire(registry):
     return True
 
 
-system = ObjectSystem(NAMES, make, events={"deploy": deploy, "retire": retire}, edition="0.6")
+system = ObjectSystem(NAMES, make, events={"deploy": deploy, "retire": retire})
 
 
 def converged(nodes):

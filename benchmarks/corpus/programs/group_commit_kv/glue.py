@@ -9,4 +9,4 @@ def start(store, request):
 
 
 nodes = ObjectSystem(["kv"], lambda name, node: Store())
-system = Service(nodes, KeyValue(["get", "put", "cas", "delete"]), start=start, edition="0.7")
+system = Service(nodes, KeyValue(["get", "put", "cas", "delete"]), start=start)

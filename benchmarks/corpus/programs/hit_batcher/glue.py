@@ -13,4 +13,4 @@ def start(batcher: Batcher, request: Any) -> None:
 
 
 nodes = ObjectSystem(["counter"], lambda name, node: Batcher())
-system = Service(nodes, AtomicCounter(), start=start, faults_at=[], edition="0.8")
+system = Service(nodes, AtomicCounter(), start=start, faults_at=[])

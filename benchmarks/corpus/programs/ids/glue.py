@@ -14,4 +14,4 @@ def start(front, request):
 
 
 nodes = ObjectSystem(["allocator", "f1", "f2"], lambda name, node: Allocator() if name == "allocator" else Front())
-system = Service(nodes, UniqueIds(), start=start, nodes=["f1", "f2"], network="tcp", edition="0.6")
+system = Service(nodes, UniqueIds(), start=start, nodes=["f1", "f2"], network="tcp")

@@ -27,4 +27,4 @@ def make(name: str, node: Any) -> Any:
 
 
 nodes = ObjectSystem(["server", "app"], make)
-system = Service(nodes, UniqueIds(), start=Client.start, nodes=["app"], network="tcp", edition="0.8")
+system = Service(nodes, UniqueIds(), start=Client.start, nodes=["app"], network="tcp")

@@ -36,5 +36,4 @@ system = Service(
     faults_at=["server"],
     network="tcp",
     recovered=all_invoiced,
-    edition="0.7",
 )

@@ -34,7 +34,6 @@ system = ObjectSystem(
     make,
     Broker.on_message,
     events={"submit": Producer.submit, "tick": Worker.tick},
-    edition="0.6",
 )
 
 

@@ -21,4 +21,4 @@ async def start(_gateway, request):
 
 system = ObjectSystem(["store", "gate"], make)
 workload = KeyValue(["get", "put", "cas"])
-service = Service(system, workload, start=start, nodes=["gate"], faults_at=["store"], network="tcp", edition="0.6")
+service = Service(system, workload, start=start, nodes=["gate"], faults_at=["store"], network="tcp")

@@ -40,7 +40,6 @@ def service(operations, **options):
         nodes=["door"],
         faults_at=["directory"],  # the lock has no disk
         recovered=has_session,
-        edition="0.6",
         **options,
     )
 

@@ -14,4 +14,4 @@ def start(worker, request):
 nodes = ObjectSystem(
     list(KINDS), lambda name, node: KINDS[name](node.send), Worker.on_message, events={"tick": Worker.tick}
 )
-system = Service(nodes, KeyValue(), start=start, nodes=["w1", "w2"], faults_at=["lock", "w1", "w2"], edition="0.6")
+system = Service(nodes, KeyValue(), start=start, nodes=["w1", "w2"], faults_at=["lock", "w1", "w2"])

@@ -20,4 +20,4 @@ def idle(nodes):
 
 
 system = ObjectSystem(["server", *WORKERS], make, Worker.receive, events={"job": Worker.job})
-service = Service(system, recovered=idle, timers=["timer"], faults_at=WORKERS, edition="0.6")
+service = Service(system, recovered=idle, timers=["timer"], faults_at=WORKERS)

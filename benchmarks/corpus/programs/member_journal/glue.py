@@ -16,4 +16,4 @@ def start(journal: Journal, request: Any) -> None:
 
 
 nodes = ObjectSystem(["store"], lambda name, node: Journal("members.log"))
-system = Service(nodes, GrowingSet(), start=start, edition="0.8")
+system = Service(nodes, GrowingSet(), start=start)

@@ -23,4 +23,4 @@ def complete(nodes):
 
 
 nodes = ObjectSystem([*WORKERS, "archive"], make, Worker.receive, events={"resend": Worker.resend})
-system = Service(nodes, timers=["resend"], faults_at=WORKERS, recovered=complete, edition="0.7")
+system = Service(nodes, timers=["resend"], faults_at=WORKERS, recovered=complete)

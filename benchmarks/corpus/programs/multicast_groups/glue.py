@@ -19,4 +19,4 @@ def recovered(nodes):
 system = ObjectSystem(
     ROUTERS + HOSTS, make, lambda n, sender, message: n.receive(sender, message), events={"tick": lambda n: n.tick()}
 )
-service = Service(system, recovered=recovered, edition="0.8")
+service = Service(system, recovered=recovered)

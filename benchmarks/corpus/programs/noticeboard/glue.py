@@ -15,5 +15,4 @@ system = Service(
     ObjectSystem(list(COMMANDS), lambda name, node: node.run_program(COMMANDS[name])),
     GrowingSet(),
     start=start,
-    edition="0.7",
 )

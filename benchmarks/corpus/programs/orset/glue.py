@@ -21,4 +21,4 @@ class SetWithRemoval(GrowingSet):
 
 
 system = ObjectSystem(NAMES, Replica, Replica.receive, events={"tick": Replica.tick})
-service = Service(system, SetWithRemoval(), start=Replica.start, faults_at=[], edition="0.6")
+service = Service(system, SetWithRemoval(), start=Replica.start, faults_at=[])

@@ -7,7 +7,6 @@ system = ObjectSystem(
     lambda name, node: (Shop if name == "shop" else Billing)(node.send),
     Shop.on_message,
     events={"order": Shop.order, "relay": Shop.relay},
-    edition="0.6",
 )
 
 

@@ -38,5 +38,5 @@ def make(name, node):
     return node.run_program("python page_export.py --max-exports 3") if name == "exporter" else Reader()
 
 
-system = ObjectSystem(["exporter", "reader"], make, edition="0.9")
+system = ObjectSystem(["exporter", "reader"], make)
 service = Service(system, GrowingSet(), start=start, nodes=["reader"], faults_at=["reader"], network="tcp")

@@ -14,7 +14,6 @@ system = ObjectSystem(
     lambda name, node: Member(name, NAMES, node.send),
     Member.on_message,
     events={"propose": propose},
-    edition="0.6",
 )
 
 

@@ -20,4 +20,4 @@ def start(client, request):
 
 
 system = ObjectSystem(["bank", "shop"], make)
-service = Service(system, Bank(), start=start, nodes=["shop"], retries=True, network="tcp", edition="0.6")
+service = Service(system, Bank(), start=start, nodes=["shop"], retries=True, network="tcp")

@@ -34,7 +34,6 @@ def service(operations):
         start=lambda gateway, request: gateway.submit(request.name, request.id, request.ok),
         nodes=["gateway"],
         faults_at=["gateway"],  # the server has no disk
-        edition="0.6",
     )
 
 

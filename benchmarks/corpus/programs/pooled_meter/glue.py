@@ -12,4 +12,4 @@ async def start(client, request):
 
 
 system = ObjectSystem(["meter", "web"], lambda name, node: Meter().start() if name == "meter" else Client("meter"))
-meter = Service(system, AtomicCounter(), start=start, nodes=["web"], faults_at=["web"], network="tcp", edition="0.7")
+meter = Service(system, AtomicCounter(), start=start, nodes=["web"], faults_at=["web"], network="tcp")

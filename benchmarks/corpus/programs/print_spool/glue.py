@@ -24,4 +24,4 @@ def start(spool: Spool, request: Any) -> None:
 
 
 nodes = ObjectSystem(["spool"], lambda name, node: Spool("jobs"))
-system = Service(nodes, Linearizable(Queue, ["submit {new}", "take"]), start=start, edition="0.8")
+system = Service(nodes, Linearizable(Queue, ["submit {new}", "take"]), start=start)

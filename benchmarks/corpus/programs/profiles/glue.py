@@ -15,10 +15,9 @@ class Model:
         return self.data.get(key)
 
 
-system = ObjectSystem(["store"], lambda name, node: Profiles(), edition="0.9")
+system = ObjectSystem(["store"], lambda name, node: Profiles())
 service = Service(
     system,
     Linearizable(Model, ["put a {new}", "get a", "put b {new}", "get b"]),
     start=lambda store, request: store.submit(request.name, request.args, request.ok),
-    edition="0.9",
 )

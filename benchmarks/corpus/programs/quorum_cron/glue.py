@@ -2,7 +2,7 @@ from checker import ObjectSystem
 
 NAMES = ["a", "b", "c"]
 
-crons = ObjectSystem(NAMES, lambda name, node: node.run_program(f"python crond.py {name} a,b,c"), edition="0.6")
+crons = ObjectSystem(NAMES, lambda name, node: node.run_program(f"python crond.py {name} a,b,c"))
 
 
 def runs_start_once(nodes):

@@ -19,4 +19,4 @@ async def start(replica, request):
         request.unknown("no quorum")
 
 
-service = Service(ObjectSystem(NAMES, make), KeyValue(["get", "put"]), start=start, edition="0.6")
+service = Service(ObjectSystem(NAMES, make), KeyValue(["get", "put"]), start=start)

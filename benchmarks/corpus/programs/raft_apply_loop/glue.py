@@ -20,5 +20,4 @@ raft = RaftAdapter(
     "python node.py 800{number} {all:800{number}}",
     command=lambda program, number: program.node.propose(number),
     server=server,
-    edition="0.8",
 )

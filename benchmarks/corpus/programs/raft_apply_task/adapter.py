@@ -14,5 +14,4 @@ raft = RaftAdapter(
     command=lambda program, number: program.node.propose(number),
     server=server,
     features=["prevote", "check_quorum"],
-    edition="0.8",
 )

@@ -18,5 +18,4 @@ raft = RaftAdapter(
     "python peer.py 700{number} {all:700{number}}",
     command=lambda s, number: s.peer.submit({"x": number}),
     server=server,
-    edition="0.8",
 )

@@ -12,4 +12,4 @@ def server(s):
     return {"role": s.role, "term": journal.term, "vote": journal.vote, "commit": s.commit, "log": journal.entries}
 
 
-raft = RaftAdapter(cluster, server=server, edition="0.6")
+raft = RaftAdapter(cluster, server=server)

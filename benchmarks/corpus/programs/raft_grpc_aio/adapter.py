@@ -9,5 +9,4 @@ raft = RaftAdapter(
         "log": s.node.journal.entries,
         "commit": s.node.commit_index,
     },
-    edition="0.7",
 )

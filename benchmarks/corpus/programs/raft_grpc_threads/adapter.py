@@ -9,5 +9,4 @@ raft = RaftAdapter(
         "log": s.raft.entries,
         "commit": s.raft.commit_index,
     },
-    edition="0.7",
 )

@@ -18,5 +18,4 @@ raft = RaftAdapter(
     "python node.py {name} {all:{name}}",
     command=lambda s, number: s.node.submit(number),
     server=server,
-    edition="0.8",
 )

@@ -18,5 +18,4 @@ raft = RaftAdapter(
     "python raftd.py {name} {all:{name}}",
     command=lambda s, number: s.node.submit(f"set x {number}"),
     server=server,
-    edition="0.8",
 )

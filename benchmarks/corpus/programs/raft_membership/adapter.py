@@ -23,4 +23,4 @@ def server(s):
     return {"role": s.role, "term": s.term, "vote": s.vote, "commit": s.commit, "log": s.log, "members": s.members}
 
 
-raft = RaftAdapter(cluster, server=server, features=["membership"], settings={"outsiders": [0, 1, 2]}, edition="0.6")
+raft = RaftAdapter(cluster, server=server, features=["membership"], settings={"outsiders": [0, 1, 2]})

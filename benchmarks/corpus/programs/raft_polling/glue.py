@@ -13,4 +13,4 @@ def make(name, node):
     return node.run_program(" ".join(["raft.py", PORTS[name], *peers]))
 
 
-cluster = ObjectSystem(list(PORTS), make, events={"put": lambda s, number: s.node.set("x", number)}, edition="0.7")
+cluster = ObjectSystem(list(PORTS), make, events={"put": lambda s, number: s.node.set("x", number)})

@@ -24,4 +24,4 @@ def server(s):
     }
 
 
-raft = RaftAdapter(cluster, server=server, reply=lambda reply: reply, features=["prevote", "reads"], edition="0.6")
+raft = RaftAdapter(cluster, server=server, reply=lambda reply: reply, features=["prevote", "reads"])

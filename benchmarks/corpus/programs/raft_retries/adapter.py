@@ -10,7 +10,6 @@ def adapt(**options):
         "python node.py 800{number} '{peers:800{number}}'",
         command=lambda s, number: s.node.handle({"type": "Put", "key": "x", "value": number}),
         server=server,
-        edition="0.8",
         **options,
     )
 

@@ -20,4 +20,4 @@ def server(s):
     }
 
 
-raft = RaftAdapter("python node.py 800{number} '{peers:800{number}}'", command=command, server=server, edition="0.8")
+raft = RaftAdapter("python node.py 800{number} '{peers:800{number}}'", command=command, server=server)

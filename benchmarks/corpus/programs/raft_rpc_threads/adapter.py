@@ -14,4 +14,4 @@ def server(program):
     return {"role": s.role, "term": s.term, "vote": s.vote, "commit": s.commit, "log": [tuple(e) for e in s.log]}
 
 
-raft = RaftAdapter(cluster, server=server, network="tcp", habits=["calls"], edition="0.6")
+raft = RaftAdapter(cluster, server=server, network="tcp", habits=["calls"])

@@ -25,4 +25,4 @@ def server(s):
     }
 
 
-raft = RaftAdapter(cluster, server=server, features=["snapshots"], edition="0.6")
+raft = RaftAdapter(cluster, server=server, features=["snapshots"])

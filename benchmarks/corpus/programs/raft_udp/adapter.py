@@ -9,5 +9,4 @@ raft = RaftAdapter(
         "log": s.node.state.log,
         "commit": s.node.commit_index,
     },
-    edition="0.7",
 )

@@ -29,4 +29,4 @@ class Client:
 
 nodes = ObjectSystem(["server", "app"], lambda name, node: Server() if name == "server" else Client())
 workload = Linearizable(Sizes, ["fetch {new}"])
-system = Service(nodes, workload, start=Client.start, nodes=["app"], network="tcp", edition="0.8")
+system = Service(nodes, workload, start=Client.start, nodes=["app"], network="tcp")

@@ -35,6 +35,4 @@ def blocks_are_recorded(nodes):
 
 
 nodes = ObjectSystem(["registry", *WORKERS], make, Registry.on_message, events={"tick": Registry.tick})
-system = Service(
-    nodes, UniqueIds(), start=start, nodes=WORKERS, recovered=all_are_members, tick_period_s=1, edition="0.6"
-)
+system = Service(nodes, UniqueIds(), start=start, nodes=WORKERS, recovered=all_are_members, tick_period_s=1)

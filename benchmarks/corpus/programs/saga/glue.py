@@ -11,7 +11,7 @@ async def make(name, node):
     return service
 
 
-system = ObjectSystem(["agency", *SUPPLIERS], make, events={"order": Agency.order}, edition="0.6")
+system = ObjectSystem(["agency", *SUPPLIERS], make, events={"order": Agency.order})
 
 
 def all_or_nothing(nodes):

@@ -15,7 +15,7 @@ class Host:
         return True
 
 
-logs = ObjectSystem(["p", *REPLICAS], Host, events={"append": Host.append}, edition="0.6")
+logs = ObjectSystem(["p", *REPLICAS], Host, events={"append": Host.append})
 
 
 def replicas_agree(nodes):

@@ -12,6 +12,5 @@ async def start(node, request):
 system = ObjectSystem(
     ["registry", "e1", "e2"],
     lambda name, node: Registry().start() if name == "registry" else Edge("registry"),
-    edition="0.9",
 )
-service = Service(system, UniqueIds(), start=start, edition="0.9")
+service = Service(system, UniqueIds(), start=start)

@@ -19,4 +19,4 @@ def start(pool: Pool, request: Any) -> None:
 
 
 nodes = ObjectSystem(["app"], lambda name, node: Pool())
-system = Service(nodes, Linearizable(Doubler, ["query {new}"]), start=start, edition="0.8")
+system = Service(nodes, Linearizable(Doubler, ["query {new}"]), start=start)

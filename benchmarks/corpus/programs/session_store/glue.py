@@ -19,5 +19,4 @@ service = Service(
     nodes=["web1", "web2"],
     faults_at=["store"],
     network="tcp",
-    edition="0.6",
 )

@@ -20,11 +20,10 @@ def start(app, request):
 
 
 system = Service(
-    ObjectSystem(["server", "app1", "app2"], make, edition="0.9"),
+    ObjectSystem(["server", "app1", "app2"], make),
     KeyValue(),
     start=start,
     nodes=["app1", "app2"],
     faults_at=["server"],
     network="tcp",
-    edition="0.9",
 )

@@ -33,4 +33,4 @@ def start(server, request):
 system = ObjectSystem(
     NAMES, ManagedServer, Server.on_message, events={"tick": Server.tick, "rebalance": ManagedServer.rebalance}
 )
-service = Service(system, KeyValue(["get", "put"]), start=start, retries=True, timers={"tick": 1}, edition="0.6")
+service = Service(system, KeyValue(["get", "put"]), start=start, retries=True, timers={"tick": 1})

@@ -11,4 +11,4 @@ def make(name, node):
 system = ObjectSystem(
     [*NAMES, "operator"], make, Server.receive, events={"tick": Server.tick, "failover": Operator.failover}
 )
-service = Service(system, GrowingSet(), start=Server.start, nodes=NAMES, timers=["tick"], faults_at=[], edition="0.6")
+service = Service(system, GrowingSet(), start=Server.start, nodes=NAMES, timers=["tick"], faults_at=[])

@@ -29,5 +29,5 @@ def make(name, node):
     return node.run_program("python ticket_desk.py --port 7400") if name == "desk" else Kiosk()
 
 
-system = ObjectSystem(["desk", "kiosk"], make, edition="0.9")
+system = ObjectSystem(["desk", "kiosk"], make)
 service = Service(system, UniqueIds(), start=start, nodes=["kiosk"], faults_at=["desk"], network="tcp")

@@ -27,7 +27,6 @@ def service(operations):
         ObjectSystem(["a"], lambda name, node: Tray(), lambda tray, sender, message: None, interleave="locks"),
         Linearizable(Buffer, operations),
         start=start,
-        edition="0.6",
     )
 
 

@@ -14,7 +14,6 @@ system = ObjectSystem(
     make,
     Coordinator.on_message,
     events={"begin": Coordinator.begin, "tick": Coordinator.tick},
-    edition="0.6",
 )
 
 

@@ -10,5 +10,4 @@ raft = RaftAdapter(
         "log": s.raft.log,
         "commit": s.raft.commit_index,
     },
-    edition="0.7",
 )

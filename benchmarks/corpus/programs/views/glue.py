@@ -18,4 +18,4 @@ async def start(replica, request):
 
 
 nodes = ObjectSystem(["views", "a", "b"], make, Replica.on_message)
-system = Service(nodes, KeyValue(), start=start, nodes=["a", "b"], faults_at=[], edition="0.6")
+system = Service(nodes, KeyValue(), start=start, nodes=["a", "b"], faults_at=[])

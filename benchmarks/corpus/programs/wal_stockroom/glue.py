@@ -27,4 +27,4 @@ nodes = ObjectSystem(
     ["db"], lambda name, node: Stockroom(), events={"checkpoint": Stockroom.checkpoint, "shutdown": Stockroom.shutdown}
 )
 workload = Linearizable(Model, ["levels", "move north south 2", "move south west 3", "move west north 1"])
-system = Service(nodes, workload, start=start, retries=True, timers=["checkpoint"], edition="0.7")
+system = Service(nodes, workload, start=start, retries=True, timers=["checkpoint"])

@@ -8,6 +8,4 @@ def start(store, request):
     request.ok(getattr(store, request.name)(*request.args))
 
 
-service = Service(
-    ObjectSystem(["db"], lambda name, node: Store()), KeyValue(["get", "put"]), start=start, edition="0.6"
-)
+service = Service(ObjectSystem(["db"], lambda name, node: Store()), KeyValue(["get", "put"]), start=start)

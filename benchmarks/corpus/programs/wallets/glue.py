@@ -18,4 +18,4 @@ def start(wallets, request):
 
 
 system = ObjectSystem(["game"], lambda name, node: Wallets(OPENING))
-wallets = Service(system, Transfers(OPENING), start=start, edition="0.7")
+wallets = Service(system, Transfers(OPENING), start=start)
