@@ -103,7 +103,7 @@ def service(*bugs):
     system = ObjectSystem(
         ["a", "b"], lambda name, node: Replica(name, node.send, bugs), Replica.on_message, events={"tick": Replica.tick}
     )
-    return Service(system, KeyValue(), start=start, retries=True, faults_at=[], edition="0.9")  # no node has a disk
+    return Service(system, KeyValue(), start=start, retries=True, faults_at=[])  # no node has a disk
 
 
 store = service("stale_read", "lost_write", "applied_twice", "hang")
