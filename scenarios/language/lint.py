@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from scenarios.dialects import NAMED_SYSTEMS
 from scenarios.language import tree
 from scenarios.language.assembler import AssembledStatement
 from scenarios.language.checks import needed_features
@@ -51,6 +52,8 @@ def _undeclared_features(entries: list[AssembledStatement], header: Header) -> N
     """Warn about a feature that the header does not name. A generated file is about one system, which has them all."""
     if header.generated and "counterexample" in header.tags:
         return
+    if header.system is None and header.texts.get("system") in NAMED_SYSTEMS:
+        return  # The file is about any Raft, and the built-in one needs options where others need no feature.
     warned: set[str] = set(header.requires)
     for entry in entries:
         for feature in sorted(needed_features(entry) - warned):

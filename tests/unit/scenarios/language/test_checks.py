@@ -41,6 +41,15 @@ def test_a_verb_names_the_feature_it_needs() -> None:
     assert [found.message for found in file.warnings] == ["this line needs snapshots", "this line needs learners"]
 
 
+def test_a_file_about_any_raft_need_not_name_the_options_of_the_built_in_one() -> None:
+    text = "scenario: some\n{}requires: slow_disks\n\ndisk s1 hold\n"
+
+    portable, built_in = (load(text=text.format(header)) for header in ("system: raft\n", ""))
+
+    assert not portable.warnings
+    assert [found.message for found in built_in.warnings] == ["this line needs async_storage"]
+
+
 def test_building_a_feature_is_adding_its_name() -> None:
     """A vocabulary with the feature built makes the same file run."""
     text = "scenario: some\nservers: 3\nrequires: transfer\n\ntransfer s1 -> s2\n"
