@@ -103,7 +103,7 @@ KILLED_BY: Final = {
     "counts_learners": ("membership/m13_learner_does_not_campaign_or_count", "commit_on_majority"),
     "counts_the_union": ("commit/c14_majority_and_joint_tables", "expect"),
     "uses_what_is_applied": ("etcd/confchange_v1_add_single", "commit_on_majority"),
-    "forgets_the_configuration_on_restart": ("membership/m17_joint_timeline", "election_safety"),
+    "forgets_the_configuration_on_restart": ("membership/m17_joint_timeline", "expect"),
     "restores_one_change_only": ("membership/m22_rollback_of_two_changes", "expect"),
     "refuses_to_vote_as_a_learner": ("etcd/campaign_learner_must_vote", "expect"),
     "listens_to_the_removed": ("membership/m19_removed_server_does_not_disrupt", "expect"),
