@@ -44,7 +44,7 @@ def test_a_recipe_fails_with_its_mutant(name, mutant):
 def test_copied_recipes_run_on_the_raft_of_the_project(system, skipped, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     subprocess.run([Path(sys.executable).with_name("raftframe"), "init", "--for", "raft"], check=True)
-    Path("pyproject.toml").write_text(f'[tool.raftframe]\nedition = "0.9"\nsystem = "{system}"\n')
+    Path("pyproject.toml").write_text(f'[tool.raftframe]\nsystem = "{system}"\n')
     shutil.copytree(RECIPES, "recipes")
 
     results = {name: run_file(f"recipes/{name}.scenario").instances[0] for name in MUTANTS}

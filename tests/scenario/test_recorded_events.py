@@ -19,6 +19,8 @@ from scenarios.runner.verbs import HANDLERS
 
 from .support import LIBRARY
 
+ADAPTER = "checker.raft.adapter.builtin:raft"
+
 
 def _differences(instance: Instance) -> Iterator[str]:
     """Return what does not happen again when the events of *instance* are repeated on a fresh cluster."""
@@ -42,6 +44,7 @@ def _cluster_after(instance: Instance) -> SimCluster:
     run = ScenarioRun(instance, setup, cluster, reporter, {**HANDLERS, **setup.handlers})
     with suppress(StopRun):
         run.execute_all(each for each in instance.statements if not isinstance(each, tree.Explore))
+    assert not [str(failure) for failure in run.failures if failure.check == "action"]
     return cluster
 
 
@@ -59,8 +62,10 @@ def test_the_library_happens_again(folder: str) -> None:
 
 
 def test_every_instance_of_the_library_happens_again() -> None:
-    """With all their seeds and cases."""
-    files = (load_if_fit(path, vocabulary_of=vocabulary_by_import) for path in sorted(LIBRARY.rglob("*.scenario")))
+    """With all their seeds and cases. The conformance suite also runs on an adapter."""
+    runs = [(path, None) for path in sorted(LIBRARY.rglob("*.scenario"))]
+    runs += [(path, ADAPTER) for path in sorted(LIBRARY.glob("portable/*/*.scenario"))]
+    files = (load_if_fit(path, vocabulary_of=vocabulary_by_import, system=system) for path, system in runs)
     ready = [one for file in files for one in file.instances if one.skip_reason is None]
     ready = [one for one in ready if dialect_of(one).problem_in("sim") is None]  # a run skips the others
 
@@ -76,7 +81,7 @@ def test_every_instance_of_the_library_happens_again() -> None:
         "timeout s1\nflush s1\ncrash s1\nrestart s1\nelect s2\ncrash s1\nrestart s1\nsettle",
         "elect s1\nheartbeat s1\nflush s1\npause s1\ncrash s1\nsettle",
         # a disk that breaks when a message has left
-        "timeout s1\nflush s1\ndisk s1 fail\ntimeout s1\nsettle",
+        "timeout s1\nflush s1\ndisk s1 fail all\ntimeout s1\nsettle",
         # names that must tell a message from one that is held, and from one that was overtaken
         "elect s1\nhold AppendEntries s1 -> s2 as late\nclient c1 credit 1 to s1\nrelease late\n"
         "client c1 credit 2 to s1\nsettle",
@@ -84,7 +89,7 @@ def test_every_instance_of_the_library_happens_again() -> None:
         "deliver AppendEntries s1 -> s2\nsettle",
         # a command whose first try never arrived, and one that was redirected twice
         "elect s1\nsettle\ncut c1 | s1\nclient c1 credit 1 to s1\nheal\nclient c1 again 1 to s1\nsettle",
-        "elect s1\nsettle\nclient c1 credit 1 to s2\nsettle\nclient c1 again 1 to s3\nsettle",
+        "elect s1\nsettle\nclient c1 credit 1 to s2 => any\nsettle\nclient c1 again 1 to s3 => any\nsettle",
         # a timer that fires too late
         "elect s1\ntimeout s1\nsettle",
     ],
@@ -100,7 +105,7 @@ def test_recorded_lines_lead_to_the_same_states(steps: str) -> None:
 @pytest.mark.parametrize(
     "steps",
     [
-        "disk s1 fail\nclient c1 credit 1 to s1\ndisk s1 ok",
+        "disk s1 fail all\nclient c1 credit 1 to s1\ndisk s1 ok",
         "disk s2 fail append\nclient c1 credit 1 to s1\nsettle\nrestart s2\nelect s3\nsettle\ndisk s2 ok",
         "disk s1 hold\nclient c1 credit 1 to s1\nclient c2 credit 2 to s1\ndisk s1 release append 1\n"
         "disk s1 full\ndisk s1 release\nsettle\ndisk s1 ok",
@@ -117,8 +122,8 @@ def test_a_deferred_write_that_fails_happens_again(steps: str) -> None:
 
 def test_the_lines_of_resent_messages_lead_to_the_same_states() -> None:
     """A counterexample file consists of these lines."""
-    header = "scenario: x\nsystem: raft\nservers: 3\n\n"
-    steps = "elect s1\nexchange\nclient c1 x to s1\nexchange\nresend AppendEntries s1 -> s2 reversed\nexchange\n"
+    header = f"scenario: x\nsystem: {ADAPTER}\nservers: 3\n\n"
+    steps = "elect s1\nexchange\nclient c1 write to s1\nexchange\nresend AppendEntries s1 -> s2 reversed\nexchange\n"
     cluster = _cluster_after(load(text=header + steps, vocabulary_of=vocabulary_by_import).instances[0])
     lines = [str(event) for event in cluster.recorder.replayable_events]
 
