@@ -182,10 +182,12 @@ class Reader(MessageReader):
         return Log(entries, index, fields.term("the snapshot's term", snapshot[1]))
 
 
-def _open_requests(fields: ReturnedFields) -> tuple[str, ...]:
+def _open_requests(fields: ReturnedFields) -> tuple[str, ...] | None:
     given = fields.get("open_requests")
+    if given is None:
+        return None
     if isinstance(given, str | bytes) or not isinstance(given, Collection):
-        way_out = "the feature 'answers' needs a list with a name for each request that has no answer yet"
+        way_out = "give a list with a name for each request that has no answer yet"
         raise fields.wrong(f"open_requests = {show(given)}", way_out)
     return tuple(sorted(map(str, given)))
 
