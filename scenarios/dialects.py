@@ -43,8 +43,13 @@ SUBJECTS: Final[Mapping[str, str]] = {
 }
 """The vocabulary of each dialect, by the words with which an error says what a verb needs."""
 
+STORED_FORMAT: Final = "scenarios.stored.conversion:format_of"
+STORED_CONVERSION: Final = "scenarios.stored.conversion:Conversion"
+STORED_HINTS: Final = "scenarios.stored.meanings:hints"
+"""The converter of stored files. It knows the words of all dialects."""
 
-def imported(reference: str) -> Any:  # Any: a vocabulary, or the class of a dialect
+
+def imported(reference: str) -> Any:  # Any: a vocabulary, a class or a function
     """Return the object `module:NAME` of these tables."""
     module, _, name = reference.partition(":")
     return getattr(import_module(module), name)

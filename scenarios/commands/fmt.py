@@ -78,14 +78,14 @@ def _upgraded(path: Path, text: str) -> tuple[Formatted, list[str]]:
     from scenarios.language.loaded import FORMAT
     from scenarios.language.loader import conversion_of, load, vocabulary_without_import
     from scenarios.runner.setting_up import vocabulary_by_import
-    from scenarios.stored.conversion import format_of, headers_in
+    from scenarios.stored.conversion import Conversion, format_of
     from scenarios.stored.meanings import changed_lines, format_on_disk
 
-    name, headers = str(path), headers_in(read_layout(str(path), text))
+    name, headers = str(path), read_layout(str(path), text).header_texts
     if "format" not in headers:
         stored = FORMAT if "release" in headers else min(format_of(name, headers), format_on_disk(path))
         text = with_headers(name, text, {"format": str(stored)})
-    conversion = conversion_of(name, text, vocabulary_by_import)
+    conversion: Conversion = conversion_of(name, text, vocabulary_by_import)
     text, words = conversion.convert(text), vocabulary_without_import
     if conversion.format < FORMAT:
         text, words = with_headers(name, text, {"format": str(FORMAT), **conversion.headers}), vocabulary_by_import

@@ -77,6 +77,11 @@ class SourceLayout:
     diagnostics: tuple[Diagnostic, ...]
     lines: tuple[SourceLine, ...]
 
+    @property
+    def header_texts(self) -> dict[str, str]:
+        """The text of each header line, by its key."""
+        return {line.key: line.code.partition(":")[2].strip() for line in self.header}
+
 
 @frozen
 class CodeLine:

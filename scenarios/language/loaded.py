@@ -126,6 +126,10 @@ class Instance:
     @property
     def skip_reason(self) -> str | None:
         """The reason that this instance cannot run here, with all missing features; None if it can run."""
+        if unwanted := [
+            name for name in self.header.requires if name in (*self.vocabulary.left_out, *self.header.without)
+        ]:
+            return f"requires {', '.join(unwanted)}, which `without` leaves out"
         if self.missing:
             return UnmetRequirement.of("which this system lacks", *self.missing)
         if self.mode not in self.header.modes:

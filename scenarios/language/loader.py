@@ -18,14 +18,23 @@ from contextlib import suppress
 from functools import partial
 from itertools import pairwise
 from pathlib import Path
-from typing import TypeAlias, cast
+from typing import Any, TypeAlias, cast
 
 import attrs
 from attrs import evolve, frozen
 
 from checker.errors import UsageError
 from checker.model.late_threads import restarts_for_threads
-from scenarios.dialects import CONSTRUCTORS, NAMED_SYSTEMS, STANDARD_SYSTEM, imported, standard_vocabulary
+from scenarios.dialects import (
+    CONSTRUCTORS,
+    NAMED_SYSTEMS,
+    STANDARD_SYSTEM,
+    STORED_CONVERSION,
+    STORED_FORMAT,
+    STORED_HINTS,
+    imported,
+    standard_vocabulary,
+)
 from scenarios.language.assembler import Assembler, Scope
 from scenarios.language.bounds import BoundReached, Diagnostics
 from scenarios.language.checks import check, needed_features
@@ -59,7 +68,6 @@ from scenarios.language.reader import LineContext
 from scenarios.language.settings import unused_settings, with_settings
 from scenarios.language.terms import Span
 from scenarios.language.vocabulary import MODES, Vocabulary
-from scenarios.stored.conversion import Conversion, format_of, headers_in
 
 _NO_PATH = "<text>"
 _SUBJECT = ("system", "servers", "settings", "app", "recovered", "generated")  # these decide the vocabulary
@@ -134,7 +142,7 @@ def _open_vocabulary(reference: str, _path: str, _header: Header) -> Vocabulary:
     return evolve(cast(Vocabulary, imported(reference)(None)), is_open=True)
 
 
-def conversion_of(path: str, text: str, vocabulary_of: VocabularyOf) -> Conversion:
+def conversion_of(path: str, text: str, vocabulary_of: VocabularyOf) -> Any:  # Any: a `Conversion`
     """Return the changes with which `load` reads *text*. Raise UsageError if its project has an error."""
     return _Loader(path, text, "sim", vocabulary_of, None, (), read_text, False).conversion(read_layout(path, text))
 
@@ -203,7 +211,7 @@ class _Loader:
         self._found = Diagnostics()
         self._called: set[str] = set()
         self._context = LineContext(self._vocabulary, self._found)
-        self._conversion = Conversion()
+        self._conversion = imported(STORED_CONVERSION)()
         self._converted_lines: dict[tuple[str, int], str] = {}
 
     def load(self) -> LoadedFile:
@@ -238,11 +246,11 @@ class _Loader:
 
     # --- stored files -------------------------------------------------------------------------------------------------
 
-    def conversion(self, layout: SourceLayout) -> Conversion:
+    def conversion(self, layout: SourceLayout) -> Any:  # Any: a `Conversion`
         """Return the changes that the file needs for the system of its first instance. This reports nothing."""
-        texts = headers_in(layout)
-        if (stored := format_of(self._path, texts)) == FORMAT:
-            return Conversion()
+        texts = layout.header_texts
+        if (stored := imported(STORED_FORMAT)(self._path, texts)) == FORMAT:
+            return self._conversion
         context = LineContext(self._vocabulary, Diagnostics())
         factors = self._factors([header_text(line, {}, context) for line in layout.header])
         values = dict(binding_of(factors, (factor.rows[0] for factor in factors)))
@@ -251,7 +259,8 @@ class _Loader:
         defines = Includer(self._read, self._vocabulary, Diagnostics()).collect(self._path, layout).defines
         bodies = {name: define.body for name, define in defines.items()}
         texts["param"] = " ".join(line.code for line in layout.header if line.key == "param")
-        return Conversion.of(stored, evolve(header, texts=texts), self._vocabulary_for(headers), layout.blocks, bodies)
+        words = self._vocabulary_for(headers)
+        return self._conversion.of(stored, evolve(header, texts=texts), words, layout.blocks, bodies)
 
     def _converted_layout(self) -> SourceLayout:
         """Return the layout of today's text. Further headers share the number of the first line, so no line moves."""
@@ -267,7 +276,7 @@ class _Loader:
         return self._converted(path.as_posix(), self._read(path))
 
     def _converted(self, path: str, stored: str) -> str:
-        text = self._conversion.convert(stored)
+        text: str = self._conversion.convert(stored)
         if text != stored:
             pairs = enumerate(zip(split_lines(stored), split_lines(text), strict=True), 1)
             self._converted_lines |= {(path, number): new for number, (old, new) in pairs if new != old}
@@ -275,12 +284,11 @@ class _Loader:
 
     def _with_hints(self, error: Diagnostic, header: Header) -> Diagnostic:
         """Return *error* with the meaning that its line had in an earlier format, if that was another one."""
-        from scenarios.stored.meanings import hints  # only errors need it
-
         if error.span.path != self._path:
             return error
         lines, text = range(error.span.line, error.span.line + 1), self._conversion.convert(self._text)
-        return evolve(error, notes=(*error.notes, *hints(self._path, text, header, self._last_vocabulary, lines)))
+        hints = imported(STORED_HINTS)(self._path, text, header, self._last_vocabulary, lines)
+        return evolve(error, notes=(*error.notes, *hints))
 
     # --- parameters ---------------------------------------------------------------------------------------------------
 

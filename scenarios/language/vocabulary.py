@@ -96,6 +96,7 @@ class Vocabulary:
     headers: Collection[str] = ("network", "eventually", "recovered", "fairness", "settings")  # the optional ones
     features: Collection[str] = ()
     built: frozenset[str] = frozenset()  # the features that the system has; a file that needs another is skipped
+    left_out: frozenset[str] = frozenset()  # by `without`; a file that requires one of these is skipped
     settings: tuple[str, ...] = ()  # the names of those that the system declares
     options: Features = field(factory=dict)
     option_needs: Mapping[str, str] = field(factory=dict)  # the feature that `name=value` needs

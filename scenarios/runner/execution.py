@@ -24,6 +24,7 @@ from checker.model.support.programs import programs_of
 from checker.model.system_info import SystemInfo, record_for_pytest
 from checker.traces.departures import without_rules
 from checker.traces.trace import Trace
+from scenarios.dialects import STORED_HINTS, imported
 from scenarios.language.diagnostics import Diagnostic, Severity
 from scenarios.language.loaded import FORMAT, Instance, KnownBug, header_warnings
 from scenarios.language.tree import walk_all
@@ -298,14 +299,13 @@ def _with_hints(run: AnyRun, failures: tuple[Failure, ...]) -> tuple[Failure, ..
     first = next((one for one in failures if one.check in (*_CHECKS_OF_LINES, "golden")), None)
     if first is None or instance.header.texts.get("format") == str(FORMAT):
         return failures
-    from scenarios.stored.meanings import hints  # only failures need it
-
     text, failed = "\n".join(run.reporter.sources.lines(instance.path)), first.diagnostic
     last = max((one.span.line for one in (failed, *failed.chain) if one.span.path == instance.path), default=0)
-    notes = hints(instance.path, text, instance.header, instance.vocabulary, range(last + 1))
+    notes = imported(STORED_HINTS)(instance.path, text, instance.header, instance.vocabulary, range(last + 1))
     if not notes:
         return failures
-    hinted = evolve(first, diagnostic=evolve(failed, notes=(*failed.notes, *notes)))
+    details = None if first.details is None else (*first.details, *notes)
+    hinted = evolve(first, details=details, diagnostic=evolve(failed, notes=(*failed.notes, *notes)))
     return tuple(hinted if one is first else one for one in failures)
 
 

@@ -136,7 +136,9 @@ def vocabulary_by_import(path: str, header: Header) -> Vocabulary:
             system = with_named_settings(system, header.settings)  # they may change its events
         names = tuple(abilities_of(system).settings)
         words = dialect_class(system).vocabulary_for(system, path)
-        return evolve(words, settings=names, on_refused_words=partial(request_if_named, system))
+        return evolve(
+            words, settings=names, left_out=left_out(system), on_refused_words=partial(request_if_named, system)
+        )
 
 
 def dialect_class(system: System) -> type[Dialect]:

@@ -54,11 +54,6 @@ def format_of(path: str, headers: Mapping[str, str]) -> int:
     return 2 if (is_of_machine or _is_saved(headers)) and "release" not in headers else FORMAT
 
 
-def headers_in(layout: SourceLayout) -> dict[str, str]:
-    """Return the text of each header line, by its key."""
-    return {line.key: line.code.partition(":")[2].strip() for line in layout.header}
-
-
 def subjects_of(header: Header, words: Vocabulary) -> set[str]:
     """Return the kinds of the system of *header*, which has these *words*. Without an import, none may be known."""
     if header.system is None:
@@ -131,7 +126,7 @@ class Conversion:
 
     def _changes(self, layout: SourceLayout) -> Iterator[tuple[SourceLine, str]]:
         """Yield each line with its new code. The words that it loses follow a line break."""
-        headers = headers_in(layout)
+        headers = layout.header_texts
         for line in layout.header:
             code = _OPT_OUT.sub("without", line.code) if line.key == "settings" else line.code
             code = _renamed(code) if line.key in ("state_map", "param") and "system" not in headers else code

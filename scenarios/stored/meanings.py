@@ -32,7 +32,7 @@ _CHANGES: Final[Mapping[tuple[tuple[str, ...], str], Mapping[str, str]]] = {
         "outbox; now voters forget their leader, and those messages are in flight",
         r"expire\b": "a follower forgot its leader; now an election timeout passes, without an election",
         r"client (?!.*=> *(any|redirected)).* (to|at) ": "a follower redirected this; now that needs `via` or `=> any`",
-        r"reconfigure (?!.*=>).* to ": "the request followed a redirect; now a follower is an error",
+        r"(reconfigure|leave)(?!.*=>).* to ": "the request followed a redirect; now a follower is an error",
         r"heal\b": "messages on a cut link could still arrive; now they are lost",
         r"(run|eventually|await)\b": "a timer could overtake a message; now timers wait while one can be delivered",
         r"disk .* fail *(#|$)": "every write failed, as with `fail all`; now the oldest held write fails",

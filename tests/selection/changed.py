@@ -46,6 +46,7 @@ TESTS_OF = {
     "scenarios/library/portable": "library unit/checker/raft/adapter",
     "scenarios/raft": f"{_SCENARIOS} unit/checker/raft/adapter",
     "scenarios/runner": f"{_SCENARIOS} unit/checker/raft/adapter",
+    "scenarios/stored": f"{_SCENARIOS} releases",
     "scenarios/templates": "unit/scenarios/commands/projects",
     "sdk": "unit/checker/pipes releases",
     "tests/rafts": "",
