@@ -1,11 +1,12 @@
 """A Raft on threads, and its adapter: a timer for elections, a loop that sleeps, a condition and a queue.
 
-The rules for logs are those of `small_raft.py`. `careless` counts a vote without a second look at its term. That
-goes wrong only if a thread is held before the lock.
+The rules for logs, the storage and the equal election timeouts are those of `small_raft.py`. `careless` counts a vote
+without a second look at its term. That goes wrong only if a thread is held before the lock.
 """
 
 from __future__ import annotations
 
+import os
 import queue
 import threading
 import time
@@ -124,6 +125,12 @@ class Server(small_raft.Server):
         if self.commit > self.applied:
             self.has_committed.notify()
 
+    def store(self, text: str) -> None:
+        try:
+            super().store(text)
+        except OSError:
+            os._exit(1)  # An exception would end only this thread, and leave a server that never answers.
+
 
 class CarelessServer(Server):
     """A server with a race: the term may have changed before the thread gets the lock."""
@@ -139,6 +146,7 @@ def cluster(names: Iterable[str], program: type[Server] = Server) -> ObjectSyste
         make=lambda name, node: program(name, names, node.send),
         on_message=program.receive,
         events={"command": program.propose},
+        without=["split_votes"],
     )
 
 
@@ -146,6 +154,5 @@ def server(s: Server) -> dict[str, Any]:
     return small_raft.server(s) | {"applied": s.applied}
 
 
-OPT_OUT = ["any_role", "power_failures", "crash_points", "disk_faults", "split_votes"]
-raft = RaftAdapter(cluster, server=server, edition="0.9", opt_out=OPT_OUT)
-careless = RaftAdapter(lambda names: cluster(names, CarelessServer), server=server, edition="0.9", opt_out=OPT_OUT)
+raft = RaftAdapter(cluster, server=server)
+careless = RaftAdapter(lambda names: cluster(names, CarelessServer), server=server)
