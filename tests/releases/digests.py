@@ -24,14 +24,15 @@ from .support import BIN, FILES, ROOT
 RECORD = FILES / "trace_digests.json"
 LIBRARY = ROOT / "scenarios" / "library"
 SYSTEMS = {  # each runs the conformance suite
-    "adapted": None,
+    "builtin": None,
+    "adapted": "checker.raft.adapter.builtin:raft",
     "small": "examples/small_raft.py:raft",
     "plain": "tests/releases/plain_raft.py:raft",
     "threaded": "examples/threaded_raft.py:raft",
     "etcd": "examples/etcd_raft/adapter.py:raft",
 }
 SUITES = ("library", *SYSTEMS)
-RUN_BY_PYTEST = ("library", "adapted")
+RUN_BY_PYTEST = ("library", "builtin")
 SEARCH = re.compile(r"^\s*(explore|reach|recovers)\b", re.MULTILINE)
 
 
