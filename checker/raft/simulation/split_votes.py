@@ -78,7 +78,7 @@ def _splits_votes(stepper: Stepper) -> bool:
 
 def _start_together(stepper: Stepper, terms: int, shift_s: float) -> tuple[bool, float]:
     """Return whether so many *terms* are split, and the seconds that a tick takes. *shift_s* is added to each tick."""
-    assert stepper.clock is not None, "the opt-in needs one"
+    assert stepper.clock is not None, "only a timed check asks"
     system, kind, tick_s = cast(ObjectSystem, stepper.system), stepper.clock.kind, 0.0
     run = Run.of(system, network="tcp")
     with closing(run.nodes):
