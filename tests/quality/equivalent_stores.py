@@ -305,7 +305,7 @@ def service(bug):
     )
     return Service(
         nodes, recovered=has_finished, faults_at=["server"], network="tcp", tick_period_s=0.1, recovery_rounds=12,
-        edition="0.6", opt_out=["strict_recovery"],
+        without=["strict_recovery"],
     )
 
 buggy, fixed = service({bug!r}), service("none")

@@ -148,13 +148,14 @@ def with_reads(program):
         server=lambda server: small_raft.server(server) | ({"executed": server.executed()} if forwards else {}),
         reply=lambda output: output,
         features=("reads", "sessions", "forwarding") if forwards else ("reads",),
+        without=["split_votes"],
     )
 
 
 _caller, _forwarder = rafts.with_calls(rafts.Caller), rafts.with_forwarding(rafts.Forwarder)
 
 keeps_its_timer_running = small_raft.raft, rafts.adapt(KeepsItsTimerRunning)
-takes_commands_in_any_role = small_raft.raft, rafts.adapt(TakesCommandsInAnyRole, features=["guarded_commands"])
+takes_commands_in_any_role = small_raft.raft, rafts.adapt(TakesCommandsInAnyRole)
 skips_its_last_follower = small_raft.raft, rafts.adapt(SkipsItsLastFollower, trial=False)
 stays_a_candidate_on_a_heartbeat = rafts.adapt(SendsHeartbeats), rafts.adapt(StaysACandidateOnAHeartbeat)
 truncates_in_a_repeated_repair = rafts.adapt(Pipelines), rafts.adapt(TruncatesInARepeatedRepair)

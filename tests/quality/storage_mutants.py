@@ -4,31 +4,10 @@ import json
 from contextlib import suppress
 
 from examples import small_raft
-from tests.unit.checker.raft.adapter import deployed_rafts as rafts
+from tests.unit.checker.raft.adapter.deployed_rafts import adapt
 
 
-class Durable(small_raft.Server):
-    """Replaces its file atomically, before it sends."""
-
-    saved = None
-
-    def tell(self, peer, kind, **fields):
-        self.save()
-        super().tell(peer, kind, **fields)
-
-    def save(self):
-        text = json.dumps([self.term, self.vote, self.log])
-        if text != self.saved:
-            self.saved = text
-            self.store(text)
-
-    def store(self, text):
-        draft = self.file.with_suffix(".new")
-        draft.write_text(text)
-        draft.replace(self.file)
-
-
-class TearsItsVote(Durable):
+class TearsItsVote(small_raft.Server):
     """Stores the term of a vote before the candidate, and repeats a vote without comparing logs."""
 
     last_candidate = None
@@ -42,22 +21,23 @@ class TearsItsVote(Durable):
             self.tell(sender, "vote_reply", grant=True)
 
 
-class SendsBeforeItStores(Durable):
-    tell = small_raft.Server.tell
+class SendsBeforeItStores(small_raft.Server):
+    def tell(self, peer, kind, **fields):
+        self.send(peer, {"type": kind, "term": self.term, **fields})
 
 
-class RewritesInPlace(Durable):
+class RewritesInPlace(small_raft.Server):
     def store(self, text):
         self.file.write_text(text)
 
 
-class IgnoresWriteErrors(Durable):
+class IgnoresWriteErrors(small_raft.Server):
     def store(self, text):
         with suppress(OSError):
             super().store(text)
 
 
-class LosesItsTimer(Durable):
+class LosesItsTimer(small_raft.Server):
     """An error in a tick ends the loop that ticks, and not the process."""
 
     is_ticking = True
@@ -67,31 +47,31 @@ class LosesItsTimer(Durable):
             if self.is_ticking:
                 super().tick()
         except OSError:
-            self.is_ticking, self.saved = False, None
+            self.is_ticking, self.saved = False, ""
 
 
-class TruncatesByClearing(Durable):
+class TruncatesByClearing(small_raft.Server):
     def on_append(self, sender, index, log_term, entries, commit):
         if entries and self.log[index : index + 1] not in ([], entries[:1]):
             self.store(json.dumps([self.term, self.vote, []]))
         super().on_append(sender, index, log_term, entries, commit)
 
 
-class KeepsItsTimerOnAVote(Durable):
+class KeepsItsTimerOnAVote(small_raft.Server):
     def on_request_vote(self, sender, index, log_term):
         ticks = self.ticks
         super().on_request_vote(sender, index, log_term)
         self.ticks = ticks
 
 
-class AppendsAsACandidate(Durable):
+class AppendsAsACandidate(small_raft.Server):
     def propose(self, command):
         if self.role == "candidate":
             self.log.append([self.term, command])
         super().propose(command)
 
 
-class CommitsAfterALongWait(Durable):
+class CommitsAfterALongWait(small_raft.Server):
     waited = 0
 
     def tick(self):
@@ -101,16 +81,12 @@ class CommitsAfterALongWait(Durable):
         super().tick()
 
 
-def adapt(program):
-    return rafts.adapt(program, features=["crash_points", "disk_faults", "any_role", "clock"])
-
-
-durable = adapt(Durable)
+durable = adapt(small_raft.Server)
 tears_its_vote = durable, adapt(TearsItsVote)
 sends_before_it_stores = durable, adapt(SendsBeforeItStores)
 rewrites_in_place = durable, adapt(RewritesInPlace)
 ignores_write_errors = durable, adapt(IgnoresWriteErrors)
-loses_its_timer = rafts.adapt(Durable, edition="0.9"), rafts.adapt(LosesItsTimer, edition="0.9")
+loses_its_timer = durable, adapt(LosesItsTimer)
 truncates_by_clearing = durable, adapt(TruncatesByClearing)
 keeps_its_timer_on_a_vote = durable, adapt(KeepsItsTimerOnAVote)
 appends_as_a_candidate = durable, adapt(AppendsAsACandidate)

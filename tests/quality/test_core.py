@@ -80,7 +80,7 @@ def test_the_plans_of_a_clause_fail_a_raft_that_breaks_it(clause, name, options)
     mutant = ALL_MUTANTS[name]
     options = evolve(mutant.options, **{"noop": True, "announce_commit": True, **options})
 
-    violations = violations_of(adapt(options, mixin=mutant.rules, edition="0.9"), CLAUSES[clause].split())
+    violations = violations_of(adapt(options, mixin=mutant.rules), CLAUSES[clause].split())
 
     assert violations.keys() - {"no_handler_error"}
 
@@ -95,6 +95,6 @@ def test_the_core_fails_a_raft_whose_timer_ends_at_a_failed_write():
 
 @pytest.mark.parametrize("variant", VARIANTS)
 def test_the_core_neither_fails_a_correct_raft_nor_warns(variant):
-    failures = failures_of(adapt(VARIANTS[variant], edition="0.9"), core_plans(EXTENSIONS))
+    failures = failures_of(adapt(VARIANTS[variant]), core_plans(EXTENSIONS))
 
     assert [(one.strategy, one.reason) for one in failures] == []

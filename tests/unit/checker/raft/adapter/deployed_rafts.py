@@ -1,5 +1,7 @@
 """Variants of the small Raft with what real deployments have: calls, sessions, and separate kinds of expiry."""
 
+from itertools import count
+
 from checker import ObjectSystem, RaftAdapter
 from examples.small_raft import Server, server
 
@@ -9,7 +11,8 @@ def adapt(program, *events, fields=server, **arguments):
     handlers = {"tick": program.tick, "command": program.propose} | {name: getattr(program, name) for name in events}
 
     def cluster(names):
-        return ObjectSystem(names, lambda name, node: program(name, names, node.send), program.receive, events=handlers)
+        make = lambda name, node: program(name, names, node.send)  # noqa: E731
+        return ObjectSystem(names, make, program.receive, events=handlers, without=["split_votes"])
 
     return RaftAdapter(cluster, server=fields, **arguments)
 
@@ -19,9 +22,14 @@ class Caller(Server):
 
     def __init__(self, name, names, send):
         super().__init__(name, names, self.post)
-        lives = self.file.with_suffix(".lives")
-        lives.write_text((lives.read_text() if lives.exists() else "") + ".")
-        self.wire, self.life, self.serial, self.open, self.serving = send, len(lives.read_text()), 0, [], None
+        self.wire, self.life, self.serial, self.open, self.serving = send, self.count_life(), 0, [], None
+
+    def count_life(self):
+        """Return a number that no earlier start has used, even if a disk fault has ended it."""
+        life = next(number for number in count(1) if not self.file.with_suffix(f".{number}").exists())
+        self.file.with_suffix(f".{life}").touch()
+        self.save()  # This syncs the folder.
+        return life
 
     def post(self, peer, message):
         if message["type"].endswith("reply"):

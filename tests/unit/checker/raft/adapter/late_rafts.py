@@ -86,15 +86,17 @@ def message(data):
     return json.loads(data.splitlines()[-1])[1]
 
 
-def adapt(program, edition="0.9", **named):
+def adapt(program, **named):
     def make(name, names):
         made = program(name, names)
         return made.start() if isinstance(made, OnStreams) else made
 
     def cluster(names):
-        return ObjectSystem(names, lambda name, _node: make(name, names), events={"command": program.propose})
+        return ObjectSystem(
+            names, lambda name, _node: make(name, names), events={"command": program.propose}, without=["split_votes"]
+        )
 
-    return RaftAdapter(cluster, server=server, message=message, network="tcp", edition=edition, **named)
+    return RaftAdapter(cluster, server=server, message=message, network="tcp", **named)
 
 
 def pair_of(program):

@@ -8,7 +8,6 @@ import random
 import socket
 import sys
 from contextlib import suppress
-from pathlib import Path
 
 from examples.small_raft import Server
 
@@ -16,10 +15,6 @@ PORT = 7000
 
 
 class Blocking(Server):
-    def save(self):
-        Path("new").write_text(json.dumps([self.term, self.vote, self.log]))
-        Path("new").replace(self.file)
-
     def tick(self):
         term = self.term
         super().tick()
@@ -38,7 +33,6 @@ class Careless(Blocking):
 
 
 def post(peer, message):
-    node.save()
     with suppress(OSError), socket.create_connection((peer, PORT), timeout=0.1) as connection:
         connection.sendall(json.dumps([node.name, message]).encode() + b"\n")
 

@@ -97,7 +97,7 @@ def with_reads(program):
         events = {"tick": program.tick, "command": program.propose, "read": program.read}
         return ObjectSystem(names, lambda name, node: make(names, name, node), program.receive, events=events)
 
-    return RaftAdapter(system, server=server, features=["reads", "any_role", "guarded_commands"])
+    return RaftAdapter(system, server=server, features=["reads"], without=["split_votes"])
 
 
 class AsksAgain(Server):
@@ -234,6 +234,7 @@ class SendsDataclasses(Server):
 
     def tell(self, peer, kind, **fields):
         made, names = CLASSES[kind]
+        self.save()
         self.send(peer, self.encode(made(*({"term": self.term, **fields}[name] for name in names))))
 
     def encode(self, message):
@@ -257,4 +258,4 @@ class SendsJson(SendsDataclasses):
 
 
 def adapt(program):
-    return RaftAdapter(lambda names: cluster(names, program), server=server, features=["strict_recovery", "clock"])
+    return RaftAdapter(lambda names: cluster(names, program), server=server)

@@ -4,8 +4,6 @@ from checker import ObjectSystem, RaftAdapter
 from examples import small_raft
 from examples.small_raft import ELECTION_TICKS
 
-OPT_INS = ("clock", "strict_recovery", "answers")
-
 
 class Server(small_raft.Server):
     """A leader checks its quorum, hands its leadership over, and fails its open commands when it steps down."""
@@ -196,11 +194,13 @@ def _adapt_growing(program):
             names, lambda name, node: program(name, names, node, outsiders), program.receive, events=events
         )
 
-    features = "clock", "membership", "learners"
-    return RaftAdapter(cluster, server=program.fields, features=features, settings={"outsiders": (0, 1, 2)})
+    features = "membership", "learners"
+    return RaftAdapter(
+        cluster, server=program.fields, features=features, settings={"outsiders": (0, 1, 2)}, without=["split_votes"]
+    )
 
 
-def adapt(program, opt_ins=OPT_INS, **arguments):
+def adapt(program, features=(), without=(), **arguments):
     events = {"tick": program.tick, "command": program.propose, "transfer": program.transfer}
     return RaftAdapter(
         lambda names: ObjectSystem(
@@ -208,7 +208,8 @@ def adapt(program, opt_ins=OPT_INS, **arguments):
         ),
         server=lambda server: small_raft.server(server) | {"open_requests": [f"command {n}" for n in server.open]},
         reply=lambda output: output,
-        features=("check_quorum", "transfer", *opt_ins),
+        features=("check_quorum", "transfer", *features),
+        without=("split_votes", *without),
         **arguments,
     )
 

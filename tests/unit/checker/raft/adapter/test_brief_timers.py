@@ -1,4 +1,4 @@
-"""The opt-in `brief_timers` leaves out timers that would have no effect."""
+"""An adapter leaves out timers that would have no effect."""
 
 import asyncio
 from contextlib import closing
@@ -9,14 +9,12 @@ from benchmarks.corpus.catalog import PROGRAMS
 from checker import ObjectSystem, RaftAdapter
 from checker.model.preemption import PREEMPTION
 from checker.objects.steps.live import LiveNode
-from checker.raft.adapter.timers import LEAST_TICKS
 from checker.raft.simulation.adapted import AdapterGuide
 from checker.runs.run import Run
 from examples import small_raft
 
 
-@pytest.mark.parametrize(("opt_out", "timers"), [((), range(1, 4)), (["brief_timers"], [LEAST_TICKS])])
-def test_a_leader_whose_rpcs_are_all_open_gives_its_heartbeat_up(opt_out, timers, monkeypatch):
+def test_a_leader_whose_rpcs_are_all_open_gives_its_heartbeat_up(monkeypatch):
     raft = RaftAdapter(
         f"python {PROGRAMS}/raft_grpc_threads/server.py {{index}} {{all:localhost:5005{{index}}}}",
         command=lambda s, number: s.raft.Put({"key": "x", "value": number}, None),
@@ -26,8 +24,6 @@ def test_a_leader_whose_rpcs_are_all_open_gives_its_heartbeat_up(opt_out, timers
             "log": s.raft.entries,
             "commit": s.raft.commit_index,
         },
-        edition="0.8",
-        opt_out=opt_out,
     )
     run, events, take = Run.of(raft), [], LiveNode.take
     with closing(run.nodes), PREEMPTION.only_if(False):
@@ -38,7 +34,7 @@ def test_a_leader_whose_rpcs_are_all_open_gives_its_heartbeat_up(opt_out, timers
 
         run.fire(0, "heartbeat")
 
-    assert len(events) in timers
+    assert len(events) in range(1, 4)
 
 
 class AppliesLater(small_raft.Server):
@@ -79,7 +75,7 @@ def test_a_forward_run_tries_a_background_timer_only_if_one_with_work_is_pending
         )
         return ObjectSystem(names, make, AppliesLater.receive, events=events)
 
-    raft = RaftAdapter(cluster, server=lambda s: small_raft.server(s) | {"applied": s.applied}, edition="0.8")
+    raft = RaftAdapter(cluster, server=lambda s: small_raft.server(s) | {"applied": s.applied})
     run, events, take = Run.of(raft), [], LiveNode.take
     run.replace_kind = getattr(AdapterGuide(raft), method)
     with closing(run.nodes):

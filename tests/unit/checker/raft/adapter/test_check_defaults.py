@@ -3,13 +3,11 @@
 import subprocess
 import sys
 from collections import deque
-from functools import partial
 
 import pytest
 from click.testing import CliRunner
 
 from checker import Bounds, ObjectSystem, RaftAdapter, check, make_state
-from checker.errors import UsageError
 from checker.objects.audit import fresh
 from checker.workloads import Service
 from examples.small_raft import Server, cluster, server
@@ -26,8 +24,7 @@ def forgetful(names):
     return ObjectSystem(names, lambda name, node: Forgetful(name, names, node.send), Server.receive, events=events)
 
 
-adapt = partial(RaftAdapter, forgetful, server=server, servers=1, network="fifo")
-old, new = adapt(), adapt(edition="0.6")
+raft = RaftAdapter(forgetful, server=server, servers=1, network="fifo", without=["split_votes"])
 BOUNDS = Bounds({"timeouts": 1, "wipe": 1})
 
 
@@ -39,48 +36,30 @@ def has_servers(servers):
     return bool(servers)
 
 
-@pytest.mark.parametrize(
-    ("raft", "properties", "is_checked"),
-    [(old, None, True), (old, [has_servers], False), (new, [has_servers], True)],
-)
-def test_an_adapter_brings_its_properties_and_its_network(raft, properties, is_checked):
+@pytest.mark.parametrize("properties", [None, [], [has_servers]])
+def test_an_adapter_brings_its_properties_and_its_network(properties):
     report = check(raft, properties=properties, bounds=BOUNDS)
 
-    assert ("monotonic_term" in [found.property for found in report.violations]) == is_checked
+    assert "monotonic_term" in [found.property for found in report.violations]
     assert "network fifo" in report.fault_model
 
 
-@pytest.mark.parametrize(("raft", "properties"), [(old, None), (new, [has_servers])])
-def test_an_initial_state_keeps_the_properties_of_an_adapter(raft, properties):
+@pytest.mark.parametrize("properties", [None, [has_servers]])
+def test_an_initial_state_keeps_the_properties_of_an_adapter(properties):
     report = check(raft, properties=properties, bounds=BOUNDS, initial=make_state(raft))
 
     assert "monotonic_term" in [found.property for found in report.violations]
 
 
-@pytest.mark.parametrize(
-    ("raft", "properties", "is_warned"),
-    [
-        (old, [has_servers], True),
-        (old, [], True),
-        (old, None, False),
-        (old, [*old.properties, has_servers], False),
-        (new, [has_servers], False),
-    ],
-)
-def test_a_pass_names_the_properties_that_a_list_has_replaced(raft, properties, is_warned):
-    report = check(raft, properties=properties, bounds=Bounds({"timeouts": 1}))
+def test_an_adapter_without_bounds_gets_a_random_simulation():
+    report = check(raft)
 
-    assert report.verdict == "pass"
-    assert any("not checked" in text and "monotonic_term" in text for text in report.warnings) == is_warned
+    assert report.sampling is not None
+    assert "monotonic_term" in [found.property for found in report.violations]
 
 
-def test_an_adapter_without_bounds_is_refused():
-    with pytest.raises(UsageError, match="nothing may happen"):
-        check(new)
-
-
-def test_the_command_can_ignore_a_property_of_an_adapter_with_an_edition():
-    words = ["check", f"--system={__name__}:new", "--bound=timeouts=1", "--bound=wipe=1"]
+def test_the_command_can_ignore_a_property_of_an_adapter():
+    words = ["check", f"--system={__name__}:raft", "--bound=timeouts=1", "--bound=wipe=1"]
 
     codes = [CliRunner().invoke(raftframe, [*words, *more]).exit_code for more in ([], ["--ignore=monotonic_term"])]
 
@@ -97,7 +76,7 @@ def test_a_service_brings_its_network(given, network):
 
 
 def test_an_assert_over_a_generator_shows_its_values_under_pytest():
-    text = str(check(old, properties=[has_no_term], bounds=BOUNDS))
+    text = str(check(raft, properties=[has_no_term], bounds=BOUNDS))
 
     assert "a term has begun" in text and "where servers = " in text and "generator object" not in text
 

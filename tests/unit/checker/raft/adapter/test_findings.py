@@ -42,7 +42,7 @@ class SyncsOnlyTheFile(small_raft.Server):
 
 def test_a_crash_of_an_adapted_server_keeps_the_note_about_ext4():
     cluster = partial(small_raft.cluster, program=SyncsOnlyTheFile)
-    raft = RaftAdapter(cluster, server=small_raft.server, edition="0.8")
+    raft = RaftAdapter(cluster, server=small_raft.server)
     candidate = raft.step("s1", raft.initial("s1"), Local("timeout")).state
 
     crashes = as_steps(raft.step("s1", candidate, Local("crash")))

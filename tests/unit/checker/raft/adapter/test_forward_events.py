@@ -58,7 +58,7 @@ class StopsApplying(AppliesInTicks):
         self.applied = min(self.applied, 3)
 
 
-def ticking(kind=AppliesInTicks, **options):
+def ticking(kind=AppliesInTicks):
     def cluster(names):
         events = {"tick": kind.tick, "command": kind.propose}
         return ObjectSystem(names, lambda name, node: kind(name, names, node.send), kind.receive, events=events)
@@ -67,8 +67,7 @@ def ticking(kind=AppliesInTicks, **options):
         cluster,
         server=lambda s: small_raft.server(s) | {"applied": s.applied},
         events={"restart": None},
-        edition="0.8",
-        **options,
+        without=["split_votes"],
     )
 
 
@@ -79,7 +78,6 @@ def polling():
         command=lambda s, number: s.server.propose(number),
         server=lambda s: {name: getattr(s.server, name) for name in ("role", "term", "log", "commit")},
         events={"restart": None},
-        edition="0.8",
     )
     raft.validate()
     return raft
@@ -91,9 +89,8 @@ def spy(monkeypatch, kind, name):
     return calls
 
 
-@pytest.mark.parametrize("opt_out", [[], ["brief_timers"]])
-def test_random_runs_try_background_timers_without_a_replay(opt_out, monkeypatch):
-    raft, strategy = ticking(opt_out=opt_out), Unbounded(runs=10, workers=1, recovery=False)
+def test_random_runs_try_background_timers_without_a_replay(monkeypatch):
+    raft, strategy = ticking(), Unbounded(runs=10, workers=1, recovery=False)
     monkeypatch.setattr(
         "checker.raft.operations.timers._try_expiries", lambda *_: False
     )  # a plan's `expire` looks ahead
@@ -101,16 +98,16 @@ def test_random_runs_try_background_timers_without_a_replay(opt_out, monkeypatch
     replays = spy(monkeypatch, _MomentSystem, "return_to")
 
     assert check(raft, strategy=strategy).verdict == "pass"
-    assert bool(replays) == bool(opt_out)
+    assert not replays
 
 
 @pytest.mark.parametrize(("kind", "verdict"), [(AppliesInTicks, "pass"), (AppliesUncommitted, "fail")])
 def test_polls_leave_the_verdict_as_it_is(kind, verdict):
-    assert check(ticking(kind, opt_out=["split_votes"]), strategy=Unbounded(runs=40, workers=1)).verdict == verdict
+    assert check(ticking(kind), strategy=Unbounded(runs=40, workers=1)).verdict == verdict
 
 
 def test_idle_polls_do_not_hide_a_stuck_cluster():
-    report = check(ticking(StopsApplying, opt_out=["split_votes"]), strategy=Unbounded(runs=40, workers=1))
+    report = check(ticking(StopsApplying), strategy=Unbounded(runs=40, workers=1))
 
     assert [found.property for found in report.violations] == ["recovers"]
 
@@ -252,7 +249,7 @@ def with_apply_task():
 @pytest.mark.parametrize("seed", range(4))  # without clocks, and with each timed experiment
 @pytest.mark.parametrize("kind", [AppliesInTicks, CommitsRarely, None])
 def test_a_cluster_that_recovers_takes_no_replay(seed, kind, with_apply_task, monkeypatch):
-    raft = ticking(kind, opt_out=["split_votes"]) if kind else with_apply_task
+    raft = ticking(kind) if kind else with_apply_task
     monkeypatch.setattr("checker.raft.simulation.recovery.RaftRecoveryCheck._return", lambda _: None)  # it may not poll
 
     def problem():

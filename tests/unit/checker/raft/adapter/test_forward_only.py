@@ -1,11 +1,10 @@
-"""With `forward_only`, no event that a server has executed is discarded. The slow twin looks ahead on saved states."""
+"""No event that a server has executed is discarded. The slow twin looks ahead on saved states."""
 
 from functools import partial
 
 import pytest
 
 from checker import ObjectSystem, RaftAdapter, UsageError
-from checker.model.editions import missing_opt_ins
 from checker.model.system import EVENT_IGNORED, Local, as_steps
 from checker.raft.adapter.fault_free import first_leader
 from checker.raft.adapter.live import _MomentSystem
@@ -81,7 +80,7 @@ class PollsItsInbox(BusyServer):
             super().tick()
 
 
-def adapt(program=BusyServer, features=("forward_only",), **options):
+def adapt(program=BusyServer, **options):
     names = "s1", "s2", "s3"
 
     def make(name, node):
@@ -90,7 +89,7 @@ def adapt(program=BusyServer, features=("forward_only",), **options):
         return server
 
     events = {"tick": program.tick, "command": program.propose}
-    options = {"server": fields, "reply": dict, "features": features, **options}
+    options = {"server": fields, "reply": dict, **options}
     return RaftAdapter(ObjectSystem(names, make, on_message=program.receive, events=events), **options)
 
 
@@ -103,8 +102,7 @@ def ticks_left(server):
 
 
 busy, confirming, queueing = adapt(), adapt(ConfirmsRefusals), adapt(QueuesCommands)
-answering = adapt(features=["forward_only", "answers"], server=lambda one: fields(one) | {"open_requests": []})
-busy_with_look_ahead, confirming_with_look_ahead = adapt(features=()), adapt(ConfirmsRefusals, features=())
+answering = adapt(server=lambda one: fields(one) | {"open_requests": []})
 
 
 def replays_in_a_walk(raft, monkeypatch, kinds=KINDS):
@@ -124,7 +122,7 @@ def play(tmp_path, system, lines):
 
 def test_live_servers_replay_nothing(monkeypatch):
     assert replays_in_a_walk(adapt(ticks_left=ticks_left), monkeypatch) == 0
-    assert replays_in_a_walk(adapt(ticks_left=ticks_left, features=()), monkeypatch) > 0
+    assert replays_in_a_walk(adapt(), monkeypatch) > 0
 
 
 def test_a_poller_that_tells_its_work_replays_less(monkeypatch):
@@ -199,7 +197,7 @@ UNUSUAL = {
 
 @pytest.mark.parametrize("system", UNUSUAL.values(), ids=UNUSUAL)
 def test_unusual_timers_give_the_steps_of_looking_ahead(system):
-    stepper = RaftAdapter(system, server=small_raft.server, features=["forward_only"]).stepper
+    stepper = RaftAdapter(system, server=small_raft.server).stepper
     (campaign,) = stepper.step("s1", stepper.initial("s1"), Local("timeout"))
     cluster = first_leader(stepper, ["timeout"])
     cases = [("s1", campaign.state, "timeout"), ("s2", cluster.server("s2"), "timeout")]
@@ -235,12 +233,11 @@ def test_an_ignored_event_is_a_move_but_no_success():
     assert [move.kind for move in run.moves] == ["timeout"]
 
 
-@pytest.mark.parametrize(("system", "is_found"), [("confirming", True), ("confirming_with_look_ahead", False)])
 @pytest.mark.parametrize("line", ["event command s1", "client c2 write to s1"])
-def test_a_leader_that_confirms_a_refused_command_violates_linearizability(tmp_path, system, is_found, line):
-    result = play(tmp_path, system, ["elect s1", "event command s1", line])
+def test_a_leader_that_confirms_a_refused_command_violates_linearizability(tmp_path, line):
+    result = play(tmp_path, "confirming", ["elect s1", "event command s1", line])
 
-    assert ("s1 confirmed command 1, which it has not committed" in str(result.failures)) == is_found
+    assert "s1 confirmed command 1, which it has not committed" in str(result.failures)
 
 
 def test_a_command_that_the_leader_appends_much_later_is_no_violation(tmp_path):
@@ -249,15 +246,9 @@ def test_a_command_that_the_leader_appends_much_later_is_no_violation(tmp_path):
     assert play(tmp_path, "queueing", lines).verdict == "pass"
 
 
-@pytest.mark.parametrize(("system", "fired"), [("busy", {"s1"}), ("busy_with_look_ahead", {"s1", "s2", "s3"})])
-def test_the_scheduler_of_a_scenario_fires_only_the_timer_whose_turn_it_is(tmp_path, monkeypatch, system, fired):
+def test_the_scheduler_of_a_scenario_fires_only_the_timer_whose_turn_it_is(tmp_path, monkeypatch):
     tried, outcomes = set(), AdaptedCluster.outcomes
     monkeypatch.setattr(AdaptedCluster, "outcomes", lambda *given: tried.add(given[1:]) or outcomes(*given))
 
-    assert play(tmp_path, system, ["eventually s1 is leader"]).verdict == "pass"
-    assert {name for name, event in tried if event == Local("timeout")} == fired
-
-
-def test_an_adapter_without_the_feature_is_reported():
-    for raft, is_off in (busy, False), (busy_with_look_ahead, True):
-        assert ("forward_only" in missing_opt_ins(raft)) == is_off
+    assert play(tmp_path, "busy", ["eventually s1 is leader"]).verdict == "pass"
+    assert {name for name, event in tried if event == Local("timeout")} == {"s1"}

@@ -89,7 +89,7 @@ def adapt(program):
 
     timers = {"timeout": "tick", "heartbeat": "tick"}
     return RaftAdapter(
-        cluster, server=small_raft.server, message=message, events=timers, network="tcp", features=["clock"]
+        cluster, server=small_raft.server, message=message, events=timers, network="tcp", without=["split_votes"]
     )
 
 

@@ -1,4 +1,4 @@
-"""With the opt-in `late_requests`, a server can read a request after its retry on a new connection."""
+"""With the fault `late_requests`, a server can read a request after its retry on a new connection."""
 
 import asyncio
 import json
@@ -59,9 +59,8 @@ def test_a_request_on_the_only_connection_is_read_by_a_later_turn(pair):
 
 
 @pytest.mark.parametrize("program", [OnStreams, ReadsLines])
-@pytest.mark.parametrize("named", [{"edition": "0.8"}, {"opt_out": ["late_requests"]}], ids=["0.8", "opt_out"])
-def test_without_the_opt_in_neither_steps_nor_plans_leave_it_unread(program, named):
-    raft = adapt(program, **named)
+def test_without_the_fault_neither_steps_nor_plans_leave_it_unread(program):
+    raft = adapt(program, without=["late_requests"])
 
     assert HELD_DATA not in outcomes_of(raft, *first_request(raft))
     assert not AdapterGuide(raft).meets(["late_requests"])
@@ -100,7 +99,7 @@ def test_no_request_overtakes_another_on_one_connection(result_of, name):
 
 
 def test_a_random_run_leaves_requests_unread():
-    raft = adapt(OnStreams, opt_out=["power_failures", "crash_points", "disk_faults"])  # its file is not safe from them
+    raft = adapt(OnStreams)
     variant = open_variant(raft, raft.properties, raft.network)
     try:
         run = new_run(variant, 0)

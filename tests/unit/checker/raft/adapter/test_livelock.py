@@ -23,9 +23,9 @@ class RetriesAtOnce(Server):
             self.tell(sender, "append", index=0, log_term=0, entries=self.log, commit=self.commit)
 
 
-@pytest.mark.parametrize("features", [[], ["strict_recovery"]])
-def test_a_livelock_fails_the_recovery_check(features):
-    raft = RaftAdapter(lambda names: cluster(names, RetriesAtOnce), server=server, features=features, trial=False)
+@pytest.mark.parametrize("without", [[], ["strict_recovery"]])
+def test_a_livelock_fails_the_recovery_check(without):
+    raft = RaftAdapter(lambda names: cluster(names, RetriesAtOnce), server=server, without=without, trial=False)
 
     stuck, _ = recover_after_faults(raft, UNTIMED)
 

@@ -17,7 +17,6 @@ from tests.unit.checker.raft.adapter import one_thread_raft
 
 SLEEPS_AFTER_EACH_DATAGRAM = """import time
 def post(peer, message):
-    node.save()
     udp.sendto(json.dumps([node.name, message]).encode(), (peer, PORT))
     time.sleep(0.001)
 udp = socket.socket(type=socket.SOCK_DGRAM)
@@ -32,7 +31,7 @@ while True:
 def _with_program(tmp_path, monkeypatch):
     """Give the program its own copy of `Server`. The module of that class would bring the checker into each node."""
     monkeypatch.chdir(tmp_path)
-    head = "from __future__ import annotations\nimport json\nfrom pathlib import Path\n"
+    head = "from __future__ import annotations\nimport json, os\nfrom pathlib import Path\n"
     Path("small.py").write_text(f"{head}ELECTION_TICKS, HEARTBEAT_TICKS = 5, 2\n{inspect.getsource(small_raft.Server)}")
     Path("node.py").write_text(inspect.getsource(one_thread_raft).replace("examples.small_raft", "small"))
 
@@ -44,8 +43,7 @@ def adapt(program, *, is_ticked=False, servers=3):
         server=lambda s: small_raft.server(s.node),
         events={"tick": lambda s: s.node.tick()} if is_ticked else {},
         servers=servers,
-        edition="0.9",
-        opt_out=["power_failures", "disk_faults", "crash_points"],
+        without=["split_votes"],
     )
 
 

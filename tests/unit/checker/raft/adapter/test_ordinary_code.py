@@ -284,9 +284,9 @@ def test_a_leader_sends_heartbeats_while_its_clients_poll():
 class SavesAtItsTick(Server):
     def save(self):
         if self.role != "follower":
-            self.store()
+            self.flush()
 
-    def store(self):
+    def flush(self):
         Server.save(self)
 
     def expire(self):
@@ -296,7 +296,7 @@ class SavesAtItsTick(Server):
 
 def test_the_smoke_test_accepts_a_follower_that_stores_only_at_its_tick():
     kind = SavesAtItsTick
-    events = {"timeout": kind.expire, "heartbeat": kind.replicate, "command": kind.propose, "tick": kind.store}
+    events = {"timeout": kind.expire, "heartbeat": kind.replicate, "command": kind.propose, "tick": kind.flush}
 
     def servers(names):
         return ObjectSystem(names, lambda name, node: kind(name, names, node.send), kind.receive, events=events)

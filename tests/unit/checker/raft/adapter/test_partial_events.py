@@ -99,7 +99,14 @@ def cluster(program, names):
 
 
 def adapt(program, *features):
-    return RaftAdapter(partial(cluster, program), server=small_raft.server, reply=dict, servers=3, features=features)
+    return RaftAdapter(
+        partial(cluster, program),
+        server=small_raft.server,
+        reply=dict,
+        servers=3,
+        features=features,
+        without=["split_votes"],
+    )
 
 
 raising = adapt(RaisesWhenDeposed)
@@ -122,9 +129,7 @@ def test_random_simulation_deposes_a_leader_with_a_queued_command(program, viola
     assert search(adapt(program), 300).violations[0].property == violated
 
 
-@pytest.mark.parametrize(
-    "raft", [adapt(GroupCommit), adapt(KeepsItsQueue, "forward_only"), adapt(CampaignsAfterItsWrite, "forward_only")]
-)
+@pytest.mark.parametrize("raft", [adapt(GroupCommit), adapt(KeepsItsQueue), adapt(CampaignsAfterItsWrite)])
 def test_correct_group_commit_passes(raft):
     assert search(raft, 100).verdict == "pass"
 
@@ -189,7 +194,7 @@ class ConfirmsOnAnyCommit(AppendsOneAtATime):
 
 
 def deposed_with_command_2_queued(program, *, loses_entry):
-    raft = adapt(program, "forward_only", "reads")
+    raft = adapt(program, "reads")
     run = new_run(open_variant(raft, raft.properties), 0)
     take(run, (0, "timeout"))
     assert [run.fire(0, "command"), run.fire(0, "command")] == [True, False]
@@ -233,7 +238,7 @@ def test_a_stale_read_is_found_after_a_refused_command():
 
 
 def test_a_command_that_a_follower_has_queued_may_take_the_entry_of_the_next():
-    raft = adapt(KeepsItsQueue, "forward_only", "any_role")
+    raft = adapt(KeepsItsQueue)
     run = new_run(open_variant(raft, raft.properties), 0)
     take(run, (0, "misdirected command"), (0, "timeout"))
     run.fire(0, "command")

@@ -44,7 +44,7 @@ class ForgetsItsVote(Sticky):
 
 
 def adapt(program):
-    cluster, features = partial(small_raft.cluster, program=program), ["check_quorum", "forward_only", "clock"]
+    cluster, features = partial(small_raft.cluster, program=program), ["check_quorum"]
     return RaftAdapter(cluster, server=small_raft.server, features=features, servers=3)
 
 

@@ -31,7 +31,6 @@ def adapt(style):
         command=lambda s, number: s.server.propose(number),
         server=lambda s: {name: getattr(s.server, name) for name in ("role", "term", "log", "commit")},
         events={"restart": None},
-        edition="0.7",
     )
 
 

@@ -113,11 +113,12 @@ def test_a_follower_that_stands_with_its_first_tick_fails_if_the_timeout_has_an_
             events=events,
         )
 
-    cases = (small_raft.Server.tick, []), (time_out, ["ticks"]), (time_out, [])
-    rafts = (RaftAdapter(partial(cluster, tick), server=small_raft.server, features=on) for tick, on in cases)
+    rafts = (
+        RaftAdapter(partial(cluster, tick), server=small_raft.server) for tick in (small_raft.Server.tick, time_out)
+    )
 
     verdicts = [result_of(raft, "elections/heartbeat_restarts_the_timer").verdict for raft in rafts]
-    assert verdicts == ["pass", "fail", "skip"]
+    assert verdicts == ["pass", "fail"]
 
 
 def test_the_file_about_the_timer_is_skipped_if_one_event_is_a_whole_timeout(result_of):
@@ -133,7 +134,7 @@ def test_the_file_about_the_timer_is_skipped_if_one_event_is_a_whole_timeout(res
     ],
 )
 def test_a_follower_may_refuse_a_command_in_any_way_but_not_append_it(result_of, program, habits, verdict):
-    raft = unusual_rafts.adapt(program, habits=habits, features=[] if habits else ["guarded_commands"])
+    raft = unusual_rafts.adapt(program, habits=habits)
 
     assert result_of(raft, "clients/only_a_leader_takes_commands").verdict == verdict
 

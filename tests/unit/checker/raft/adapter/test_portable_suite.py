@@ -29,7 +29,7 @@ from tests.unit.checker.raft.adapter.suite_failures import failures_of
 
 ROOT = Path(__file__).parents[5]
 SHOWN_BY_THE_SYSTEM = {"slow_disks", "confirmed_reads", "ticks", "forgetting", "sent_snapshots"}
-OPT_IN_CLIENTS = 3  # files of the topic `clients` that require any_role, answers or slow_apply
+SKIPPED_CLIENTS = 2  # files of the topic `clients` that require answers or slow_apply
 
 
 def files_in(topic):
@@ -371,7 +371,9 @@ def test_the_command_prints_a_table_with_the_reason_for_each_skip(tmp_path):
     assert done.returncode == 0, done.stderr
     clients, reads = files_in("clients"), files_in("reads")
     assert re.search(
-        rf"^clients +{clients - OPT_IN_CLIENTS} +0 +{OPT_IN_CLIENTS}  needs the features? `any_role`", done.stdout, re.M
+        rf"^clients +{clients - SKIPPED_CLIENTS} +0 +{SKIPPED_CLIENTS}  needs the features? `(answers|slow_apply)`",
+        done.stdout,
+        re.M,
     )
     assert re.search(rf"^reads +0 +0 +{reads}  needs the feature `reads`$", done.stdout, re.M)
 
@@ -379,7 +381,7 @@ def test_the_command_prints_a_table_with_the_reason_for_each_skip(tmp_path):
 def test_pytest_runs_the_suite_by_its_name(tmp_path):
     done = command("pytest", "-q", "portable/clients", f"--scenario-system={small_raft.__file__}:raft", cwd=tmp_path)
 
-    assert f"{files_in('clients') - OPT_IN_CLIENTS} passed, {OPT_IN_CLIENTS} skipped" in done.stdout, (
+    assert f"{files_in('clients') - SKIPPED_CLIENTS} passed, {SKIPPED_CLIENTS} skipped" in done.stdout, (
         done.stdout + done.stderr
     )
 

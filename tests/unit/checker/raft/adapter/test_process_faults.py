@@ -41,8 +41,7 @@ class Forgetful(Stoppable):
 
 
 def raft_of(kind, **named):
-    opt_out = ["power_failures", "crash_points", "disk_faults", "split_votes"] * (kind is not Connected)
-    return RaftAdapter(lambda names: cluster(names, kind), server=server, edition="0.8", opt_out=opt_out, **named)
+    return RaftAdapter(lambda names: cluster(names, kind), server=server, **named)
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,7 @@ from functools import partial
 
 import pytest
 
-from checker import RaftAdapter, Unbounded, check
+from checker import RaftAdapter
 from checker.model.system import Local
 from checker.raft.adapter.properties import promise_properties
 from checker.raft.simulation.witnesses import Witnesses
@@ -14,34 +14,37 @@ from checker.runs.run import Found
 from examples import small_raft
 from scenarios.raft.adapter.dialect import AdaptedRaft
 from tests.differential.sampling import new_run, open_variant
+from tests.unit.checker.raft.simulation.core_runs import failures_of
 
 
 def adapted(program, **arguments):
-    arguments = {"server": small_raft.server, "edition": "0.9", "servers": 5, **arguments}
+    arguments = {"server": small_raft.server, "servers": 5, **arguments}
     return RaftAdapter(partial(small_raft.cluster, program=program), **arguments)
 
 
-class Durable(small_raft.Server):
+class StoresAPart(small_raft.Server):
+    def store(self, _text):
+        super().store(json.dumps(self.stored()))
+
     def save(self):
-        with self.file.with_suffix(".new").open("w") as file:
-            file.write(json.dumps(self.stored()))
-        self.file.with_suffix(".new").replace(self.file)
+        self.saved = ""
+        super().save()
 
     def stored(self):
         return [self.term, self.vote, self.log]
 
 
-class FollowerStoresNoEntries(Durable):
+class FollowerStoresNoEntries(StoresAPart):
     def stored(self):
         return [self.term, self.vote, self.log if self.role == "leader" else []]
 
 
-class VoterStoresNoTerm(Durable):
+class VoterStoresNoTerm(StoresAPart):
     def stored(self):
         return [0, None, []] if self.role == "follower" and not self.log else super().stored()
 
 
-class TruncatesAlways(Durable):
+class TruncatesAlways(StoresAPart):
     def on_append(self, sender, index, log_term, entries, commit):
         if index <= len(self.log) and self.term_at(index) == log_term:
             del self.log[index:]
@@ -105,7 +108,7 @@ def test_a_late_request_must_not_remove_an_acknowledged_entry():
 
 
 def test_a_later_leader_may_replace_an_acknowledged_entry():
-    run = run_of(Durable)
+    run = run_of(StoresAPart)
     acknowledge(run)
     run.fire(1, "restart")
     elect(run, 2, [3, 4])
@@ -117,7 +120,7 @@ def test_a_later_leader_may_replace_an_acknowledged_entry():
     assert run.states[1].view.log_end == (1, 2)
 
 
-class SyncsAtItsNextMessage(Durable):
+class SyncsAtItsNextMessage(StoresAPart):
     """A correct Raft, whose response says how much is stored. Its adapter does not read that number."""
 
     synced = 0
@@ -135,7 +138,7 @@ class SyncsAtItsNextMessage(Durable):
         super().tell(peer, kind, **fields)
 
 
-class StoresOnlyItsFirstEntry(Durable):
+class StoresOnlyItsFirstEntry(StoresAPart):
     def stored(self):
         return [self.term, self.vote, self.log if self.role == "leader" else self.log[:1]]
 
@@ -176,30 +179,30 @@ def test_the_terms_of_a_log_never_decrease(snapshot, terms, reason):
     def server(s):
         return small_raft.server(s) | ({"log": [(term, 0) for term in terms], "snapshot": snapshot} if s.term else {})
 
-    raft = adapted(Durable, server=server, trial=False)
+    raft = adapted(StoresAPart, server=server, trial=False)
     before, event = raft.initial("s1"), Local("timeout")
-    _, monitor = promise_properties(raft.stepper.reader, raft._edition)
+    _, monitor = promise_properties(raft.stepper.reader)
 
     step = raft.step("s1", before, event)
 
     assert monitor.advance(monitor.initial, monitor.observe("s1", before, event, step)).broken == reason
 
 
-@pytest.mark.parametrize(("edition", "opt_out", "warnings"), [("0.8", (), 1), ("0.9", ["promises"], 0)])
-def test_an_earlier_edition_only_warns_and_names_the_edition(edition, opt_out, warnings, monkeypatch):
-    raft = adapted(VoterStoresNoTerm, events={"restart": "restart"}, edition=edition, opt_out=opt_out)
+@pytest.mark.parametrize(("without", "violated"), [([], ["promises_kept"]), (["promises"], [])])
+def test_a_broken_promise_fails_or_is_left_out_and_never_warns(without, violated, monkeypatch):
+    raft = adapted(VoterStoresNoTerm, events={"restart": "restart"}, without=without)
     monkeypatch.setattr(Witnesses, "add", lambda *_: None)
 
-    report = check(raft, strategy=Unbounded(runs=1, recovery=False))
+    failures = failures_of(raft, ["persistence/vote_survives"])
 
-    reasons = [run.reason for run in report.departures if run.property == "promises_kept"]
-    assert not report.violations
-    assert [reason.endswith("`promises` of edition 0.9 fails this") for reason in reasons] == [True] * warnings
+    assert [(one.name, one.is_warning) for one in failures if "promise" in one.name] == [
+        (name, False) for name in violated
+    ]
 
 
-@pytest.mark.parametrize(("edition", "is_known"), [("0.8", False), ("0.9", True)])
+@pytest.mark.parametrize(("without", "is_known"), [(["promises"], False), ([], True)])
 @pytest.mark.parametrize("name", ["promises_kept", "monotonic_log_terms"])
-def test_a_scenario_can_expect_a_promise_only_where_it_is_checked(name, edition, is_known):
-    vocabulary = AdaptedRaft.vocabulary_of(adapted(Durable, edition=edition))
+def test_a_scenario_can_expect_a_promise_only_where_it_is_checked(name, without, is_known):
+    vocabulary = AdaptedRaft.vocabulary_of(adapted(StoresAPart, without=without))
 
     assert (name in vocabulary.invariants) == is_known

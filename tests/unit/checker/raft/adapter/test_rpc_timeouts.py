@@ -87,7 +87,7 @@ class PollsForEachFollower(TaskPerFollower):
                 self.call(follower, asyncio.Event())
 
 
-def adapt(program, features=()):
+def adapt(program):
     def cluster(names):
         def make(name, node):
             return program(name, names, node.send).start()
@@ -95,7 +95,7 @@ def adapt(program, features=()):
         interleave = "locks" if program in (ThreadPerFollower, LoopInAThread) else "none"
         return ObjectSystem(names, make, program.receive, events={"command": program.propose}, interleave=interleave)
 
-    return RaftAdapter(cluster, server=small_raft.server, features=features)
+    return RaftAdapter(cluster, server=small_raft.server)
 
 
 def elected(raft, *, gone=(), live=False):
@@ -105,12 +105,11 @@ def elected(raft, *, gone=(), live=False):
     return scheduler.run, scheduler
 
 
-@pytest.mark.parametrize("features", [[], ["forward_only"]], ids=["looking_ahead", "forward_only"])
 @pytest.mark.parametrize(
     ("program", "live"), [(TaskPerFollower, False), (TaskPerFollower, True), (ThreadPerFollower, False)]
 )
-def test_each_rpc_of_a_heartbeat_is_still_open_after_it(program, live, features):
-    run, scheduler = elected(adapt(program, features), gone=[2], live=live)
+def test_each_rpc_of_a_heartbeat_is_still_open_after_it(program, live):
+    run, scheduler = elected(adapt(program), gone=[2], live=live)
     run.fire(0, "command")
 
     for _ in range(6):
@@ -121,10 +120,9 @@ def test_each_rpc_of_a_heartbeat_is_still_open_after_it(program, live, features)
     run.nodes.close()
 
 
-@pytest.mark.parametrize("features", [[], ["forward_only"]], ids=["looking_ahead", "forward_only"])
 @pytest.mark.parametrize("program", [TaskPerFollower, PollsForEachFollower])
-def test_a_heartbeat_reaches_all_followers_if_no_rpc_times_out_before(program, features):
-    run, _ = elected(adapt(program, features))
+def test_a_heartbeat_reaches_all_followers_if_no_rpc_times_out_before(program):
+    run, _ = elected(adapt(program))
 
     run.fire(0, "heartbeat")
 
@@ -132,7 +130,7 @@ def test_a_heartbeat_reaches_all_followers_if_no_rpc_times_out_before(program, f
 
 
 def test_recovery_lets_no_follower_time_out_whose_heartbeat_is_only_later():
-    raft = adapt(TaskPerFollower, ["forward_only"])
+    raft = adapt(TaskPerFollower)
     run, scheduler = elected(raft, gone=[2])
     run.fire(0, "heartbeat")
     scheduler.settle()
@@ -206,7 +204,7 @@ class LoopInAThread(TaskPerFollower):
 
 
 def test_a_tick_leaves_no_timeout_of_a_new_rpc_overdue():
-    raft = adapt(LoopInAThread, ["clock"])
+    raft = adapt(LoopInAThread)
     run, _ = elected(raft)
 
     assert any(run.fire(0, "elapse") and run.sent for _ in range(20))

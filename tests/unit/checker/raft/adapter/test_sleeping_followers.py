@@ -54,7 +54,7 @@ def problem_after(sleeps_s):
             names, lambda name, node: BacksOff(name, names, node.send).start(), BacksOff.receive, events=events
         )
 
-    raft = RaftAdapter(cluster, server=small_raft.server, edition="0.7")
+    raft = RaftAdapter(cluster, server=small_raft.server, without=["split_votes"])
     run = Run.of(raft)
     with closing(run.nodes):
         assert run.fire(0, "timeout") and run.settle(100) and run.fire(2, "error")
@@ -104,7 +104,7 @@ def unmet_demand(retries):
         events["give_up"] = lambda server: setattr(server, "retries", 0)
         return ObjectSystem(names, lambda name, node: kind(name, names, node.send), kind.receive, events=events)
 
-    raft = RaftAdapter(cluster, server=small_raft.server, edition="0.7")
+    raft = RaftAdapter(cluster, server=small_raft.server, without=["split_votes"])
     run = Run.of(raft)
     with closing(run.nodes):
         assert run.fire(1, "timeout") and run.settle(100) and run.fire(2, "call")

@@ -109,14 +109,14 @@ def drawn_by_candidates(server):
     return server.term and random.randrange(3)
 
 
-def adapt(program, spread, edition="0.8", **options):
+def adapt(program, spread, **options):
     def cluster(names):
         events = {"command": program.propose} | ({"tick": program.poll} if program.poll else {})
         return ObjectSystem(
             names, lambda name, node: program(name, names, node.send).start(spread), program.receive, events=events
         )
 
-    return RaftAdapter(cluster, server=small_raft.server, edition=edition, **options)
+    return RaftAdapter(cluster, server=small_raft.server, **options)
 
 
 def timed_problem(raft):
@@ -143,18 +143,8 @@ def test_timeouts_may_differ_in_any_way_and_by_less_than_a_tick(program, spread)
     assert not adapt(program, spread).shows(has_equal_timeouts)
 
 
-@pytest.mark.parametrize(
-    "options", [{"edition": "0.6"}, {"opt_out": ["split_votes"]}, {"edition": "0.7", "opt_out": ["split_votes"]}]
-)
-def test_equal_timeouts_pass_without_the_opt_in(options):
-    assert timed_problem(adapt(Counts, equal, **options)) is None
-
-
-def test_edition_0_7_only_warns_of_equal_timeouts():
-    stuck = timed_problem(adapt(Counts, equal, "0.7"))
-
-    assert (stuck.demand, stuck.is_excused) == ("split votes", True)
-    assert "edition 0.8" in stuck.reason
+def test_equal_timeouts_pass_without_the_demand():
+    assert timed_problem(adapt(Counts, equal, without=["split_votes"])) is None
 
 
 @pytest.mark.parametrize("line", ["SPREAD = random.randint(1, 1)", "library.random, SPREAD = None, 0"])

@@ -110,7 +110,7 @@ def test_the_suite_passes_a_candidate_that_calls_in_turn(result_of):
 
 
 PROGRAM = f"""from __future__ import annotations
-import asyncio, json, sys
+import asyncio, json, os, sys
 from contextlib import closing, suppress
 from pathlib import Path
 ELECTION_TICKS, HEARTBEAT_TICKS = 25, 2

@@ -122,4 +122,4 @@ def adapt(style, *, restarts):
         make = (lambda name, node: program(name, names, node.send, restarts)) if events else make_in_loop
         return ObjectSystem(names, make, program.receive, events={**events, "command": program.propose})
 
-    return RaftAdapter(cluster, server=server, features=["ticks"] * (style == "ticks beside timeouts"))
+    return RaftAdapter(cluster, server=server)

@@ -17,11 +17,16 @@ class RepeatsItsVote(Server):
 class AsksBeforeItStores(Server):
     """A candidate stores its term only when a message arrives."""
 
+    is_ticking = False
+
     def tick(self):
-        stored = self.file.read_text() if self.file.exists() else "[0, null, []]"
+        self.is_ticking = True
         super().tick()
-        if self.role == "candidate":
-            self.file.write_text(stored)
+        self.is_ticking = False
+
+    def save(self):
+        if not (self.is_ticking and self.role == "candidate"):
+            super().save()
 
 
 class Sticks(Server):
@@ -104,16 +109,17 @@ class HandlesInItsLoop(Server):
         super().tick()
 
 
-class AsksBeforeItVotes(Server):
+class AsksBeforeItVotes(AsksBeforeItStores):
     """A candidate stores its term at once, and its own vote in the background, or when a message arrives."""
 
-    def tick(self):
-        super().tick()
-        if self.role == "candidate":
-            self.file.write_text(json.dumps([self.term, None, self.log]))
+    def save(self):
+        if self.is_ticking and self.role == "candidate" and (not self.saved or json.loads(self.saved)[0] < self.term):
+            self.saved = json.dumps([self.term, None, self.log])
+            self.store(self.saved)
+        super().save()
 
-    def store(self):
-        is_pending = self.role == "candidate" and json.loads(self.file.read_text())[1] is None
+    def end_write(self):
+        is_pending = self.role == "candidate" and json.loads(self.saved)[1] is None
         return is_pending and self.save()
 
 
@@ -125,7 +131,7 @@ class StoresBeforeItStands(Server):
     def time_out(self):
         self.is_storing = self.role != "leader"
 
-    def store(self):
+    def end_write(self):
         if not self.is_storing or self.role == "leader":
             return False
         self.is_storing, self.ticks = False, ELECTION_TICKS
@@ -238,6 +244,7 @@ def with_members(program):
         ),
         server=lambda one: {**server(one), "members": one.members()},
         features=["membership"],
+        without=["split_votes"],
     )
 
 
@@ -253,7 +260,7 @@ def _stand_unheard(one):
 
 
 def _with_store(names, program=AsksBeforeItVotes, **timers):
-    events = {**(timers or {"tick": program.tick}), "command": program.propose, "store": program.store}
+    events = {**(timers or {"tick": program.tick}), "command": program.propose, "store": program.end_write}
     return ObjectSystem(
         names, lambda name, node: program(name, names, node.send), program.receive, events=events, unbounded=["store"]
     )
@@ -267,11 +274,11 @@ def _with_expire(names):
 repeats_its_vote = adapt(RepeatsItsVote)
 asks_before_it_stores = adapt(AsksBeforeItStores)
 sticks = adapt(Sticks)
-expires_by_standing = RaftAdapter(_with_expire, server=server)
+expires_by_standing = RaftAdapter(_with_expire, server=server, without=["split_votes"])
 asks_in_turn = adapt(AsksInTurn)
 waits_for_its_no_op = adapt(WaitsForItsNoOp)
 handles_in_its_loop = adapt(HandlesInItsLoop)
-asks_before_it_votes = RaftAdapter(_with_store, server=server)
+asks_before_it_votes = RaftAdapter(_with_store, server=server, without=["split_votes"])
 stores_before_it_stands = RaftAdapter(
     lambda names: _with_store(
         names, StoresBeforeItStands, timeout=StoresBeforeItStands.time_out, heartbeat=StoresBeforeItStands.tick

@@ -6,7 +6,7 @@ from examples.small_raft import Server
 from tests.unit.checker.raft.adapter.ordinary_rafts import GreetsUntilAnswered
 
 NODE = f"""from __future__ import annotations
-import json, socket, sys
+import json, os, socket, sys
 from pathlib import Path
 ELECTION_TICKS, HEARTBEAT_TICKS = 3, 1
 {inspect.getsource(Server)}

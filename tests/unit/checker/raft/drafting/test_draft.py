@@ -101,7 +101,7 @@ async def with_port(name, names, node):
 def test_a_server_that_listens_on_a_port_gets_the_network_tcp(draft):
     code, output, errors = draft("Server", WITH_PORT, "with_port")
 
-    assert code == 0 and 'network="tcp"' in output and 'edition="0.9"' in output, errors
+    assert code == 0 and 'network="tcp"' in output, errors
 
 
 def test_messages_that_are_not_understood_are_shown(draft):
@@ -286,7 +286,7 @@ def test_a_server_that_syncs_its_state_and_loses_it_is_not_called_volatile(draft
     code, output, errors = draft("Forgets", FORGETS)
 
     assert code == 1 and "in a restart" in errors, errors
-    assert "opt_out" not in output and '"restart"' not in output
+    assert "without" not in output and '"restart"' not in output
 
 
 def test_a_hinted_commit_index_must_wait_for_a_follower(draft):

@@ -12,25 +12,24 @@ from examples import small_raft
 
 from .core_runs import failures_of
 
-LEAST = {"opt_out": ["power_failures", "crash_points", "disk_faults", "clock"], "server": small_raft.server}
+LEAST = {"without": ["power_failures", "crash_points", "disk_faults", "clock"], "server": small_raft.server}
 
 
 def search(raft, runs, **arguments):
     return check(raft, strategy=Unbounded(runs=runs), **arguments)
 
 
-@pytest.mark.parametrize(("edition", "verdict"), [("0.8", "pass"), ("0.9", "unknown")])
-def test_an_unfinished_core_is_no_pass_in_edition_0_9(edition, verdict):
-    report = search(RaftAdapter(small_raft.cluster, edition=edition, **LEAST), 5)
+def test_an_unfinished_core_is_no_pass():
+    report = search(RaftAdapter(small_raft.cluster, **LEAST), 5)
 
     core = report.sampling.core
-    assert report.verdict == verdict
-    assert report.sampling.shortfall is (None if verdict == "pass" else Shortfall.UNFINISHED_CORE)
+    assert report.verdict == "unknown"
+    assert report.sampling.shortfall is Shortfall.UNFINISHED_CORE
     assert f"core: {core.ended} of {core.plans} plans; no run of scenarios, " in str(report)
 
 
 def test_a_pass_has_had_the_whole_core_and_every_strategy():
-    report = search(RaftAdapter(small_raft.cluster, edition="0.9", **LEAST), 70)
+    report = search(RaftAdapter(small_raft.cluster, **LEAST), 70)
 
     core = report.sampling.core
     assert report.verdict == "pass"
@@ -66,7 +65,7 @@ def test_an_adapter_without_the_vote_is_told_what_that_costs():
     assert [*search(raft, 1).sampling.core.untried.values()] == ["`vote` in server="]
 
 
-@pytest.mark.parametrize("edition", ["0.8", "0.9"])
+@pytest.mark.parametrize("without", [[], ["availability"]])
 @pytest.mark.parametrize(
     ("name", "option", "plan", "demand"),
     [
@@ -74,11 +73,10 @@ def test_an_adapter_without_the_vote_is_told_what_that_costs():
         ("pre_votes_for_any_log", "prevote", "prevote/returning_server_does_not_disrupt", "undisturbed leader"),
     ],
 )
-def test_harm_to_availability_fails_in_edition_0_9_and_warns_before(name, option, plan, demand, edition):
+def test_harm_to_availability_fails_or_is_left_out_and_never_warns(name, option, plan, demand, without):
     mutant = ALL_MUTANTS[name]
-    raft = adapt(evolve(mutant.options, **{option: True}), mixin=mutant.rules, edition=edition)
+    raft = adapt(evolve(mutant.options, **{option: True}), mixin=mutant.rules, without=without)
 
-    [failure] = failures_of(raft, [plan])
+    failures = failures_of(raft, [plan])
 
-    assert (failure.stuck.demand, failure.is_warning) == (demand, edition == "0.8")
-    assert failure.reason.endswith("`availability` of edition 0.9 fails this") == failure.is_warning
+    assert [(one.stuck.demand, one.is_warning) for one in failures] == ([] if without else [(demand, False)])

@@ -180,7 +180,7 @@ def test_a_warning_keeps_its_trace_when_the_time_is_up(monkeypatch):
 
 
 def test_a_pass_names_the_timed_experiments_that_have_not_run():
-    report = check(adapted(features=small_raft.OPT_INS), strategy=Unbounded(runs=20, workers=1))
+    report = check(adapted(), strategy=Unbounded(runs=20, workers=1))
 
     assert report.sampling.coverage[TIMED_CHECKS] == 2
     assert report.sampling.unchecked["some times"] == "long absence, lasting faults; search longer"

@@ -31,8 +31,8 @@ class NeverGivesUpATransfer(rafts.Server):
             super().propose(command)
 
 
-def adapt(program, *features):
-    return rafts.adapt(program, (*rafts.OPT_INS, *features), trial=False, edition="0.6", opt_out=["power_failures"])
+def adapt(program, *features, without=()):
+    return rafts.adapt(program, features, without, trial=False)
 
 
 correct, needs_every_follower = adapt(rafts.Server), adapt(NeedsEveryFollower)
@@ -73,8 +73,9 @@ def test_a_raft_that_claims_pre_vote_is_blamed_for_a_disruptive_server():
     assert ("stable leader", False) in problems(adapt(rafts.Server, "prevote"))[0]
 
 
-def test_it_only_warns_without_the_edition():
-    assert problems(rafts.adapt(NeedsEveryFollower), [0])[0] == {("command", True)}
+@pytest.mark.parametrize(("without", "found"), [([], {("command", False)}), (["lasting_faults"], set())])
+def test_a_raft_that_needs_every_follower_neither_fails_nor_warns_without_the_demand(without, found):
+    assert problems(adapt(NeedsEveryFollower, without=without), [0])[0] == found
 
 
 @pytest.mark.parametrize(("system", "is_correct"), [("correct", True), ("needs_every_follower", False)])

@@ -28,7 +28,7 @@ from tests.unit.checker.raft.simulation.recovery_runs import (
 
 
 @pytest.mark.parametrize(
-    ("program", "opt_in", "seed", "demand", "text"),
+    ("program", "name", "seed", "demand", "text"),
     [
         (rafts.AwaitsAnEntryAfterARestart, "strict_recovery", UNTIMED, "apply", "s2 never applies the committed entry"),
         (rafts.LosesItsTimerInARestart, "strict_recovery", UNTIMED, "campaign", "s3 is a voter, and never campaigns"),
@@ -38,9 +38,9 @@ from tests.unit.checker.raft.simulation.recovery_runs import (
         (rafts.NeverStepsDown, "clock", FAILOVER, "step_down", "s1 is cut off, and still leads after 30"),
     ],
 )
-def test_a_seeded_bug_fails_its_demand_only_with_the_opt_in(program, opt_in, seed, demand, text):
+def test_a_seeded_bug_fails_its_demand_unless_that_is_left_out(program, name, seed, demand, text):
     stuck, _ = recover_after_faults(rafts.adapt(program), seed, deposes=demand == "answer")
-    without = rafts.adapt(program, {*rafts.OPT_INS} - {opt_in})
+    without = rafts.adapt(program, without=[name])
 
     assert (stuck.demand, stuck.about["demand"], stuck.is_excused) == (demand, demand, False)
     assert text in stuck.reason
@@ -79,7 +79,7 @@ def test_a_failover_takes_the_time_that_the_timers_imply():
 
 
 def test_the_timers_of_threads_fire_after_their_ticks():
-    raft = RaftAdapter(threaded_raft.cluster, server=threaded_raft.server, features=["clock"])
+    raft = RaftAdapter(threaded_raft.cluster, server=threaded_raft.server)
 
     stuck, times = recover_after_faults(raft, FAILOVER)
 
@@ -96,10 +96,10 @@ def test_a_correct_raft_passes_and_its_report_has_the_times():
     assert "longest times, in election timeouts: contact 0." in "\n".join(report.notes())
 
 
-def test_a_report_names_the_opt_ins_that_are_off():
-    text = " ".join(" ".join(check(rafts.adapt(rafts.Server, ()), strategy=Unbounded(runs=5)).notes()).split())
+def test_a_report_names_the_demands_that_are_left_out():
+    raft = rafts.adapt(rafts.Server, without=["clock", "strict_recovery", "answers"])
 
-    assert all(f"the edition's {name}" in text for name in rafts.OPT_INS)
+    assert "without: answers, clock, split_votes, strict_recovery" in str(check(raft, strategy=Unbounded(runs=1)))
 
 
 def test_time_is_not_checked_without_a_usable_clock():
@@ -109,23 +109,22 @@ def test_time_is_not_checked_without_a_usable_clock():
         make = lambda name, node: small_raft.Server(name, names, node.send)  # noqa: E731
         return ObjectSystem(names, make, small_raft.Server.receive, events=events)
 
-    assert "`elapse` is too long" in why_untimed(RaftAdapter(cluster, server=small_raft.server, features=["clock"]))
+    assert "`elapse` is too long" in why_untimed(RaftAdapter(cluster, server=small_raft.server))
     assert "the servers have no clock" in why_untimed(builtin.raft)
 
 
 @pytest.mark.parametrize(
-    ("opt_ins", "deadlines", "error"),
+    ("deadlines", "error"),
     [
-        ((), {"election": 3}, "needs a clock"),
-        (["clock"], {"electon": 3}, "unknown deadline 'electon'"),
-        (["clock"], ["election"], "write a dict"),
-        *((["clock"], {"repair": value}, "above 0") for value in (0, -1, "soon", "nan", True, None, 10**400)),
+        ({"electon": 3}, "unknown deadline 'electon'"),
+        (["election"], "write a dict"),
+        *(({"repair": value}, "above 0") for value in (0, -1, "soon", "nan", True, None, 10**400)),
     ],
     ids=lambda value: str(value)[:20],
 )
-def test_a_wrong_deadline_is_refused(opt_ins, deadlines, error):
+def test_a_wrong_deadline_is_refused(deadlines, error):
     with pytest.raises(UsageError, match=error):
-        rafts.adapt(rafts.Server, opt_ins, deadlines=deadlines)
+        rafts.adapt(rafts.Server, deadlines=deadlines)
 
 
 @pytest.mark.parametrize(
@@ -133,7 +132,7 @@ def test_a_wrong_deadline_is_refused(opt_ins, deadlines, error):
     [("step_down", True, "unknown", True), ("step_down", False, "pass", True), ("election", True, "pass", False)],
 )
 def test_a_deadline_that_no_recovery_check_measures_is_no_pass(deadline, recovery, verdict, is_unmeasured):
-    raft = RaftAdapter(small_raft.cluster, server=small_raft.server, features=["clock"], deadlines={deadline: 30})
+    raft = RaftAdapter(small_raft.cluster, server=small_raft.server, deadlines={deadline: 30})
 
     report = check(raft, properties=raft.properties, strategy=Unbounded(runs=8, workers=1, recovery=recovery))
 
@@ -143,7 +142,7 @@ def test_a_deadline_that_no_recovery_check_measures_is_no_pass(deadline, recover
 
 @pytest.mark.parametrize("candidate", [0, 1])
 def test_a_cluster_recovers_if_a_second_campaign_in_a_row_wins(candidate):
-    raft = rafts.adapt(rafts.IgnoresTheRequestThatEndsItsCampaign, opt_ins=())
+    raft = rafts.adapt(rafts.IgnoresTheRequestThatEndsItsCampaign, without=["strict_recovery"])
     run = Run.of(raft, live=False)
     for server in 0, 1, candidate:
         run.fire(server, "timeout")
@@ -151,9 +150,9 @@ def test_a_cluster_recovers_if_a_second_campaign_in_a_row_wins(candidate):
     assert AdapterGuide(raft).recovery_problem(run, FaultEnding(True, 2, UNTIMED)) is None
 
 
-def test_answers_needs_its_field():
-    with pytest.raises(UsageError, match="open_requests"):
-        RaftAdapter(small_raft.cluster, server=small_raft.server, features=["answers"]).validate()
+def test_open_requests_must_be_a_list():
+    with pytest.raises(UsageError, match=r"open_requests = 7.*give a list"):
+        RaftAdapter(small_raft.cluster, server=lambda s: small_raft.server(s) | {"open_requests": 7}).validate()
 
 
 SLOW = f"{rafts.__name__}:steps_down_late"

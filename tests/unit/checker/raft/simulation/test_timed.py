@@ -43,9 +43,7 @@ def test_no_event_but_the_clock_fires_a_timer():
 
 
 def test_a_counterexample_has_one_move_for_each_row_of_ticks(monkeypatch):
-    raft = RaftAdapter(
-        lambda names: small_raft.cluster(names, VotesForAnyLog), server=small_raft.server, features=small_raft.OPT_INS
-    )
+    raft = RaftAdapter(lambda names: small_raft.cluster(names, VotesForAnyLog), server=small_raft.server)
     monkeypatch.setattr(RaftPortfolio, "next", lambda *_, **__: Recipe(TIMED, Variation(), TimedRaftStrategy))
 
     (found,) = check(raft, properties=raft.properties, strategy=Unbounded(runs=40, recovery=False)).violations

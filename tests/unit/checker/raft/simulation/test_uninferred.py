@@ -21,13 +21,8 @@ FORM = {
     "command": "lambda s, n: s.server.propose(n)",
     "server": "lambda s: dict(role=s.server.role, term=s.server.term, log=s.server.log, commit=s.server.commit)",
     "servers": "3",
-    "edition": '"0.9"',
-    "opt_out": '["power_failures", "crash_points", "disk_faults"]',
+    "without": '["split_votes"]',
 }
-ATOMIC_SAVE = (
-    "self.file.write_text(json.dumps([self.term, self.vote, self.log]))",
-    'Path("new").write_text(json.dumps([self.term, self.vote, self.log])); Path("new").replace(self.file)',
-)
 ONE_THREAD_AT_A_TIME = (
     "def main(",
     """import threading
@@ -73,7 +68,6 @@ LEADS_TERM_ONE = (
 ONLY_VOTER = [
     (MAJORITY, "True"),
     ("elif self.ticks >= ELECTION_TICKS:", 'elif self.ticks >= ELECTION_TICKS and self.name == "8001":'),
-    ("            self.votes = set()\n", "            self.votes = set()\n            self.save()\n"),
 ]
 POLLS_OFTEN = [("_TICKS = 3, 1", "_TICKS = 1100, 200"), ("settimeout(0.1)", "settimeout(0.001)")]
 SAVES_NO_POLL = "grant=True)\n        self.save()", "grant=True)\n            self.save()"
@@ -81,7 +75,7 @@ SAVES_NO_POLL = "grant=True)\n        self.save()", "grant=True)\n            se
 
 def write(*edits, **arguments):
     program = NODE
-    for old, new in (ATOMIC_SAVE, ONE_THREAD_AT_A_TIME, *edits):
+    for old, new in (ONE_THREAD_AT_A_TIME, *edits):
         assert old in program
         program = program.replace(old, new)
     Path("node.py").write_text(program)

@@ -21,8 +21,7 @@ FORM = {
     "system": repr(LINE),
     "command": "lambda s, n: s.server.propose(n)",
     "server": "lambda s: dict(role=s.server.role, term=s.server.term, log=s.server.log, commit=s.server.commit)",
-    "edition": '"0.8"',
-    "opt_out": '["power_failures"]',
+    "without": '["split_votes"]',
 }
 FIRST = "portable/elections/first_election"
 
@@ -221,7 +220,7 @@ def test_the_warning_for_an_unknown_address_fits_a_command_line(run):
 def test_a_skip_says_why_an_adapter_lacks_a_feature_that_nobody_declares(run):
     scenarios = "portable/messages/conceding_keeps_the_vote", "portable/commit/figure_8"
 
-    _, text = run(*scenarios, network='"fifo"', events='{"restart": None}', opt_out=None)
+    _, text = run(*scenarios, network='"fifo"', events='{"restart": None}')
 
     assert '`reordering` of network="unordered"' in text and "`persistence` of servers that restart" in text, text
 
@@ -246,7 +245,7 @@ def test_an_error_of_the_adapter_names_the_failed_write_before_it(run):
     cluster = Run.of(runpy.run_path("form.py")["raft"], live=True)
     cluster.fire(0, "fail write")
 
-    with pytest.raises(AdapterError, match=r"after a simulated write failed; .*opt_out=\[.disk_faults.\]"):
+    with pytest.raises(AdapterError, match=r"after a simulated write failed; .*without=\[.disk_faults.\]"):
         cluster.fire(0, "timeout")
 
 
