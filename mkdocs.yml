@@ -45,11 +45,11 @@ nav:
       - Model checking: docs/reference/checking.md
       - The Raft adapter: docs/reference/adapter.md
       - Switches: docs/reference/switches.md
+      - Faults and demands: docs/reference/faults.md
       - Python nodes and services: docs/reference/python.md
       - The simulated world: docs/reference/world.md
       - The built-in Raft: docs/reference/raft.md
       - Recordings: docs/reference/recordings.md
-      - Opt-ins: docs/reference/opt_ins.md
       - Commands and flags: docs/reference/cli.md
       - Python API: docs/reference/api.md
       - JSON: docs/reference/json.md

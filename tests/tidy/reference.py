@@ -21,8 +21,8 @@ PARTS = {
     },
     "docs/reference/api.md": {"api": api.packages},
     "docs/reference/cli.md": {"commands": cli.commands, "pytest": cli.pytest_options},
+    "docs/reference/faults.md": {"faults": tables.faults, "demands": tables.demands},
     "docs/reference/json.md": {name: partial(tables.json_keys, keys) for name, keys in JSON_OBJECTS.items()},
-    "docs/reference/opt_ins.md": {"opt-ins": tables.opt_ins},
     "docs/reference/raft.md": {"transitions": tables.transitions},
     "docs/reference/scenarios.md": {
         "conditions": partial(tables.topic, "conditions"),

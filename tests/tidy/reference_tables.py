@@ -1,4 +1,4 @@
-"""The tables of the manual that mirror tables of the code, such as the verbs and the opt-ins."""
+"""The tables of the manual that mirror tables of the code, such as the verbs and the faults."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import json
 import re
 from collections.abc import Iterable, Iterator
 
-from checker.model.editions import NODES, OPT_INS, RAFT, SERVICE
+from checker.model.without import DEMANDS, FAULTS
 from checker.raft.adapter.rules import RULES
 from checker.raft.deadlines import METRICS
 from checker.raft.habits import HABITS
@@ -150,19 +150,19 @@ def formats() -> Iterator[str]:
     return table(("format", "version"), ((name, str(version)) for name, version in VERSIONS.items()))
 
 
-# --- docs/reference/opt_ins.md ----------------------------------------------------------------------------------------
+# --- docs/reference/faults.md -----------------------------------------------------------------------------------------
 
 
-def opt_ins() -> Iterator[str]:
-    """Draw the table of `OPT_INS`."""
-    kinds = {RAFT: "Rafts", SERVICE: "services", NODES: "other nodes"}
-    rows = []
-    for name, row in OPT_INS.items():
-        systems = ", ".join(kinds[kind] for kind in row.systems)
-        rows.append(
-            (f"`{name}`", row.edition, systems, "yes" if row.is_feature and RAFT in row.systems else "", row.text)
-        )
-    return table(("opt-in", "edition", "applies to", "in `features`", "effect"), rows)
+def faults() -> Iterator[str]:
+    """Draw the table of `FAULTS`."""
+    rows = ((f"`{name}`", row.text, row.concerns, row.needs) for name, row in FAULTS.items())
+    return table(("name", "fault", "applies to", "needs"), rows)
+
+
+def demands() -> Iterator[str]:
+    """Draw the table of `DEMANDS`."""
+    rows = ((f"`{name}`", row.text, row.concerns, row.needs) for name, row in DEMANDS.items())
+    return table(("name", "demand", "applies to", "needs"), rows)
 
 
 # --- docs/reference/json.md -------------------------------------------------------------------------------------------

@@ -10,9 +10,9 @@ from .repository import ROOT, shown
 from .site import broken_links, documents, with_plain_bars
 
 PROMISED_NAMES = """
-adapter api application bugs checking ci counterexamples debugging editors glossary go java json lab limits maelstrom
-performance pipes proofs python raft recordings rust scenarios search servers services switches testing threads tutorial
-upgrading world writing_scenarios your_code your_raft
+adapter api application bugs checking ci counterexamples debugging editors faults glossary go java json lab limits
+maelstrom performance pipes proofs python raft recordings rust scenarios search servers services switches testing
+threads tutorial upgrading world writing_scenarios your_code your_raft
 """
 
 
