@@ -23,5 +23,5 @@ VERSIONS = {
     "frames between servers": frames.VERSION,
     "protocol between servers": frames.PROTOCOL,
     "client protocol": stream.VERSION,
-    "[pipe to a program](../reference/pipes.md)": max(protocol.VERSIONS),  # `tests/contract/pipes` has its transcripts
+    "[pipe to a program](../reference/pipes.md)": protocol.VERSION,  # `tests/contract/pipes` has its transcripts
 }
