@@ -4,7 +4,7 @@ import re
 
 from .repository import ROOT, modules
 
-PASSED_AS_VARIABLES = {"faults_at", "timers", "opt_out"}
+PASSED_AS_VARIABLES = {"faults_at", "timers", "without"}
 
 
 def test_the_go_sdk_has_a_phrase_for_each_key():
