@@ -152,8 +152,11 @@ def heartbeat(run: RaftRun, statement: raft.Heartbeat) -> None:
 
 def settle(run: RaftRun, statement: tree.Settle) -> None:
     """Deliver the messages to the servers, and let them do their own work, until none is left. No timer fires."""
-    group = _indexes(run, statement.servers, statement)
-    run.cluster.control.settle(group, lambda packet: packet.target in group)
+    cluster, group = run.cluster, _indexes(run, statement.servers, statement)
+    for name in (cluster.names[server] for server in group):
+        if cluster.is_running(name) and cluster.has_output(name):  # its replies have waited at a pause point
+            cluster.flush(name)
+    cluster.control.settle(group, lambda packet: packet.target in group)
 
 
 def exchange(run: RaftRun, statement: raft.Exchange) -> None:
