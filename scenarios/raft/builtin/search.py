@@ -163,7 +163,8 @@ class BuiltInPlan(RaftPlan):
                 written_command(text): parse(cast(ScenarioRun[SimCluster], self.run), text) for text in self.commands
             }
         if all(is_read(parts.states, one) for one in operations.values()):
-            operations |= _accepted(parts.states, parts.parse, ("credit 10", "x")[parts.parse is str :], most=1)
+            guesses = ("write",) if self.has_store else ("credit 10", "x")[parts.parse is str :]
+            operations |= _accepted(parts.states, parts.parse, guesses, most=1)
         if not operations:
             raise ActionError("the search knows no command of this application: send one before, with `client`")
         operations |= default_read(parts.states, parts.parse, operations)
