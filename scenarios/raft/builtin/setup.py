@@ -29,11 +29,11 @@ from raftframe.checked_app import CheckedApp, checked
 from raftframe.comms.wire import Codec
 from scenarios.language.header import property_name
 from scenarios.language.loaded import Header, Instance
-from scenarios.language.tree import Statement, walk_all
-from scenarios.raft.checks import uses_the_bank
+from scenarios.language.tree import Eventually, Explore, Repeat, Statement, Vary, Whenever, walk_all
+from scenarios.raft.checks import first_word, uses_the_bank
 from scenarios.raft.clock import ScenarioTiming
 from scenarios.raft.reader import written_command
-from scenarios.raft.tree import Change, Start
+from scenarios.raft.tree import Change, Client, Start, VaryRequest
 from scenarios.raft.words import OPTION_OF
 from scenarios.runner.dialect import Overrides
 from scenarios.runner.errors import SetupError
@@ -164,13 +164,23 @@ def _founders(header: Header) -> tuple[str, ...]:
 def _options_of(instance: Instance) -> tuple[Options, dict[str, Options]]:
     """Return the common options, and the options of each server."""
     header, options = instance.header, dict(instance.header.options)
-    needs = (*instance.needs, "reads") if _application_of(instance) == STORE else instance.needs
+    needs = (*instance.needs, "reads") if _application_of(instance) == STORE and _may_read(instance) else instance.needs
     common = parse_options(options, needs)
     joining = _joining(header, instance.statements)
     if joining and not common.membership:
         names = ", ".join(joining)
         raise SetupError.about("servers", f"{names} can only join later: add `requires: membership`")
     return common, {server: parse_options(options, needs, server) for server in header.servers}
+
+
+def _may_read(instance: Instance) -> bool:
+    """Check whether the store needs the option for reads. Endless runs cannot have it, since its state grows."""
+    nodes = [*walk_all(instance.statements)]
+    searches = [{*map(type, node.options)} for node in nodes if isinstance(node, Explore)]
+    is_endless = any(Vary in options and options & {Eventually, Whenever} for options in searches)
+    is_endless |= any(isinstance(node, Repeat) and node.count is None for node in nodes)
+    commands = (first_word(node.words) for node in nodes if isinstance(node, Client | VaryRequest) and node.words)
+    return not is_endless or not {"get", "read", ""}.isdisjoint(commands)
 
 
 def parts_of(instance: Instance, overrides: Overrides) -> RaftParts:
