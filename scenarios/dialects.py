@@ -26,14 +26,14 @@ DIALECTS: Final[Mapping[str, str]] = {
 }
 """The dialect of each class of systems, and of its subclasses. Any other system has the plain `Dialect`."""
 
-NAMED_SYSTEMS: Final[Mapping[str, str]] = {"raft": "scenarios.raft.adapter.vocabulary:named_raft"}
-"""The bare names that `system:` takes, each with a function from the number of servers to the words that any such
-system may have. Without `--system` or a project's system, the standard one runs the file."""
+_RAFT_VOCABULARY: Final = "scenarios.raft.adapter.vocabulary:NAMED_RAFT"
+NAMED_SYSTEMS: Final[Mapping[str, str]] = {"raft": _RAFT_VOCABULARY}
+"""The bare names that `system:` takes, each with the words that any such system may have. Without `--system` or a
+project's system, the standard one runs the file."""
 
 CHOOSING_A_SYSTEM: Final = "write `system: raft` for yours or `system: builtin`, or pass --system"
 """The way out if the standard system runs instead of the project's."""
 
-_RAFT_VOCABULARY: Final = "scenarios.raft.adapter.vocabulary:NAMED_RAFT"
 CONSTRUCTORS: Final[Mapping[str, str]] = dict.fromkeys(("RaftAdapter", "lab_adapter"), _RAFT_VOCABULARY)
 """The vocabulary of a system that its file assigns from one of these calls. `lint` reads that without an import."""
 

@@ -53,7 +53,7 @@ def _one_of(words: Iterable[str]) -> str:
 @cache
 def syntax_rules() -> tuple[SyntaxRule, ...]:
     """Return the rules for the words of all dialects."""
-    named = (imported(reference)(None) for reference in NAMED_SYSTEMS.values())
+    named = map(imported, NAMED_SYSTEMS.values())
     vocabularies: list[Vocabulary] = [Vocabulary(), standard_vocabulary(), *named]
     verbs = [verb for one in vocabularies for verb in one.verbs.values()]
     servers = [word for one in vocabularies for word in one.role_selectors] + [*GROUP_SELECTORS - {"*"}]

@@ -53,7 +53,7 @@ def _undeclared_features(entries: list[AssembledStatement], header: Header) -> N
     if header.generated and "counterexample" in header.tags:
         return
     if header.system is None and header.texts.get("system") in NAMED_SYSTEMS:
-        return  # The file is about any Raft, and the built-in one needs options where others need no feature.
+        return  # The file is about any such system, and the standard one needs options where others need no feature.
     warned: set[str] = set(header.requires)
     for entry in entries:
         for feature in sorted(needed_features(entry) - warned):

@@ -139,7 +139,7 @@ def load(
 
 
 def _open_vocabulary(reference: str, _path: str, _header: Header) -> Vocabulary:
-    return evolve(cast(Vocabulary, imported(reference)(None)), is_open=True)
+    return evolve(cast(Vocabulary, imported(reference)), is_open=True)
 
 
 def conversion_of(path: str, text: str, vocabulary_of: VocabularyOf) -> Any:  # Any: a `Conversion`
@@ -172,8 +172,7 @@ def load_if_fit(
     if loaded.ok or not own.ok or may_be_typo:
         return loaded
     if written in NAMED_SYSTEMS and LIBRARY in Path(path).resolve().parents:
-        words = imported(NAMED_SYSTEMS[written])
-        portable = load(path, vocabulary_of=lambda _path, header: words(header.server_count))
+        portable = load(path, vocabulary_of=lambda _path, _header: imported(NAMED_SYSTEMS[written]))
         if not portable.ok:
             return portable
     reason = f"line {loaded.errors[0].span.line}: {loaded.errors[0].message}"
@@ -436,7 +435,7 @@ class _Loader:
             words = self._vocabulary_of(self._path, header)
         except UsageError:
             return True  # a broken system must be reported, and not be replaced by ours
-        named = (imported(reference)(None) for reference in NAMED_SYSTEMS.values())
+        named = map(imported, NAMED_SYSTEMS.values())
         return words.is_open or any(words.grammar == vocabulary.grammar for vocabulary in named)
 
     def _shared_invariants(self, headers: Sequence[HeaderText]) -> tuple[str, ...]:

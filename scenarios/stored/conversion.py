@@ -144,10 +144,9 @@ class Conversion:
             pending += [(child, bool(re.match(r"(try +)?(explore|reach)\b", code))) for child in block.children]
             if "system" not in headers and not re.match(r"(try +)?client\b|\|", code):
                 code = _renamed(code)
-            if swaps_ticks:
-                code = _TICK.sub(
-                    lambda tick: f"{tick[1] or ''}{'event elapse' if tick[2] else 'long elapse at'} ", code
-                )
+            if swaps_ticks and (tick := _TICK.match(code)):
+                short = "event elapse" if "(" in code else "elapse"
+                code = f"{tick[1] or ''}{short if tick[2] else 'long elapse at'} {code[tick.end() :]}"
             if is_option and block.verb in _IDLE_OPTIONS and "system" not in headers:
                 code = f"\n{code}"
             elif is_option and block.verb == "limit":

@@ -26,6 +26,7 @@ _CHANGES: Final[Mapping[tuple[tuple[str, ...], str], Mapping[str, str]]] = {
     },
     ((BUILT_IN,), _FAULT): {r"client (?!.* (to|via|at) )": "the client sent at once; now it waits for a stable leader"},
     ((BUILT_IN,), r"^ *(try +)?client "): {r"isolate\b": "this cut off the clients too; now it cuts off only servers"},
+    ((BUILT_IN,), r"^ *(pause|hold) "): {r"settle\b": "a blocked message left its outbox; now it stays there"},
     ((BUILT_IN,), ""): {
         r"elect\b(?!.* by ).*=>": "the server campaigned once; now it must lose three times",
         r"elect\b(?!.* by |.*=>)": "voters could stick to their leader, and the winner's first messages waited in its "

@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from functools import cache
 from typing import Final
 
 from attrs import evolve
 
 from checker.raft.features import PARTIAL_EVENTS, TICKS
-from scenarios.language.vocabulary import Vocabulary
 from scenarios.raft import checks, words
 from scenarios.raft.adapter.replacements import SWITCHES, check_features, check_portability, lint_replacements
 from scenarios.raft.hints import BANK_LINES, OTHER_LINES, READS, WRITES
@@ -55,13 +53,9 @@ ADAPTED_RAFT: Final = evolve(
 )
 
 
-@cache
-def named_raft(servers: int | None) -> Vocabulary:
-    """Return the words of an adapter with every feature, without an import of one."""
-    retries = (f"retry {back}" for back in range(1, 7))
-    transfers = (f"misdirected transfer to s{index + 1}" for index in range(servers or 3))
-    scripted = ("pass time", *TICKS[1:], *PARTIAL_EVENTS)
-    return evolve(ADAPTED_RAFT, events=(*_EVENTS, *retries, "misdirected command", *transfers, *scripted))
-
-
-NAMED_RAFT: Final = named_raft(None)
+_RETRIES: Final = tuple(f"retry {back}" for back in range(1, 7))
+_MISDIRECTED: Final = ("misdirected command", *(f"misdirected transfer to s{number}" for number in (1, 2, 3)))
+NAMED_RAFT: Final = evolve(
+    ADAPTED_RAFT, events=(*_EVENTS, *_RETRIES, *_MISDIRECTED, "pass time", *TICKS[1:], *PARTIAL_EVENTS)
+)
+"""The words of an adapter of three servers with every feature, without an import of one."""
