@@ -84,7 +84,7 @@ def torn_save(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Trace:
     monkeypatch.chdir(tmp_path)
     Path("saver.py").write_text(SAVER)
     events = {"save": lambda program: program.save()}
-    system = ObjectSystem(["a"], lambda _, node: node.run_program("saver.py"), events=events, disk_faults=True)
+    system = ObjectSystem(["a"], lambda _, node: node.run_program("saver.py"), events=events)
 
     def is_whole(nodes: Any) -> bool:
         return not nodes["a"].is_torn

@@ -47,7 +47,7 @@ def test_a_line_is_read_after_those_before_it() -> None:
     [
         ("crsh s1", "did you mean `crash`"),
         ("crash s9", "there is no server `s9`"),
-        ("restart s1", "s1 is running"),
+        ("start s1", "s1 is running"),
         ("deliver RequestVote s2 -> s1", "no message matches"),
         ("start s4", "requires: membership"),
         ("# only a remark", "write a line"),
@@ -71,7 +71,7 @@ def test_a_failed_check_is_no_error() -> None:
 
 
 def test_a_copy_continues_in_another_way() -> None:
-    session = after("client c1 credit 5 to s1", "pause s2 when s1.term == 2", "timeout s1")
+    session = after("client c1 credit 5 to s1 => any", "pause s2 when s1.term == 2", "timeout s1")
     other = session.copy()
 
     other.execute("timeout s1")
@@ -251,9 +251,3 @@ def test_a_search_can_be_stopped() -> None:
 
     assert not found.is_complete
     assert found.lines == ()
-
-
-def test_the_lines_of_a_larger_cluster_load_without_an_import():
-    text = "scenario: x\nsystem: raft\nservers: {}\n\nmisdirected transfer to s4 at s3\n"
-
-    assert [bool(load(text=text.format(size)).errors) for size in (3, 4)] == [True, False]

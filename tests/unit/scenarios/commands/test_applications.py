@@ -114,7 +114,7 @@ def _apps(tmp_path: Path) -> None:
 
 def scenario(app: str, steps: str = STEPS) -> None:
     """Write a file for *app*."""
-    header = f"scenario: {app}\nformat: 2\napp: apps:{app}\nrequires: snapshots, sessions\n\n"
+    header = f"scenario: {app}\nformat: 3\napp: apps:{app}\nrequires: snapshots, sessions\n\n"
     Path(f"{app}.scenario").write_text(header + steps, encoding="utf-8")
 
 

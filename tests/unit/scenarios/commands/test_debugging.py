@@ -94,7 +94,7 @@ def replay(call, monkeypatch):
     def run(lines, *flags, typed=(), command="replay"):
         module = f"counters{next(NUMBERS)}.py"
         Path(module).write_text(NODES)
-        header = f"scenario: a\nformat: 2\nsystem: {module}:system\ninvariant: {module}:small"
+        header = f"scenario: a\nformat: 3\nsystem: {module}:system\ninvariant: {module}:small"
         Path("a.scenario").write_text(f"{header}\n{lines}\n")
         monkeypatch.setattr("sys.stdin", typed if isinstance(typed, io.StringIO) else io.StringIO("\n".join(typed)))
         code, output, errors = call(command, "a.scenario", *flags)
@@ -535,7 +535,7 @@ def replay_application(call, monkeypatch):
     def run(lines, *flags, typed=()):
         module = f"totals{next(NUMBERS)}.py"
         Path(module).write_text(APPLICATION)
-        Path("a.scenario").write_text(f"scenario: a\nformat: 2\nservers: 1\napp: {module}:Total\nelect s1\n{lines}\n")
+        Path("a.scenario").write_text(f"scenario: a\nformat: 3\nservers: 1\napp: {module}:Total\nelect s1\n{lines}\n")
         monkeypatch.setattr("sys.stdin", io.StringIO("\n".join(typed)))
         code, output, errors = call("replay", "a.scenario", *flags)
         return code, output + errors

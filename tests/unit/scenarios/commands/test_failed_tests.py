@@ -15,7 +15,7 @@ from checker import Bounds, check
 from checker.views.pages import traces_of
 from examples.mutex import mutexes, one_holder
 
-SCENARIO = "scenario: a title\nformat: 2\n\nelect s1\nexpect s1.term == 5\n"
+SCENARIO = "scenario: a title\nformat: 3\n\nelect s1\nexpect s1.term == 5\n"
 TEST = "def test_without_a_run():\n    assert 1 + 1 == 3\n"
 
 

@@ -17,7 +17,7 @@ from scenarios.runner.results import report_name
 from .calling import Call
 
 RAFTFRAME = Path(sys.executable).parent / "raftframe"
-WRONG = "scenario: wrong\nformat: 2\n\nelect s1\nexpect s1.term == 5\n"
+WRONG = "scenario: wrong\nformat: 3\n\nelect s1\nexpect s1.term == 5\n"
 
 
 def _limit_file_size() -> None:

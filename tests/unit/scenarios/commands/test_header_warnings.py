@@ -12,7 +12,7 @@ from scenarios.runner.files import load_to_run
 
 OWN = "checker.raft.adapter.builtin:raft"
 RAFT, APP = f'system = "{OWN}"', 'app = "raftframe:RecordingApp"'
-OLDER, BUILT_IN = "without `format: 3`", f"the built-in Raft runs, and the project's {OWN} is not tested"
+BUILT_IN = f"the built-in Raft runs, and the project's {OWN} is not tested"
 
 
 @pytest.fixture(autouse=True)
@@ -32,16 +32,13 @@ def write(header, body="elect s1", name="a.scenario"):
 @pytest.mark.parametrize(
     ("table", "header", "body", "expected"),
     [
-        ("", "", "elect s1", [OLDER]),
-        ("", "format: 2", "elect s1", []),
-        ("", "format: 2", "client c1 get x", [OLDER]),
-        ("", "format: 1", "try client c1 get x", [OLDER]),
+        ("", "", "client c1 get x", []),
         ("", "format: 3", "client c1 get x", []),
         ("", "generated: a search", "elect s1", []),
         ("", "format: 3; app: bank", "elect s1", []),
-        (RAFT, "", "elect s1", [OLDER]),
+        (RAFT, "", "elect s1", []),
         (RAFT, "format: 3", "elect s1", []),
-        (RAFT, "app: bank", "elect s1", [OLDER, BUILT_IN]),
+        (RAFT, "app: bank", "elect s1", [BUILT_IN]),
         (RAFT, "format: 3; app: bank", "elect s1", [BUILT_IN]),
         (RAFT, "format: 3; generated: a search", "elect s1", [BUILT_IN]),
         (RAFT, "format: 3; app: bank; system: builtin", "elect s1", []),
@@ -86,15 +83,7 @@ def test_the_conformance_suite_causes_no_warning(call):
 def test_each_command_warns_and_passes(call, command):
     code, _, errors = call(*command.split(), write("app: bank"))
 
-    assert code == 0 and errors.count(OLDER) == errors.count(BUILT_IN) == 1
-
-
-def test_a_failure_names_the_missing_format(call):
-    configure("")
-
-    code, _, errors = call("run", write("", "elect\nclient c1 put x 7 => ok\nclient c1 get x => ok 7"))
-
-    assert code == 1 and OLDER in errors
+    assert code == 0 and errors.count(BUILT_IN) == 1
 
 
 @pytest.mark.parametrize("command", ["run", "lint"])
@@ -105,7 +94,7 @@ def test_a_suite_gets_each_warning_once(call, command):
     _, output, errors = call(command, ".", "--json")
 
     assert json.loads(output)["header_warnings"] == errors.splitlines()
-    assert [line.partition(": warning: ")[0] for line in errors.splitlines()] == ["a.scenario and 2 more"] * 2
+    assert [line.partition(": warning: ")[0] for line in errors.splitlines()] == ["a.scenario and 2 more"]
 
 
 def test_check_warns_of_an_application(call):
@@ -125,10 +114,9 @@ def test_explore_warns_of_the_built_in_raft(call, flags, monkeypatch):
 def test_the_editor_shows_the_warnings():
     path = Path(write("app: bank"))
 
-    older, built_in = ScenarioDocument(path, path.read_text()).problems()
+    (built_in,) = ScenarioDocument(path, path.read_text()).problems()
 
-    assert OLDER in older.text and BUILT_IN in built_in.text
-    assert not older.is_error and not built_in.is_error
+    assert BUILT_IN in built_in.text and not built_in.is_error
 
 
 @pytest.mark.parametrize("options", [[], ["-n", "1"]], ids=["alone", "xdist"])
@@ -140,5 +128,5 @@ def test_pytest_warns_once_and_passes_if_warnings_are_errors(options):
     done = subprocess.run(command, capture_output=True, text=True, check=False)
 
     assert done.returncode == 0, done.stdout
-    assert done.stdout.count(OLDER) == done.stdout.count(BUILT_IN) == 1
+    assert done.stdout.count(BUILT_IN) == 1
     assert "a.scenario and 1 more: warning" in done.stdout

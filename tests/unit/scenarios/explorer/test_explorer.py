@@ -82,7 +82,7 @@ def test_another_line_after_the_same_one_is_a_branch(tmp_path: Path) -> None:
 
 def test_a_file_is_run_up_to_the_line_that_fails(tmp_path: Path) -> None:
     file = tmp_path / "a.scenario"
-    file.write_text("scenario: a\nservers: 3\n\ntimeout s1\nexpect s1 is leader\nrestart s2\nsettle\n")
+    file.write_text("scenario: a\nservers: 3\n\ntimeout s1\nexpect s1 is leader\nstart s2\nsettle\n")
     start = ScenarioPosition(ScenarioSession.open(file), "a")
     tree = RunTree.of(start)
 
@@ -98,7 +98,7 @@ def test_a_file_is_run_up_to_the_line_that_fails(tmp_path: Path) -> None:
 
 def test_a_position_that_is_not_kept_is_computed_again(tmp_path: Path) -> None:
     file, terms = tmp_path / "long.scenario", "".join(f"set s1.term = {number}\n" for number in range(1, 251))
-    file.write_text(f"scenario: long\nservers: 3\n\n{terms}restart s1\n")
+    file.write_text(f"scenario: long\nservers: 3\n\n{terms}start s1\n")
     start = ScenarioPosition(ScenarioSession.open(file), "long")
     tree = RunTree.of(start)
 
@@ -187,7 +187,7 @@ def test_any_title_fits(tmp_path: Path) -> None:
 
     preview = explorer.answer(request)
 
-    assert preview["text"].splitlines()[:2] == ["scenario: costs '5' servers: 9", "servers: 3"]
+    assert preview["text"].splitlines()[:2] == ["scenario: costs '5' servers: 9", "format: 3"]
 
 
 @pytest.mark.parametrize("name", ["../a.scenario", "/a.scenario", ".a.scenario", "a.txt", "a\n.scenario", ""])

@@ -103,8 +103,8 @@ def test_an_unused_parameter() -> None:
 
 
 def test_other_applications_bring_their_own_commands() -> None:
-    """Only the bank's commands are known; without `app:` a word nothing like them is left to the run."""
-    assert said("client c1 put x") == []
+    """Only the commands of the store and of the bank are known."""
+    assert said("client c1 put x") == ["unknown operation `put x`"]
     assert said("client c1 put x", "servers: 3\napp: my.module:App") == []
     assert said("client c1 put x\nclient c1 query") == ["unknown command `put`"]
-    assert said("client c1 credti 3") == ["unknown command `credti`"]
+    assert said("client c1 credti 3", "app: bank") == ["unknown command `credti`"]

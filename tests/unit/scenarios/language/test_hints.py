@@ -12,6 +12,7 @@ from scenarios.language.loader import load
 from scenarios.language.terms import Compare, FieldRef, Items, Number, Selector
 from scenarios.language.vocabulary import STAGES, Vocabulary
 from scenarios.raft import words as features
+from scenarios.raft.adapter.vocabulary import NAMED_RAFT
 from scenarios.raft.hints import OTHER_LINES, SYNONYMS
 from scenarios.raft.tree import Voters
 from scenarios.raft.vocabulary import BUILT_IN_RAFT
@@ -187,6 +188,10 @@ def test_a_hint_knows_the_variables_and_the_block_of_its_line(body: str, right: 
     assert suggested_lines(body) == [right]
 
 
+def errors_of_an_adapter(line: str) -> tuple[Diagnostic, ...]:
+    return load(text=f"scenario: a\nsystem: adapter.py:raft\n\n{line}", vocabulary_of=lambda *_: NAMED_RAFT).errors
+
+
 def errors_of_a_lock(line: str) -> tuple[Diagnostic, ...]:
     words = Vocabulary(actors=("ann", "bob"), events=("pass_on",))
     return load(text=f"scenario: a\nsystem: lock.py:workers\n\n{line}", vocabulary_of=lambda *_: words).errors
@@ -211,11 +216,11 @@ def test_a_line_about_a_class_leads_to_one_that_works(line: str, right: str) -> 
 
 @pytest.mark.parametrize(("line", "right"), [("propose s1 x", "write to s1"), ("get x", "read to s1")])
 def test_an_adapted_raft_is_offered_no_command_of_the_bank(line: str, right: str) -> None:
-    assert suggested_lines(line, "system: raft") == [f"client c1 {right}"]
+    assert [error.label for error in errors_of_an_adapter(line)] == [f"write: client c1 {right}"]
 
 
 def test_a_verb_of_another_kind_of_system_is_not_taken_for_a_typo() -> None:
-    assert loaded("set s1.term = 5", "system: raft").errors[0].label.startswith("it needs the built-in Raft;")
+    assert errors_of_an_adapter("set s1.term = 5")[0].label.startswith("it needs the built-in Raft;")
     assert loaded("event timer s1").errors[0].label == "it needs a RaftAdapter"
     assert errors_of_a_lock("elect ann")[0].label == (
         "it needs the built-in Raft or a RaftAdapter; the events of this system are pass_on"

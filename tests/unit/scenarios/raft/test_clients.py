@@ -43,10 +43,11 @@ def test_refusals() -> None:
 
 def test_redirects() -> None:
     """A redirect is followed, unless the server was chosen to hear what it says."""
-    passes("elect s1\nsettle\nclient c1 credit 1 to s2 as op1\nexpect op1 is redirected and s1.balance == 0")
+    passes("elect s1\nsettle\nclient c1 credit 1 to s2 as op1 => any\nexpect op1 is redirected and s1.balance == 0")
     passes("elect s1\nsettle\nclient c1 credit 1 to s2 => redirected")
-    passes("elect s1\nsettle\nclient c1 credit 1 to s2 => ok 1\nclient c1 credit 1 via s3 => ok 2")
+    passes("elect s1\nsettle\nclient c1 credit 1 via s2 => ok 1\nclient c1 credit 1 via s3 => ok 2")
     passes("client c1 credit 1 => ok 1\nexpect one leader")
+    fails("elect s1\nsettle\nclient c1 credit 1 to s2", "action", "s2 takes no command")
 
 
 def test_connections_are_lost() -> None:

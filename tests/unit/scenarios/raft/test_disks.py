@@ -12,7 +12,7 @@ ELECTED = "elect s1\nsettle\n"
 @pytest.mark.parametrize(
     ("fault", "message"),
     [
-        ("fail", "AppendEntries s1 -> s2 entries=1"),
+        ("fail all", "AppendEntries s1 -> s2 entries=1"),
         ("fail append", "AppendEntries s1 -> s2 entries=1"),
         ("fail sync", "AppendEntries s1 -> s2 entries=1"),
         ("full", "AppendEntries s1 -> s2 entries=1"),
@@ -36,7 +36,7 @@ def test_a_fault_leaves_other_writes_alone(fault: str) -> None:
 def test_a_fault_outlasts_a_restart() -> None:
     """Until the disk is ok."""
     passes(
-        "disk s2 fail\ntimeout s1\ndeliver RequestVote s1 -> s2\nexpect s2 is crashed\nrestart s2\n"
+        "disk s2 fail all\ntimeout s1\ndeliver RequestVote s1 -> s2\nexpect s2 is crashed\nrestart s2\n"
         "timeout s1\ndeliver RequestVote s1 -> s2\nexpect s2 is crashed\ndisk s2 ok\nrestart s2\n"
         "timeout s1\nsettle\nexpect s1 is leader and s2.voted_for == s1"
     )
@@ -45,7 +45,7 @@ def test_a_fault_outlasts_a_restart() -> None:
 def test_a_leader_that_fails_tells_nobody() -> None:
     """Its client's connection is lost; what it asked for is nowhere."""
     passes(
-        f"{ELECTED}disk s1 fail\nclient c1 credit 5 to s1 as op1\n"
+        f"{ELECTED}disk s1 fail all\nclient c1 credit 5 to s1 as op1\n"
         "expect s1 is crashed and op1 is unknown and all.last == 1"
     )
 
@@ -66,7 +66,11 @@ def test_a_wrong_disk_line_is_refused(line: str, words: str) -> None:
 
 def test_a_search_knows_no_faulty_disks() -> None:
     """Its result would be about a cluster whose disks work."""
-    fails("disk s1 fail\nexplore\n  vary deliver, timeout\n  limit timeouts 1", "action", "do not support faulty disks")
+    fails(
+        "disk s1 fail all\nexplore\n  vary deliver, timeout\n  limit timeouts 1",
+        "action",
+        "do not support faulty disks",
+    )
 
 
 LATER = "servers: 3\nrequires: async_storage, disk_faults, unsynced\n"

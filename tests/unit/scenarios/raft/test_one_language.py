@@ -1,4 +1,4 @@
-"""A file in format 3 means the same on the built-in Raft and through an adapter."""
+"""A file means the same on the built-in Raft and through an adapter."""
 
 import re
 import subprocess
@@ -6,14 +6,17 @@ import sys
 from pathlib import Path
 
 import pytest
+from attrs import evolve
 from click.testing import CliRunner
 
 from checker import RaftAdapter
 from checker.raft.adapter import builtin
 from raftframe import Options, StandardStateMap
 from scenarios.cli import raftframe
-from scenarios.language.loader import load
+from scenarios.language.loader import load, load_if_fit
 from scenarios.raft.adapter.portable import FOLDER
+from scenarios.raft.adapter.vocabulary import NAMED_RAFT
+from scenarios.raft.vocabulary import BUILT_IN_RAFT
 from scenarios.runner import run_file
 from tests.tidy.repository import ROOT
 
@@ -70,7 +73,6 @@ def project(tmp_path, monkeypatch):
     """Enter a project with the Raft of `init`, whose servers discard all reads."""
     for name in "adapter.py", "my_raft.py":
         text = (ROOT / f"scenarios/templates/raft/{name}.template").read_text()
-        text = text.replace("RaftAdapter(cluster,", 'RaftAdapter(cluster, edition="0.8",')
         text = text.replace("events={", 'events={"read": lambda server, number: None, ')
         (tmp_path / name).write_text(
             text.replace("server=server", 'server=server, features=["reads"], reply=dict, trial=False')
@@ -113,9 +115,8 @@ def test_a_mutant_is_refused_for_the_system_of_a_project(project, words):
     assert done.returncode and "do not change a system of your own" in done.stdout + done.stderr
 
 
-@pytest.mark.parametrize("line", ["client c1 hello", "expect s1.commit == 2"])
-def test_fmt_does_not_upgrade_a_file_that_the_adapter_would_refuse(project, line):
-    (path := project / "a.scenario").write_text(f"scenario: a\n\n{line}\n")
+def test_fmt_does_not_upgrade_a_file_that_the_adapter_would_refuse(project):
+    (path := project / "a.scenario").write_text("scenario: a\n\nexpect s1.commit == 2\n")
 
     result = CliRunner().invoke(raftframe, ["fmt", "--upgrade", str(path)])
 
@@ -154,6 +155,8 @@ def test_get_finds_a_stale_read(run):
         "client c1 read => ok a",
         "stop s2; expect s2 is stopped; start s2; crash s3 losing unsynced; restart all; expect all has a",
         "snapshot s1; compact s1; expect s1.snapshot == s1.applied and s1 has a and s1.log contains a",
+        "client c1 write to s2 as b => any; expect b is redirected and s1 s2 lacks b",
+        "client c1 write to s1 as b => any; expect b is pending and s1 has b",
         "transfer s1; eventually s1 is follower",
         "reconfigure remove s3 => ok; expect s1.members == [s1 s2] and s1.commit == s1.last",
         "pause s2 on role candidate; crash s1; try campaign s2; expect s2 is paused",
@@ -216,20 +219,32 @@ def test_an_adapter_never_ignores_an_option(run, option, outcome):
     assert outcome in run("elect s1", ADAPTER, f"options: {option}")
 
 
-@pytest.mark.parametrize(("header", "verdict"), [("format: 2", "fail"), ("format: 3", "pass")])
-def test_voters_forget_their_leader_only_in_format_3(run, header, verdict):
-    assert run("elect s1; settle; elect s2", None, f"{header}\noptions: check_quorum=on").startswith(verdict)
+def test_voters_forget_their_leader(run):
+    assert run("elect s1; settle; elect s2", None, "options: check_quorum=on") == "pass"
 
 
-@pytest.mark.parametrize(("command", "is_upgraded"), [("put x 1", True), ("hello", False)])
-def test_fmt_upgrades_only_a_file_that_stays_valid(tmp_path, command, is_upgraded):
-    path = tmp_path / "old.scenario"
-    path.write_text(f"scenario: old\n\nclient c1 {command}\n")
+def test_a_file_for_any_raft_runs_on_the_built_in_one_without_an_adapter(run):
+    assert run("elect s1; expect mark became_leader at s1; set s1.term = 2", None, "system: raft") == "pass"
 
-    result = CliRunner().invoke(raftframe, ["fmt", "--upgrade", str(path)])
 
-    assert (result.exit_code == 0) == ("format: 3\n" in path.read_text()) == is_upgraded
-    assert ("run it again" in result.output) == is_upgraded
+@pytest.mark.parametrize(("line", "is_error"), [("expect s2.first > 1", True), ("restart s1", False)])
+def test_a_fault_in_a_file_of_the_suite_is_no_skip(tmp_path, monkeypatch, line, is_error):
+    monkeypatch.setattr("scenarios.language.loader.LIBRARY", tmp_path)
+    (path := tmp_path / "a.scenario").write_text(f"scenario: a\nsystem: raft\n\n{line}\n")
+
+    def without_persistence(_path, header):
+        return evolve(NAMED_RAFT, built=frozenset()) if header.system else BUILT_IN_RAFT
+
+    loaded = load_if_fit(path, vocabulary_of=without_persistence, system=ADAPTER)
+
+    assert (bool(loaded.errors), any(one.skip_reason for one in loaded.instances)) == (is_error, not is_error)
+
+
+@pytest.mark.parametrize(("name", "is_skipped"), [("any_role", True), ("clock", False)])
+def test_a_file_that_requires_what_is_left_out_is_skipped(run, name, is_skipped):
+    outcome = run("elect s1", ADAPTER, f"requires: any_role\nsettings: without={name}")
+
+    assert outcome == ("skip requires any_role, which `without` leaves out" if is_skipped else "pass")
 
 
 @pytest.fixture
@@ -237,7 +252,7 @@ def raft_of_init(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     for name in "adapter.py", "my_raft.py":
         text = (ROOT / f"scenarios/templates/raft/{name}.template").read_text()
-        (tmp_path / name).write_text(text.replace("RaftAdapter(cluster,", 'RaftAdapter(cluster, edition="0.8",'))
+        (tmp_path / name).write_text(text)
     return "adapter.py:raft"
 
 
@@ -271,9 +286,8 @@ def test_an_application_gets_only_committed_commands(run, system):
     assert run(lines, system, "format: 3\napp: bank\nrequires: reads") == "pass"
 
 
-@pytest.mark.parametrize("header", ["format: 2", "format: 3\ninvariant: a.py:b"])
-def test_an_adapter_refuses_an_application_that_it_would_not_check(run, header):
-    assert run("elect s1", ADAPTER, f"{header}\napp: bank").startswith("error: header `app`")
+def test_an_adapter_refuses_an_application_that_it_would_not_check(run):
+    assert run("elect s1", ADAPTER, "invariant: a.py:b\napp: bank").startswith("error: header `app`")
 
 
 @pytest.mark.parametrize(

@@ -23,7 +23,7 @@ class Rules(StandardStateMap):
 def run(tmp_path):
     def run(lines, header=f"state_map: {__name__}:Rules"):
         path = tmp_path / "stuck.scenario"
-        path.write_text(f"scenario: stuck\nformat: 2\nservers: 3\n{header}\n\n{lines}\n")
+        path.write_text(f"scenario: stuck\nformat: 3\nservers: 3\n{header}\n\n{lines}\n")
         result = run_file(path)
         assert not result.errors, result.errors
         return result.instances[0]

@@ -236,11 +236,13 @@ tokens = PipeSystem([sys.executable, Path(__file__).with_name("node.py")])
 ECHO = """
 import json, sys
 
-print(json.dumps({"nodes": ["a"], "events": [{"name": "tick"}], "commands": True}), flush=True)
+def answer(request):
+    event = request.get("event", {"name": "drop"})
+    return {"state": {"last": f"{event['client']}: {event['text']}" if event["name"] == "client" else ""}}
+
+print(json.dumps({"version": 2, "nodes": ["a"], "events": [{"name": "tick"}], "commands": True}), flush=True)
 for line in sys.stdin:
-    event = json.loads(line)["event"]
-    last = f"{event['client']}: {event['text']}" if event["name"] == "client" else ""
-    print(json.dumps({"state": {"last": last}}), flush=True)
+    print(json.dumps([answer(request) for request in json.loads(line)]), flush=True)
 """
 
 

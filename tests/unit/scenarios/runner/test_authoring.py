@@ -71,7 +71,7 @@ def test_pause_on_runs_until_the_message_waits():
 
 
 def test_elect_chooses_a_server_that_can_win():
-    passes("elect\nclient c1 x\nsettle s1 s3\ncrash s1\nelect\nexpect s3 is leader")
+    passes("elect\nclient c1 write\nsettle s1 s3\ncrash s1\nelect\nexpect s3 is leader")
     passes("isolate s1\nelect\nexpect s2 is leader")
 
 
@@ -179,7 +179,7 @@ def test_a_hint_says_what_to_write(line, hint):
 
 
 def test_a_trace_shows_an_answer_as_a_scenario_writes_it():
-    result = passes("elect s1\nsettle\nclient c1 credit 10 to s2\nsettle\nclient c2 credit 10 to s1 => ok 10")
+    result = passes("elect s1\nsettle\nclient c1 credit 10 to s2 => any\nsettle\nclient c2 credit 10 to s1 => ok 10")
 
     outputs = [output for step in result.log_steps for output in step.outputs]
     assert outputs == ["c1#1 redirected s1", "c2#1 ok 10"]

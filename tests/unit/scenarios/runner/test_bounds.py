@@ -25,7 +25,7 @@ ENDLESS = {
     "run until, in time": "run until count(any handled) == 1000000 within 100000s",
     "eventually": "eventually s1.term == 5000 within 1000000s",
     "timeouts of nothing": "repeat 1000000\n  set all.timeout = 0\n  advance 1ms",
-    "a client": "partition s1 | s2 | s3\nrepeat 1000000\n  client c1 put x\n  advance 20ms",
+    "a client": "partition s1 | s2 | s3\nrepeat 1000000\n  client c1 put x 1 via s1\n  advance 20ms",
 }
 
 
@@ -70,7 +70,7 @@ def test_a_message_that_is_delayed_for_ever_is_settled_last() -> None:
 @pytest.mark.parametrize("before", ["crash all", "isolate s1 s2 s3", "partition s1 | s2 | s3 | c1"])
 def test_a_client_that_reaches_nobody_gives_up(before: str) -> None:
     """After ten seconds of the clock, not of ours."""
-    result = run(f"{before}\nclient c1 put x => ok")
+    result = run(f"{before}\nclient c1 put x 1 => ok")
 
     assert result.verdict is Verdict.FAIL
 

@@ -1,4 +1,4 @@
-"""With `faults_in_restarts`, crashes, power failures and failing writes reach the start-up code of a node."""
+"""Crashes, power failures and failing writes reach the start-up code of a node."""
 
 from pathlib import Path
 
@@ -44,7 +44,7 @@ class Store:
         Path("saving").unlink()
 {make}
 system = ObjectSystem(
-    ["a"], make, events=dict(save=Store.save), files=dict(log="entry"), disk_faults=True, faults_in_restarts={is_on}
+    ["a"], make, events=dict(save=Store.save), files=dict(log="entry"), without={without}
 )
 
 def holds(nodes):
@@ -74,7 +74,7 @@ def make(name, node):
 
 
 def program(rewrite, runtime="plain", *, is_on=True):
-    return STORE.format(rewrite=rewrite, make=MAKES[runtime], is_on=is_on)
+    return STORE.format(rewrite=rewrite, make=MAKES[runtime], without=[] if is_on else ["faults_in_restarts"])
 
 
 def search(call, text, bounds):
@@ -118,10 +118,10 @@ def test_a_search_reaches_the_writes_of_a_restart(call, rewrite, bounds, code):
 
 
 @pytest.mark.parametrize(("rewrite", "warns"), [("in_place", True), ("len", False)])
-def test_without_the_opt_in_a_pass_warns_if_a_restart_writes(call, rewrite, warns):
+def test_without_these_faults_a_pass_warns_if_a_restart_writes(call, rewrite, warns):
     code, out = search(call, program(rewrite, is_on=False).replace("os.sync()", ""), "restarts=1 tears=1")
 
-    assert (code, RESTART_GAP in out) == (0, warns) and "edition: none" in out
+    assert (code, RESTART_GAP in out) == (0, warns)
 
 
 def test_a_finding_of_random_simulation_is_saved_and_fails_until_the_fix(call, tmp_path):
@@ -138,7 +138,7 @@ def test_a_sweep_reaches_the_writes_of_a_restart(run, runtime, fault, rewrite, v
 
 
 @pytest.mark.parametrize(("is_on", "found"), [(True, ""), (False, "entry")])
-def test_an_armed_fault_fires_in_a_restart_only_with_the_opt_in(run, is_on, found):
+def test_an_armed_fault_fires_in_a_restart_unless_that_is_left_out(run, is_on, found):
     lines = f'crash after write 1 at a\nrestart a\nexpect a.found == "{found}"'
 
     assert run(program("in_place", is_on=is_on), lines).ok
@@ -147,7 +147,7 @@ def test_an_armed_fault_fires_in_a_restart_only_with_the_opt_in(run, is_on, foun
 @pytest.mark.parametrize(
     ("is_on", "lines", "hint"),
     [
-        (False, "sweep crash a\n  restart a", "faults_in_restarts=True"),
+        (False, "sweep crash a\n  restart a", "`faults_in_restarts`"),
         (True, "sweep crash a at 9\n  restart a\n  save a", "has disarmed the sweep"),
         (True, "fail write at a\nsweep crash a\n  restart a", "an earlier line still waits"),
     ],
@@ -162,7 +162,6 @@ def test_a_sweep_that_would_miss_writes_is_a_mistake(run, is_on, lines, hint):
 )
 def test_a_sweep_reaches_the_restart_of_an_adapted_raft(run, block, change, verdict):
     raft, adapter = ((TEMPLATES / f"{name}.py.template").read_text() for name in ("my_raft", "adapter"))
-    adapter = adapter.replace("RaftAdapter(cluster,", 'RaftAdapter(cluster, edition="0.8",')
     start = f"""
 import os, pathlib
 def start(*arguments):
@@ -176,17 +175,19 @@ def start(*arguments):
     assert run(text, lines, "system: program.py:raft\nservers: 3").verdict.value == verdict
 
 
-def test_a_bound_on_disk_faults_names_their_opt_in(call):
-    code, out = search(call, program("len").replace("disk_faults=True, ", ""), "tears=1")
+def test_a_bound_on_disk_faults_says_that_they_are_left_out(call):
+    code, out = search(call, program("len").replace("without=[]", 'without=["crash_points", "disk_faults"]'), "tears=1")
 
-    assert code == 2 and "disk_faults=True" in out and "terms" not in out
+    assert code == 2 and "must not name crash_points" in out and "terms" not in out
 
 
 @pytest.mark.parametrize(
     ("rewrite", "bounds", "warns"),
     [("atomically", "tears=1", True), ("atomically", "save=1", False), ("len", "tears=1", False)],
 )
-def test_a_pass_with_disk_faults_warns_if_the_first_start_writes(call, rewrite, bounds, warns):
-    code, out = search(call, program(rewrite).replace("os.sync()", ""), bounds)
+def test_a_pass_without_faults_in_starts_warns_if_the_first_start_writes(call, rewrite, bounds, warns):
+    text = program(rewrite).replace("without=[]", 'without=["faults_in_starts"]')
+
+    code, out = search(call, text.replace("os.sync()", ""), bounds)
 
     assert (code, FIRST_START_GAP in " ".join(out.split())) == (0, warns)

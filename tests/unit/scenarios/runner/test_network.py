@@ -39,7 +39,6 @@ def test_one_way() -> None:
     passes("partition all -> s1\ntimeout s1\nsettle\nexpect s2.voted_for == s1 and s1 is candidate")
 
 
-def test_loss_happens_on_arrival() -> None:
-    """A message in flight survives a cut link if the link is healed before the message arrives."""
-    passes("timeout s1\nflush s1\ncut s1 | s2\nheal\nsettle\nexpect s2.voted_for == s1")
+def test_a_message_on_a_cut_link_is_lost() -> None:
+    passes("timeout s1\nflush s1\ncut s1 | s2\nheal\nsettle\nexpect s2.voted_for == none")
     passes("timeout s1\nflush s1\ncut s1 | s2\nsettle\nexpect RequestVote s1 -> s2 is dropped")

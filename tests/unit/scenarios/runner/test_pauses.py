@@ -28,7 +28,7 @@ def test_commit_and_apply() -> None:
 def test_a_paused_server_stands_still() -> None:
     """It takes no step, its timers keep the time they had left, and resuming causes no timeout."""
     passes("pause s1\nadvance 5s\nexpect s1.term == 0\nresume s1\nexpect s1.term == 0 and s1 is follower")
-    passes("timeout s1\npause s2\nsettle\nexpect RequestVote s1 -> s2 is in-flight and s1 is leader")
+    passes("timeout s1\npause s2\nsettle\nexpect RequestVote s1 -> s2 is sent and s1 is leader")
 
 
 def test_a_point_bites_once() -> None:

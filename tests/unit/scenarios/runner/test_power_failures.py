@@ -9,9 +9,9 @@ from click.testing import CliRunner
 from checker import Bounds, Local, ObjectSystem, Unbounded, check
 from checker.model.write_faults import POWER_FAILURE_KINDS
 from checker.raft.adapter.builtin import adapt
+from examples import small_raft
 from scenarios.cli import raftframe
 from scenarios.runner import run_file
-from tests.quality import storage_mutants
 from tests.unit.checker.raft.adapter import deployed_rafts
 from tests.unit.scenarios.runner.journals import PendingJournal
 
@@ -50,9 +50,9 @@ def system_of(store, **arguments):
     return ObjectSystem(["ann"], store, **{"events": {"save": store.save}, "files": {"/srv/data": "old"}, **arguments})
 
 
-careful, hasty = system_of(Store, disk_faults=True), system_of(HastyStore, disk_faults=True)
-plain = system_of(HastyStore)
-own_outage = system_of(HastyStore, events={"save": Store.save, "power_failure": Store.save}, disk_faults=True)
+careful, hasty = system_of(Store), system_of(HastyStore)
+plain = system_of(HastyStore, without=["crash_points", "disk_faults"])
+own_outage = system_of(HastyStore, events={"save": Store.save, "power_failure": Store.save})
 own_event = system_of(Store, events={"power_failure after write 1": lambda store: setattr(store, "found", "own")})
 pending, raft = PendingJournal(), adapt()
 
@@ -93,7 +93,9 @@ def test_a_search_needs_both_faults_to_lose_power_at_a_write(is_random, system, 
 def test_a_finding_is_written_as_a_scenario_that_fails_until_the_fix(run):
     names = ["--system", f"{__name__}:hasty", "--invariant", f"{__name__}:has_a_value"]
 
-    CliRunner().invoke(raftframe, ["check", *names, "--runs", "3000", "--workers", "1", "--write", "b.scenario"])
+    CliRunner().invoke(
+        raftframe, ["check", *names, "--without=disk_faults", "--runs=3000", "--workers=1", "--write", "b.scenario"]
+    )
 
     text = Path("b.scenario").read_text()
     assert "power_failure after write 3 at ann" in text
@@ -153,8 +155,8 @@ def test_a_system_with_its_own_power_failure_gets_none_at_a_write():
 
 
 @pytest.mark.parametrize("restart", ["restart", "power_failure"])
-@pytest.mark.parametrize("features", [[], ["crash_points"]])
-def test_an_adapter_needs_both_faults_to_lose_power_at_a_write(restart, features):
-    adapter = deployed_rafts.adapt(storage_mutants.Durable, features=features, events={"restart": restart})
+@pytest.mark.parametrize("without", [[], ["crash_points"]])
+def test_an_adapter_needs_both_faults_to_lose_power_at_a_write(restart, without):
+    adapter = deployed_rafts.adapt(small_raft.Server, without=without, events={"restart": restart})
 
-    assert ({*adapter.local_kinds} >= POWER_FAILURE_KINDS) == (restart == "power_failure" and bool(features))
+    assert ({*adapter.local_kinds} >= POWER_FAILURE_KINDS) == (restart == "power_failure" and not without)

@@ -48,7 +48,7 @@ def result_of(path):
         ("when one leader\n  premise quiet", "line 3: the run reached no premise"),
         ("define led\n  premise one leader\ncall led", "line 4: nobody leads"),
         ("known-bug: election_safety; a bug\npremise one leader", "line 3: nobody leads"),
-        ("client c1 credit 1 to s2 as x\nsettle\npremise x is started", "x never started: s2 redirected it"),
+        ("client c1 credit 1 to s2 as x => any\nsettle\npremise x is started", "x never started: s2 redirected it"),
         ("crash s2\ntry client c1 credit 1 to s2 as x\npremise x is ok\nexpect x is ok", "called x (yet)"),
         ("elect s1\npremise received(RequestVote)\npremise received(RequestVote)", "4: `RequestVote` was not received"),
         ("elect s1\npremise received(RequestVote to s2 nth 2)", "was not received"),
@@ -123,8 +123,8 @@ def test_a_discarded_message_is_not_received(result_of, sender, reason):
     ],
 )
 def test_a_negative_check_on_an_operation_that_never_started_warns(result_of, check, warns):
-    clients = "client c1 write to s1 as x\nclient c2 write to s2 as r\n"
-    header, clients = ("system: raft\n", "") if check.endswith(" y") else ("", clients)
+    clients = "client c1 write to s1 as x\nclient c2 write to s2 as r => any\n"
+    header, clients = ("system: checker.raft.adapter.builtin:raft\n", "") if check.endswith(" y") else ("", clients)
 
     result = result_of(f"{header}elect s1\n{clients}crash s3\ntry client c3 write to s3 as y\n{check}")
 

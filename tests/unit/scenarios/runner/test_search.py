@@ -87,7 +87,7 @@ def test_clients_choose_what_they_ask_for() -> None:
     passes(TWO_CLIENTS.format("commands 2", debit_first))
     passes(TWO_CLIENTS.format("commands 1", "never s1.last > 2\n  sometimes s1.last == 2"))
     fails(TWO_CLIENTS.format("commands 2", "never s1.balance == 20"), "never (line 9.1)", "client c1 credit 10 at s1")
-    fails("explore\n  vary client", "action", "add a command, as in")
+    fails("explore\n  vary client", "action", "add a command, as in", header="app: bank\n")
     fails("explore\n  vary client c1 credit ten", "action", "does not understand `credit ten`")
 
 

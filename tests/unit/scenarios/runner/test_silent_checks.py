@@ -8,7 +8,7 @@ import pytest
 from checker import Invariant, UsageError
 from checker.runs.checks import Checklist
 from scenarios.language.loader import load
-from scenarios.runner import run_file
+from scenarios.runner import run_file, run_loaded
 from scenarios.runner.exploration import plan_of
 from scenarios.session import LineError, ScenarioSession
 
@@ -118,7 +118,8 @@ def test_a_role_that_no_server_of_raft_has_gets_a_warning(word):
 
 
 def test_a_line_that_expects_a_property_which_cannot_fail_gets_a_warning():
-    result = passes("elect s1\nexpect election_safety and monotonic_term", header="system: raft\nservers: 1\n")
+    text = "scenario: a\nsystem: checker.raft.adapter.builtin:raft\nservers: 1\n\nelect s1\n"
+    (result,) = run_loaded(load(text=f"{text}expect election_safety and monotonic_term\n")).instances
 
     assert warnings_of(result).startswith("election_safety cannot fail without") and len(result.warnings) == 1
 
@@ -127,17 +128,15 @@ def test_a_line_that_expects_a_property_which_cannot_fail_gets_a_warning():
     ("header", "line", "label"),
     [
         ("app: shop.py:Shop", "client c1 reserve 2 -> ok reserved", "to check the outcome, write `=>`"),
-        ("system: raft", "client c1 write -> ok", "to check the outcome, write `=>`"),
-        ("system: raft", "client c1 get x => ok", "for a read, use `client c1 read => ok`"),
-        ("system: raft", "client c1 read x to s1", "for a read, use `client c1 read to s1`"),
+        ("system: raft", "client c1 get x => ok", None),
         ("system: raft", "client c1 read to s1", None),
         ("app: shop.py:Shop", "client c1 move a -> b", None),
     ],
 )
-def test_a_command_that_looks_like_a_check_or_a_read_gets_a_warning(header, line, label):
+def test_a_command_that_looks_like_a_check_gets_a_warning(header, line, label):
     loaded = load(text=f"scenario: a\n{header}\n\n{line}\n")
 
-    advice = {warning.label or warning.message.rpartition("; ")[2] for warning in loaded.diagnostics}
+    advice = {warning.label or warning.message.rpartition("; ")[2] for warning in loaded.warnings}
     assert advice == {label} - {None}
 
 
@@ -296,15 +295,8 @@ def test_a_property_does_not_replace_another_one_of_its_name():
 RACE = "timeout s1\nexplore\n  never s2 is leader"
 
 
-def test_in_format_1_nothing_happens_in_a_search_without_vary():
-    result = passes(RACE, header="format: 1\n")
-
-    assert result.explorations[0].states == 1 and "add `vary`" in warnings_of(result)
-
-
-@pytest.mark.parametrize("header", ["", "format: 2\n"])
-def test_a_search_without_vary_says_how_to_leave_out_the_events_of_its_failure(header):
-    fails(RACE, "never (line 5.1)" if not header else "never (line 6.1)", "`limit timeouts 0`", header=header)
+def test_a_search_without_vary_says_how_to_leave_out_the_events_of_its_failure():
+    fails(RACE, "never (line 5.1)", "`limit timeouts 0`", header="")
 
 
 SLEEPER = """

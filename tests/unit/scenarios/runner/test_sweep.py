@@ -9,14 +9,13 @@ import pytest
 from click.testing import CliRunner
 
 from checker import ObjectSystem
-from checker.errors import UsageError
+from checker.model.without import not_tried
 from checker.raft.adapter.builtin import adapt
-from checker.raft.adapter.errors import AdapterError
+from examples import small_raft
 from raftframe import Options
 from raftframe.states import BaseState
 from scenarios.cli import raftframe
 from scenarios.runner import run_file
-from tests.quality import storage_mutants
 from tests.unit.checker.raft.adapter import deployed_rafts
 from tests.unit.scenarios.runner.journals import PendingJournal
 
@@ -73,7 +72,8 @@ class StopsOnAFailedWrite(BaseState):
 
 
 files, coroutines, database = map(system_of, (Journal, AsyncJournal, Database))
-pending, faulty = PendingJournal(), system_of(Journal, disk_faults=True)
+spared = system_of(Journal, without=["crash_points", "disk_faults"])
+pending = PendingJournal()
 stopping = adapt(Options(async_storage=True), mixin=StopsOnAFailedWrite)
 
 
@@ -171,8 +171,8 @@ def test_a_malformed_sweep_is_an_error(run, text, message):
     assert run(text, "pending") == message
 
 
-@pytest.mark.parametrize(("system", "code"), [("files", 0), ("faulty", 1), ("pending", 1)])
-def test_a_search_crashes_within_a_step_only_with_disk_faults(run, system, code):
+@pytest.mark.parametrize(("system", "code"), [("spared", 0), ("files", 1), ("pending", 1)])
+def test_a_search_crashes_within_a_step_unless_disk_faults_are_left_out(run, system, code):
     names = ["--system", f"{__name__}:{system}", "--invariant", f"{__name__}:is_never_torn"]
 
     result = CliRunner().invoke(raftframe, ["check", *names, "--runs", "99", "--workers", "1", "--write", "b.scenario"])
@@ -191,16 +191,15 @@ def test_a_search_continues_from_each_crash_point(run, system):
     assert run_file(next(Path("found").glob("*.scenario"))).exit_code == 1
 
 
-def test_disk_faults_need_the_standard_restart():
-    with pytest.raises(UsageError, match="remove your own event `restart`"):
-        ObjectSystem(["ann"], Journal, events={"restart": Journal.write}, disk_faults=True)
+def test_a_system_with_its_own_restart_gets_no_disk_faults():
+    system = ObjectSystem(["ann"], Journal, events={"restart": Journal.write})
+
+    assert "crash_points" in not_tried(system) and "tears" not in {kind.budget for kind in system.local_kinds}
 
 
-def test_an_adapter_has_no_new_fault_until_it_opts_in():
-    off, on = deployed_rafts.adapt(storage_mutants.Durable), storage_mutants.durable
+def test_an_adapter_has_each_fault_that_it_does_not_leave_out():
+    on = deployed_rafts.adapt(small_raft.Server)
+    off = deployed_rafts.adapt(small_raft.Server, without=["crash_points", "disk_faults", "any_role"])
     budgets = {"tears", "failed_writes", "misdirected"}
 
-    assert {"crash_points", "disk_faults", "any_role"} <= {*off.opt_ins_off} - {*on.opt_ins_off}
     assert budgets <= {kind.budget for kind in on.local_kinds} - {kind.budget for kind in off.local_kinds}
-    with pytest.raises(AdapterError, match="needs an event 'apply'"):
-        deployed_rafts.adapt(storage_mutants.Durable, features=["slow_apply"]).validate()

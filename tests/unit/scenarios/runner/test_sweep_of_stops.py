@@ -26,7 +26,7 @@ class Store:
         Path("work").touch()
 
 
-system = ObjectSystem(["a"], lambda *_: Store(), events={"work": Store.work}, edition="0.9")
+system = ObjectSystem(["a"], lambda *_: Store(), events={"work": Store.work})
 
 
 @pytest.fixture
@@ -90,9 +90,7 @@ class Greeter(Store):
             self.node.send(sender, "welcome")
 
 
-greeters = ObjectSystem(
-    ["a", "b"], lambda _, node: Greeter(node), Greeter.on_message, events={"work": Store.work}, edition="0.9"
-)
+greeters = ObjectSystem(["a", "b"], lambda _, node: Greeter(node), Greeter.on_message, events={"work": Store.work})
 
 
 @pytest.mark.parametrize("between", ["", "settle"])

@@ -29,7 +29,7 @@ def test_every_statement_has_a_handler() -> None:
 WORKS = {
     "elect": "elect s1\nexpect s1 is leader and s1.term == 1\nexpect s3.leader == none",
     "elect leaves entries": "elect s1\n"
-    "expect count(AppendEntries * -> * sent) == 2 and count(AppendEntries * -> * in-flight) == 0",
+    "expect count(AppendEntries * -> * sent) == 0 and count(AppendEntries * -> * in-flight) == 2",
     "timeout": "timeout s1\nexpect s1 is candidate and count(RequestVote s1 -> * sent) == 2",
     "timeout of a leader": "elect s1\ntimeout s1\nexpect s1 is leader\nexpect mark ignored_timeout at s1",
     "heartbeat": "elect s1\nsettle\nheartbeat s1\nexpect count(Heartbeat s1 -> * sent) == 2",
@@ -55,7 +55,7 @@ WORKS = {
     "expect s2.term == 2",
     "hold and release": "hold RequestVote s1 -> s2 as slow\ntimeout s1\nsettle\n"
     "expect s2.voted_for == none and s1 is leader\n"
-    "expect count(RequestVote * -> * held) == 1 and RequestVote s1 -> s2 is in-flight\nrelease slow\nsettle\n"
+    "expect count(RequestVote * -> * held) == 1 and RequestVote s1 -> s2 is sent\nrelease slow\nsettle\n"
     "expect RequestVote s1 -> s2 is handled",
     "hold what is there": "timeout s1\nhold any s1 -> *\nexpect count(RequestVote * -> * held) == 2\n"
     "release all\nsettle",
@@ -109,7 +109,7 @@ def test_a_lasting_condition_is_watched_for_a_while() -> None:
 
 NOTHING = {
     "elect a leader": ("elect s1\nelect s1", "s1 leads already"),
-    "elect without a majority": ("crash s2 s3\nelect s1", "not elected in 10 rounds"),
+    "elect without a majority": ("crash s2 s3\nelect s1", "not elected in 8 rounds"),
     "timeout of the dead": ("crash s1\ntimeout s1", "s1 is crashed"),
     "timeout of the paused": ("pause s1\ntimeout s1", "s1 is paused"),
     "heartbeat of a follower": ("heartbeat s1", "s1 does not lead"),
@@ -128,12 +128,12 @@ NOTHING = {
     "pause twice": ("pause s1\npause s1", "s1 is paused"),
     "resume": ("resume s1", "s1 is not paused"),
     "crash twice": ("crash s1\ncrash s1", "s1 is crashed"),
-    "restart": ("restart s1", "s1 is running"),
+    "start of the running": ("start s1", "s1 is running"),
     "wipe": ("wipe s1", "s1 is running"),
     "heal": ("heal", "no link is cut"),
     "cut twice": ("cut s1 | s2\ncut s1 | s2", "cut already"),
     "client": ("crash s1\nclient c1 credit 1 to s1", "s1 is crashed"),
-    "await": ("pause s1\nelect s2\npause s2 s3\nclient c1 credit 1 as op1\nawait op1", "still pending"),
+    "await": ("pause s1\nelect s2\nclient c1 credit 1 as op1\npause s2 s3\nawait op1", "still pending"),
     "leader": ("crash leader", "there is no leader"),
     "set in memory of the dead": ("crash s1\nset s1.commit = 3", "s1 is down"),
 }
@@ -161,7 +161,7 @@ expect mark refused_stale_log at s1 because "the first term was too old to say a
 def test_elect_refused_fails_if_the_candidate_wins() -> None:
     """One line says it, and it fails if the candidate wins."""
     passes(SHORT_LOG)
-    passes("timeout s1\ndeliver RequestVote s1 -> s2\nelect s3 => refused\nexpect s3.term == 1 and s3 is candidate")
+    fails("timeout s1\ndeliver RequestVote s1 -> s2\nelect s3 => refused", "elect", "s3 leads, term 2")
     passes(SHORT_LOG, header="servers: 3\noptions: prevote=on\n")
     fails("elect s1 => refused", "elect", "s1 leads, term 1")
     fails(SHORT_LOG, "elect", "s3 leads, term 6", state_map="ignores_candidate_log")

@@ -60,8 +60,8 @@ def result_of(path, **options):
         ),
         (
             SAVED,
-            'try elapse s1\ntry short elapse at s2\ntry event elapse s3 (a)\ntry event "short elapse" s1 (b)',
-            "try long elapse at s1\ntry event elapse s2\ntry long elapse at s3 (a)\ntry event elapse s1 (b)",
+            "try elapse s1\ntry short elapse at s2\ntry event elapse s3 (a)",
+            "try long elapse at s1\ntry elapse s2\ntry long elapse at s3 (a)",
         ),
     ],
 )
@@ -190,7 +190,7 @@ def test_an_upgrade_takes_a_file_for_format_3_in_a_project_with_an_edition(call)
         ("format: 1", "settle\nexplore\n  never s1 is leader", "took no step; now every event may happen"),
         (ADAPTED, "elect s1\nclient c1 get x => ok", "`get` was a write; now it is a read"),
         (ADAPTED, "elect s1\nexpect s1.snapshot == 0", "was [index term]; now it is the index"),
-        (f"system: {SERVICE}", "settle\nclient c1 get x => ok none", "now timers fire when due"),
+        (f"system: {SERVICE}", "settle\nclient c1 get x to a => ok none", "now timers fire when due"),
     ],
 )
 def test_an_upgrade_names_a_line_without_a_translation_by_its_new_number(call, header, body, words):

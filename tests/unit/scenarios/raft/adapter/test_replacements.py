@@ -1,38 +1,43 @@
-"""`run` and `lint` warn where an adapted Raft does not do what a line says."""
+"""`run` and `lint` report a line that an adapted Raft would not take as it says."""
 
 import json
 from pathlib import Path
 
 import pytest
 
+ADAPTER = "checker.raft.adapter.builtin:raft"
 SMALL_RAFT = "examples.small_raft:raft"
 
 
-def write_scenario(lines, header="system: raft"):
+def write_scenario(lines, header=f"system: {ADAPTER}"):
     Path("a.scenario").write_text(f"scenario: a\n{header}\n\nelect s1\n{lines}\n")
 
 
 @pytest.mark.parametrize("command", ["run", "lint", "replay"])
 @pytest.mark.parametrize(
-    ("lines", "advice"),
+    ("lines", "problem"),
     [
-        ("client c1 get k to s1 as r", "for a read, use `client c1 read to s1 as r`"),
-        ("try client c1 raed to s1", "for a read, use `try client c1 read to s1`"),
-        ("client c1 READ => ok", "for a read, use `client c1 read => ok`"),
-        ("client c1 put k 5 to s1", "Raft; use `client c1 write to s1`"),
-        ("client c1 lookup k", "use `client c1 write`, or for a read `client c1 read`"),
-        ("explore\n  vary client get k to s1", "for a read, use `vary client read to s1`"),
-        ("explore\n  vary client read k", "takes no arguments; use `vary client read`"),
-        ("explore\n  vary client again x", "this sends a new write"),
+        ("try client c1 raed to s1", "unknown operation `raed`"),
+        ("client c1 READ => ok", "unknown operation `READ`"),
+        ("explore\n  vary client read k", "unknown operation `read k`"),
         ("explore\n  vary timeout s2\n  limit terms 1", "ignores the limit on terms"),
     ],
 )
-def test_a_replaced_line_runs_with_a_warning_that_corrects_it(call, command, lines, advice):
-    write_scenario(lines)
+def test_a_line_that_an_adapter_would_replace_is_an_error(call, command, lines, problem):
+    write_scenario(lines, header="")
 
-    code, output, _ = call(command, "a.scenario")
+    code, output, errors = call(command, "a.scenario", "--system", ADAPTER)
 
-    assert code == (command == "lint") and advice in " ".join(output.split()), output
+    assert code == 2 and problem in " ".join((output + errors).split()), output + errors
+
+
+@pytest.mark.parametrize("command", ["run", "lint", "replay"])
+def test_a_search_that_cannot_repeat_a_command_runs_with_a_warning(call, command):
+    write_scenario("explore\n  vary client again x", header="")
+
+    code, output, _ = call(command, "a.scenario", "--system", ADAPTER)
+
+    assert code == (command == "lint") and "this sends a new write" in " ".join(output.split()), output
 
 
 @pytest.mark.parametrize("command", ["run", "lint"])
@@ -44,11 +49,11 @@ def test_the_commands_of_an_adapter_get_no_warning(call, command):
     assert code == 0 and "warning:" not in output, output
 
 
-@pytest.mark.parametrize(("constructor", "code"), [("checker.RaftAdapter", 1), ("ObjectSystem", 0)])
+@pytest.mark.parametrize(("constructor", "code"), [("checker.RaftAdapter", 2), ("ObjectSystem", 0)])
 def test_lint_recognises_the_adapter_of_the_project_without_an_import(call, constructor, code):
     Path("pyproject.toml").write_text("[tool.raftframe]\nsystem = 'mine.py:raft'")
     Path("mine.py").write_text(f"raise RuntimeError\nraft = {constructor}(cluster)\n")
-    write_scenario("client c1 get k to s1", header="")
+    write_scenario("client c1 raed k to s1", header="")
 
     assert call("lint", "a.scenario")[0] == code
 
@@ -56,7 +61,7 @@ def test_lint_recognises_the_adapter_of_the_project_without_an_import(call, cons
 @pytest.mark.parametrize(
     ("line", "path", "code", "text"),
     [
-        ("client c1 query", "a.scenario", 1, "`query` is sent as a write"),
+        ("client c1 query", "a.scenario", 2, "unknown operation `query`"),
         ("wipe s2", "a.scenario", 2, "a.scenario:5:1: error"),
         ("wipe s2", ".", 1, "`run` would skip this file: line 5"),
     ],
