@@ -73,26 +73,21 @@ class PipeConnection:
         self._tests_due += 1
         return self.is_trusted and self._tests_due % TESTS_APART != 0
 
-    def _exchange(self, line: str, kind: type, timeouts: int = 1, *, is_strict: bool = True) -> Any:
-        try:
-            printed = self.program().ask(line, timeouts)
-            answers = decode(printed, kind, is_strict=is_strict)
-            if kind is list and b'"warnings"' in printed:
-                self.warnings.update(*map(take_warnings, answers))
-            return answers
-        except BaseException:  # the true answer may follow, also after Ctrl-C
-            self.close()
-            raise
-
     def ask(self, requests: str, length: int, *, is_strict: bool = False) -> list[Any]:
         """Return the answers to *length* requests, which are JSON with commas between them."""
         self.program()  # a new one has nothing to drop
         drops, self._dropped = [f'{{"id":{node},"drop":true}}' for node in self._dropped], []
         line, total = f"[{','.join([requests, *drops] if length else drops)}]\n", length + len(drops)
-        answers: list[Any] = self._exchange(line, list, 1 + total // REQUESTS_PER_TIMEOUT, is_strict=is_strict)
-        if len(answers) != total:
+        try:
+            printed = self.program().ask(line, 1 + total // REQUESTS_PER_TIMEOUT)
+            answers: list[Any] = decode(printed, list, is_strict=is_strict)
+            if b'"warnings"' in printed:
+                self.warnings.update(*map(take_warnings, answers))
+            if len(answers) != total:
+                raise FormatError(f"the program printed {len(answers)} answers to {total} requests; print one for each")
+        except BaseException:  # the true answer may follow, also after Ctrl-C
             self.close()
-            raise FormatError(f"the program printed {len(answers)} answers to {total} requests; print one for each")
+            raise
         for _ in drops:
             read_answer(answers.pop(), {})
         return answers

@@ -302,7 +302,7 @@ class PipeSystem:
         if state.unsent is not None:
             step = Step(state.unsent.state) if event == Local(START) else self.step(actor, state.unsent.state, event)
             return step and after_start(state.unsent, step)
-        if type(event) is Local and event == Local(START) and EventKind(START) in self.local_kinds and self._unsent:
+        if type(event) is Local and event == Local(START) and EventKind(START) in self.local_kinds:
             return None
         if self._announced.conditions and self._announced.rules_out(event, state):
             return None

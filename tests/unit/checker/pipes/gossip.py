@@ -1,4 +1,4 @@
-"""A program of version 2 whose nodes tell each other numbers. It appends each line that it reads to the file argv[1].
+"""A program whose nodes tell each other numbers. It appends each line that it reads to the file argv[1].
 
 The events `die`, `hang` and `fail` are not announced, so only a test that asks for them gets them.
 """

@@ -1,4 +1,4 @@
-"""A program that logs each event, in the version of the protocol that argv[1] names: 1, replay or 2."""
+"""A program that logs each event. Each argument is the condition of an event `undo`."""
 
 import json
 import os
@@ -32,15 +32,8 @@ def answer(request, counts):
 
 if __name__ == "__main__":
     events = [{"name": name} for name in ("count", "nap", "hang", "die", "fail")]
-    events += [{"name": "undo", "if": field} for field in sys.argv[2:]]
-    version = {"1": {}, "replay": {"replay": True}, "2": {"version": 2}}[sys.argv[1]]
-    print(json.dumps({**version, "nodes": ["a", "b"], "events": events}), flush=True)
+    events += [{"name": "undo", "if": field} for field in sys.argv[1:]]
+    print(json.dumps({"version": 2, "nodes": ["a", "b"], "events": events}), flush=True)
     counts = {}
-    for request in map(json.loads, sys.stdin):
-        if isinstance(request, list):
-            reply = [answer(one, counts) for one in request]
-        else:
-            reply = {"state": request.get("state")}
-            for event in request.get("events") or [request["event"]]:
-                reply = react((reply["state"] or {}).get("count"), event)
-        print(json.dumps(reply), flush=True)
+    for requests in map(json.loads, sys.stdin):
+        print(json.dumps([answer(request, counts) for request in requests]), flush=True)

@@ -1,6 +1,5 @@
 """The checkpoint of a program behind a pipe is continued if the program is unchanged, and reported otherwise."""
 
-import json
 import sys
 from contextlib import closing
 
@@ -8,14 +7,13 @@ import pytest
 
 from checker import Bounds, Checkpoint, Full, Limits, PipeSystem, check
 
+from .token_program import source_of
+
 COUNTER = """
-import json, sys
-print(sys.argv[1], flush=True)
-for request in map(json.loads, sys.stdin):
-    count = len(request["events"]) - 1 if "events" in request else (request["state"] or {"count": -1})["count"] + 1
-    print(json.dumps({"state": {"count": count, "is_broken": count == int(sys.argv[2])}}), flush=True)
+def react(events):
+    return {"state": {"count": len(events) - 1, "is_broken": len(events) - 1 == int(sys.argv[1])}}
 """
-each_protocol = pytest.mark.parametrize("protocol", [{}, {"replay": True}, {"replay": True, "partial": True}], ids=str)
+each_protocol = pytest.mark.parametrize("protocol", [{}, {"partial": True}], ids=str)
 
 
 def is_intact(nodes):
@@ -23,10 +21,10 @@ def is_intact(nodes):
 
 
 def search(protocol, folder, *, resume, breaks_at=99):
-    handshake = json.dumps({"nodes": ["a"], "events": [{"name": "up"}], **protocol})
+    program = source_of(COUNTER, "a", ("up",), **protocol)
     strategy = Full(Checkpoint(folder=folder, every_s=0, resume=resume))
     limits = Limits() if resume else Limits(depth=4)
-    with closing(PipeSystem([sys.executable, "-S", "-c", COUNTER, handshake, str(breaks_at)], timeout_s=120)) as system:
+    with closing(PipeSystem([sys.executable, "-S", "-c", program, str(breaks_at)], timeout_s=120)) as system:
         return check(system, properties=[is_intact], bounds=Bounds({"up": 6}), strategy=strategy, limits=limits)
 
 

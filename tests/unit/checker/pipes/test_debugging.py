@@ -27,8 +27,8 @@ PTRACE_SEIZE = 0x4206
 def replay(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
 
-    def replay(*lines, version="2", flags=("--json",), timeout_s=10):
-        system = f"from checker import PipeSystem\nit = PipeSystem({[*TALKER, version]!r}, timeout_s={timeout_s})"
+    def replay(*lines, flags=("--json",), timeout_s=10):
+        system = f"from checker import PipeSystem\nit = PipeSystem({TALKER!r}, timeout_s={timeout_s})"
         Path("talking.py").write_text(system)
         Path("a.scenario").write_text("\n".join(["scenario: talk", "system: talking.py:it", *lines]))
         return CliRunner().invoke(command, ["a.scenario", *flags], input="\n")
@@ -40,9 +40,8 @@ def printed(result):
     return [step.get("printed") for step in json.loads(result.stdout)["trace"]["steps"]]
 
 
-@pytest.mark.parametrize("version", ["1", "replay", "2"])
-def test_each_step_shows_its_own_lines_once(version, replay):
-    result = replay("count a", "count b", "count a", version=version)
+def test_each_step_shows_its_own_lines_once(replay):
+    result = replay("count a", "count b", "count a")
 
     assert printed(result) == [["count at 0"], ["count at 0"], ["count at 1"]]
 
@@ -67,7 +66,7 @@ def test_pdb_waits_for_a_debugger_before_the_step_that_fails(replay):
 @pytest.mark.parametrize("is_attached", [True, False])
 def test_a_pause_is_no_hang_while_a_debugger_is_attached(is_attached, time_out_only):
     time_out_only("count")
-    system = PipeSystem([*TALKER, "2"], timeout_s=0.2)
+    system = PipeSystem(TALKER, timeout_s=0.2)
     state, pid = system.initial("a"), system._connection.program().pid
     libc = ctypes.CDLL(None)
     if is_attached and libc.ptrace(PTRACE_SEIZE, pid, None, None) != 0:

@@ -17,7 +17,7 @@ from checker.pipes import PipeSystem
 from scenarios.runner.files import run_file
 
 NODE = """
-import os, sys, time
+import json, os, sys, time
 def note(name):
     with open(os.path.join(os.path.dirname(__file__), name), "a") as file:
         print(os.getpid(), file=file)
@@ -25,12 +25,12 @@ note("started")
 os.makedirs(os.environ["RAFTFRAME_TMPDIR"] + "/data")
 with open(os.path.join(os.path.dirname(__file__), "folders"), "a") as file:
     print(os.environ["RAFTFRAME_TMPDIR"], file=file)
-print('{"nodes": ["a"], "events": [{"name": "go"}, {"name": "hang"}]}', flush=True)
+print('{"version": 2, "nodes": ["a"], "events": [{"name": "go"}, {"name": "hang"}]}', flush=True)
 for line in sys.stdin:
     if '"hang"' in line:
         note("hanging")
         time.sleep(600)
-    print('{"state": 0}', flush=True)
+    print(json.dumps([{"state": 0} for _ in json.loads(line)]), flush=True)
 """
 SYSTEM = """
 import sys

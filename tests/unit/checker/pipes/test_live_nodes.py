@@ -242,7 +242,7 @@ def test_a_system_that_has_forgotten_its_states_searches_the_same_space(lines):
 
 
 def _talker(field):
-    return PipeSystem([sys.executable, "-S", Path(__file__).with_name("talker.py"), "2", field])
+    return PipeSystem([sys.executable, "-S", Path(__file__).with_name("talker.py"), field])
 
 
 def test_an_event_is_impossible_while_the_field_of_its_condition_is_empty():

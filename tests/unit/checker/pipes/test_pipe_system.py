@@ -17,9 +17,9 @@ from checker.errors import UsageError
 from checker.model.system import Local
 from checker.pipes import PipeSystem, ProgramError
 
-from .token_program import TOKENS
+from .token_program import TOKENS, source_of
 
-ANNOUNCEMENT = '{"nodes": ["a", "b"], "events": [{"name": "go", "numbered": true}]}'
+ANNOUNCEMENT = '{"version": 2, "nodes": ["a", "b"], "events": [{"name": "go", "numbered": true}]}'
 
 
 def _program(folder: Path, text: str) -> list[str | Path]:
@@ -29,16 +29,23 @@ def _program(folder: Path, text: str) -> list[str | Path]:
 
 
 def _answering(folder: Path, answer: str) -> PipeSystem:
-    """Return a system whose program runs the statement *answer* for each request but those to start."""
+    """Return a system whose program runs the statement *answer* for each line with the event `go`.
+
+    `reply` prints its argument as the answer to that event, and answers the other requests of the line too.
+    """
     program = f"""
         import json, os, sys, time
+        def reply(text, before="", after=""):
+            is_go = [request.get("event", {{}}).get("name") == "go" for request in json.loads(line)]
+            answers = [text if one else '{{"state": {{}}}}' for one in is_go]
+            print(before + "[" + ",".join(answers) + "]" + after)
         print('{ANNOUNCEMENT}', flush=True)
         for count, line in enumerate(sys.stdin):
-            if '"start"' in line:
-                print('{{"state": {{}}}}', flush=True)
-            else:
+            if '"go"' in line:
                 {answer}
-                sys.stdout.flush()
+            else:
+                reply("")
+            sys.stdout.flush()
     """
     return PipeSystem(_program(folder, program), timeout_s=0.5 if "sleep" in answer else 600)
 
@@ -70,24 +77,9 @@ def test_a_node_learns_that_a_connection_was_lost(tmp_path: Path) -> None:
     assert {"lost a", "lost b"} <= set(report.marks)
 
 
-def test_a_program_that_replays_events_is_explored_like_one_that_takes_states(tmp_path: Path) -> None:
-    command = _program(tmp_path, TOKENS)
-
-    taking, replaying = (_check_tokens(PipeSystem(given), ask=4) for given in (command, [*command, "replay"]))
-
-    assert taking.verdict == replaying.verdict == "pass"
-    assert (taking.states, taking.transitions) == (replaying.states, replaying.transitions)
-
-
 def test_a_state_that_lacks_something_is_noticed(tmp_path: Path) -> None:
     """The program counts in a variable that its states do not show. The third `go` differs from those before."""
-    program = f"""
-        import json, sys
-        print('{ANNOUNCEMENT[:-1]}, "replay": true}}', flush=True)
-        for line in sys.stdin:
-            hidden = len(json.loads(line)["events"]) - 1
-            print(json.dumps({{"state": {{"done": hidden > 2}}}}), flush=True)
-    """
+    program = source_of('def react(events): return {"state": {"done": len(events) > 3}}', numbered=True)
 
     report = check(PipeSystem(_program(tmp_path, program)), bounds=Bounds({"go": 3}))
 
@@ -102,12 +94,7 @@ def test_a_state_that_lacks_something_is_noticed(tmp_path: Path) -> None:
 
 def test_partial_states_are_told_apart_by_their_histories(tmp_path: Path) -> None:
     """The same program announces that its states lack something. The search reaches its third `go`."""
-    program = f"""
-        import json, sys
-        print('{ANNOUNCEMENT[:-1]}, "partial": true}}', flush=True)
-        for line in sys.stdin:
-            print(json.dumps({{"state": {{"done": len(json.loads(line)["events"]) > 3}}}}), flush=True)
-    """
+    program = source_of('def react(events): return {"state": {"done": len(events) > 3}}', partial=True)
 
     def nobody_is_done(nodes: Mapping[str, Any]) -> bool:
         return not any(node["done"] for node in nodes.values())
@@ -120,13 +107,12 @@ def test_partial_states_are_told_apart_by_their_histories(tmp_path: Path) -> Non
 
 def test_an_event_that_only_seems_to_change_nothing_is_noticed(tmp_path: Path) -> None:
     """The program goes nowhere after it was stopped, but its states do not show that. All steps are known by then."""
-    program = """
-        import json, sys
-        print('{"nodes": ["a"], "events": [{"name": "go"}, {"name": "stop"}], "replay": true}', flush=True)
-        for line in sys.stdin:
-            names = [event["name"] for event in json.loads(line)["events"]]
-            print(json.dumps({"state": {"gone": "go" in names and "stop" not in names}}), flush=True)
+    react = """
+        def react(events):
+            names = [event["name"] for event in events]
+            return {"state": {"gone": "go" in names and "stop" not in names}}
     """
+    program = source_of(react, "a", ("go", "stop"))
 
     report = check(PipeSystem(_program(tmp_path, program)), bounds=Bounds({"go": 1, "stop": 1}))
 
@@ -137,15 +123,13 @@ def test_an_event_that_only_seems_to_change_nothing_is_noticed(tmp_path: Path) -
 
 
 def test_a_program_that_keeps_something_between_requests_is_noticed(tmp_path: Path) -> None:
-    program = """
-        import json, sys
-        print('{"nodes": ["a"], "events": [{"name": "go"}, {"name": "stop"}]}', flush=True)
-        stopped = False
-        for line in sys.stdin:
-            name = json.loads(line)["event"]["name"]
-            stopped = stopped or name == "stop"
-            print(json.dumps({"state": {"gone": name == "go" and not stopped}}), flush=True)
+    react = """
+        seen = set()
+        def react(events):
+            seen.add(events[-1]["name"])
+            return {"state": {"gone": events[-1]["name"] == "go" and "stop" not in seen}}
     """
+    program = source_of(react, "a", ("go", "stop"))
 
     report = check(PipeSystem(_program(tmp_path, program)), bounds=Bounds({"go": 1, "stop": 1}))
 
@@ -155,14 +139,14 @@ def test_a_program_that_keeps_something_between_requests_is_noticed(tmp_path: Pa
 @pytest.mark.parametrize(
     ("answer", "reason"),
     [
-        ("print('hello')", "the program printed hello, which is not a JSON object"),
-        ("print('{}')", "the program printed {}, which is not a valid response: it lacks 'state'"),
-        ("""print('{"state": 1, "send": []}')""", "an answer has no field 'send'; did you mean 'sends'?"),
-        ("""print('{"error": "the disk is full"}')""", "the disk is full"),
+        ("print('hello')", "the program printed hello, which is not a JSON array"),
+        ("reply('{}')", "the program printed {}, which is not a valid response: it lacks 'state'"),
+        ("""reply('{"state": 1, "send": []}')""", "an answer has no field 'send'; did you mean 'sends'?"),
+        ("""reply('{"error": "the disk is full"}')""", "the disk is full"),
         ("print('{}\\n{}')", "the program printed several lines at once"),
         ("sys.exit('no such key')", "the program ended with exit code 1: no such key"),
         ("time.sleep(60)", "the program has not printed a line for 0.5 s"),
-        ("""print('{"state": %d}' % count)""", "a handles go differently the second time"),
+        ("""reply('{"state": %d}' % count)""", "a handles go differently the second time"),
     ],
 )
 def test_a_program_that_misbehaves_is_a_finding(answer: str, reason: str, tmp_path: Path, time_out_only) -> None:
@@ -178,6 +162,7 @@ def test_a_program_that_misbehaves_is_a_finding(answer: str, reason: str, tmp_pa
     ("program", "reason"),
     [
         ("print('ready')", "prints ready; its first line must announce its nodes"),
+        ("""print('{"nodes": ["a"], "replay": true}')""", 'it lacks "version": 2; `raftframe help pipes` describes'),
         ("raise ValueError('no port')", "does not start: the program ended with exit code 1: .*ValueError: no port"),
     ],
 )
@@ -224,15 +209,12 @@ def test_states_travel_to_other_processes(tmp_path: Path) -> None:
     assert system.initial("a") is state
 
 
-GREETING = """
-    import json, sys
-    print('{"nodes": ["a", "b"], "events": [{"name": "go"}]}', flush=True)
-    for line in sys.stdin:
-        request = json.loads(line)
-        name = request["event"]["name"]
-        sends = [{"to": "b", "message": name}] if request["node"] == "a" and name != "message" else []
-        print(json.dumps({"state": {"heard": name == "message"}, "sends": sends}), flush=True)
-"""
+GREETING = source_of("""
+    def react(events):
+        name = events[-1]["name"]
+        sends = [{"to": "b", "message": name}] if events[0]["node"] == "a" and name != "message" else []
+        return {"state": {"heard": name == "message"}, "sends": sends}
+""")
 
 
 def test_the_messages_of_a_start_leave_once_with_the_first_step(tmp_path):
@@ -247,7 +229,7 @@ def test_the_messages_of_a_start_leave_once_with_the_first_step(tmp_path):
 
 
 def test_a_search_delivers_the_messages_of_a_start(tmp_path):
-    report = check(PipeSystem(_program(tmp_path, GREETING)), goal=lambda nodes: nodes["b"]["heard"])
+    report = check(PipeSystem(_program(tmp_path, GREETING)), bounds=Bounds(), goal=lambda nodes: nodes["b"]["heard"])
 
     assert len(report.reached.schedule) == 2
 
@@ -255,9 +237,9 @@ def test_a_search_delivers_the_messages_of_a_start(tmp_path):
 @pytest.mark.parametrize(
     "answer",
     [
-        r"""print('\n{"state": 1}\r\n')""",
-        """print(json.dumps({"state": 1, "sends": [{"to": "a", "message": chr(0xD800)}] * ('"go"' in line)}))""",
-        """print('{"state": %s}' % ("[" * 199 + "]" * 199))""",
+        r"""reply('{"state": 1}', "\n", "\r\n")""",
+        """reply(json.dumps({"state": 1, "sends": [{"to": "a", "message": chr(0xD800)}]}))""",
+        """reply('{"state": %s}' % ("[" * 198 + "]" * 198))""",
     ],
     ids=["blank lines", "half a surrogate pair", "the greatest depth"],
 )

@@ -7,7 +7,7 @@ from random import Random
 
 import pytest
 
-from checker.model.system import EventKind, Send, Step
+from checker.model.system import EventKind, Step
 from checker.pipes.program import ProgramError, quote_log
 from checker.pipes.protocol import MAX_DEPTH, WHOLE, FormatError, decode, read_announcement, read_answer
 
@@ -15,17 +15,16 @@ OPTIONAL = ("sends", "marks", "outputs", "disconnects", "impossible", "error", "
 
 
 def _announced(**fields):
-    return read_announcement(json.dumps({"nodes": ["a"], "events": [{"name": "go"}], **fields}).encode())
+    return read_announcement(json.dumps({"version": 2, "nodes": ["a"], "events": [{"name": "go"}], **fields}).encode())
 
 
-@pytest.mark.parametrize("version", [1, 2])
 @pytest.mark.parametrize("empty", [None, "", [], {}, False, 0])
-def test_an_empty_field_means_no_field(empty, version):
-    names = (*OPTIONAL, *["changes", "details"] * (version > 1))
-    unused = dict.fromkeys(("commands", "partial", "replay", "settings", "seeds"), empty)
+def test_an_empty_field_means_no_field(empty):
+    names = (*OPTIONAL, "changes", "details")
+    unused = dict.fromkeys(("commands", "partial", "settings", "seeds"), empty)
 
-    assert read_answer({"state": {"n": 1}, **dict.fromkeys(names, empty)}, WHOLE, version) == Step({"n": 1})
-    assert _announced(version=version, **unused) == _announced(version=version)
+    assert read_answer({"state": {"n": 1}, **dict.fromkeys(names, empty)}, WHOLE) == Step({"n": 1})
+    assert _announced(**unused) == _announced()
 
 
 @pytest.mark.parametrize(
@@ -41,23 +40,22 @@ def test_only_null_takes_the_budget_of_an_event_away(fields, kind):
 
 
 def test_a_byte_order_mark_and_a_carriage_return_are_skipped():
-    assert read_announcement(b'\xef\xbb\xbf{"nodes": ["a"], "events": null}\r').nodes == ("a",)
+    assert read_announcement(b'\xef\xbb\xbf{"version": 2, "nodes": ["a"], "events": null}\r').nodes == ("a",)
 
 
 @pytest.mark.parametrize(
     ("fields", "reason"),
     [
-        ({"version": 3}, "speaks the versions 1 and 2 of the protocol, not 3"),
+        ({"version": 3}, "speaks version 2 of the protocol, not 3"),
+        ({"version": 1}, 'it lacks "version": 2'),
         ({"version": "2"}, 'version is "2"'),
-        ({"repaly": True}, "no field 'repaly'; did you mean 'replay'"),
+        ({"partail": True}, "no field 'partail'; did you mean 'partial'"),
         ({"Partial": True}, "did you mean 'partial'"),
-        ({"version": 2, "author": "ann"}, "no field 'author'"),
+        ({"author": "ann"}, "no field 'author'"),
         ({"partial": "false"}, 'partial is "false"; print true or false'),
-        ({"settings": {"n": [1]}}, 'settings needs "version": 2'),
-        ({"version": 2, "replay": True}, 'replay needs "version": 1'),
-        ({"version": 2, "settings": {"n": 1}}, "the setting n is 1; print an array"),
-        ({"version": 2, "settings": {"seed": [1, 2]}}, 'announce "seeds": 2'),
-        ({"version": 2, "seeds": -1}, "seeds is -1"),
+        ({"settings": {"n": 1}}, "the setting n is 1; print an array"),
+        ({"settings": {"seed": [1, 2]}}, 'announce "seeds": 2'),
+        ({"seeds": -1}, "seeds is -1"),
         ({"nodes": "ab"}, 'nodes is "ab"'),
         ({"nodes": ["a", "a"]}, "nodes has 'a' twice"),
         ({"events": ["go"]}, 'an event is "go"; print an object'),
@@ -65,20 +63,12 @@ def test_a_byte_order_mark_and_a_carriage_return_are_skipped():
         ({"events": [{"name": "go", "budget": 3}]}, "budget is 3; print a name"),
         ({"events": [{"name": "go"}] * 2}, "'go' is announced twice"),
         ({"events": [{}]}, "lacks 'name'"),
-        ({"version": 2, "events": [{"name": "message"}]}, "choose another name"),
+        ({"events": [{"name": "message"}]}, "choose another name"),
     ],
 )
 def test_a_wrong_announcement_is_refused_with_its_cause(fields, reason):
     with pytest.raises(FormatError, match=reason):
         _announced(**fields)
-
-
-def test_a_field_of_its_own_that_version_1_allowed_gets_a_warning():
-    with pytest.warns(UserWarning, match="an announcement has no field 'author'"):
-        assert _announced(author="ann") == _announced()
-    with pytest.warns(UserWarning, match="a send has no field 'from'"):
-        step = read_answer({"state": 0, "sends": [{"to": "b", "message": 1, "from": "a"}]}, WHOLE, 1)
-    assert step.sends == (Send("b", 1),)
 
 
 @pytest.mark.parametrize(
@@ -104,24 +94,24 @@ def test_a_field_of_its_own_that_version_1_allowed_gets_a_warning():
 )
 def test_a_wrong_answer_is_refused_with_its_cause(answer, reason):
     with pytest.raises(FormatError, match=reason):
-        read_answer(answer, {"n": 0}, 2)
+        read_answer(answer, {"n": 0})
 
 
 @pytest.mark.parametrize(("answer", "reason"), [({}, "lacks 'state'"), ({"changes": {"n": 1}}, "the whole 'state'")])
 def test_a_complete_answer_needs_the_whole_state(answer, reason):
     with pytest.raises(FormatError, match=reason):
-        read_answer(answer, WHOLE, 2)
+        read_answer(answer, WHOLE)
 
 
 def test_an_error_may_be_any_value():
     with pytest.raises(ProgramError, match=r'^\{"code":5\}$'):
-        read_answer({"state": 1, "error": {"code": 5}}, WHOLE, 1)
+        read_answer({"state": 1, "error": {"code": 5}}, WHOLE)
 
 
 def test_equal_fields_of_a_whole_state_keep_their_identity():
     before = {"log": [1], "data": [1]}
 
-    after = read_answer({"state": {"log": [1], "data": [2]}}, before, 2).state
+    after = read_answer({"state": {"log": [1], "data": [2]}}, before).state
 
     assert after == {"log": [1], "data": [2]}
     assert after["log"] is before["log"]

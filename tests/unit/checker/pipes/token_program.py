@@ -1,18 +1,44 @@
-"""The source of a program that passes tokens over the pipe protocol."""
+"""The sources of small programs that speak the pipe protocol."""
 
 from __future__ import annotations
 
-TOKENS = """
-    import json, sys
+import json
+from textwrap import dedent
 
-    replays = sys.argv[1:] == ["replay"]
-    print(json.dumps({"nodes": ["a", "b"], "events": [{"name": "ask"}], "replay": replays}), flush=True)
+SERVING = """
+histories = {}
 
-    def react(node, state, event):
-        peer = "b" if node == "a" else "a"
+def answer(request):
+    if request.get("drop"):
+        return {}
+    events = histories.setdefault(request["id"], [])
+    answered = react([*events, request["event"]])
+    if not answered.get("impossible"):
+        events.append(request["event"])
+    return answered
+
+for line in sys.stdin:
+    print(json.dumps([answer(request) for request in json.loads(line)]), flush=True)
+"""
+
+
+def source_of(
+    react: str, nodes: str = "ab", events: tuple[str, ...] = ("go",), *, numbered: bool = False, **announced: object
+) -> str:
+    """Return a program whose function `react` gets all events of a node, and answers the last one."""
+    kinds = [{"name": name, "numbered": numbered} for name in events]
+    line = json.dumps({"version": 2, "nodes": [*nodes], "events": kinds, **announced})
+    return f"import json, sys\nprint({line!r}, flush=True)\n{dedent(react)}\n{SERVING}"
+
+
+TOKENS = source_of(
+    """
+    def react(events):
+        node, event = events[0]["node"], events[-1]
+        if event["name"] == "start":
+            return {"state": {"token": node == "a", "asked": 0}}
+        state, peer = react(events[:-1])["state"], "b" if node == "a" else "a"
         match event["message"] if event["name"] == "message" else event["name"]:
-            case "start":
-                return {"state": {"token": node == "a", "asked": 0}}
             case "ask" if state["token"]:
                 return {"impossible": True}
             case "ask":
@@ -24,12 +50,6 @@ TOKENS = """
             case "disconnected":
                 return {"state": state, "marks": [f"lost {event['from']}"]}
         return {"state": state}
-
-    for line in sys.stdin:
-        request = json.loads(line)
-        state = request.get("state")
-        for event in request.get("events") or [request["event"]]:
-            answer = react(request["node"], state, event)
-            state = answer.get("state", state)
-        print(json.dumps(answer), flush=True)
-"""
+    """,
+    events=("ask",),
+)
