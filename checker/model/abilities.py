@@ -171,6 +171,8 @@ class Abilities(OptionalMembers):
     _without: object = None
     _not_tried: Callable[[], Mapping[str, str]] | None = None
     """Read these two with `left_out` and `not_tried`."""
+    _demands_in: Callable[[Sequence[Any]], Iterable[str]] | None = None
+    """Return the demands without which these steps of a trace would not have happened."""
     _leaving_out: Callable[..., Any] | None = None
     """Return the same system without these faults and demands too."""
     _takes_without: bool = False

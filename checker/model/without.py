@@ -24,6 +24,7 @@ from checker.model.write_faults import DISK_MODES, MEDIA_FAULTS, REPEAT_START, S
 
 WITHOUT: Final = "without"
 """Also the name of a setting, as in `without=backpressure+clock`, which reaches workers and saved counterexamples."""
+STRICT_RECOVERY: Final = "strict_recovery"
 RAFT, SERVICE, NODES = "a Raft", "a service", "any system"
 
 
@@ -33,12 +34,14 @@ class Part(NamedTuple):
     text: a fault as a noun phrase, or a demand as a sentence.
     needs: what a system needs for it, besides being of the kind that it `concerns`.
     budget: the budget of its events, if that has another name.
+    properties: the names of the properties that check a demand.
     """
 
     text: str
     needs: str = ""
     concerns: str = NODES
     budget: str = ""
+    properties: tuple[str, ...] = ()
 
 
 _DISK: Final = "a simulated disk"
@@ -67,8 +70,12 @@ FAULTS: Final[Mapping[str, Part]] = {
     "late_requests": Part("a request that is read after its retry", _STREAMS, RAFT),
 }
 DEMANDS: Final[Mapping[str, Part]] = {
-    "any_role": Part("a server that does not lead refuses commands and transfers without an exception", "", RAFT),
-    "strict_recovery": Part(
+    "any_role": Part(
+        "a server that does not lead refuses commands and transfers without an exception",
+        concerns=RAFT,
+        budget="misdirected",
+    ),
+    STRICT_RECOVERY: Part(
         "after faults, a Raft catches up while idle, and every voter can campaign and take over; "
         "a service meets `recovered` before any call, and answers every operation",
         concerns=f"{RAFT} or {SERVICE}",
@@ -80,7 +87,11 @@ DEMANDS: Final[Mapping[str, Part]] = {
         concerns=RAFT,
     ),
     "split_votes": Part("the election timeouts of the servers differ", "`clock`", RAFT),
-    "promises": Part("a server keeps what it has acknowledged, and the terms of a log never decrease", "", RAFT),
+    "promises": Part(
+        "a server keeps what it has acknowledged, and the terms of a log never decrease",
+        concerns=RAFT,
+        properties=("promises_kept", "monotonic_log_terms"),
+    ),
     "stable_recovery": Part("after faults, `recovered` does not keep becoming false", "`recovered=`", SERVICE),
     "answered_calls": Part(
         "after faults, a waiting call ends if the model accepts it", "a model, and `start=` or a single node", SERVICE
@@ -91,7 +102,9 @@ DEMANDS: Final[Mapping[str, Part]] = {
         SERVICE,
     ),
     "cas-none": Part("a compare-and-set that expects None creates an absent key", "the operation `cas`", SERVICE),
-    "cas_on_absent_keys": Part("a compare-and-set works on an absent key", "the operation `cas`", SERVICE),
+    "cas_on_absent_keys": Part(
+        "a compare-and-set that expects a value returns False for an absent key", "the operation `cas`", SERVICE
+    ),
     "socket_options": Part("the code sets no socket option that is not modelled", "Python nodes"),
 }
 FAULTS_AND_DEMANDS: Final[Mapping[str, Part]] = {**FAULTS, **DEMANDS}
@@ -172,7 +185,12 @@ def event_hint(text: str) -> str:
     return ""
 
 
-def line_without(system: object, name: str) -> str:
-    """Return the text with which the author of *system* leaves out *name*."""
-    is_argument = abilities_of(system)._takes_without
-    return phrase("leave_out", f'without=["{name}"]' if is_argument else f"--without {name}", name=name)
+def line_without(system: object, *names: str) -> str:
+    """Return the text with which the author of *system* leaves out *names*."""
+    listed, flags = '", "'.join(names), " ".join(f"--without {name}" for name in names)
+    if abilities_of(system)._takes_without:
+        return phrase("leave_out", f'without=["{listed}"]', name=listed)
+    if DEMANDS.keys() & names:
+        return flags
+    bounds = ", ".join(f'"{budget}": 0' for budget in sorted(budgets_of(names)))
+    return f"{flags} (in Python, Unbounded with Bounds({{{bounds}}}))"

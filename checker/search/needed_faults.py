@@ -1,4 +1,4 @@
-"""Names the faults of a counterexample, and says how to leave each one out.
+"""Names the faults and demands of a counterexample, and says how to leave each one out.
 
 Every test has all faults, although not every system claims to survive them. A shrunk run keeps only the faults that
 its failure needs, so its steps tell which ones to name.
@@ -6,7 +6,7 @@ its failure needs, so its steps tell which ones to name.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Final
 
 from checker.model.abilities import abilities_of
@@ -20,14 +20,16 @@ from checker.model.network import (
     PEERS_HEAR_NOTHING,
     STREAMS_END,
 )
-from checker.model.preemption import JOB_THREADS, PREEMPTIONS
+from checker.model.preemption import JOB_THREADS, PREEMPTIONS, holds_thread
 from checker.model.system import kinds_by_name
-from checker.model.without import FAULTS, fault_of_budget, line_without
+from checker.model.without import DEMANDS, FAULTS, budgets_of, fault_of_budget, left_out, line_without
 from checker.model.write_faults import (
     FAIL_READ,
+    FAULT_MARKS,
     LOSES_FOLDERS,
     LOSES_WRITES,
     POWER_FAILURE,
+    SEARCHED_FAULTS,
     TEARS_FILE,
     armed_by,
     arming_kind,
@@ -44,6 +46,8 @@ _PLAIN_FAULTS: Final = {
     DISCONNECTS: "a lost connection",
 }
 """The faults that are only a budget. Every Raft claims to survive these."""
+_HARSHER: Final = dict.fromkeys(("crashes", "restarts"), ("power_failures", "crash_points"))
+"""A system that does not survive the plain fault survives none of these."""
 _NETWORK_BUDGETS: Final = {event: budget for budget, event in FAULT_EVENTS.items()}
 _SIGNS: Final = {
     **dict.fromkeys((LOSES_FOLDERS, LOSES_WRITES, TEARS_FILE), "power_failures"),  # A Raft's event is `restart`.
@@ -64,10 +68,30 @@ def needed_faults(found: Counterexample, *, is_sampled: bool) -> Iterator[str]:
         names.append(PREEMPTIONS)
     if is_sampled:
         names = [*(name for step in steps for name in _events_of(step, budgets)), *names]
+    else:
+        names = [name for name in names if not found.space.bounds.of(name)]
+    if abilities_of(system)._fault_model:  # Time and losses belong to its own network, and `without` cannot stop them.
+        names = [name for name in names if name not in ("clock", DROPS)]
+        names += [PREEMPTIONS for step in steps if holds_thread(step.name)]  # It has no event `preempt`.
     texts = {name: row.text for name, row in FAULTS.items()} | ({} if trace.logs else _PLAIN_FAULTS)
+    spendable = {*budgets.values()} - budgets_of(left_out(system))
     verb = "has" if found.is_cut_short else "needs"
     for name in dict.fromkeys(name for name in names if name in texts):
-        yield f"{verb} {texts[name]}; if you need not survive that: {line_without(system, name)}"
+        harsher = [fault for fault in _HARSHER.get(name, ()) if budgets_of([fault]) <= spendable]
+        yield f"{verb} {texts[name]}; if you need not survive that: {line_without(system, name, *harsher)}"
+    for name in dict.fromkeys(_demands_of(found, steps, budgets)):
+        yield f"demands that {DEMANDS[name].text}; if you do not promise that: {line_without(system, name)}"
+
+
+def _demands_of(found: Counterexample, steps: Sequence[TraceStep], budgets: dict[str, str | None]) -> Iterator[str]:
+    """Yield the demands that have added *steps* to the run, or that it violates."""
+    if found.unmet_demand:
+        yield found.unmet_demand
+    if demands_in := abilities_of(found.space.system)._demands_in:
+        yield from demands_in(steps)
+    if found.trace.logs:
+        spent = {budgets.get(step.name.partition(" (")[0]) for step in steps}
+        yield from (name for name, row in DEMANDS.items() if row.budget in spent or found.property in row.properties)
 
 
 def _events_of(step: TraceStep, budgets: dict[str, str | None]) -> Iterator[str]:
@@ -77,6 +101,8 @@ def _events_of(step: TraceStep, budgets: dict[str, str | None]) -> Iterator[str]
         yield str(fault_of_budget(arming_kind(*armed).budget))
         if armed[0] == POWER_FAILURE:
             yield "power_failures"
+        if armed[1] > len(SEARCHED_FAULTS[armed[0]]):
+            yield "late_writes"
     elif elapsed_ms(kind):
         yield "clock"
     elif budget := budgets.get(kind) or _NETWORK_BUDGETS.get(kind.partition(" ")[0]):
@@ -84,5 +110,8 @@ def _events_of(step: TraceStep, budgets: dict[str, str | None]) -> Iterator[str]
 
 
 def _outcomes_of(step: TraceStep) -> Iterator[str]:
-    choice = step.name.partition(" (")[2]
-    return (name for sign, name in _SIGNS.items() if sign in choice or sign in step.marks)
+    """Yield the faults that only the choice or the marks of *step* show."""
+    kind, _, choice = step.name.partition(" (")
+    yield from (name for sign, name in _SIGNS.items() if sign in choice or sign in step.marks)
+    if kind in ("restart", POWER_FAILURE) and not FAULT_MARKS.isdisjoint(step.marks):
+        yield "faults_in_restarts"

@@ -95,6 +95,7 @@ def counterexample_of(config: SimulationConfig, finding: Finding) -> Counterexam
         sampled_size=finding.variation.servers,
         seed=finding.seed,
         found_by=finding.strategy,
+        unmet_demand=finding.stuck.part if finding.stuck else "",
         is_cut_short=finding.is_cut_short,
         is_over_budget=finding.is_over_budget,
     )

@@ -35,6 +35,7 @@ class Stuck:
     about: what a trace should say.
     is_excused: correct systems may be stuck so, and it is reported as a warning.
     is_endless: False if the run only ends at `loop`, as after a missed deadline.
+    part: the name with which `without` leaves out the unmet demand, if it has one.
     """
 
     demand: str
@@ -43,6 +44,7 @@ class Stuck:
     about: Mapping[str, str] = field(factory=dict)
     is_excused: bool = False
     is_endless: bool = True
+    part: str = ""
 
 
 class FoundAtDemand(Found):

@@ -7,10 +7,12 @@ conditions come first.
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterable
-from contextlib import suppress
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager, suppress
 from itertools import chain, islice
 from typing import Final, NamedTuple, TypeAlias
+
+from attrs import evolve
 
 from checker.model.environment import seed_kind
 from checker.model.write_faults import REPAIR_DISK
@@ -46,6 +48,21 @@ class NotRecovered(Exception):
     def __init__(self, describe: Callable[[], Stuck]) -> None:
         super().__init__()
         self.describe = describe
+
+
+@contextmanager
+def part_of(name: str) -> Iterator[None]:
+    """Note in a failure that `without` takes its demand as *name*. The innermost name counts."""
+    try:
+        yield
+    except NotRecovered as failure:
+        describe = failure.describe
+
+        def describe_with_part() -> Stuck:
+            stuck = describe()
+            return evolve(stuck, part=stuck.part or name)
+
+        raise NotRecovered(describe_with_part) from None
 
 
 class Recovery(ABC):

@@ -24,6 +24,7 @@ from checker.workloads.operations import NEW, OLD, Operation, operation_text, pa
 
 MOST_KEYS: Final = 10_000
 MOST_ACCOUNTS: Final = 200  # each pair has its own operations
+_CAS_ON_ABSENT_KEYS: Final = "cas_on_absent_keys"
 _CAS_NONE: Final = "cas-none"
 _UNEXPLAINED: Final = "no order of the calls explains that"
 _UNDECIDED: Final = (
@@ -236,12 +237,12 @@ class KeyValue(_Sequential):
     reads = ("get",)
     _probes_all, _may_refuse = True, False
     without_result: tuple[str, ...] = ("put", "append", "delete")
-    _creates, _guesses_old = False, True
+    _guesses_old = True
     _ARGUMENTS: Final = {"put": NEW, "get": "", "cas": f"{OLD} {NEW}", "append": NEW, "delete": ""}
 
     def __init__(self, operations: Iterable[str] = ("get", "put", "cas"), keys: Iterable[str] = ("x", "y")) -> None:
         names, keys = as_tuple("operations", operations), as_tuple("keys", keys, MOST_KEYS)
-        self._creates = _CAS_NONE in names
+        creates = _CAS_NONE in names
         names = tuple("cas" if name == _CAS_NONE else name for name in names)
         for name in (name for name in names if name not in self._ARGUMENTS):
             raise UsageError(f"KeyValue has no operation {name!r}; {did_you_mean(name, [*self._ARGUMENTS, _CAS_NONE])}")
@@ -249,7 +250,7 @@ class KeyValue(_Sequential):
         if write is None or "get" not in names or not keys:
             raise UsageError("KeyValue needs a key, the operation get, and put or append")
         templates = [f"{name} {key} {self._ARGUMENTS[name]}" for name in names for key in keys]
-        if self._creates:
+        if creates:
             templates += [f"cas {key} none {NEW}" for key in keys]
         # The reads come first, because the write would hide a lost value.
         super().__init__(templates, [*(f"get {key}" for key in keys), f"{write} {keys[0]} {NEW}", f"get {keys[0]}"])
@@ -265,15 +266,21 @@ class KeyValue(_Sequential):
     def _leaving_out(self, names: Collection[str]) -> KeyValue:
         """Return this workload with the further calls of `cas`, except for those that *names* leaves out."""
         other = copy.copy(self)
-        other._guesses_old = "cas_on_absent_keys" not in names
+        other._guesses_old = _CAS_ON_ABSENT_KEYS not in names
         if _CAS_NONE not in names:
             creating = [("cas", template[1], None, NEW) for template in self.templates if template[0] == "cas"]
-            other.templates, other._creates = tuple(dict.fromkeys((*self.templates, *creating))), True
+            other.templates = tuple(dict.fromkeys((*self.templates, *creating)))
         return other
+
+    def _demand_of(self, template: Operation, *, has_seen_key: bool) -> str | None:
+        """Return the demand for which a client calls *template*, if `without` can leave that call out."""
+        if template[0] != "cas":
+            return None
+        return _CAS_NONE if OLD not in template else None if has_seen_key else _CAS_ON_ABSENT_KEYS
 
     def may_guess_old(self, template: Operation) -> bool:
         """Check whether *template* is a `cas` that may meet an absent key. Many stores answer that with an error."""
-        return template[0] == "cas" and (self._guesses_old or self._creates)
+        return template[0] == "cas" and self._guesses_old
 
     def read_result(self, operation: Operation, result: Any) -> Any:
         """Return a number for the text of a number, and None for an empty text."""

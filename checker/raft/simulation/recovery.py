@@ -29,11 +29,13 @@ from functools import partial
 from itertools import cycle
 from typing import Final, NamedTuple
 
+from attrs import evolve
+
 from checker.model.abilities import abilities_of
 from checker.model.lanes import set_urgent
 from checker.model.network import segment_kind
 from checker.model.system import Deliver
-from checker.model.without import left_out
+from checker.model.without import STRICT_RECOVERY, left_out
 from checker.raft.features import ELAPSE
 from checker.raft.simulation.fair import FairScheduler
 from checker.raft.simulation.hints import RaftHints
@@ -43,7 +45,7 @@ from checker.raft.view import APPEND, CANDIDATE, FOLLOWER, LEADER, PRE_CANDIDATE
 from checker.runs.moves import DELIVER
 from checker.runs.run import Run
 from checker.simulation.guide import Inconclusive, Stuck
-from checker.simulation.recovery import Demand, FaultEnding, NotRecovered, Recovery
+from checker.simulation.recovery import Demand, FaultEnding, NotRecovered, Recovery, part_of
 
 LEADER_OUTSIDE_RATE: Final = 0.6  # the faults that last are those of a leader
 HEALING_RATE: Final = 0.25  # a server heals although the majority could do without it
@@ -96,7 +98,7 @@ class RaftRecoveryCheck(Recovery):
         if "lasting_faults" in self._without:
             ending = ending._replace(keeps_faults=False)
         super().__init__(run, ending)
-        self._is_strict = "strict_recovery" not in self._without
+        self._is_strict = STRICT_RECOVERY not in self._without
         self._guide, self._turns, self._time_check = guide, turns, time_check
         timing = time_check(run, ending.seed)
         self._gone = self._find_minority() if ending.keeps_faults else self._find_gone()
@@ -152,7 +154,7 @@ class RaftRecoveryCheck(Recovery):
         stuck = stuck or (self._timing.conclude() if self._timing else None)
         if stuck is not None and self._keeps_faults and self._guide.may_need_unseen(run, self._gone):
             raise Inconclusive
-        return stuck
+        return evolve(stuck, part=stuck.part or "lasting_faults") if stuck and self._keeps_faults else stuck
 
     def _is_still_majority(self, stuck: Stuck | None) -> bool:
         """A pending membership change can make a faulty server necessary. So can a server that has missed a change."""
@@ -323,7 +325,8 @@ class RaftRecoveryCheck(Recovery):
     def _commit(self) -> None:
         self._achieve(self._unmet_quiet)
         if self._is_strict:
-            self.prefer_failure_of([self._serve], partial(self._achieve, self._unmet_apply))
+            applies = part_of(STRICT_RECOVERY)(partial(self._achieve, self._unmet_apply))
+            self.prefer_failure_of([self._serve], applies)
 
     def _unmet_apply(self, leader: int) -> UnmetCondition | None:
         led = self._view(leader)
@@ -450,6 +453,7 @@ class RaftRecoveryCheck(Recovery):
             self._achieve(lacking)
             self._achieve(self._unmet_agreement)
 
+    @part_of("answers")
     def _answer_all(self) -> None:
         """A removed server may never learn the outcome of its requests, so only members count."""
 
@@ -478,6 +482,7 @@ class RaftRecoveryCheck(Recovery):
         assert leader is not None, "that demand needs one"
         return leader
 
+    @part_of(STRICT_RECOVERY)
     def _transfer(self) -> None:
         """No election timer fires during an attempt: the target could win by luck after a transfer has failed."""
         guide, run = self._guide, self._run
@@ -530,6 +535,7 @@ class RaftRecoveryCheck(Recovery):
                 self._fair.beat()
         return self._fair.leader() == target
 
+    @part_of(STRICT_RECOVERY)
     def _campaign(self) -> None:
         """Let each follower time out before it hears of the others. The leader has campaigned already."""
         if not self._is_strict:
@@ -561,6 +567,7 @@ class RaftRecoveryCheck(Recovery):
         sent = (self._guide.reader.message(packet.message) for packet in run.sent[known:] if packet.source == server)
         return self._view(server).role != FOLLOWER or any(message.type == PRE_VOTE for message in sent)
 
+    @part_of(AVAILABILITY)
     def _return(self) -> None:
         """Let a follower time out that lacks a committed entry. It can get no pre-votes (dissertation §9.6)."""
         run, system = self._run, self._run.rules.system

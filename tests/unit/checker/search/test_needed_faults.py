@@ -1,0 +1,103 @@
+"""A failure names the faults and demands that it needs, and the line that it prints makes it go."""
+
+import json
+import re
+from functools import partial
+
+import pytest
+
+from checker import Bounds, EventKind, ObjectSystem, Send, Step, Unbounded, check
+from checker.model.system import Deliver
+from checker.workloads import Service, UniqueIds
+from tests.unit.checker.fragile import Expiring, InMemory, Racing, Repeating, Truncating, Unsynced, ids, store
+from tests.unit.checker.workloads.test_open_calls import Forgetful, service
+from tests.unit.checker.workloads.test_recovery_time import CountedLease, Flickers, service_of
+from tests.unit.checker.workloads.test_service_recovery import RepairedByWrites, is_fresh
+
+
+def search(system, runs=150, **options):
+    return check(system, strategy=Unbounded(runs=runs, workers=1), **options)
+
+
+def text_of(report):
+    return " ".join(str(report).split())
+
+
+def named_by(report):
+    return [name for names in re.findall(r"that: without=(\[.*?\])", text_of(report)) for name in json.loads(names)]
+
+
+def repaired_by_writes(without=()):
+    system = ObjectSystem(["a"], lambda *_: RepairedByWrites(), events={"damage": RepairedByWrites.damage})
+    options = {"recovered": is_fresh, "timers": [], "faults_at": [], "recovery_rounds": 5, "without": without}
+    return Service(system, UniqueIds(), start=RepairedByWrites.start, **options)
+
+
+CASES = {
+    "restarts power_failures crash_points": partial(ids, InMemory),
+    "power_failures": partial(ids, Unsynced, ["disk_faults"]),
+    "crash_points": partial(ids, Truncating, ["disk_faults", "power_failures"]),
+    "disk_faults": partial(ids, Truncating, ["crash_points", "power_failures", "partial_writes"]),
+    "clock": partial(ids, Expiring, faults_at=[]),
+    "preemptions": partial(ids, Racing, faults_at=[]),
+    "cas-none": partial(store, lambda value, old: value is not None and value == old),
+    "cas_on_absent_keys": partial(store, lambda value, old: value in (None, old)),
+    "strict_recovery": repaired_by_writes,
+    "stable_recovery": partial(service_of, Flickers),
+    "answered_calls": partial(service, Forgetful),
+}
+
+
+@pytest.mark.parametrize("names", CASES)
+def test_the_printed_line_makes_the_failure_go(names):
+    failure = search(CASES[names]())
+
+    assert (failure.verdict, named_by(failure)) == ("fail", names.split())
+    assert search(CASES[names](without=names.split()), max(20, failure.sampling.runs)).verdict == "pass"
+
+
+def test_a_condition_that_expires_names_strict_recovery():
+    assert named_by(search(service_of(CountedLease, False))) == ["strict_recovery"]
+
+
+@pytest.mark.parametrize(
+    "make",
+    [
+        partial(ids, Repeating),
+        partial(store, lambda value, old: value is old is None, clients=1),
+        lambda: Service(ObjectSystem(["a"], lambda *_: []), recovered=lambda _: False, recovery_rounds=5),
+    ],
+    ids=["a wrong id", "a wrong cas", "no recovery at all"],
+)
+def test_a_failure_without_faults_names_none(make):
+    report = search(make())
+
+    assert (report.verdict, "without" in text_of(report)) == ("fail", False)
+
+
+def test_an_exhaustive_search_does_not_name_the_faults_that_its_bounds_ask_for():
+    report = check(ids(Unsynced, clients=1), bounds=Bounds({"calls": 2, "power_failures": 1}))
+
+    assert (report.verdict, named_by(report)) == ("fail", [])
+
+
+class Greeting:
+    """The actor a greets b once."""
+
+    actors, local_kinds = ("a", "b"), (EventKind("greet", "greetings"),)
+
+    def initial(self, _actor):
+        return 0
+
+    def step(self, actor, state, event):
+        if isinstance(event, Deliver):
+            return Step(state + 1)
+        return Step(1, (Send("b", "hello"),)) if (actor, state) == ("a", 0) else None
+
+
+def test_a_system_that_takes_no_argument_gets_the_flag_and_the_bounds():
+    once = {"properties": [lambda nodes: nodes["b"] < 2]}
+
+    line = "needs a duplicated message; if you need not survive that: --without duplicates (in Python, Unbounded with "
+    assert line + 'Bounds({"duplicates": 0}))' in text_of(search(Greeting(), **once))
+    assert search(Greeting(), bounds=Bounds({"duplicates": 0}), **once).verdict == "pass"
