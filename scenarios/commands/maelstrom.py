@@ -89,7 +89,7 @@ def _fraction(availability: str) -> float:
     "--availability", type=_fraction, metavar="FRACTION", help="The requests that must succeed: total, or 0 to 1."
 )
 @click.option("--control", multiple=True, metavar="LIBRARY", help="Give each node the globals of a large library.")
-@click.option("--without", multiple=True, metavar="NAME", help="Leave out a fault or a demand, such as clock.")
+@click.option("--without", multiple=True, metavar="NAME", help="Leave out a fault or a demand, such as preemptions.")
 @_with_ignored_flags
 @click.option("--limit", metavar="time=S", help="Seconds of the search (default 30).")
 @click.option("--runs", type=click.IntRange(1), metavar="N", help="Stop after N runs.")

@@ -14,6 +14,7 @@ from hashlib import blake2b
 from itertools import count
 from typing import Final
 
+from checker.model.preemption import PREEMPTIONS
 from checker.objects.runtimes.threads.scheduler import Scheduler
 from checker.objects.world.node import Node
 
@@ -37,7 +38,7 @@ def line_chooser(node: Node) -> Callable[[types.FrameType], bool] | None:
     """Return the test for the lines of the next step of *node*, or None if that step preempts nothing."""
     seed, now_ms = (node.memory.stream or (0, 0))[0], round(1000 * node.memory.jumped_s)
     apart = LINES_APART[seed % len(LINES_APART)]
-    if not apart or now_ms < WARM_UP_MS or not node.memory.runtime.has_started_thread:
+    if not apart or PREEMPTIONS in node.without or now_ms < WARM_UP_MS or not node.memory.runtime.has_started_thread:
         return None
     if seed >= SEEDS:
         return partial(_is_due, node.memory.runtime, count(1), seed // SEEDS)

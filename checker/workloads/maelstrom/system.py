@@ -16,6 +16,7 @@ from checker.errors import UsageError, did_you_mean
 from checker.model.caveats import join_caveats
 from checker.model.describing.description import Description
 from checker.model.network import DROPS
+from checker.model.preemption import PREEMPTIONS
 from checker.model.properties import StepRule
 from checker.model.system import ActorId, Bounds, Deliver, Event, EventKind, Local, Message, Send, State, Step
 from checker.objects.memory.messages import unpack
@@ -241,8 +242,11 @@ class MaelstromTest(Service):
 
     def _fault_model(self) -> str:
         faults = "partitions between nodes" if self.has_partitions else "no message is lost"
+        threads = (
+            "never preempted" if PREEMPTIONS in self._without else f"preempted between lines, for {PREEMPTED_MS} ms"
+        )
         limits = (
-            f"no crashes; threads are preempted between lines, for {PREEMPTED_MS} ms; computation takes no time; "
+            f"no crashes; threads are {threads}; computation takes no time; "
             f"seq-kv and lww-kv catch up after {CATCH_UP_REPLIES} stale replies and {CATCH_UP_MS // 1000} s"
         )
         return f"{faults}; {self.latency_dist} latency of {self.latency_ms} ms; {limits}"

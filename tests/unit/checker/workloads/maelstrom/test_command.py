@@ -74,6 +74,22 @@ def test_a_bug_is_found_and_its_scenario_fails_alike(arguments, flags, sentence)
         assert (code, sentence in output) == (1, True), output
 
 
+def test_a_report_names_no_fault_of_the_timed_network():
+    code, output = run_node("g-set", "--nemesis partition")
+
+    assert (code, "without=" in output) == (1, False), output
+
+
+def test_without_leaves_out_a_fault_that_a_failure_needs():
+    arguments = "unique-ids counter threads"
+
+    code, output = run_node(arguments, "--concurrency 2n")
+    code_without, output_without = run_node(arguments, "--concurrency 2n --without preemptions", runs=10)
+
+    assert (code, '"preemptions"' in output) == (1, True), output
+    assert (code_without, "without: preemptions" in output_without) == (0, True), output_without
+
+
 def test_the_scenario_of_the_example_is_short_and_passes_after_the_fix():
     shutil.copy(EXAMPLE, "node.py")
     flags = "-w broadcast --bin node.py --node-count 3 --nemesis partition --runs 200"
