@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import subprocess
 import sys
@@ -22,7 +23,7 @@ from checker.errors import LimitError, UsageError
 from checker.explore import ExactStates, Full, Limits, Report, check
 from checker.model.properties import Invariant, Predicate
 from checker.model.state_space import Delivery, Drop, Duplication, EventFilter, LocalEvent, make_state
-from checker.model.system import ActorId, Bounds, State, Step
+from checker.model.system import ActorId, Bounds, EventKind, State, Step
 from checker.traces.trace import StepKind
 from examples.raft_core import Role, Server, raft_core
 
@@ -201,6 +202,32 @@ def test_networks(network: str, budgets: dict[str, int], arrivals: set[tuple[int
     assert {states["b"] for states in global_states} == arrivals
 
 
+COUNTERS, FREE = Counters(), Counters(local_kinds=(EventKind("go"),))
+
+
+def is_low(nodes):
+    return nodes["a"] < 2
+
+
+@pytest.mark.parametrize(
+    ("system", "options", "flags", "is_sampled"),
+    [
+        ("COUNTERS", {}, [], True),
+        ("COUNTERS", {"bounds": Bounds({"goes": 2})}, ["--bound=goes=2"], False),
+        ("FREE", {}, [], False),
+    ],
+    ids=["budgets", "bounds", "no budgets"],
+)
+def test_without_a_strategy_the_search_is_that_of_the_command(call, system, options, flags, is_sampled):
+    reference = f"{__name__}:{system}"
+
+    report = check(globals()[system], properties=[is_low], **options)
+    printed = json.loads(call("check", f"--system={reference}", f"--invariant={__name__}:is_low", *flags, "--json")[1])
+
+    assert (report.verdict, report.sampling is not None) == ("fail", is_sampled)
+    assert (printed["verdict"], printed.get("sampling") is not None) == ("fail", is_sampled)
+
+
 def test_blocked() -> None:
     """A blocked channel delivers nothing; what is sent stays in it."""
     report = check(Senders(), bounds=Bounds({"goes": 2}), blocked=[("a", "b")])
@@ -324,7 +351,7 @@ def test_progress(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_usage(options: dict[str, object], text: str) -> None:
     """Arguments that don't fit are refused with what to write instead."""
     with pytest.raises(UsageError, match=text):
-        check(Counters(), **options)  # type: ignore[arg-type]
+        check(Counters(), **{"bounds": Bounds(), **options})  # type: ignore[arg-type]
 
 
 @pytest.mark.parametrize(

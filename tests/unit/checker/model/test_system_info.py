@@ -29,7 +29,6 @@ def is_small(nodes):
     return nodes["a"].count < 2
 """
 NAME, RESTARTS = "mine.py:counters", "a restart keeps unsynced writes"
-OFF = 'edition: none (edition = "0.9" in [tool.raftframe] adds checks and faults)'
 CHECK = "check", "--bound", "restarts=1", "--bound"
 
 
@@ -88,8 +87,8 @@ def test_replay_names_the_system_of_the_replay(call, project, source):
     ("header", "name"),
     [
         ("app: bank", "built-in Raft (app BankingApp)"),
-        ("state_map: counts_stale_votes", "built-in Raft (app RecordingApp, rules counts_stale_votes)"),
-        ("system: raft", "reference adapter (app NumberList)"),
+        ("state_map: counts_stale_votes", "built-in Raft (app KeyValueStore, rules counts_stale_votes)"),
+        ("system: raft", "built-in Raft (app KeyValueStore)"),
     ],
 )
 def test_the_built_in_raft_is_named_and_the_counts_stay_last(call, header, name):
@@ -110,12 +109,12 @@ def test_check_warns_if_a_flag_replaces_the_system_of_the_project(call, project)
     ("budgets", "options", "fault_model"),
     [
         ({"poke": 1}, {"network": "fifo"}, "no crashes; network fifo (no faults)"),
-        ({"restarts": 1, "drops": 1}, {}, f"{RESTARTS}; network unordered (reorder, drop); {OFF}"),
+        ({"restarts": 1, "drops": 1}, {}, f"{RESTARTS}; network unordered (reorder, drop)"),
         ({"poke": 1}, {"network": "ever-sent"}, "no crashes; network ever-sent (reorder, drop, duplicate)"),
         (
             {"restarts": 0, "drops": 0},
             {"strategy": Unbounded(runs=1, workers=1)},
-            f"a power failure loses unsynced writes; network unordered (reorder, duplicate); {OFF}",
+            "a power failure loses unsynced writes; network unordered (reorder, duplicate); without: drops, restarts",
         ),
     ],
 )
@@ -123,14 +122,16 @@ def test_a_report_has_only_the_faults_that_its_search_allowed(budgets, options, 
     report = check(idle, bounds=Bounds(budgets), **options)
 
     assert (report.system, report.fault_model) == (f"{__name__}:idle", fault_model)
-    assert all(line in str(report) for line in f"fault model: {fault_model}".replace("; edi", "\nedi").splitlines())
+    assert all(
+        line in str(report) for line in f"fault model: {fault_model}".replace("; without", "\nwithout").splitlines()
+    )
 
 
 @pytest.mark.parametrize(
     ("events", "text"),
     [
-        ({}, "a crash or restart keeps unsynced writes"),
-        ({"restart": "power_failure"}, "a crash or restart loses unsynced writes"),
+        ({}, "a crash or restart loses unsynced writes"),
+        ({"restart": "restart"}, "a crash or restart keeps unsynced writes"),
         ({"restart": None}, "a crash is final, without a restart"),
     ],
 )
@@ -144,12 +145,6 @@ def test_a_summary_counts_variants_and_hides_no_system_or_fault_model():
     lines = summarize_systems(SystemInfo(*pair) for pair in infos)
 
     assert [line.partition(": ")[2] for line in lines] == ["a (2 variants)", "f", "a (x)", "g", "b", "f"]
-
-
-def test_a_brief_summary_leaves_out_the_edition_and_keeps_the_users_name():
-    lines = summarize_systems([SystemInfo("old; edition 0.6", "no crashes; edition 0.7")], is_brief=True)
-
-    assert lines == ["system: old; edition 0.6", "fault model: no crashes"]
 
 
 @pytest.mark.parametrize("test", ["tests/good.scenario", "test_fixture.py"])
@@ -222,6 +217,6 @@ def test_a_failed_setup_names_the_system(project):
 
 def test_the_fault_model_names_crashes_between_writes():
     events = {"save": lambda _: Path("a").write_text("a")}
-    system = ObjectSystem(["a"], lambda *_: Idle(), events=events, disk_faults=True)
+    system = ObjectSystem(["a"], lambda *_: Idle(), events=events)
 
     assert check(system, bounds=Bounds({"save": 1, "tears": 1})).fault_model.startswith("crashes only between writes;")

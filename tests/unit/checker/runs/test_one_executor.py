@@ -19,7 +19,7 @@ NODES = """
 from checker import RaftAdapter
 from examples import primary_backup, small_raft
 
-raft = RaftAdapter(small_raft.cluster, server=small_raft.server, features=small_raft.OPT_INS)
+raft = RaftAdapter(small_raft.cluster, server=small_raft.server)
 looks_ahead = RaftAdapter(small_raft.cluster, server=small_raft.server)
 service = primary_backup.fixed
 
@@ -69,7 +69,7 @@ def test_a_command_takes_no_step_outside_a_run(command, steps, tmp_path, monkeyp
     monkeypatch.chdir(tmp_path)
     Path("one_executor.py").write_text(NODES)
     for system, lines in LINES.items():
-        Path(f"{system}.scenario").write_text(f"scenario: x\nformat: 2\nsystem: one_executor.py:{system}\n\n{lines}")
+        Path(f"{system}.scenario").write_text(f"scenario: x\nsystem: one_executor.py:{system}\n\n{lines}")
 
     result = CliRunner().invoke(raftframe, command.split(), catch_exceptions=False)
 

@@ -29,7 +29,7 @@ def test_random_runs_crash_a_node_between_the_writes_of_its_stop(tmp_path, monke
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("RAFTFRAME_SECOND_PROCESS", "off")
     Path("main.py").write_text(PROGRAM.format(order=order))
-    system = ObjectSystem(["a"], lambda _name, node: node.run_program("main.py"), edition="0.9")
+    system = ObjectSystem(["a"], lambda _name, node: node.run_program("main.py"))
 
     report = check(Service(system), strategy=Unbounded(runs=40, workers=1))
 

@@ -29,7 +29,7 @@ def start(counter, request):
 
 @pytest.mark.parametrize("stop_at_first", [True, False])
 def test_an_exception_in_another_outcome_is_no_nondeterminism(stop_at_first):
-    system = ObjectSystem(["a"], lambda name, node: UnsyncedCounter(), edition="0.7")
+    system = ObjectSystem(["a"], lambda name, node: UnsyncedCounter())
     strategy = Unbounded(runs=30, workers=1, seed=1)
 
     report = check(Service(system, AtomicCounter(), start=start), strategy=strategy, stop_at_first=stop_at_first)

@@ -329,7 +329,7 @@ def test_a_disk_fault_names_its_file_operation():
     def start(*_):
         return SimpleNamespace(is_torn=Path("second").exists() and not Path("second").read_text())
 
-    system = ObjectSystem(["a"], start, events={"save": save}, disk_faults=True)
+    system = ObjectSystem(["a"], start, events={"save": save})
     report = check(system, bounds=Bounds({"save": 1, "tears": 1}), properties=[lambda nodes: not nodes["a"].is_torn])
 
     place = f"test_blame.py:{save.__code__.co_firstlineno + 2}"
@@ -395,7 +395,7 @@ class ForgetfulSet:
 
 def test_a_call_that_another_node_has_answered_is_not_called_unanswered():
     nodes = ObjectSystem(["front", "store"], ForgetfulSet, ForgetfulSet.receive)
-    service = Service(nodes, GrowingSet(), start=ForgetfulSet.start, nodes=["front"], faults_at=[], edition="0.6")
+    service = Service(nodes, GrowingSet(), start=ForgetfulSet.start, nodes=["front"], faults_at=[])
 
     report = check(service, strategy=Unbounded(runs=20, workers=1))
 

@@ -133,7 +133,7 @@ def test_no_line_runs_after_a_crash(fault, signs):
     def make(name, node):
         return SimpleNamespace(sold=Path("sold").exists())
 
-    system = ObjectSystem(["a"], make, events={"use": save}, disk_faults=True)
+    system = ObjectSystem(["a"], make, events={"use": save})
     report = check(system, bounds=Bounds({"use": 1, fault: 1}), properties=[lambda nodes: not nodes["a"].sold])
 
     assert "".join(line[0][0] for line in lines_of(report.violations[0].trace, 2)) == f"{signs}>>"

@@ -44,7 +44,7 @@ class Canceller:
     ],
 )
 def test_the_last_step_lists_the_line_at_which_it_resumes(kind, search, text):
-    system = ObjectSystem(["a"], kind, events={"go": kind.go}, edition="0.8")
+    system = ObjectSystem(["a"], kind, events={"go": kind.go})
     trace = check(system, properties=[lambda nodes: nodes["a"].count < 2], **search).violations[0].trace
 
     listings = dict(listings_of(trace, [len(trace.steps)]))[len(trace.steps)]

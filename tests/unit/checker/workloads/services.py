@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import sys
 from pathlib import Path
 
@@ -28,8 +29,13 @@ class Sequence:
 
     def generate(self):
         if self.next == self.end:
+            with Path("next").open("w", encoding="utf-8") as file:
+                print(self.next if self.has_bug else self.end + 2, file=file, flush=True)
+                os.fsync(file.fileno())
+            Path("next").replace(self.file)
+            os.fsync(folder := os.open(".", os.O_RDONLY))
+            os.close(folder)
             self.end += 2
-            self.file.write_text(str(self.next if self.has_bug else self.end))
         self.next += 1
         return self.next
 

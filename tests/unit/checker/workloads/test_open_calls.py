@@ -8,9 +8,9 @@ import pytest
 
 from checker import ObjectSystem, Unbounded, check
 from checker.model.describing.tracebacks import details_of
-from checker.model.editions import missing_opt_ins
 from checker.model.lanes import shared_nodes
 from checker.model.live import SteppedNodes
+from checker.model.without import not_tried
 from checker.runs.rules import RunRules
 from checker.runs.run import Run
 from checker.simulation.recovery import FaultEnding
@@ -121,7 +121,7 @@ class Deaf(Asking):
 
 def service(kind, names="a", probes=None, **options):
     system = ObjectSystem([*names], kind, kind.on_message)
-    options = {"start": kind.start, "edition": "0.8", "faults_at": [], "recovery_rounds": 20} | options
+    options = {"start": kind.start, "faults_at": [], "recovery_rounds": 20} | options
     return Service(system, Linearizable(Permits, ["give", "take 1", "take 2"], probes), nodes=["a"], **options)
 
 
@@ -184,12 +184,8 @@ def test_a_lost_reply_excuses_the_call():
     assert stuck_after(service(Logging), loses_messages=True) is None
 
 
-@pytest.mark.parametrize("options", [{"edition": "0.7"}, {"opt_out": ["answered_calls"]}])
-def test_without_the_opt_in_the_call_may_wait_and_the_report_names_it(options):
-    system = service(Forgetful, **options)
-
-    assert stuck_after(system) is None
-    assert "answered_calls" in missing_opt_ins(system)
+def test_without_answered_calls_the_call_may_wait():
+    assert stuck_after(service(Forgetful, without=["answered_calls"])) is None
 
 
 def test_an_operation_outside_of_the_probes_may_wait_for_ever():
@@ -197,7 +193,7 @@ def test_an_operation_outside_of_the_probes_may_wait_for_ever():
 
 
 def test_several_nodes_need_start_for_the_check():
-    assert "start=" in missing_opt_ins(service(Forgetful, "ab", start=None))["answered_calls"]
+    assert "start=" in not_tried(service(Forgetful, "ab", start=None))["answered_calls"]
 
 
 def test_a_deposed_primary_owes_no_answer_if_its_successor_serves_a_retry():
@@ -216,7 +212,7 @@ def test_a_search_blames_no_fair_server():
 def test_a_scenario_demands_the_answer_unless_it_has_lost_a_message(call, tmp_path, name, loss, code):
     file = tmp_path / "wake.scenario"
     file.write_text(
-        f"scenario: wake\nformat: 3\nsystem: {__name__}:{name}\n\n"
+        f"scenario: wake\nsystem: {__name__}:{name}\n\n"
         f"client c1 take 1 to a\nclient c2 give to a\ndeliver a->c2\n{loss}recovers\n"
     )
 

@@ -60,11 +60,11 @@ class BoundedQueue(Blocking):
         return getattr(ListModel, request.name)(self, *request.args)
 
 
-@pytest.mark.parametrize("edition", [None, "0.6"])
+@pytest.mark.parametrize("without", [["strict_recovery"], []], ids=["lenient", "strict"])
 @pytest.mark.parametrize("waits", [True, False])
 @pytest.mark.parametrize("operations", [*permutations(["enqueue {new}", "dequeue"])])
-def test_a_bounded_queue_recovers(operations, waits, edition):
-    assert verdict(lambda _: BoundedQueue(waits=waits), Linearizable(ListModel, operations), edition=edition) == "pass"
+def test_a_bounded_queue_recovers(operations, waits, without):
+    assert verdict(lambda _: BoundedQueue(waits=waits), Linearizable(ListModel, operations), without=without) == "pass"
 
 
 class AnyResult(Workload):
@@ -91,7 +91,7 @@ class OwnedLock(Blocking):
 @pytest.mark.parametrize("waits", [True, False])
 @pytest.mark.parametrize("operations", [*permutations(["acquire", "release"])])
 def test_a_lock_that_only_its_owner_releases_recovers(operations, waits):
-    assert verdict(lambda _: OwnedLock(waits=waits), AnyResult(operations), edition="0.6") == "pass"
+    assert verdict(lambda _: OwnedLock(waits=waits), AnyResult(operations)) == "pass"
 
 
 class SeatsModel:
@@ -125,7 +125,7 @@ class SoldOutEarly(Seats):
 @pytest.mark.parametrize("operations", [["reserve {new}"], ["reserve {new}", "count"]])
 @pytest.mark.parametrize(("kind", "expected"), [(Seats, "pass"), (SoldOutEarly, "fail")])
 def test_a_lasting_refusal_is_right_only_if_the_model_refuses_too(kind, expected, operations):
-    assert verdict(lambda _: kind(waits=False), Linearizable(SeatsModel, operations), edition="0.6") == expected
+    assert verdict(lambda _: kind(waits=False), Linearizable(SeatsModel, operations)) == expected
 
 
 class NeverDequeues(BoundedQueue):
@@ -141,14 +141,14 @@ class RefusesAll(BoundedQueue):
 @pytest.mark.parametrize("operations", [*permutations(["enqueue {new}", "dequeue"])])
 @pytest.mark.parametrize(("kind", "waits"), [(NeverDequeues, True), (RefusesAll, False)])
 def test_a_stuck_queue_fails_in_any_order_of_its_operations(kind, waits, operations):
-    assert verdict(lambda _: kind(waits=waits), Linearizable(ListModel, operations), edition="0.6") == "fail"
+    assert verdict(lambda _: kind(waits=waits), Linearizable(ListModel, operations)) == "fail"
 
 
-@pytest.mark.parametrize(("edition", "expected"), [("0.6", "fail"), (None, "unknown")])
-def test_only_an_edition_demands_an_answer_to_the_later_operations(edition, expected):
+@pytest.mark.parametrize(("without", "expected"), [([], "fail"), (["strict_recovery"], "unknown")])
+def test_strict_recovery_demands_an_answer_to_the_later_operations(without, expected):
     workload = Linearizable(ListModel, ["enqueue {new}", "dequeue"])
 
-    assert verdict(lambda _: NeverDequeues(waits=True), workload, edition=edition) == expected
+    assert verdict(lambda _: NeverDequeues(waits=True), workload, without=["answered_calls", *without]) == expected
 
 
 class Account(Blocking):
@@ -163,7 +163,9 @@ class Account(Blocking):
 
 
 def test_a_debit_may_wait_for_a_credit():
-    assert verdict(lambda _: Account(waits=True), Bank(), edition="0.6") == "pass"
+    assert (
+        verdict(lambda _: Account(waits=True), Bank(), without=["answered_calls"]) == "pass"
+    )  # the model refuses at once
 
 
 class SetServer:
@@ -182,9 +184,9 @@ def test_a_follower_may_answer_a_final_read_with_unknown_but_not_hang(refusal, e
     assert verdict(lambda name: SetServer(name, refusal), GrowingSet(), names=["a", "b"]) == expected
 
 
-def unmet_demand(make, workload, edition=None):
+def unmet_demand(make, workload):
     system = ObjectSystem(["a"], lambda *_: make())
-    service = Service(system, workload, start=serve, faults_at=[], recovery_rounds=30, edition=edition)
+    service = Service(system, workload, start=serve, faults_at=[], recovery_rounds=30)
     run = Run.on(shared_nodes(service), RunRules(service, "unordered"), service.properties)
     with closing(run.nodes):
         stuck = ServiceRecovery(service, run, FaultEnding(False, None, 0)).problem()
@@ -213,12 +215,11 @@ class StrictStore:
         return request.ok(name == "cas" or before)
 
 
-@pytest.mark.parametrize("edition", [None, "0.7"])
-def test_a_store_that_refuses_futile_writes_recovers_with_any_list_of_operations(edition):
+def test_a_store_that_refuses_futile_writes_recovers_with_any_list_of_operations():
     orders = [order for size in (2, 3, 4) for order in permutations(["put", "append", "cas", "delete"], size)]
 
     for order in (order for order in orders if {"put", "append"} & {*order}):
-        assert unmet_demand(StrictStore, KeyValue(["get", *order]), edition) is None, order
+        assert unmet_demand(StrictStore, KeyValue(["get", *order])) is None, order
 
 
 @pytest.mark.parametrize("name", ["cas", "delete"])
@@ -265,7 +266,7 @@ class SlowStock(Stock):
 
 @pytest.mark.parametrize("operations", [*permutations(["take", "peek", "swap {old} {new}"])])
 def test_a_service_may_refuse_all_operations_if_the_model_does(operations):
-    assert verdict(lambda _: Stock(), Linearizable(StockModel, operations), runs=4, edition="0.7") != "fail"
+    assert verdict(lambda _: Stock(), Linearizable(StockModel, operations), runs=4) != "fail"
 
 
 def test_a_result_that_came_too_late_for_its_client_does_not_spoil_the_excuse_of_a_probe():
@@ -290,7 +291,7 @@ class Echo:
 def warnings_of(runs, **arguments):
     workload = Linearizable(lambda: Echo(**arguments), ["echo {new}"])
     system = ObjectSystem(["a"], lambda *_: Echo(**arguments))
-    service = Service(system, workload, start=serve, faults_at=[], recovery_rounds=8, edition="0.8")
+    service = Service(system, workload, start=serve, faults_at=[], recovery_rounds=8)
     report = check(service, strategy=Unbounded(runs=runs, workers=1))
     return report.verdict, report.not_explored or ""
 

@@ -21,7 +21,7 @@ from scenarios.runner.files import run_file
 def service_of(kind, *arguments, **options):
     events = {"tick": kind.tick} if hasattr(kind, "tick") else {}
     system = ObjectSystem(["a"], lambda *_: kind(*arguments), events=events)
-    return Service(system, recovered=lambda nodes: nodes["a"].is_well, faults_at=[], **{"edition": "0.6", **options})
+    return Service(system, recovered=lambda nodes: nodes["a"].is_well, faults_at=[], **options)
 
 
 def recovers(service):
@@ -72,8 +72,8 @@ def test_a_condition_must_outlast_the_timeouts_that_are_running(kind, period_s, 
     assert recovers(service_of(kind, renews, tick_period_s=period_s)) == renews
 
 
-def test_without_an_edition_a_condition_need_not_last():
-    assert recovers(service_of(CountedLease, False, edition=None))
+def test_without_strict_recovery_a_condition_need_not_last():
+    assert recovers(service_of(CountedLease, False, without=["strict_recovery"]))
 
 
 class Flickers:
@@ -109,17 +109,14 @@ class FlapsByTimer:
 @pytest.mark.parametrize(
     "flapping", [(Flickers,), (FlapsByTicks, False), (FlapsByTimer, 0.5, 10**9), (FlapsByTimer, 45, 10**9)]
 )
-@pytest.mark.parametrize(
-    ("options", "passes"),
-    [({}, True), ({"edition": "0.7"}, False), ({"edition": "0.7", "opt_out": ["stable_recovery"]}, True)],
-)
-def test_edition_0_7_fails_a_flapping_condition(flapping, options, passes):
-    assert recovers(service_of(*flapping, **options)) == passes
+@pytest.mark.parametrize(("without", "passes"), [([], False), (["stable_recovery"], True)])
+def test_stable_recovery_fails_a_flapping_condition(flapping, without, passes):
+    assert recovers(service_of(*flapping, without=without)) == passes
 
 
 @pytest.mark.parametrize(("gap_s", "times"), [(30, 1), (50, 3), (0.5, 20)])
 def test_a_condition_may_relapse_before_it_stays_true(gap_s, times):
-    assert recovers(service_of(FlapsByTimer, gap_s, times, edition="0.7"))
+    assert recovers(service_of(FlapsByTimer, gap_s, times))
 
 
 class ShortLease:
@@ -141,11 +138,11 @@ class TickedShortLease(ShortLease):
 
 @pytest.mark.parametrize(("kind", "period_s"), [(ShortLease, None), (TickedShortLease, 0.1), (TickedShortLease, None)])
 def test_the_jumps_of_the_check_are_not_taken_for_flapping(kind, period_s):
-    assert recovers(service_of(kind, kind is ShortLease, tick_period_s=period_s, edition="0.7"))
+    assert recovers(service_of(kind, kind is ShortLease, tick_period_s=period_s))
 
 
 def test_a_search_reports_a_flapping_condition():
-    report = check(service_of(FlapsByTimer, 5, 10**9, edition="0.7"), strategy=Unbounded(runs=30, workers=1))
+    report = check(service_of(FlapsByTimer, 5, 10**9), strategy=Unbounded(runs=30, workers=1))
 
     assert [violation.reason for violation in report.violations] == [
         "recovered does not stay true: it keeps becoming false"
@@ -238,7 +235,7 @@ def test_a_search_grants_the_stated_time_only_once(delay_s, reasons):
 
 @pytest.mark.parametrize("kind", [CountedLease, FlapsByTicks])
 def test_a_search_of_a_few_runs_has_a_whole_recovery_check(kind):
-    report = check(service_of(kind, False, edition="0.7"), strategy=Unbounded(runs=3, workers=1))
+    report = check(service_of(kind, False), strategy=Unbounded(runs=3, workers=1))
 
     assert [violation.property for violation in report.violations] == ["recovers"]
 
@@ -267,16 +264,10 @@ class RestartedTimer:
     ("delay_s", "period_s", "fires"), [(30, None, False), (0.5, None, True), (0.5, 0.1, False), (30, 60, True)]
 )
 def test_a_timer_that_each_tick_restarts_fires_only_if_it_is_shorter_than_the_period(delay_s, period_s, fires):
-    service = service_of(RestartedTimer, delay_s, tick_period_s=period_s, edition="0.7")
+    service = service_of(RestartedTimer, delay_s, tick_period_s=period_s)
 
     assert recovers(service) == fires
     assert ("tick_period_s" in (service.not_explored() or "")) == (period_s is None)
-
-
-@pytest.mark.parametrize("edition", [None, "0.6"])
-@pytest.mark.parametrize(("delay_s", "period_s"), [(30, None), (3600, None), (30, 1)])
-def test_before_edition_0_7_a_tick_without_a_period_may_be_slower_than_any_timer(delay_s, period_s, edition):
-    assert recovers(service_of(RestartedTimer, delay_s, tick_period_s=period_s, edition=edition)) == (period_s is None)
 
 
 class TickedReadyByTimer(ReadyByTimer):
@@ -305,9 +296,7 @@ def counted():
 
 def test_a_scenario_keeps_the_period(tmp_path):
     lines = "elapse for 7s\nexpect a.age == 3\nelapse for 2 ticks\nexpect a.age == 5\n"
-    (file := tmp_path / "period.scenario").write_text(
-        f"scenario: period\nformat: 3\nsystem: {__name__}:counted\n\n{lines}"
-    )
+    (file := tmp_path / "period.scenario").write_text(f"scenario: period\nsystem: {__name__}:counted\n\n{lines}")
 
     assert run_file(file).ok
 
@@ -336,14 +325,14 @@ class ReusesIdsLater:
 
 
 @pytest.mark.parametrize("strategy", [portfolio.RANDOM, portfolio.QUORUMS, portfolio.TIMED, "dueling writes"])
-@pytest.mark.parametrize(("edition", "verdict"), [("0.6", "fail"), (None, "pass")])
-def test_with_an_edition_each_strategy_advances_a_polled_clock(edition, verdict, strategy, monkeypatch):
+@pytest.mark.parametrize(("without", "verdict"), [([], "fail"), (["clock"], "pass")])
+def test_each_strategy_advances_a_polled_clock_unless_it_is_left_out(without, verdict, strategy, monkeypatch):
     def only(self, number, **_):
         return portfolio.Recipe(strategy, portfolio.Variation(), self._strategies[strategy])
 
     monkeypatch.setattr(portfolio.RunPortfolio, "next", only)
     system = ObjectSystem(["a", "b"], ReusesIdsLater, ReusesIdsLater.receive)
-    service = Service(system, UniqueIds(), start=ReusesIdsLater.start, nodes=["a"], faults_at=[], edition=edition)
+    service = Service(system, UniqueIds(), start=ReusesIdsLater.start, nodes=["a"], faults_at=[], without=without)
 
     assert check(service, strategy=Unbounded(runs=20, workers=1, recovery=False)).verdict == verdict
 
@@ -374,4 +363,4 @@ def test_a_wait_outlasts_a_deadline_that_only_a_library_reads(polls, tmp_path, m
     monkeypatch.setitem(sys.modules, "leases", leases := importlib.import_module("leases"))
     system = ObjectSystem(["a"], lambda *_: leases.Lease(polls), interleave="none")
 
-    assert recovers(Service(system, recovered=lambda nodes: nodes["a"].is_over(), edition="0.8"))
+    assert recovers(Service(system, recovered=lambda nodes: nodes["a"].is_over()))

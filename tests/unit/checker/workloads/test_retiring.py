@@ -26,10 +26,10 @@ class Worker:
         sys.exit()
 
 
-workers = ObjectSystem(["a"], lambda *_: Worker(), edition="0.9")
+workers = ObjectSystem(["a"], lambda *_: Worker())
 retiring = Service(workers, GrowingSet(), start=Worker.serve)
 watched = Service(workers, GrowingSet(), start=Worker.serve, recovered=lambda nodes: nodes["a"].is_up)
-pair = ObjectSystem(["a", "b"], lambda *_: Worker(), edition="0.9")
+pair = ObjectSystem(["a", "b"], lambda *_: Worker())
 spared = Service(pair, GrowingSet(), start=Worker.serve, nodes=["a"], faults_at=["b"])
 useless = Service(workers, GrowingSet(), start=lambda worker, _request: worker.retire())
 
@@ -37,7 +37,7 @@ useless = Service(workers, GrowingSet(), start=lambda worker, _request: worker.r
 @pytest.mark.parametrize("name", ["retiring", "watched", "spared", "useless"])
 def test_a_process_that_exits_during_the_check_recovers_only_if_it_serves(tmp_path, monkeypatch, name):
     monkeypatch.chdir(tmp_path)
-    Path("a.scenario").write_text(f"scenario: exits\nformat: 3\nsystem: {__name__}:{name}\nrecovers\n")
+    Path("a.scenario").write_text(f"scenario: exits\nsystem: {__name__}:{name}\nrecovers\n")
 
     failures = run_file(Path("a.scenario")).instances[0].failures
 

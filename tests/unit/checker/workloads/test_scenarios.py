@@ -23,7 +23,7 @@ settle
 
 
 def run(call: Call, system: str, body: str) -> tuple[int, str]:
-    Path("it.scenario").write_text(f"scenario: it\nformat: 2\nsystem: {EXAMPLE}:{system}\n\n{body}\n", encoding="utf-8")
+    Path("it.scenario").write_text(f"scenario: it\nsystem: {EXAMPLE}:{system}\n\n{body}\n", encoding="utf-8")
     code, out, errors = call("run", "it.scenario")
     return code, out + errors
 

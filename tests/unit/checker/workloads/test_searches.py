@@ -38,9 +38,7 @@ def simulate(service, runs=20, recovery=True, **options):
     ],
 )
 def test_a_search_finds_the_bug_and_passes_without_it(make, violated) -> None:
-    bounds = Bounds({"power_failures": 0}) if make is services.unique_ids else None  # it does not sync
-
-    broken, correct = simulate(make(True), runs=60, bounds=bounds), simulate(make(False), runs=8, bounds=bounds)
+    broken, correct = simulate(make(True), runs=60), simulate(make(False), runs=8)
 
     assert [found.property for found in broken.violations] == [violated]
     assert correct.verdict == "pass"
@@ -69,7 +67,7 @@ def test_the_fixed_example_passes() -> None:
 
 @pytest.mark.parametrize("network", ["tcp", "fifo", "ever-sent"])
 def test_a_correct_service_that_restarts_passes_on_each_network(network) -> None:
-    report = simulate(services.unique_ids(False), runs=5, network=network, bounds=Bounds({"power_failures": 0}))
+    report = simulate(services.unique_ids(False), runs=5, network=network)
 
     assert report.verdict == "pass"
 

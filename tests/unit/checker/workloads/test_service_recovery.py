@@ -80,7 +80,7 @@ class Backup:
 
 
 def test_a_refusal_counts_although_a_backup_is_silent():
-    service = service_of(lambda name, _: Teller() if name == "a" else Backup(), Bank(), names=["a", "b"], edition="0.6")
+    service = service_of(lambda name, _: Teller() if name == "a" else Backup(), Bank(), names=["a", "b"])
 
     assert recover(service)[0] is None
 
@@ -198,7 +198,7 @@ def test_a_rare_timer_does_not_set_the_period_of_ticks():
 
 def test_time_passes_while_a_scenario_waits_for_a_result(tmp_path):
     file = tmp_path / "batch.scenario"
-    file.write_text(f"scenario: batch\nformat: 3\nsystem: {__name__}:batches\n\nclient c1 generate to a => ok\n")
+    file.write_text(f"scenario: batch\nsystem: {__name__}:batches\n\nclient c1 generate to a => ok\n")
 
     assert run_file(file).ok
 
@@ -266,7 +266,7 @@ def swept_batches():
 
 def test_a_scenario_has_that_warning_too(tmp_path):
     file = tmp_path / "batch.scenario"
-    file.write_text(f"scenario: batch\nformat: 3\nsystem: {__name__}:swept_batches\n\nrecovers\n")
+    file.write_text(f"scenario: batch\nsystem: {__name__}:swept_batches\n\nrecovers\n")
 
     (result,) = run_file(file).instances
 
@@ -333,7 +333,7 @@ def delayed():
 @pytest.mark.parametrize("lines", ["client c1 generate to a => ok", "repeat 5\n  elapse for 5ms\nexpect a.ticks == 2"])
 def test_time_adds_up_in_a_scenario(lines, tmp_path):
     file = tmp_path / "time.scenario"
-    file.write_text(f"scenario: time\nformat: 3\nsystem: {__name__}:delayed\n\n{lines}\n")
+    file.write_text(f"scenario: time\nsystem: {__name__}:delayed\n\n{lines}\n")
 
     assert run_file(file).ok
 
@@ -394,7 +394,7 @@ def dice():
 
 def test_random_numbers_vary_while_a_scenario_waits_for_a_result(tmp_path):
     file = tmp_path / "dice.scenario"
-    file.write_text(f"scenario: dice\nformat: 3\nsystem: {__name__}:dice\n\nclient c1 generate to a => ok\n")
+    file.write_text(f"scenario: dice\nsystem: {__name__}:dice\n\nclient c1 generate to a => ok\n")
 
     assert run_file(file).ok
 
@@ -465,12 +465,10 @@ def is_fresh(nodes):
     return not nodes["a"].is_stale
 
 
-@pytest.mark.parametrize(
-    ("options", "demand"),
-    [({"edition": "0.6"}, "is_fresh"), ({}, None), ({"edition": "0.6", "opt_out": ["strict_recovery"]}, None)],
-)
-def test_an_edition_judges_a_condition_before_a_probe_repairs_it(options, demand):
-    service = service_of(lambda *_: RepairedByWrites(), UniqueIds(), events=["damage"], recovered=is_fresh, **options)
+@pytest.mark.parametrize(("without", "demand"), [([], "is_fresh"), (["strict_recovery"], None)])
+def test_strict_recovery_judges_a_condition_before_a_probe_repairs_it(without, demand):
+    options = {"events": ["damage"], "recovered": is_fresh, "without": without}
+    service = service_of(lambda *_: RepairedByWrites(), UniqueIds(), **options)
 
     assert [recover(service)[0], recover(service, "damage")[0]] == [None, demand]
 
@@ -481,6 +479,8 @@ def test_the_warning_about_the_clock_excepts_recovery_checks():
 
     system = ObjectSystem(["a"], lambda _name, _node: itertools.count())
 
-    report = check(Service(system, UniqueIds(), start=start, faults_at=[]), strategy=Unbounded(runs=3, workers=1))
+    service = Service(system, UniqueIds(), start=start, faults_at=[], without=["clock"])
+
+    report = check(service, strategy=Unbounded(runs=3, workers=1))
 
     assert "but outside of recovery checks no time passed" in report.not_explored

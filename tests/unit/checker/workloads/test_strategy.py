@@ -7,7 +7,6 @@ from random import Random
 import pytest
 
 from checker import Bounds, ObjectSystem, Unbounded, check
-from checker.model.editions import missing_opt_ins
 from checker.runs.run import Run
 from checker.simulation.guide import guide_of
 from checker.workloads import KeyValue, Service
@@ -39,9 +38,22 @@ def store(matches, cas, **options):
     ],
 )
 def test_cas_is_called_on_an_absent_key(matches, cas, verdict):
-    options = {"edition": "0.6", "opt_out": ["cas-none"]} if cas == "cas" else {}
+    options = {"without": ["cas-none"]} if cas == "cas" else {}
 
     assert check(store(matches, cas, **options), bounds=Bounds({"calls": 1})).verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("matches", "without", "verdict"),
+    [
+        (lambda value, old: value is not None and value == old, [], "fail"),
+        (lambda value, old: value is not None and value == old, ["cas-none"], "pass"),
+        (lambda value, old: value in (None, old), ["cas-none"], "fail"),
+        (lambda value, old: value in (None, old), ["cas-none", "cas_on_absent_keys"], "pass"),
+    ],
+)
+def test_without_leaves_out_each_kind_of_cas_on_an_absent_key(matches, without, verdict):
+    assert check(store(matches, "cas", without=without), bounds=Bounds({"calls": 1})).verdict == verdict
 
 
 def test_a_client_that_knows_a_value_also_calls_cas_with_none():
@@ -61,8 +73,7 @@ def store_with_retries(*, forgets_refusals):
         request.ok(result)
 
     system = ObjectSystem(["a"], lambda _name, _node: {"value": None, "results": {}})
-    options = {"edition": "0.6", "opt_out": ["cas-none"]}
-    return Service(system, KeyValue(keys=["x"]), start=start, retries=True, faults_at=[], **options)
+    return Service(system, KeyValue(keys=["x"]), start=start, retries=True, faults_at=[], without=["cas-none"])
 
 
 @pytest.mark.parametrize(("forgets_refusals", "runs"), [(True, 300), (False, 30)])
@@ -137,8 +148,3 @@ def test_prompt_handshakes_wait_only_for_data_and_links(is_prompt, closed, most,
         strategy.flow(closed, most, is_sure=True)
 
     assert [packet.message.kind for packet in run.flight] == left
-
-
-@pytest.mark.parametrize(("cas", "is_named"), [("cas", True), ("cas-none", False)])
-def test_a_service_misses_the_opt_in_that_lets_cas_create_keys(cas, is_named):
-    assert ("cas-none" in missing_opt_ins(store(lambda value, old: value == old, cas))) == is_named

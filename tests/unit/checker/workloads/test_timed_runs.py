@@ -49,7 +49,7 @@ def leases(has_bug, **arguments):
     return ObjectSystem(NAMES, lambda *given: Lease(*given, has_bug), Lease.receive, events=events, **arguments)
 
 
-late_lease, sound_lease = leases(True, edition="0.6"), leases(False, edition="0.6")
+late_lease, sound_lease = leases(True), leases(False)
 
 
 class Dice:
@@ -88,8 +88,8 @@ def test_a_finding_replays_its_times_and_numbers(
     assert call("run", "f.scenario", f"--system={__file__}:{fixed}")[0] == 0
 
 
-@pytest.mark.parametrize("system", [sound_lease, leases(True)], ids=["correct", "no edition"])
-def test_no_clock_is_skewed_and_none_moves_without_the_edition(system):
+@pytest.mark.parametrize("system", [sound_lease, leases(True, without=["clock"])], ids=["correct", "no clock"])
+def test_no_clock_is_skewed_and_none_moves_without_the_clock(system):
     report = check(system, properties=[one_holder], strategy=Unbounded(runs=250))
 
     assert report.verdict == "pass" and report.sampling.strategies[TIMED]["runs"] > 20
@@ -176,7 +176,7 @@ patient, gossiping = front_service(Front, 0.31), gossip()
 )
 def test_a_scenario_lets_time_pass(call, tmp_path, system, lines):
     path = tmp_path / "time.scenario"
-    path.write_text("\n".join([f"scenario: time\nformat: 3\nsystem: {__file__}:{system}\n", *lines.split(";"), ""]))
+    path.write_text("\n".join([f"scenario: time\nsystem: {__file__}:{system}\n", *lines.split(";"), ""]))
 
     code, out, errors = call("run", str(path))
 
@@ -210,7 +210,7 @@ class Breaker:
 
 def test_a_fault_outlasts_a_polled_deadline_that_is_far_longer_than_any_timer():
     system = ObjectSystem(["a", "b"], Breaker, Breaker.receive)
-    service = Service(system, UniqueIds(), start=Breaker.start, nodes=["a"], faults_at=[], edition="0.6")
+    service = Service(system, UniqueIds(), start=Breaker.start, nodes=["a"], faults_at=[])
 
     report = check(service, strategy=Unbounded(runs=300))
 

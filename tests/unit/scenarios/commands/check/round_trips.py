@@ -57,7 +57,6 @@ def relay(runtime, network, symptom, signs=("any",), *, workload="", search="shr
 
 def adapted(bug, network, seed, is_shrunk):
     adapter = (TEMPLATES / "adapter.py.template").read_text().replace("from my_raft import", "# my_raft has")
-    adapter = adapter.replace("RaftAdapter(cluster,", 'RaftAdapter(cluster, edition="0.8",')
     fixed, (old, new) = (TEMPLATES / "my_raft.py.template").read_text() + adapter, RAFT_BUGS[bug]
     assert old in fixed
     flags = ("--system=program.py:raft", f"--network={network}", f"--seed={seed}", *SAMPLED)

@@ -36,8 +36,8 @@ class Store:
         self.save()
         request.unknown() if request.name == "add" else request.ok(0)
 
-system = ObjectSystem(["a"], Store, events={"save": Store.save}, disk_faults=True)
-service = Service(ObjectSystem(["a"], Store, disk_faults=True), AtomicCounter(), start=Store.start, clients=1)
+system = ObjectSystem(["a"], Store, events={"save": Store.save})
+service = Service(ObjectSystem(["a"], Store), AtomicCounter(), start=Store.start, clients=1)
 
 def holds(nodes):
     return nodes["a"].is_whole

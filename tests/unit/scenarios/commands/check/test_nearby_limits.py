@@ -163,7 +163,7 @@ def test_a_line_that_names_its_failed_call_tries_no_other(call, monkeypatch, pee
     """Each other outcome would replay the server. A name that no call has is still an error."""
     shutil.copytree(Path(corpus.__file__).with_name("programs") / "raft_retries", ".", dirs_exist_ok=True)
     lines = f"timeout s1\nevent fail_call s1 (connect to {peer})\n"
-    Path("a.scenario").write_text(f"scenario: a call fails\nformat: 3\nsystem: adapter.py:raft\n\n{lines}")
+    Path("a.scenario").write_text(f"scenario: a call fails\nsystem: adapter.py:raft\n\n{lines}")
     further, events = ObjectSystem._further_outcomes, []
     monkeypatch.setattr(ObjectSystem, "_further_outcomes", lambda *given: events.append(given[2]) or further(*given))
     call("run", "a.scenario", "--to=5")  # the smoke test fails calls too

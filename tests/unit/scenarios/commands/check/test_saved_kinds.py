@@ -138,7 +138,7 @@ def test_a_file_ignores_the_logged_exceptions_that_its_search_has_ignored(call, 
 
 
 def test_the_header_ignore_holds_only_for_its_own_file(call):
-    header = f"scenario: a\nformat: 3\nsystem: {program(SERVICE)}.py:system\n"
+    header = f"scenario: a\nsystem: {program(SERVICE)}.py:system\n"
     for name, line in (("a", ""), ("b", "ignore: no_handler_error\n"), ("c", "")):
         Path(f"{name}.scenario").write_text(f"{header}{line}\nadd a\nadd a\n")
 

@@ -59,7 +59,7 @@ class Counter:
     def unused(self):
         return self.count * 2
 
-system = ObjectSystem(["a"], lambda name, node: Counter(), events={"add": Counter.add}, edition="0.8")
+system = ObjectSystem(["a"], lambda name, node: Counter(), events={"add": Counter.add})
 """
 
 

@@ -111,7 +111,7 @@ def test_a_test_and_a_trace_fail_until_the_raft_is_mended(call):
         ("CampaignsLateAfterACommit", ("--deadline", "election=3")),
     ],
 )
-def test_an_opt_in_demand_is_written_as_a_scenario_that_fails_until_the_fix(call, program, flags):
+def test_a_demand_is_written_as_a_scenario_that_fails_until_the_fix(call, program, flags):
     adapters = f"raft, fixed = adapt({program}, servers=3), adapt(Server, servers=3)"
     Path(f"{program}.py").write_text(
         f"from tests.unit.checker.raft.adapter.slow_rafts import *\n{adapters}\n", encoding="utf-8"
