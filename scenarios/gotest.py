@@ -38,6 +38,7 @@ from checker.workloads.clients import ClientState
 from scenarios.language.vocabulary import Vocabulary
 from scenarios.raft.adapter.dialect import AdaptedRaft
 from scenarios.runner.dialect import Dialect
+from scenarios.stored.go_tests import convert_description
 
 INVARIANT_TIMEOUT_S: Final = 10.0
 _REDIRECTED: Final = ("sh", "-c", 'exec "$@" 3>&1 1>&2', "sh")  # a test may print; the answers use descriptor 3
@@ -103,11 +104,11 @@ def _system_of(name: str) -> System:
     start = (*_REDIRECTED, str(program), f"-test.run={run_pattern(name)}")
     nodes, judge = (*start, "raftframe-nodes", name), (*start, "raftframe-invariants", name)
     try:
-        described = json.loads(_running(judge, os.getpid()).first_line)
+        described = convert_description(json.loads(_running(judge, os.getpid()).first_line))
     except ProgramError as error:
         raise UsageError(f"no test {name} in {Path.cwd()} calls raftframetest.Check or Run: {error}") from error
     invariants, network = _invariants(judge, described["invariants"] or []), described["network"]
-    without = described.get("without") or described.get("opt_out") or ()  # The SDK of 0.9.0 sends the second key.
+    without = described["without"] or ()
     if described["raft"] is not None:
         arguments = {key: value for key, value in described["raft"].items() if value is not None} | {"without": without}
         raft = GoRaft(lambda names: PipeSystem(nodes, nodes=names), network=network or "unordered", **arguments)

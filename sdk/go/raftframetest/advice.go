@@ -15,6 +15,7 @@ var advice = map[string]string{
 	"feature":       `Raft.Features: []string{{"{name}"}}`,
 	"in_message":    "in the message",
 	"in_server":     "in Show",
+	"leave_out":     `System.Without: []string{{"{name}"}}`,
 	"main_fails":    "your System.Main fails before it serves the nodes: {error}",
 	"message_gives": "the message must have",
 	"more_clients":  "",
