@@ -11,12 +11,14 @@ from attrs import frozen
 from checker.search import wording
 from checker.search.counterexample import Counterexample, Witness
 from checker.search.facts import ReportFacts, SometimesResult, Verdict
+from checker.search.needed_faults import needed_faults
 from checker.traces.baseline import outdated_hint
 from checker.traces.files import write_file
 from checker.traces.fitting import cut_line, wrap_line
 from checker.views.text import render_brief
 
 if TYPE_CHECKING:
+    from checker.traces.trace import Trace
     from checker.views.index_page import IndexEntry
 
 _TITLE_WIDTH = 70  # leaves room for pytest's words around a `repr`
@@ -100,6 +102,12 @@ class Report(ReportFacts):
     def summary(self, bounds: str = "its bounds") -> str:
         """Return how much was searched: `the whole space within timeouts=1, 28 states, 54 transitions, depth 8`."""
         return wording.summary(self, bounds)
+
+    def _needed_faults(self, trace: Trace) -> Iterator[str]:
+        """Yield a line for each fault that the violation with this *trace* needs."""
+        for found in self.violations:
+            if found.trace is trace:
+                yield from needed_faults(found, is_sampled=self.sampling is not None)
 
 
 def index_entries(report: Report, links: Iterable[Mapping[str, str]]) -> list[IndexEntry]:

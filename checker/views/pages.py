@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     import pytest
 
 MOST_DRAWN_STEPS = 5_000
+_FAULTS = "faults"  # of `Trace.about`: a line for each fault that the run needs
 
 
 def write_page(path: Path, trace: Trace) -> str:
@@ -71,7 +72,8 @@ def _add_counterexample(report: pytest.TestReport, error: BaseException) -> None
         text = render_brief(trace) if is_of_search else ""
         # The message has the counterexample already if the test has written `assert ..., str(report)`.
         if text.partition("\n")[0] not in str(error):
-            report.sections.append(("counterexample", text))
+            faults = (f"  {line}" for line in trace.about.get(_FAULTS, "").splitlines())
+            report.sections.append(("counterexample", "\n".join([text, *faults])))
 
 
 def traces_of(error: BaseException) -> list[Trace]:
@@ -97,12 +99,17 @@ def _names_in(place: FrameSummary) -> set[str]:
 
 
 def _distinct_traces(values: Iterable[Any]) -> list[Trace]:
-    """Return the traces in *values*. Those of a report get its system and its fault model."""
+    """Return the traces in *values*. Those of a report get its system, its fault model and the faults they need."""
     traces: dict[int, Trace] = {}
     for value in values:
         for trace in _traces_in(value):
-            info, known = getattr(value, "system_info", None), traces.get(id(trace), trace)
-            traces[id(trace)] = known if info is None else evolve(trace, about={**trace.about, **info.labelled()})
+            if (info := getattr(value, "system_info", None)) is None:
+                traces.setdefault(id(trace), trace)
+                continue
+            about = {**trace.about, **info.labelled()}
+            if faults := "\n".join(value._needed_faults(trace)):
+                about[_FAULTS] = faults
+            traces[id(trace)] = evolve(trace, about=about)
     return list(traces.values())
 
 

@@ -6,13 +6,14 @@ import os
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 from xml.etree import ElementTree
 
 import pytest
 from attrs import evolve
 
-from checker import Bounds, check
-from checker.views.pages import traces_of
+from checker import Bounds, ObjectSystem, Unbounded, check
+from checker.views.pages import add_pages, traces_of
 from examples.mutex import mutexes, one_holder
 
 SCENARIO = "scenario: a title\nformat: 3\n\nelect s1\nexpect s1.term == 5\n"
@@ -118,3 +119,21 @@ def test_the_text_of_a_node_is_no_workflow_command(tmp_path: Path, flags: str) -
     assert [line for line in done.stdout.splitlines() if line.lstrip()[:2] == "::" or "##[" in line] == [
         "::notice::mine"
     ]
+
+
+def test_the_counterexample_of_a_failed_test_names_the_fault_that_it_needs(tmp_path: Path) -> None:
+    def make(name: str, node: object) -> SimpleNamespace:
+        has_restarted = Path("started").exists()
+        Path("started").touch()
+        return SimpleNamespace(has_restarted=has_restarted)
+
+    def never_restarts(nodes):
+        return not nodes["a"].has_restarted
+
+    system = ObjectSystem(["a"], make, without=["power_failures", "faults_in_starts"])
+    error, result = AssertionError(), SimpleNamespace(nodeid="test_a.py::test_b", sections=[])
+    error.report = check(system, properties=[never_restarts], strategy=Unbounded(runs=20, workers=1))
+
+    add_pages(result, error, tmp_path)
+
+    assert 'without=["restarts"]' in dict(result.sections)["counterexample"]
