@@ -306,7 +306,7 @@ def test_a_run_leaves_no_descriptor_and_no_mapping(probe):
     ],
 )
 def test_a_warning_names_what_is_not_tried(event, files, warning):
-    system = new_probe()
+    system = new_probe(without=["late_writes"])
 
     assert (after_restart(system, do(STORED)), system.not_explored()) == ({"a": "old"}, None)
     assert after_restart(system, do(STORED), event) == files
@@ -325,7 +325,7 @@ def test_a_name_that_is_synced_or_lost_gets_no_warning(script):
 
 
 def test_the_warning_of_writes_in_the_start_names_a_file_and_a_way_out():
-    system = new_probe()
+    system = new_probe(without=["faults_in_starts"])
 
     after_restart(system, do("create on_start; write on_start create,lock; sync on_start; sync ."))
 

@@ -136,7 +136,7 @@ def test_the_library_works_in_each_node(events, expected, probe):
 )
 def test_a_warning_names_the_line_that_reaches_outside_of_the_node(event, words, temporary, monkeypatch):
     monkeypatch.setenv("GODEBUG", "randseednop=0")
-    system = PipeSystem([build_program(SOURCE)])
+    system = PipeSystem([build_program(SOURCE)], without=["file_faults"] if event == "temporary_file" else [])
     line = SOURCE.read_text().partition(f'\t"{event}":')[0].count("\n") + 1
 
     steps(system, event)
@@ -147,7 +147,9 @@ def test_a_warning_names_the_line_that_reaches_outside_of_the_node(event, words,
 # --- the real folder --------------------------------------------------------------------------------------------------
 
 
-def test_the_folder_survives_a_restart_and_a_warning_says_that_nothing_is_lost(probe):
+def test_without_file_faults_the_folder_survives_a_restart_and_a_warning_says_so(probe):
+    probe = probe.with_settings({"without": "file_faults"})
+
     assert results(probe, "list append restart append") == [0, "x", None, "xx"]
     assert all("a crash loses no unsynced write" in warning for warning in probe.not_explored().splitlines())
 
@@ -170,7 +172,7 @@ def test_the_folder_is_removed_with_its_run_or_its_program(probe, temporary):
         nodes.begin(0)
         take(nodes, 0, "a", "append")
         take(nodes, 0, "a", "temporary_file")
-    files = [path for path in temporary.rglob("*") if path.is_file()]
+    files = {path.stat().st_ino for path in temporary.rglob("*") if path.is_file()}  # each has a second link
 
     probe.close()
 

@@ -98,7 +98,8 @@ def test_a_library_is_no_program():
         ("TestStartPanics/raft_scenario", 1, ["your code fails when node s1 starts: panic: no folder (main_test.go"]),
         ("TestStartPanics/main_search", 1, ["your System.Main fails", "panic: no folder"]),
         ("TestAdvice/timers", 1, ["System.Timers names 'usr'"]),
-        ("TestAdvice/deadline", 1, ['write System.Edition: "0.9"']),
+        ("TestAdvice/without", 1, ["System.Without: no fault, demand or budget is called 'clok'"]),
+        ("TestWithout", 0, ["PASS: TestWithout"]),
         ("TestAdvice/event", 1, ["add it to Program.Events"]),
     ],
 )

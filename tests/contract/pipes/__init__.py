@@ -42,7 +42,7 @@ def _compare(request: dict[str, Any], answer: Any, expected: dict[str, Any], sta
     is_unread = request.get("quiet") or request.get("drop")
     before = {} if is_unread else WHOLE if request.get("complete") else states.get(node, WHOLE)
     try:
-        step = read_answer(answer, before, 2)
+        step = read_answer(answer, before)
     except ProgramError as error:
         if isinstance(error, FormatError) or "error" not in expected or expected["error"] not in str(error):
             raise
@@ -52,7 +52,7 @@ def _compare(request: dict[str, Any], answer: Any, expected: dict[str, Any], sta
     if is_unread:
         _expect(step is None, bool(expected.get("impossible")), f"impossible in {what}")
         return
-    _expect(step, read_answer(expected, WHOLE, 2), what)
+    _expect(step, read_answer(expected, WHOLE), what)
     if step is not None:
         states[node] = step.state
         if request.get("complete"):

@@ -60,6 +60,11 @@ func (t *table) save() {
 	if t.file != "" {
 		data, _ := json.Marshal(t)
 		os.WriteFile(t.file, data, 0o600)
+		for _, path := range []string{t.file, filepath.Dir(t.file)} { // a restart would lose the file otherwise
+			file, _ := os.Open(path)
+			file.Sync()
+			file.Close()
+		}
 	}
 }
 

@@ -37,6 +37,12 @@ func search(flags ...string) raftframetest.Search {
 func TestLibrary(t *testing.T) { raftframetest.Check(t, withReference(), search("--without=user")) }
 func TestUser(t *testing.T)    { raftframetest.Check(t, withReference(), search("--without=library")) }
 
+func TestWithout(t *testing.T) {
+	system := with(belowTwo)
+	system.Without = []string{"user", "library"}
+	raftframetest.Check(t, system, search())
+}
+
 func TestScenarios(t *testing.T) { raftframetest.Run(t, withReference(), "testdata") }
 
 func TestNames(t *testing.T) {
@@ -113,10 +119,10 @@ func TestStartPanics(t *testing.T) {
 
 func TestAdvice(t *testing.T) {
 	for name, system := range map[string]raftframetest.System{
-		"timers":   {Main: main, Recovered: []raftframetest.Invariant{belowTwo}, Timers: []string{"usr"}},
-		"feature":  {Main: main, Raft: &raftframetest.Raft{Features: []string{"clok"}}},
-		"deadline": {Main: main, Raft: &raftframetest.Raft{Deadlines: map[string]float64{"election": 5}}},
-		"event":    {Main: main, Raft: &raftframetest.Raft{}},
+		"timers":  {Main: main, Recovered: []raftframetest.Invariant{belowTwo}, Timers: []string{"usr"}},
+		"feature": {Main: main, Raft: &raftframetest.Raft{Features: []string{"clok"}}},
+		"without": {Main: main, Without: []string{"clok"}},
+		"event":   {Main: main, Raft: &raftframetest.Raft{}},
 	} {
 		t.Run(name, func(t *testing.T) { raftframetest.Check(t, system, search()) })
 	}
