@@ -22,11 +22,13 @@ from benchmarks.killers.verify import (
     instance_of,
     own_failure,
 )
-from checker.raft.features import OPT_INS, PORTABLE_FEATURES
+from checker.model.without import FAULTS_AND_DEMANDS
+from checker.raft.features import PORTABLE_FEATURES
 
 NEEDS: Final = Path(__file__).with_name("needs.txt")
 OPTIONAL: Final = frozenset(
-    {*PORTABLE_FEATURES, *OPT_INS, "slow_disks", "outsiders", "failing_calls", "late_requests", "forgetting"}
+    {*PORTABLE_FEATURES, *FAULTS_AND_DEMANDS}
+    | {"guarded_commands", "ticks", "slow_disks", "outsiders", "failing_calls", "forgetting"}
 )
 """The words of `requires:` that a textbook Raft does not meet."""
 

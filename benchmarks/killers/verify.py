@@ -27,6 +27,7 @@ from scenarios.language import tree
 from scenarios.language.loaded import Instance
 from scenarios.language.loader import load
 from scenarios.raft.adapter.portable import FOLDER, TOPICS
+from scenarios.raft.adapter.vocabulary import named_raft
 from scenarios.raft.tree import Elect
 from scenarios.runner import run_file
 from scenarios.runner.results import EXPECTATIONS, Failure, InstanceResult
@@ -140,8 +141,9 @@ def _is_check(statement: tree.Statement) -> bool:
 
 @cache
 def instance_of(file: str) -> Instance:
-    """Return the parsed *file*."""
-    return load(FOLDER / f"{file}.scenario").instances[0]
+    """Return *file* as an adapter reads it. On the built-in Raft, its lines would need further options."""
+    path = FOLDER / f"{file}.scenario"
+    return load(path, vocabulary_of=lambda _path, header: named_raft(header.server_count)).instances[0]
 
 
 @cache
