@@ -2,6 +2,7 @@
 
 A step chooses once. Its first outcome has the names sorted. The others have them in reverse, and in every further order
 of up to three names, or in one further order of more. An order that changes nothing is no outcome.
+Without the fault `listing_order`, the names are always sorted.
 
 A random run cannot know that, so it chooses only after the event `shuffle listings`. From then on, the first outcome
 has the names in reverse, and every order is an outcome. Many names are in the order of a salted hash, as on ext4.
@@ -160,7 +161,9 @@ def without_idle_orders(steps: Steps) -> Steps:
 def _in_chosen_order(names: list[str]) -> list[str]:
     """Return sorted *names* in the order of this outcome of the step."""
     node = RUNNING.node
-    if len(names) < 2 or calling_module() == "shutil":  # it copies or removes all of them
+    if len(names) < 2 or SHUFFLE_LISTINGS.budget in node.without:
+        return names
+    if calling_module() == "shutil":  # it copies or removes all of them
         return names
     shuffles = SHUFFLE_LISTINGS.name in node.memory.disk_modes
     if not node.choices.is_open or (isinstance(node.choices.chooser, Random) and not shuffles):

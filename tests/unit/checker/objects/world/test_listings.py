@@ -25,11 +25,11 @@ LISTINGS = {
 }
 
 
-def search(act, names):
+def search(act, names, **named):
     """Return the report of one step that calls *act* beside files with *names*, and all its results."""
     files = {f"log/{name}": "" for name in names}
     events = {"list": lambda found: found.extend(act())}
-    system = ObjectSystem(["a"], lambda _name, _node: [], events=events, files=files)
+    system = ObjectSystem(["a"], lambda _name, _node: [], events=events, files=files, **named)
     report = check(system, bounds=Bounds({"list": 1}))
     return report, {"".join(state) for state in system.states("a")[1:]}
 
@@ -47,6 +47,12 @@ def test_more_names_come_in_some_orders_and_the_report_says_so():
 
     assert found == {"abcd", "dcba", "bdac"}
     assert "any order" in report.not_explored
+
+
+def test_without_the_fault_an_exhaustive_search_lists_in_sorted_order():
+    report, found = search(LISTINGS["listdir"], "abcd", without=["listing_order"])
+
+    assert (found, report.not_explored) == ({"abcd"}, None)
 
 
 def test_code_that_sorts_the_names_has_one_outcome():
