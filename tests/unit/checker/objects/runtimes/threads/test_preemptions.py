@@ -1,4 +1,4 @@
-"""Edition 0.8 preempts threads at lines, and gives threads to the jobs of pools and timers."""
+"""Searches preempt threads at lines, and give threads to the jobs of pools and timers."""
 
 import asyncio
 import pickle
@@ -10,7 +10,6 @@ from contextlib import nullcontext
 import pytest
 
 from checker import Bounds, Invariant, ObjectSystem, StepRule, Unbounded, check
-from checker.model.editions import missing_opt_ins
 from checker.model.system import Local
 from checker.simulation.strategy import PREEMPTION_COUNTS
 from checker.workloads import Service, UniqueIds
@@ -85,6 +84,11 @@ class Declining(InHandler):
         return False
 
 
+class WithTask(Shop):
+    def order(self):
+        self.task = asyncio.create_task(asyncio.to_thread(self.sell))
+
+
 class Ids:
     last = 0
 
@@ -97,8 +101,8 @@ class Ids:
         request.ok(await asyncio.to_thread(self.generate))
 
 
-def shop(kind, *, has_lock=False, edition="0.8", **options):
-    return ObjectSystem(["a"], lambda *_: kind(has_lock), events={"order": kind.order}, edition=edition, **options)
+def shop(kind, *, has_lock=False, **options):
+    return ObjectSystem(["a"], lambda *_: kind(has_lock), events={"order": kind.order}, **options)
 
 
 def adds_up(nodes):
@@ -142,7 +146,7 @@ def test_without_the_budget_the_warning_stays(kind, warning):
 
 
 def test_the_calls_of_a_service_race_in_their_jobs():
-    service = Service(ObjectSystem(["a"], lambda *_: Ids()), UniqueIds(), start=Ids.start, faults_at=[], edition="0.8")
+    service = Service(ObjectSystem(["a"], lambda *_: Ids()), UniqueIds(), start=Ids.start, faults_at=[])
 
     report = check(service, strategy=Unbounded(runs=500, workers=1, shrink_time_s=1))
 
@@ -171,7 +175,7 @@ def test_no_handler_overtakes_one_that_is_preempted_at_a_line():
 
 
 def test_a_preempted_handler_in_a_loop_may_return_false_after_another_event():
-    system = ObjectSystem(["a"], lambda *_: Declining(False).open(), events={"order": Declining.order}, edition="0.8")
+    system = ObjectSystem(["a"], lambda *_: Declining(False).open(), events={"order": Declining.order})
 
     assert search(system).verdict == "pass"
 
@@ -193,9 +197,7 @@ class Accounts:
         self.pool.submit(self.transfer, 0, 1)
 
 
-accounts = ObjectSystem(
-    ["a"], lambda *_: Accounts(), events={"cross": Accounts.cross, "again": Accounts.repeat}, edition="0.8"
-)
+accounts = ObjectSystem(["a"], lambda *_: Accounts(), events={"cross": Accounts.cross, "again": Accounts.repeat})
 
 
 def test_an_exhaustive_search_finds_the_deadlock_of_two_jobs_and_saves_it(tmp_path):
@@ -211,6 +213,13 @@ def test_an_exhaustive_pass_warns_only_if_its_jobs_were_atomic(bounds, is_atomic
     report = check(accounts, bounds=Bounds(bounds))
 
     assert (report.verdict, "atomically" in report.not_explored) == ("pass", is_atomic)
+
+
+@pytest.mark.parametrize(("has_lock", "broken"), [(True, []), (False, ["adds_up"])])
+def test_a_plain_handler_keeps_its_event_loop_when_jobs_have_threads(has_lock, broken):
+    report = search(shop(WithTask, has_lock=has_lock))
+
+    assert [found.property for found in report.violations] == broken
 
 
 def test_handlers_stay_serial_when_only_jobs_have_threads():
@@ -235,7 +244,7 @@ def test_an_event_that_ends_a_lease_takes_one_step_whether_or_not_jobs_have_thre
         lease.node.sleep(5)
         lease.end_s = None
 
-    system = ObjectSystem(["a"], make, events={"expire": expire, "save": Lease.save}, edition="0.8")
+    system = ObjectSystem(["a"], make, events={"expire": expire, "save": Lease.save})
     system = system.with_settings({"job_threads": job_threads})
 
     step = system.step("a", system.initial("a"), Local("expire"))
@@ -243,13 +252,18 @@ def test_an_event_that_ends_a_lease_takes_one_step_whether_or_not_jobs_have_thre
     assert step.state.end_s is None
 
 
-@pytest.mark.parametrize("options", [{"edition": "0.7"}, {"opt_out": ["preemptions"]}, {"interleave": "none"}])
-def test_without_the_opt_in_there_is_no_event_and_no_setting(options):
+@pytest.mark.parametrize("options", [{"without": ["preemptions"]}, {"interleave": "none"}])
+def test_without_preemptions_there_is_no_event_and_no_setting(options):
     system = shop(OnPool, **options)
 
     assert "preempt" not in [kind.name for kind in system.local_kinds]
     assert not hasattr(system, "settings")
-    assert ("preemptions" in missing_opt_ins(system)) == ("opt_out" in options)
+
+
+def test_random_runs_without_preemptions_miss_the_race():
+    reports = [sample(shop(OnThreads, without=names), 40) for names in ([], ["preemptions"])]
+
+    assert [report.verdict for report in reports] == ["fail", "pass"]
 
 
 def test_the_system_with_job_threads_travels_to_other_processes():
