@@ -50,7 +50,7 @@ def real_log(has_signal):
 
 
 def simulated_log(has_signal):
-    system = ObjectSystem(["a"], lambda _name, node: node.run_program("main.py", on_exit=print), edition="0.9")
+    system = ObjectSystem(["a"], lambda _name, node: node.run_program("main.py", on_exit=print))
     run = Run.of(system, network="tcp")
     try:
         assert not has_signal or run.fire(0, "sigterm")

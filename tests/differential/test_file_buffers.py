@@ -64,7 +64,7 @@ def test_a_file_has_the_size_that_python_gives_it_after_each_write(mode, named, 
         pytest.skip("Python's buffers follow the block size of the file system")
     exec(WRITE, space)
     events = {"write": lambda seen, number: seen.extend(space["sizes_after"](*CASES[number][:3], bool))}
-    system = ObjectSystem(["a"], lambda _name, _node: [], events=events, disk_faults=True)
+    system = ObjectSystem(["a"], lambda _name, _node: [], events=events)
     numbers = [number for number, case in enumerate(CASES) if case[:2] == (mode, named)]
 
     found = [

@@ -86,7 +86,7 @@ def test_a_restored_follower_equals_a_replayed_one(program, can_be_saved, monkey
     raft = RaftAdapter(
         lambda names: small_raft.cluster(names, program),
         server=small_raft.server,
-        features=["check_quorum", "forward_only"],
+        features=["check_quorum"],
     )
     variant, replay, lengths = open_variant(raft), LiveObjects.replay, []
     monkeypatch.setattr(LiveObjects, "replay", lambda *given: lengths.append(len(given[-1])) or replay(*given))

@@ -49,7 +49,7 @@ forgetful = RaftAdapter(lambda names: small_raft.cluster(names, Forgetful), serv
 @pytest.fixture
 def scenario(tmp_path):
     def write(text):
-        (path := tmp_path / "start.scenario").write_text(f"format: 2\nscenario: a start\n{text}")
+        (path := tmp_path / "start.scenario").write_text(f"scenario: a start\n{text}")
         return path
 
     return write

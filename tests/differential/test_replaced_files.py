@@ -46,7 +46,7 @@ class Store:
 
 def observe(events):
     own = {name: getattr(Store, name) for name in OWN}
-    system = ObjectSystem(["a"], lambda _name, node: Store(node), events=own, failed_sync_loses_data=True)
+    system = ObjectSystem(["a"], lambda _name, node: Store(node), events=own)
     with closing(system.live()) as live:
         live.begin(0)
         chooser = Random(0)

@@ -78,13 +78,13 @@ def _in_empty_folder(tmp_path, monkeypatch):
     monkeypatch.setenv("RAFTFRAME_SECOND_PROCESS", "off")
 
 
-def system_of(commands, edition="0.9"):
+def system_of(commands, **named):
     def make(name, node):
         lines = []
         node.run_program(commands[name], on_stdout=lines.append)
         return lines
 
-    return ObjectSystem([*commands], make, interleave="none", edition=edition)
+    return ObjectSystem([*commands], make, interleave="none", **named)
 
 
 def simulated_lines(system):
@@ -93,9 +93,9 @@ def simulated_lines(system):
         return run.read("a", list)[:-1]
 
 
-def alone(text, edition="0.9"):
+def alone(text, **named):
     Path("main.py").write_text(START + text + END)
-    return system_of({"a": "main.py"}, edition)
+    return system_of({"a": "main.py"}, **named)
 
 
 def real_lines():
@@ -269,14 +269,19 @@ def test_any_other_option_is_refused(words):
 
 
 @pytest.mark.parametrize(
-    ("text", "words"),
+    ("text", "without", "words"),
     [
-        (UNMODELLED["SO_SNDTIMEO"], "SO_SNDTIMEO"),
-        ("one, other = pair(); other.send(b'x'); one.sendall(bytes(LARGE)); time.sleep(1); one.close()", "was reset"),
+        (UNMODELLED["SO_SNDTIMEO"], ["socket_options"], "SO_SNDTIMEO"),
+        (
+            "one, other = pair(); other.send(b'x'); one.sendall(bytes(LARGE)); time.sleep(1); one.close()",
+            [],
+            "was reset",
+        ),
     ],
+    ids=["option that is left out", "reset"],
 )
-def test_edition_0_8_warns_of_a_difference(text, words):
-    system = alone(f"{text}; time.sleep(1)", "0.8")
+def test_a_difference_from_linux_causes_a_warning(text, without, words):
+    system = alone(f"{text}; time.sleep(1)", without=without)
 
     simulated_lines(system)
 

@@ -98,7 +98,7 @@ class Node:
         self.jobs.release(2)
 
 nodes = ObjectSystem(["a"], Node, events={"go": Node.go})
-report = check(Service(nodes, faults_at=[], edition="0.8"), strategy=Unbounded(runs=6, workers=1))
+report = check(Service(nodes, faults_at=[]), strategy=Unbounded(runs=6, workers=1))
 assert report.events["preempt"]
 """
 

@@ -187,7 +187,7 @@ def test_threading_timers_fire_when_the_search_lets_them() -> None:
     def is_rung(nodes: Mapping[Any, Any]) -> bool:
         return bool(nodes["a"].rung == 2)
 
-    report = check(_alarms(), sometimes=[is_rung], bounds=Bounds({"stop": 1}), strategy=Full())
+    report = check(_alarms(), sometimes=[is_rung], bounds=Bounds({"stop": 1, "preemptions": 0}), strategy=Full())
 
     assert report.verdict == "pass", report.violations
     assert report.unmet_sometimes == ()

@@ -82,7 +82,7 @@ timer_halls = halls(TimerHall)
 
 @pytest.mark.parametrize("kind", [PoolHall, TimerHall, ServedPoolHall, ServedTimerHall])
 def test_a_pass_of_timers_and_pools_that_ran_in_one_go_names_the_way_to_threads(kind):
-    system = halls(kind)
+    system = halls(kind, without=["preemptions"])
 
     report = search(system)
 
@@ -92,7 +92,7 @@ def test_a_pass_of_timers_and_pools_that_ran_in_one_go_names_the_way_to_threads(
 
 @pytest.mark.parametrize("kind", [PoolHall, TimerHall])
 def test_with_threads_their_race_is_found(kind):
-    assert search(halls(kind, interleave="locks")).verdict == "fail"
+    assert search(halls(kind)).verdict == search(halls(kind, interleave="locks")).verdict == "fail"
 
 
 @pytest.mark.parametrize("kind", [MixedHall, DispatchingHall])

@@ -187,7 +187,7 @@ threaded_servers = ObjectSystem(["a", "b"], listen, events={"call": call}, inter
 def test_an_exit_closes_connections_and_ports_in_a_scenario(name, tmp_path):
     ask, path = 'call a\nsettle\nexpect a.answer == "{}"\n'.format, tmp_path / "a.scenario"
     lines = f"{ask('bye')}{ask('refused')}restart b\nsettle\n{ask('bye')}"
-    path.write_text(f"scenario: an exit\nformat: 3\nsystem: {__name__}:{name}\nnetwork: tcp\n{lines}")
+    path.write_text(f"scenario: an exit\nsystem: {__name__}:{name}\nnetwork: tcp\n{lines}")
 
     result = run_file(path)
 

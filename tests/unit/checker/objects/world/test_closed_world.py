@@ -319,7 +319,7 @@ def size_of_a_log():
     ],
 )
 def test_the_report_names_unexplored_behaviour(act, words, folder):
-    assert words in run(act)[0].not_explored
+    assert words in run(act, without=["preemptions"])[0].not_explored
 
 
 @pytest.mark.parametrize("draw", [random.random, lambda: random.getrandbits(16)])

@@ -1,4 +1,4 @@
-"""The disk faults of edition 0.8: torn and partial writes, faults in starts and long steps, listings, media faults."""
+"""Damage to a disk: torn and partial writes, faults in starts and long steps, listings, media faults."""
 
 import os
 import sqlite3
@@ -10,10 +10,9 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from checker import Bounds, ObjectSystem, RaftAdapter, StepRule, check
+from checker import Bounds, ObjectSystem, RaftAdapter, StepRule, Unbounded, check
 from checker.model.caveats import split_caveats
 from checker.model.system import Local, as_steps
-from checker.model.system_info import describe_edition
 from checker.model.write_faults import DAMAGE_BUDGETS, DISK_MODES, NOT_ON_EXT4
 from checker.objects.world import disk, file_calls, write_faults
 from checker.objects.world.sqlite import vfs
@@ -35,9 +34,9 @@ def read_log():
     return Path("log").read_bytes()
 
 
-def system_of(act=tuple, start=read_log, log=b"", edition="0.8", **named):
+def system_of(act=tuple, start=read_log, log=b"", **named):
     events = {"act": lambda _process: act()}
-    return ObjectSystem(["a"], lambda *_: Process(start), events=events, files={"log": log}, edition=edition, **named)
+    return ObjectSystem(["a"], lambda *_: Process(start), events=events, files={"log": log}, **named)
 
 
 def outcomes(system, *kinds):
@@ -103,7 +102,7 @@ class Table:
 
 @pytest.mark.parametrize("mode", ["wal", "persist"])
 def test_the_files_of_sqlite_do_not_tear(mode):
-    system = ObjectSystem(["a"], lambda *_: Table(mode), events={"act": Table.act}, edition="0.8")
+    system = ObjectSystem(["a"], lambda *_: Table(mode), events={"act": Table.act})
 
     choices = " ".join(step.choice for step in outcomes(system, "tear writes", "act", "power_failure"))
 
@@ -281,8 +280,8 @@ def no_leftover():
     assert not (Path("next").exists() and Path("done").exists())
 
 
-torn = system_of(lambda: write(b"n" * 600), whole_records, opt_out=["partial_writes"])
-partial = system_of(lambda: write(b"n" * 600), whole_records, opt_out=["torn_writes"])
+torn = system_of(lambda: write(b"n" * 600), whole_records, without=["partial_writes"])
+partial = system_of(lambda: write(b"n" * 600), whole_records, without=["torn_writes"])
 started = system_of(start=both_writes)
 listed = system_of(lambda: Path("a").touch(), sorted_names)
 late = system_of(long_step, intact_log, b"o")
@@ -405,7 +404,7 @@ def test_a_sweep_tries_each_damage_after_its_event(first, fault, name, size, is_
 
 
 def test_runs_have_every_subset_of_the_modes():
-    subsets, system = set(), system_of(opt_out=["faults_in_starts"])
+    subsets, system = set(), system_of(without=["faults_in_starts"])
     for seed in range(200):
         run = Run.of(system, live=False)
         run.random.seed(seed)
@@ -419,13 +418,60 @@ def budgets_of(system):
     return DAMAGE_BUDGETS & {kind.budget for kind in system.local_kinds}
 
 
-def test_the_faults_need_the_edition_and_a_report_names_an_opt_out():
-    assert (budgets_of(system_of(edition="0.7")), budgets_of(torn)) == (set(), DAMAGE_BUDGETS - {"partial_writes"})
-    assert "partial_writes (opted out)" in describe_edition(torn)
+def rewrite_log():
+    Path("log").write_text("o")
+    sync()
+
+
+def rewrite_in_restart():
+    intact_log()
+    if Path("a").exists():
+        rewrite_log()
+
+
+def append_and_note():
+    write(b"n")
+    write(b"n", name="note")
+    sync("note")
+
+
+def has_noted_records():
+    assert not (Path("note").exists() and Path("note").read_bytes()) or read_log()
+
+
+def touch():
+    Path("a").touch()
+
+
+ONLY_KILLS = {"failed_writes": 0, "power_failures": 0}
+BUGS = {  # For each fault, a program that only it breaks, as long as the bounds keep similar faults away.
+    "crash_points": (rewrite_log, intact_log, b"o", ONLY_KILLS),
+    "disk_faults": (rewrite_log, intact_log, b"o", {"tears": 0}),
+    "power_failures": (append_and_note, has_noted_records, b"", {}),
+    "faults_in_restarts": (touch, rewrite_in_restart, b"o", {}),
+    "faults_in_starts": (tuple, both_writes, b"", {"power_failures": 0}),
+    "torn_writes": (lambda: write(b"n" * 600), whole_records, b"", {"partial_writes": 0}),
+    "partial_writes": (lambda: write(b"n" * 600), whole_records, b"", {"torn_writes": 0}),
+    "late_writes": (long_step, intact_log, b"o", {**ONLY_KILLS, "act": 1}),
+    "listing_order": (touch, sorted_names, b"", {}),
+}
+
+
+@pytest.mark.parametrize("fault", BUGS)
+def test_random_runs_find_the_bug_unless_its_fault_is_left_out(fault):
+    *program, bounds = BUGS[fault]
+    strategy = Unbounded(runs=40, shrink_time_s=0.01)
+
+    reports = [
+        check(system_of(*program, without=names), bounds=Bounds(bounds), strategy=strategy) for names in ([], [fault])
+    ]
+
+    assert [report.verdict for report in reports] == ["fail", "pass"]
+    assert f"without: {fault}" in reports[1].fault_model
 
 
 def test_a_raft_has_all_faults_but_the_wipe():
-    raft = RaftAdapter(small_raft.cluster, server=small_raft.server, edition="0.8")
+    raft = RaftAdapter(small_raft.cluster, server=small_raft.server)
 
     assert budgets_of(raft) == DAMAGE_BUDGETS - {"wiped_disks"}
 

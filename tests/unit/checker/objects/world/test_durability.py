@@ -194,7 +194,10 @@ def test_equal_rows_are_one_state_however_many_commits_made_them(settings, state
     def flip(database):
         database.execute("UPDATE vote SET n = 5 - n")
 
-    report = check(ObjectSystem(["a"], make, events={"flip": flip}, unbounded=["flip"]), bounds=Bounds({}))
+    # A start that can still be repeated is a state of its own.
+    system = ObjectSystem(["a"], make, events={"flip": flip}, unbounded=["flip"], without=["faults_in_starts"])
+
+    report = check(system, bounds=Bounds({}))
 
     assert (report.verdict, report.states) == ("pass", states)
 
@@ -300,7 +303,7 @@ def test_a_restart_on_a_copy_of_the_disk_gives_the_same_state_as_a_replay():
 @pytest.mark.parametrize("syncs_folder", [False, True])
 def test_a_fault_before_the_sync_of_the_folder_causes_no_warning(budget, syncs_folder):
     events = {"save": lambda _thing: replace(sync_file=True, sync_folder=syncs_folder)}
-    system = ObjectSystem(["a"], lambda _name, _node: [], events=events, disk_faults=True)
+    system = ObjectSystem(["a"], lambda _name, _node: [], events=events)
 
     report = check(system, bounds=Bounds({"save": 1, "power_failures": 1, budget: 1}))
 
@@ -312,7 +315,7 @@ def test_a_thread_that_is_held_before_the_sync_of_the_folder_causes_no_warning(s
     def save(_thing):
         threading.Thread(target=replace, kwargs={"sync_file": True, "sync_folder": syncs_folder}).start()
 
-    system = ObjectSystem(["a"], lambda _name, _node: [], events={"save": save}, edition="0.8")
+    system = ObjectSystem(["a"], lambda _name, _node: [], events={"save": save})
 
     report = check(system, bounds=Bounds({"save": 1, "power_failures": 1}))
 

@@ -10,7 +10,6 @@ import pytest
 
 from checker import Bounds, ObjectSystem, check
 from checker.model.caveats import split_caveats
-from checker.model.editions import missing_opt_ins
 from checker.objects.world.disk import EVICTION_GAP
 from checker.objects.world.write_faults import MAP_SYNC_GAP, SYNC_GAP
 from checker.workloads import Service
@@ -109,18 +108,17 @@ class Client(list):
         return False
 
 
-def system_of(store, argument, **opt_in):
+def system_of(store, argument, **named):
     return ObjectSystem(
         ["store", "client"],
         lambda name, node: store(node, argument) if name == "store" else Client(),
         lambda client, _sender, message: client.append(message),
         events={"save": lambda one: one.save()},
-        disk_faults=True,
-        **opt_in,
+        **named,
     )
 
 
-retrying = system_of(Log, syncs_again)
+retrying = system_of(Log, syncs_again, without=[OFF])
 
 
 def keeps_what_was_confirmed(nodes):
@@ -135,10 +133,9 @@ def search(system, crash="power_failures", saves=1):
 @pytest.mark.parametrize("crash", ["power_failures", "restarts"])
 @pytest.mark.parametrize("on_error", [syncs_again, syncs_another_descriptor, syncs_everything, writes_the_end_again])
 def test_a_second_sync_does_not_store_the_data(on_error, crash):
-    report = search(system_of(Log, on_error, failed_sync_loses_data=True), crash)
+    report = search(system_of(Log, on_error), crash)
 
     assert [found.property for found in report.violations] == ["keeps_what_was_confirmed"]
-    assert OFF not in missing_opt_ins(system_of(Log, on_error, failed_sync_loses_data=True))
 
 
 @pytest.mark.parametrize(
@@ -149,7 +146,7 @@ def test_a_second_sync_does_not_store_the_data(on_error, crash):
     ],
 )
 def test_code_that_stops_or_writes_again_passes(store, argument):
-    report = search(system_of(store, argument, failed_sync_loses_data=True), saves=2 if argument is stops else 1)
+    report = search(system_of(store, argument), saves=2 if argument is stops else 1)
 
     assert report.verdict == "pass" and report.marks["write_failed"]
     # Only a program that stops is restarted with the data of that sync, which Linux could still lose.
@@ -158,15 +155,15 @@ def test_code_that_stops_or_writes_again_passes(store, argument):
 
 
 @pytest.mark.parametrize(("on_error", "warns"), [(syncs_again, True), (stops, False)])
-def test_without_the_opt_in_a_sync_after_a_failed_one_gets_a_warning(on_error, warns):
-    report = search(Service(system_of(Log, on_error), None))
+def test_without_the_fault_a_sync_after_a_failed_one_gets_a_warning(on_error, warns):
+    report = search(Service(system_of(Log, on_error), None, without=[OFF]))
 
-    assert report.verdict == "pass" and "edition: none" in report.fault_model
+    assert report.verdict == "pass" and f"without: {OFF}" in report.fault_model
     assert (SYNC_GAP in (report.not_explored or "")) == warns
 
 
 def test_a_mapped_file_loses_nothing_and_gets_a_warning():
-    report = search(system_of(MappedLog, stops, failed_sync_loses_data=True))
+    report = search(system_of(MappedLog, stops))
 
     assert report.verdict == "pass" and MAP_SYNC_GAP in report.not_explored
 

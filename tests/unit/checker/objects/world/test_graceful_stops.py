@@ -56,7 +56,7 @@ def _in_empty_folder(tmp_path, monkeypatch):
 def simulated_log(text):
     """Return the log that the next process finds after a graceful stop."""
     Path("main.py").write_text(START + text)
-    run = Run.of(ObjectSystem(["a"], lambda _name, node: node.run_program("main.py"), edition="0.8"), network="tcp")
+    run = Run.of(ObjectSystem(["a"], lambda _name, node: node.run_program("main.py")), network="tcp")
     try:
         assert run.fire(0, "sigterm")
         run.settle(20, work=lambda: run.fire(0, "timer"), until=lambda: bool(run.states[0].earlier))
@@ -65,11 +65,16 @@ def simulated_log(text):
         run.nodes.close()
 
 
-@pytest.mark.parametrize(
-    ("timer", "real_log"), [("asyncio.get_running_loop().call_later(1, bool)", "handler drained atexit"), ("", "")]
-)
-def test_a_task_of_the_handler_waits_until_the_loop_wakes(timer, real_log):
-    assert simulated_log(TASK.format(timer)).strip() == real_log
+def test_a_task_of_the_handler_runs_when_the_loop_wakes():
+    timer = "asyncio.get_running_loop().call_later(1, bool)"
+
+    assert simulated_log(TASK.format(timer)).strip() == "handler drained atexit"
+
+
+def test_a_task_of_the_handler_does_not_wake_the_loop():
+    (violation,) = check(program(TASK.format("")), bounds=Bounds({"graceful_stops": 1})).violations
+
+    assert "a does not exit within 30 s" in violation.reason
 
 
 def test_uvicorn_serves_without_its_reloader():
@@ -145,9 +150,9 @@ class NeverExits(Cache):
         pass
 
 
-def caches(kind, edition="0.8", **named):
+def caches(kind, **named):
     files = {"saved": "0", "truth": "0"}
-    return ObjectSystem(["a"], lambda *_: kind(), events={"add": kind.add}, files=files, edition=edition, **named)
+    return ObjectSystem(["a"], lambda *_: kind(), events={"add": kind.add}, files=files, **named)
 
 
 @pytest.mark.parametrize(
@@ -162,11 +167,13 @@ def test_a_kill_can_cut_an_exit_function_short():
     assert check(caches(Cache), bounds=Bounds({"graceful_stops": 1, "tears": 1})).verdict == "fail"
 
 
-def test_a_recovery_check_kills_a_process_that_does_not_exit():
-    service = Service(caches(NeverExits), recovered=lambda nodes: nodes["a"].count == 0)
+def test_a_pass_warns_of_a_stop_that_never_ends():
+    systems = caches(NeverExits), caches(Cache)
 
-    assert check(service, strategy=Unbounded(runs=30)).verdict == "pass"
-    assert check(service, strategy=Unbounded(runs=30), bounds=Bounds({"restarts": 0})).verdict != "fail"
+    reports = [check(system, bounds=Bounds({"graceful_stops": 1})) for system in systems]
+
+    assert [report.verdict for report in reports] == ["pass", "pass"]
+    assert ["a got SIGTERM, and did not exit" in (report.not_explored or "") for report in reports] == [True, False]
 
 
 class Slow:
@@ -179,7 +186,7 @@ class Slow:
 
 
 def test_a_recovery_check_that_may_not_kill_waits_for_the_exit():
-    header = f"scenario: stop\nformat: 3\nsystem: {__name__}:slow\nbounds: restarts=0\n"
+    header = f"scenario: stop\nsystem: {__name__}:slow\nbounds: restarts=0\n"
     Path("a.scenario").write_text(f"{header}sigterm a\nrecovers\n")
 
     result = run_file(Path("a.scenario"))
@@ -187,7 +194,7 @@ def test_a_recovery_check_that_may_not_kill_waits_for_the_exit():
     assert (result.errors, result.exit_code) == ((), 0)
 
 
-slow = Service(ObjectSystem(["a"], Slow, interleave="lines", edition="0.8"), recovered=lambda _nodes: True)
+slow = Service(ObjectSystem(["a"], Slow, interleave="lines"), recovered=lambda _nodes: True)
 
 
 class Waiter:
@@ -207,14 +214,14 @@ class Waiter:
 @pytest.mark.parametrize("earlier", [["wait"], []], ids=str)
 def test_a_handler_that_would_run_inside_a_waiting_one_causes_a_warning(on_sigterm, differs, earlier):
     events = {"wait": Waiter.wait}
-    system = ObjectSystem(["a"], lambda *_: Waiter(on_sigterm), events=events, edition="0.8", interleave="locks")
+    system = ObjectSystem(["a"], lambda *_: Waiter(on_sigterm), events=events, interleave="locks")
 
     system.state_after("a", map(Local, [*earlier, "sigterm"]))
 
     assert (BESIDE_HANDLER_GAP in (system.not_explored() or "")) == bool(differs and earlier)
 
 
-@pytest.mark.parametrize("named", [{}, {"edition": "0.7"}, {"opt_out": ["graceful_stops"]}])
+@pytest.mark.parametrize("named", [{}, {"without": ["graceful_stops"]}])
 def test_a_report_warns_of_a_handler_that_no_event_can_run(named):
     system = caches(Cache, **named)
 
@@ -223,9 +230,9 @@ def test_a_report_warns_of_a_handler_that_no_event_can_run(named):
     assert (has_event, SIGTERM_GAP in (system.not_explored() or "")) == (not named, bool(named))
 
 
-def program(text, edition="0.9", **named):
+def program(text, **named):
     Path("main.py").write_text(START + text)
-    return ObjectSystem(["a"], lambda _name, node: node.run_program("main.py"), edition=edition, **named)
+    return ObjectSystem(["a"], lambda _name, node: node.run_program("main.py"), **named)
 
 
 def test_a_search_reads_a_handler_that_waits_and_crashes_it():
@@ -240,7 +247,7 @@ def test_a_search_reads_a_handler_that_waits_and_crashes_it():
 
 
 def test_a_handler_that_needs_a_lock_of_the_main_thread_is_a_deadlock():
-    system = program("lock = threading.Lock()\ndef stop():\n with lock: pass\non(stop)\nwith lock: done.wait()", "0.8")
+    system = program("lock = threading.Lock()\ndef stop():\n with lock: pass\non(stop)\nwith lock: done.wait()")
 
     (violation,) = check(system, bounds=Bounds({"graceful_stops": 1})).violations
 
@@ -284,7 +291,7 @@ def test_an_exit_saves_the_count_and_restarts_the_node(kind, interleave):
         return kind()
 
     files = {"saved": "0", "truth": "0"}
-    system = ObjectSystem(["a"], make, events={"add": kind.add}, files=files, edition="0.8", interleave=interleave)
+    system = ObjectSystem(["a"], make, events={"add": kind.add}, files=files, interleave=interleave)
 
     state = system.state_after("a", map(Local, ["add", "sigterm", *["timer"] * (kind is not Noisy)]))
 
@@ -306,7 +313,7 @@ late = None  # a scenario finds its system by this name
 @pytest.fixture
 def late_system(monkeypatch):
     monkeypatch.setenv(GRANTS_VARIABLE, "")
-    system = ObjectSystem(["a"], lambda *_: Late(), events={"listen": Late.listen}, edition="0.8")
+    system = ObjectSystem(["a"], lambda *_: Late(), events={"listen": Late.listen})
     monkeypatch.setitem(globals(), "late", system)
     return system
 
@@ -325,7 +332,7 @@ def test_a_search_sends_sigterm_to_a_handler_that_is_set_late(late_system, searc
 @pytest.mark.usefixtures("late_system")
 def test_a_scenario_sends_sigterm_to_a_handler_that_is_set_late():
     lines = "listen a\nsigterm a\nexpect a.is_broken == true"
-    Path("a.scenario").write_text(f"scenario: late\nformat: 3\nsystem: {__name__}:late\n{lines}\n")
+    Path("a.scenario").write_text(f"scenario: late\nsystem: {__name__}:late\n{lines}\n")
 
     result = run_file(Path("a.scenario"))
 
@@ -341,8 +348,7 @@ def test_a_scenario_sends_sigterm_to_a_handler_that_is_set_late():
         ("lambda: [time.sleep(7) for _ in iter(int, 1)]", {}, "fail"),
         ("lambda: (time.sleep(29), sys.exit())", {}, "pass"),
         ("lambda: (time.sleep(31), sys.exit())", {"grace_period_s": 40}, "pass"),
-        ("lambda: (time.sleep(2), sys.exit())", {"grace_period_s": 1, "edition": "0.8"}, "fail"),
-        ("done.wait", {"opt_out": ["timely_stops"]}, "pass"),
+        ("lambda: (time.sleep(2), sys.exit())", {"grace_period_s": 1}, "fail"),
     ],
 )
 def test_a_process_that_is_alone_must_exit_within_its_grace_period(act, named, verdict):
@@ -362,15 +368,6 @@ def test_time_that_passes_without_the_process_is_no_part_of_its_grace_period():
     assert state.earlier == "handler atexit "
 
 
-@pytest.mark.parametrize(("act", "is_warned"), [("done.wait", True), ("sys.exit", False)])
-def test_an_earlier_edition_warns_of_a_stop_that_never_ends(act, is_warned):
-    system = program(f"on({act}); done.wait()", "0.8", interleave="none")
-
-    report = check(system, bounds=Bounds({"graceful_stops": 1}))
-
-    assert (report.verdict, "did not exit; `timely_stops`" in (system.not_explored() or "")) == ("pass", is_warned)
-
-
 class Leaver:
     """Says goodbye to its peer, and exits after the answer and a pause."""
 
@@ -387,7 +384,7 @@ class Leaver:
 
 
 def leavers(pause_s):
-    return ObjectSystem(["a", "b"], lambda _, node: Leaver(node, pause_s), Leaver.on_message, edition="0.9")
+    return ObjectSystem(["a", "b"], lambda _, node: Leaver(node, pause_s), Leaver.on_message)
 
 
 punctual, tardy = (Service(leavers(pause_s), faults_at=["a"]) for pause_s in (29, 31))
@@ -395,7 +392,7 @@ punctual, tardy = (Service(leavers(pause_s), faults_at=["a"]) for pause_s in (29
 
 @pytest.mark.parametrize("name", ["punctual", "tardy"])
 def test_a_recovery_check_waits_one_grace_period(name):
-    Path("a.scenario").write_text(f"scenario: stop\nformat: 3\nsystem: {__name__}:{name}\nsigterm a\nrecovers\n")
+    Path("a.scenario").write_text(f"scenario: stop\nsystem: {__name__}:{name}\nsigterm a\nrecovers\n")
 
     failures = run_file(Path("a.scenario")).instances[0].failures
 
@@ -403,9 +400,15 @@ def test_a_recovery_check_waits_one_grace_period(name):
 
 
 def test_random_runs_of_a_service_find_a_stop_that_never_ends():
-    report = check(Service(caches(NeverExits, "0.9")), strategy=Unbounded(runs=60, workers=1))
+    report = check(Service(caches(NeverExits)), strategy=Unbounded(runs=60, workers=1))
 
     assert "a does not exit within 30 s" in str(report)
+
+
+def test_random_runs_without_graceful_stops_miss_a_stop_that_never_ends():
+    service = Service(caches(NeverExits), without=["graceful_stops"])
+
+    assert check(service, strategy=Unbounded(runs=60, workers=1)).verdict == "pass"
 
 
 def test_a_search_without_a_recovery_check_says_that_a_node_with_peers_had_no_deadline():
@@ -433,7 +436,7 @@ def test_a_report_warns_of_a_log_handler_that_only_the_exit_would_flush():
 
 def test_a_trace_shows_a_graceful_stop_as_no_crash(monkeypatch):
     monkeypatch.setitem(globals(), "late", caches(Cache))
-    Path("a.scenario").write_text(f"scenario: stop\nformat: 3\nsystem: {__name__}:late\nsigterm a\n")
+    Path("a.scenario").write_text(f"scenario: stop\nsystem: {__name__}:late\nsigterm a\n")
 
     text = render_text(run_file(Path("a.scenario")).instances[0].make_trace())
 

@@ -171,7 +171,7 @@ def test_an_id_that_is_only_logged_adds_no_states():
         self.items = [Item()]
         print(self.items)
 
-    report = check(ObjectSystem(["a"], Keeper, events={"renew": renew}, unbounded=["renew"]))
+    report = check(ObjectSystem(["a"], Keeper, events={"renew": renew}, unbounded=["renew"]), bounds=Bounds())
 
     assert (report.verdict, report.states) == ("pass", 2)
     assert ID_GAP in report.not_explored

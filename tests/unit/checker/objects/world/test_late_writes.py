@@ -34,11 +34,19 @@ class RetryingLog:
 
 @pytest.mark.parametrize(("failures", "gap"), [(1, None), (2, SECOND_FAILURE_GAP)])
 def test_a_pass_says_that_a_retry_in_the_same_step_never_fails(failures, gap):
-    retrying = ObjectSystem(["a"], RetryingLog, events={"append": RetryingLog.append}, disk_faults=True)
+    retrying = ObjectSystem(["a"], RetryingLog, events={"append": RetryingLog.append})
 
     report = check(retrying, bounds=Bounds({"append": 1, "failed_writes": failures}))
 
-    assert (report.verdict, report.not_explored) == ("pass", "\n".join(filter(None, [FIRST_START_GAP, gap])))
+    assert (report.verdict, report.not_explored) == ("pass", gap)
+
+
+def test_a_pass_without_faults_in_starts_says_that_the_first_start_writes():
+    spared = ObjectSystem(["a"], lambda *_: Log(1), events={"append": Log.append}, without=["faults_in_starts"])
+
+    report = check(spared, bounds=Bounds({"append": 1, "tears": 1}))
+
+    assert (report.verdict, report.not_explored) == ("pass", FIRST_START_GAP)
 
 
 system = ObjectSystem(["a"], lambda name, node: Log(1), events={"append": Log.append})
@@ -65,12 +73,11 @@ def test_a_power_failure_that_keeps_unsynced_writes_by_default_warns(choice, war
     ],
 )
 def test_a_pass_names_the_writes_that_it_left_out(budget, records, gap):
-    system = ObjectSystem(["a"], lambda name, node: Log(records), events={"append": Log.append}, disk_faults=True)
+    system = ObjectSystem(["a"], lambda name, node: Log(records), events={"append": Log.append})
 
     report = check(system, bounds=Bounds({"append": 1, budget: 1}))
 
-    gaps = None if budget == "restarts" else "\n".join(filter(None, [FIRST_START_GAP, gap]))
-    assert (report.verdict, report.not_explored) == ("pass", gaps)
+    assert (report.verdict, report.not_explored) == ("pass", gap)
 
 
 def test_late_rewrites_of_a_whole_file_count_too():
@@ -78,8 +85,6 @@ def test_late_rewrites_of_a_whole_file_count_too():
         for _ in range(7):
             Path("log").write_text("r")
 
-    system = ObjectSystem(["a"], lambda name, node: Log(0), events={"rewrite": rewrite}, disk_faults=True)
+    system = ObjectSystem(["a"], lambda name, node: Log(0), events={"rewrite": rewrite})
 
-    assert (
-        check(system, bounds=Bounds({"rewrite": 1, "tears": 1})).not_explored == f"{FIRST_START_GAP}\n{LATE_CRASH_GAP}"
-    )
+    assert check(system, bounds=Bounds({"rewrite": 1, "tears": 1})).not_explored == LATE_CRASH_GAP

@@ -30,7 +30,7 @@ def store():
 
 
 def run(text, system):
-    Path("a.scenario").write_text(f"scenario: a test\nformat: 3\nsystem: {system}\nnetwork: tcp\n{text}\n")
+    Path("a.scenario").write_text(f"scenario: a test\nsystem: {system}\nnetwork: tcp\n{text}\n")
     result = run_file("a.scenario")
     assert not result.errors, result.errors
     return result.instances[0]
@@ -84,7 +84,7 @@ def system_of(source, **named):
     write(source, "work.py")
     space = {"__name__": "work"}
     exec(compile(source, str(Path("work.py").resolve()), "exec"), space)
-    return ObjectSystem(["a"], lambda *_: [], events={"go": space["go"]}, disk_faults=True, **named)
+    return ObjectSystem(["a"], lambda *_: [], events={"go": space["go"]}, **named)
 
 
 @pytest.mark.parametrize("reaction", REACTIONS)
@@ -104,7 +104,7 @@ def test_a_handler_in_the_loop_of_a_program_counts_as_its_main_thread(kind):
     async def in_task(_program):
         store()
 
-    system = programs(names="a", events={"go": in_task if "async" in kind else lambda _: store()}, disk_faults=True)
+    system = programs(names="a", events={"go": in_task if "async" in kind else lambda _: store()})
 
     assert fate(system) == "restarts"
 
@@ -113,7 +113,7 @@ def test_an_excepthook_can_stop_the_process_after_a_failed_write():
     hook = "threading.excepthook = lambda failure: os._exit(failure.exc_value.errno)"
     write(SOURCE.format("raise", f"{hook}\ndef go(): threading.Thread(target=work).start()\ninput()"))
 
-    assert fate(programs(names="a", events={"go": lambda program: program.go()}, disk_faults=True)) == "restarts"
+    assert fate(programs(names="a", events={"go": lambda program: program.go()})) == "restarts"
 
 
 class Deferring:
@@ -136,14 +136,14 @@ class Deferring:
 @pytest.mark.parametrize(("earlier", "restarts"), [(("fail write", "go"), True), (("go",), False)])
 def test_an_exit_in_a_later_step_is_deliberate_only_after_a_failed_write(earlier, restarts):
     events = {"go": Deferring.go, "leave": Deferring.leave}
-    system = ObjectSystem(["a"], lambda *_: Deferring(), events=events, disk_faults=True)
+    system = ObjectSystem(["a"], lambda *_: Deferring(), events=events)
 
     with nullcontext() if restarts else pytest.raises(SystemExit):
         assert CRASHED_IN_WRITE in system.step("a", after(system, *earlier), Local("leave")).marks
 
 
 def test_another_exception_in_the_step_of_a_failed_write_is_a_violation():
-    system = ObjectSystem(["a"], lambda *_: Deferring(), events={"go": Deferring.stumble}, disk_faults=True)
+    system = ObjectSystem(["a"], lambda *_: Deferring(), events={"go": Deferring.stumble})
 
     assert fate(system) == "violation"
 
@@ -216,7 +216,6 @@ senders = ObjectSystem(
     Sender.on_message,
     on_disconnect=Sender.on_disconnect,
     events={"go": Sender.go},
-    disk_faults=True,
 )
 
 
@@ -365,11 +364,10 @@ def test_settle_leaves_data_unread_that_a_line_has_delayed():
     assert result.verdict == "pass", result.failure_texts()
 
 
-@pytest.mark.parametrize(("header", "line"), [("format: 2", ""), ("format: 3", "try loop_turn b")])
-def test_settle_keeps_its_steps_in_an_older_file_and_in_one_that_takes_the_turns_itself(header, line):
+def test_settle_keeps_its_steps_in_a_file_that_takes_the_turns_itself():
     def verdict(seed):
-        head = f"scenario: a test\n{header}\nsystem: {__name__}:askers\nnetwork: tcp\nseed: {seed}"
-        Path("a.scenario").write_text(f"{head}\nask a\nsettle\n{line}\n{ANSWERED}\n")
+        head = f"scenario: a test\nsystem: {__name__}:askers\nnetwork: tcp\nseed: {seed}"
+        Path("a.scenario").write_text(f"{head}\nask a\nsettle\ntry loop_turn b\n{ANSWERED}\n")
         return run_file("a.scenario").instances[0].verdict
 
     assert "fail" in map(verdict, range(6))

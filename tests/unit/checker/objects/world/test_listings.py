@@ -80,7 +80,8 @@ def test_removing_a_tree_has_one_outcome():
 
 
 def test_the_first_make_names_its_order_and_a_restart_tries_another():
-    system = ObjectSystem(["a"], lambda _name, _node: LISTINGS["listdir"](), files={"log/a": "", "log/b": ""})
+    files = {"log/a": "", "log/b": ""}
+    system = ObjectSystem(["a"], lambda *_: LISTINGS["listdir"](), files=files, without=["faults_in_starts"])
     passed, failed = (
         check(system, properties=[lambda nodes: nodes["a"][0] == "a"], bounds=Bounds({budget: 1}))
         for budget in ("time_jumps", "restarts")

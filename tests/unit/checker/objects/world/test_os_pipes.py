@@ -61,7 +61,7 @@ def test_a_handler_can_open_a_pipe_and_no_disk_fault_reaches_it():
             os.close(writer)
             assert os.read(reader, 9) == b"x"
 
-    system = ObjectSystem(["a"], lambda *_: [], events={"echo": echo}, disk_faults=True)
+    system = ObjectSystem(["a"], lambda *_: [], events={"echo": echo})
 
     assert check(system, bounds=Bounds(budgets={"echo": 1, "failed_writes": 1})).verdict == "pass"
 
@@ -79,11 +79,11 @@ def test_a_plain_make_can_watch_its_pipe_in_the_running_loop():
 
 def test_a_queue_between_processes_is_refused():
     with pytest.raises(UsageError, match=r"starts a process \(multiprocessing\)"):
-        check(ObjectSystem(["a"], lambda *_: multiprocessing.Queue()))
+        check(ObjectSystem(["a"], lambda *_: multiprocessing.Queue()), bounds=Bounds())
 
 
 def test_a_refusal_in_make_names_its_own_node():
     system = ObjectSystem(["a", "b"], lambda name, _: name == "a" or os.mkfifo("pipe"), interleave="locks")
 
     with pytest.raises(UsageError, match=r"initial\('b'\) raised .* os\.mkfifo"):
-        check(system)
+        check(system, bounds=Bounds())

@@ -16,7 +16,7 @@ from pathlib import Path
 
 import pytest
 
-from checker import Bounds, Local, ObjectSystem, check
+from checker import Bounds, Local, ObjectSystem, Unbounded, check
 from checker.model.system import as_steps
 from checker.objects.world.time_jumps import MAX_FREE_SLEEPS
 from checker.raft.adapter.clock import ServerClock
@@ -77,6 +77,15 @@ def test_a_pass_without_time_says_so_and_a_jump_finds_the_expiry(kind):
     assert report.verdict == "pass"
     assert "time_jumps=1" in report.not_explored
     assert search(kind, time_jumps=1).verdict == "fail"
+
+
+@pytest.mark.parametrize(("without", "verdict"), [([], "fail"), (["clock"], "pass")], ids=["default", "without"])
+def test_time_passes_in_random_runs(without, verdict):
+    system = ObjectSystem(["it"], lambda *_: Deadline(), events={"look": Deadline.look}, without=without)
+
+    report = check(system, properties=[lambda nodes: not nodes["it"].verdict], strategy=Unbounded(runs=20))
+
+    assert report.verdict == verdict
 
 
 def test_a_trace_names_the_length_of_the_jump():
@@ -204,8 +213,9 @@ def test_sleeps_and_timers_let_a_stored_time_age(place, sleep):
 def test_sleeps_without_a_budget_end_and_name_the_stored_time():
     kind = stored(PLACES["json"])
     events = {"sleep": lambda _thing: time.sleep(3)}
+    system = ObjectSystem(["it"], lambda *_: kind(), events=events, unbounded=["sleep"], without=["faults_in_starts"])
 
-    report = check(ObjectSystem(["it"], lambda *_: kind(), events=events, unbounded=["sleep"]), bounds=Bounds({}))
+    report = check(system, bounds=Bounds({}))
 
     assert (report.states, "keeps a time as a date" in report.not_explored) == (1 + MAX_FREE_SLEEPS, True)
 

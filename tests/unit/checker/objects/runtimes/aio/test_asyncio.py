@@ -87,6 +87,7 @@ def test_random_services_are_the_same_by_replay_and_by_put_back(seed: int) -> No
             control=[Busy.__module__],
             timers=order,
             timer_budget="timers",
+            without=["preemptions"],  # the report would be that of a second search, in which threads always replay
         )
         system.runner.always_replays = always_replays
         report = check(system, bounds=Bounds({"go": 3, "timers": 2, "restarts": 1}), strategy=Full())

@@ -237,7 +237,7 @@ def arrivals(way, limits=Limits(), **named):  # noqa: B008
 
 @pytest.mark.parametrize("way", ["read", "protocol"])
 def test_two_writes_can_arrive_together(way):
-    found, report = arrivals(way)
+    found, report = arrivals(way, without=["short_reads"])
 
     assert {(b"0\n1\n",), (b"0\n", b"1\n")} <= found
     assert "none arrived in pieces" in str(report)

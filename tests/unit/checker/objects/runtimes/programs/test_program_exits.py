@@ -117,8 +117,9 @@ def test_an_exit_runs_finalizers_once_and_a_crash_runs_none(options):
 
     seen = set()
     write(START + ENDINGS["finalize"])
+    bounds = Bounds({"end": 1, "restarts": 1, "tears": 0, "failed_writes": 0, "power_failures": 0})
 
-    report = check(hosted(), properties=[record], bounds=Bounds({"end": 1, "restarts": 1}), **options)
+    report = check(hosted(), properties=[record], bounds=bounds, **options)
 
     assert not report.violations
     assert {found[0] for found in seen if found} - {""} == {"start ", "start 3 5 2 1 a "}

@@ -10,7 +10,7 @@ from contextlib import closing
 
 import pytest
 
-from checker import Deliver, ObjectSystem, UsageError, check
+from checker import Bounds, Deliver, ObjectSystem, UsageError, check
 from checker.model.describing.description import describe
 from checker.model.forward import FORWARD
 from checker.objects.world.guard import RefusedCallError
@@ -104,7 +104,7 @@ def test_pythonoptimize_is_refused():
 
 
 def warned_names(command, words):
-    lines = check(programs(command, names="a")).not_explored.splitlines()
+    lines = check(programs(command, names="a"), bounds=Bounds()).not_explored.splitlines()
     return {line.split()[0] for line in lines if words in line}
 
 

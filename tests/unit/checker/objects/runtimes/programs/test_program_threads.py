@@ -234,7 +234,7 @@ def test_an_empty_loop_that_keeps_work_from_being_done_is_a_hang(text, monkeypat
 
 def test_the_handler_of_sigterm_runs_inside_preempted_code_of_the_only_thread():
     write(COUNTER.format(start="import signal; stops = []; signal.signal(signal.SIGTERM, lambda *_: stops.append(1))"))
-    system = programs(names="a", events=EVENTS, edition="0.9")
+    system = programs(names="a", events=EVENTS)
     sent = system.step("a", system.initial("a"), Local("send"))[0]
     held = next(
         step for step in system.step("a", sent.state, Deliver("a", sent.sends[0].message)) if "I/O" in step.choice

@@ -63,7 +63,7 @@ from examples import small_raft
 def cluster(names):
     events = {"tick": lambda server: server.tick(), "command": lambda server, number: server.propose(number)}
     return ObjectSystem(names, lambda name, node: node.run_program(["raft.py", name, *names]).server, events=events)
-raft = RaftAdapter(cluster, server=small_raft.server, message=message_fields, features=small_raft.OPT_INS)
+raft = RaftAdapter(cluster, server=small_raft.server, message=message_fields)
 """
 
 
@@ -132,9 +132,9 @@ def test_the_recovery_check_of_a_raft_starts_a_program_that_has_exited():
         sys.exit()
 """
     Path("raft.py").write_text(RAFT + exits_once)
-    Path("exiting_adapter.py").write_text(ADAPTER.replace("features=", "trial=False, features="))
+    Path("exiting_adapter.py").write_text(ADAPTER.replace("message=", "trial=False, message="))
     lines = "elect s1\nclient c1 put x 1 to s1\nsettle\nexpect s3.commit == 0\nrecovers\n"
-    Path("exit.scenario").write_text(f"scenario: an exit\nformat: 3\nsystem: exiting_adapter.py:raft\n\n{lines}")
+    Path("exit.scenario").write_text(f"scenario: an exit\nsystem: exiting_adapter.py:raft\n\n{lines}")
 
     code, output = run("exit.scenario")
 

@@ -178,7 +178,7 @@ def test_settings_of_the_interpreter_last_until_a_restart_and_stay_in_their_node
 def test_a_low_recursion_limit_is_reported():
     write("import sys\nsys.setrecursionlimit(20)" + WAIT)
 
-    assert "recursion limit below" in check(programs(names="a")).not_explored
+    assert "recursion limit below" in check(programs(names="a"), bounds=Bounds()).not_explored
 
 
 def test_a_missing_variable_names_the_wait_before_its_assignment():
@@ -216,7 +216,7 @@ def test_a_wrong_command_is_a_usage_error(command, words):
     write("puts 1", "main.rb")
 
     with pytest.raises(UsageError, match=words):
-        check(programs(command))
+        check(programs(command), bounds=Bounds())
 
 
 @pytest.mark.parametrize(
@@ -226,14 +226,14 @@ def test_a_wrong_command_is_a_usage_error(command, words):
 def test_a_later_failure_is_a_violation(line, words):
     write(f"import os, sys, time\ntime.sleep(1)\n{line}")
 
-    assert words in check(programs(names="a")).violations[0].reason
+    assert words in check(programs(names="a"), bounds=Bounds()).violations[0].reason
 
 
 def test_a_failed_start_quotes_the_log_although_logs_are_muted():
     write("import logging\nlogging.error('no such id')\nexit(1)")
 
     with without_logs(), pytest.raises(UsageError, match="no such id"):
-        check(programs())
+        check(programs(), bounds=Bounds())
 
 
 def test_a_failed_start_names_the_real_file_that_the_program_missed():
@@ -241,7 +241,7 @@ def test_a_failed_start_names_the_real_file_that_the_program_missed():
     write("import configparser\nconfig = configparser.ConfigParser()\nconfig.read('node.ini')\nconfig['node']")
 
     with pytest.raises(UsageError, match=r"files=\['node.ini'\]"):
-        check(programs())
+        check(programs(), bounds=Bounds())
 
 
 def test_an_exit_waits_for_threads_runs_hooks_and_stops_daemons():
@@ -269,7 +269,7 @@ def test_an_exit_waits_for_threads_runs_hooks_and_stops_daemons():
 def test_a_pass_warns_of_a_program_that_ends_at_once():
     write("def main(): pass")
 
-    assert "main.py exited with code 0" in check(programs()).not_explored
+    assert "main.py exited with code 0" in check(programs(), bounds=Bounds()).not_explored
 
 
 # --- states and properties --------------------------------------------------------------------------------------------
@@ -302,7 +302,7 @@ def test_a_fresh_process_agrees_with_the_search(monkeypatch):
         asyncio.run(main())
     """)
 
-    assert check(programs(names="a")).verdict == "pass"
+    assert check(programs(names="a"), bounds=Bounds()).verdict == "pass"
 
 
 def test_a_fresh_process_can_watch_a_polling_thread(monkeypatch):
@@ -315,7 +315,7 @@ def test_a_fresh_process_can_watch_a_polling_thread(monkeypatch):
             pass
     """)
 
-    assert check(programs(names="a")).verdict == "pass"
+    assert check(programs(names="a"), bounds=Bounds()).verdict == "pass"
 
 
 @pytest.mark.parametrize("is_live", [False, True])
@@ -402,7 +402,7 @@ def test_handlers_run_in_the_loop_of_the_program():
 def test_a_timer_is_no_reading_of_the_clock():
     write("import asyncio\nloop = asyncio.new_event_loop()\nloop.call_later(1, print)\nloop.run_forever()")
 
-    assert "reads the clock" not in check(programs(names="a")).not_explored
+    assert "reads the clock" not in check(programs(names="a"), bounds=Bounds()).not_explored
 
 
 def test_finished_runs_leave_no_classes_behind():
@@ -471,7 +471,7 @@ def test_a_race_is_found_in_a_server_that_binds_localhost_late(value, verdict):
 
     write(COUNTER.format(value))
 
-    assert check(programs(), properties=[replies_differ], network="tcp").verdict == verdict
+    assert check(programs(), properties=[replies_differ], network="tcp", bounds=Bounds()).verdict == verdict
 
 
 @pytest.mark.parametrize("call", ["socket.create_connection(PEER)", "asyncio.run(asyncio.open_connection(*PEER))"])
@@ -602,7 +602,7 @@ def test_logging_has_the_same_effects_in_every_command(mute):
 def test_a_program_cannot_catch_the_error_of_on_stdout():
     write("import time\ntime.sleep(1)\ntry: print('text', flush=True)\nexcept BaseException: pass")
 
-    report = check(ObjectSystem(["a"], lambda _name, node: node.run_program("main.py", on_stdout=int)))
+    report = check(ObjectSystem(["a"], lambda _name, node: node.run_program("main.py", on_stdout=int)), bounds=Bounds())
 
     assert "invalid literal" in report.violations[0].reason
 
@@ -647,4 +647,4 @@ def test_runpy_in_a_thread_is_refused_with_the_way_out():
         threading.Thread(target=runpy.run_path, args=["main.py", {}, "__main__"]).start()
 
     with pytest.raises(UsageError, match=r"run_program\('main.py'\)"):
-        check(ObjectSystem(["a"], make, files={"main.py": WAIT}))
+        check(ObjectSystem(["a"], make, files={"main.py": WAIT}), bounds=Bounds())

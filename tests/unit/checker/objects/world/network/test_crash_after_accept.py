@@ -38,7 +38,7 @@ def make(name, _node):
     return Client() if name == "client" else Server().start()
 
 
-system = ObjectSystem(["client", "server"], make, events={"call": Client.call}, files={}, disk_faults=True)
+system = ObjectSystem(["client", "server"], make, events={"call": Client.call}, files={})
 
 
 def search(status, has_accepted, fault="restarts", count=1, **options):

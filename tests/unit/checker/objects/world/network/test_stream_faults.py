@@ -105,7 +105,7 @@ def store_and_close(peer):
     peer.close()
 
 
-def pair(kind, edition="0.8", **named):
+def pair(kind, **named):
     events = {
         "connect": lambda peer: peer.connect(),
         "close": store_and_close,
@@ -118,7 +118,7 @@ def pair(kind, edition="0.8", **named):
         "read_much": lambda peer: peer.read(LARGE, True),
         "keep_alive": lambda peer: peer.socket.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1),
     }
-    return ObjectSystem(["a", "b"], lambda _name, _node: kind().start(), events=events, edition=edition, **named)
+    return ObjectSystem(["a", "b"], lambda _name, _node: kind().start(), events=events, **named)
 
 
 def logs(system, *events):
@@ -191,16 +191,15 @@ def test_a_socket_that_does_not_block_sends_a_part_and_then_nothing():
 
 
 @pytest.mark.parametrize(
-    ("opt_in", "events", "expected"),
+    ("fault", "events", "expected"),
     [
         ("stream_ends", [(A, "read"), KILL], ["reset"]),
         ("silent_peers", [(A, "read"), OUTAGE], ["reset"]),
         ("backpressure", [(A, "write_much")], ["sent"]),
     ],
 )
-def test_a_fault_needs_its_opt_in(opt_in, events, expected):
-    for system in pair(Streams, "0.7"), pair(Streams, opt_out=[opt_in]):
-        assert logs(system, *events)[A] == expected
+def test_a_fault_that_is_left_out_has_no_effect(fault, events, expected):
+    assert logs(pair(Streams, without=[fault]), *events)[A] == expected
 
 
 class Greeter:
@@ -227,7 +226,7 @@ class Greeter:
 
 
 make_greeters = partial(ObjectSystem, ["a", "b"], lambda *_: Greeter().start(), events={"call": Greeter.call})
-greeters = make_greeters(edition="0.8")
+greeters = make_greeters()
 
 
 def hears_all(nodes):
@@ -257,7 +256,7 @@ class CarefulGreeter(Greeter):
 
 def test_random_runs_pass_a_caller_that_survives_each_fault_of_streams():
     events = {"call": CarefulGreeter.call}
-    system = ObjectSystem(["a", "b"], lambda *_: CarefulGreeter().start(), events=events, edition="0.8")
+    system = ObjectSystem(["a", "b"], lambda *_: CarefulGreeter().start(), events=events)
     service = Service(system, recovered=lambda nodes: not nodes["a"].open_calls, timers=[], recovery_rounds=20)
 
     report = check(service, properties=[hears_all], network="tcp", strategy=Unbounded(runs=100, workers=1))
@@ -265,10 +264,11 @@ def test_random_runs_pass_a_caller_that_survives_each_fault_of_streams():
     assert report.verdict == "pass"
 
 
-def test_random_runs_have_short_reads():
-    bounds, strategy = Bounds({"restarts": 0}), Unbounded(runs=100)
+@pytest.mark.parametrize(("without", "verdict"), [([], "fail"), (["short_reads"], "pass")], ids=["default", "without"])
+def test_random_runs_have_short_reads(without, verdict):
+    system, bounds, strategy = make_greeters(without=without), Bounds({"restarts": 0}), Unbounded(runs=20)
 
-    assert check(greeters, properties=[hears_all], bounds=bounds, network="tcp", strategy=strategy).verdict == "fail"
+    assert check(system, properties=[hears_all], bounds=bounds, network="tcp", strategy=strategy).verdict == verdict
 
 
 def test_random_runs_leave_connections_half_open():
@@ -280,13 +280,13 @@ def test_random_runs_leave_connections_half_open():
     assert PEERS_HEAR_NOTHING in str(report)
 
 
-@pytest.mark.parametrize("opt_out", [[], ["short_reads"]])
-def test_a_report_says_when_short_reads_are_off(opt_out):
-    system = make_greeters(edition="0.8", opt_out=opt_out)
+@pytest.mark.parametrize("without", [[], ["short_reads"]])
+def test_a_report_says_when_short_reads_are_off(without):
+    system = make_greeters(without=without)
 
     report = check(system, properties=[hears_all], bounds=Bounds({"call": 1, "power_failures": 1}), network="tcp")
 
-    assert (SPLIT_GAP in (system.not_explored() or "")) == ("opted out" in str(report)) == bool(opt_out)
+    assert (SPLIT_GAP in (system.not_explored() or "")) == ("without: short_reads" in str(report)) == bool(without)
 
 
 @pytest.mark.parametrize(("label", "relation"), [("", "=="), (f"({STREAMS_END})", "!=")])
@@ -294,7 +294,6 @@ def test_a_scenario_avoids_the_reset_only_if_its_line_says_so(tmp_path, label, r
     path = tmp_path / "a.scenario"
     path.write_text(f"""scenario: a crash
 system: {__name__}:greeters
-format: 3
 network: tcp
 event call a
 settle
@@ -331,19 +330,17 @@ class Replica(asyncio.Protocol):
 
 def replicated(patience, is_strict, **named):
     nodes = ObjectSystem(["a", "b"], lambda name, _: Primary().start(patience, is_strict) if name == "a" else Replica())
-    return Service(
-        nodes, KeyValue(["get", "put"]), start=Primary.serve, nodes=["a"], recovery_rounds=4, edition="0.8", **named
-    )
+    return Service(nodes, KeyValue(["get", "put"]), start=Primary.serve, nodes=["a"], recovery_rounds=4, **named)
 
 
 blocked, impatient, strict = replicated(None, False), replicated(1, False), replicated(None, True)
-excused = replicated(None, False, opt_out=["frozen_readers"])
+excused = replicated(None, False, without=["frozen_readers"])
 
 
 @pytest.mark.parametrize("name", ["blocked", "impatient", "strict", "excused"])
 def test_a_service_must_not_wait_for_a_reader_that_it_can_do_without(tmp_path, name):
     path = tmp_path / "a.scenario"
-    path.write_text(f"scenario: frozen\nsystem: {__name__}:{name}\nformat: 3\nnetwork: tcp\nrecovers\n")
+    path.write_text(f"scenario: frozen\nsystem: {__name__}:{name}\nnetwork: tcp\nrecovers\n")
 
     failures = run_file(path).instances[0].failures
 
