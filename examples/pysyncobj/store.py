@@ -137,7 +137,6 @@ def cluster(
         events=events,
         control=["pysyncobj", "gzip"],
         ignore=[f"_SyncObj__{name}" for name in ignore],
-        faults_in_restarts=True,
     )
 
 
