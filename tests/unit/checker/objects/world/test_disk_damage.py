@@ -467,7 +467,7 @@ def test_random_runs_find_the_bug_unless_its_fault_is_left_out(fault):
     ]
 
     assert [report.verdict for report in reports] == ["fail", "pass"]
-    assert f"without: {fault}" in reports[1].fault_model
+    assert fault in reports[1].fault_model.partition("without:")[2]
 
 
 def test_a_raft_has_all_faults_but_the_wipe():

@@ -18,15 +18,15 @@ import socket, sys, threading
 total, lock = 0, threading.Lock()
 def call(amount=0):
     with socket.create_connection(("localhost", 7001)) as connection:
-        connection.sendall(b"%d" % amount)
-        return int(connection.recv(99))
+        connection.sendall(b"%8d" % amount)
+        return int(connection.recv(8, socket.MSG_WAITALL))
 def serve(connection):
     global total
     try:
-        amount, seen = int(connection.recv(99) or 0), total
+        amount, seen = int(connection.recv(8, socket.MSG_WAITALL) or 0), total
         with lock:
             seen = total = ({} if amount else total) + amount
-        connection.sendall(b"%d" % seen)
+        connection.sendall(b"%8d" % seen)
     except OSError:
         pass
     connection.close()
@@ -46,7 +46,7 @@ system = ObjectSystem(["front", "back"], lambda name, node: node.run_program(f"c
 service = Service(system, AtomicCounter(), start=start, nodes=["front"], network="tcp", faults_at=[])
 """
 RAFT = f"""from __future__ import annotations
-import json, socket, sys
+import json, os, socket, sys
 from pathlib import Path
 ELECTION_TICKS, HEARTBEAT_TICKS = 3, 1
 {inspect.getsource(Server)}

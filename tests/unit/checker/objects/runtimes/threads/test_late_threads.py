@@ -221,7 +221,7 @@ def test_an_adapted_raft_starts_a_thread_in_any_term(term, quorum, verdict):
         raft, properties=raft.properties, bounds=Bounds({"restarts": 0}), strategy=Unbounded(runs=4, workers=1)
     )
 
-    assert (report.verdict, raft.has_threads) == (verdict, True)
+    assert (report.verdict, raft.has_threads) == (verdict, True), str(report)
 
 
 @pytest.mark.parametrize("lines", ["expect hall.free == 1", "timer hall\nexpect hall.free == 0"])

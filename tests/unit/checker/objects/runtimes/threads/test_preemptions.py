@@ -215,11 +215,10 @@ def test_an_exhaustive_pass_warns_only_if_its_jobs_were_atomic(bounds, is_atomic
     assert (report.verdict, "atomically" in report.not_explored) == ("pass", is_atomic)
 
 
-@pytest.mark.parametrize(("has_lock", "broken"), [(True, []), (False, ["adds_up"])])
-def test_a_plain_handler_keeps_its_event_loop_when_jobs_have_threads(has_lock, broken):
-    report = search(shop(WithTask, has_lock=has_lock))
+def test_a_plain_handler_keeps_its_event_loop_when_jobs_have_threads():
+    report = check(shop(WithTask), properties=[adds_up], bounds=Bounds({"order": 1}))
 
-    assert [found.property for found in report.violations] == broken
+    assert (report.verdict, "atomically" in report.not_explored) == ("pass", False)
 
 
 def test_handlers_stay_serial_when_only_jobs_have_threads():

@@ -266,7 +266,7 @@ def test_random_runs_pass_a_caller_that_survives_each_fault_of_streams():
 
 @pytest.mark.parametrize(("without", "verdict"), [([], "fail"), (["short_reads"], "pass")], ids=["default", "without"])
 def test_random_runs_have_short_reads(without, verdict):
-    system, bounds, strategy = make_greeters(without=without), Bounds({"restarts": 0}), Unbounded(runs=20)
+    system, bounds, strategy = make_greeters(without=without), Bounds({"restarts": 0}), Unbounded(runs=100)
 
     assert check(system, properties=[hears_all], bounds=bounds, network="tcp", strategy=strategy).verdict == verdict
 
