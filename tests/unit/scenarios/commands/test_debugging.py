@@ -500,12 +500,6 @@ def test_coverage_measures_the_handlers_and_adds_no_warning(replay):
     assert "does not see the real disk" not in done.stdout
 
 
-def test_only_a_trace_with_such_lines_has_the_second_version(replay):
-    versions = [json.loads(replay(line, "--json")[1])["trace"]["version"] for line in ("restart ann", "add ann")]
-
-    assert versions == [1, 2]
-
-
 APPLICATION = """
 import logging
 

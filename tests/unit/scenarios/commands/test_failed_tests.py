@@ -42,7 +42,7 @@ def test_a_failed_scenario_leaves_a_page(tmp_path: Path) -> None:
     (case,) = ElementTree.parse(tmp_path / "all.xml").iterfind(".//testcase[@name='wrong']")
     assert case.get("line") == "4", "pytest counts from 0"
     properties = [(each.get("name"), each.get("value")) for each in case.iter("property")]
-    assert properties[:2] == [("scenario", "a title"), ("raftframe_system", "built-in Raft (app RecordingApp)")]
+    assert properties[:2] == [("scenario", "a title"), ("raftframe_system", "built-in Raft (app KeyValueStore)")]
     assert [name for name, _ in properties[2:]] == ["raftframe_fault_model"]
 
 

@@ -2,7 +2,6 @@
 
 import importlib
 import pickle
-import re
 
 import pytest
 
@@ -25,6 +24,11 @@ from examples.small_raft import Server, cluster, server
 class VotesTwice(Server):
     def on_request_vote(self, sender, index, log_term):
         self.tell(sender, "vote_reply", grant=True)
+
+
+class Unsynced(Server):
+    def store(self, text):
+        self.file.write_text(text)
 
 
 class Transfer:
@@ -86,7 +90,7 @@ def transfers(**arguments):
 
 def adapt(**arguments):
     events = {"tick": Server.tick, "command": Server.propose}
-    make = lambda names: ObjectSystem(names, lambda n, node: Server(n, names, node.send), Server.receive, events=events)
+    make = lambda all_: ObjectSystem(all_, lambda n, node: Unsynced(n, all_, node.send), Server.receive, events=events)
     return RaftAdapter(make, server=server, **arguments)
 
 
@@ -231,7 +235,7 @@ def test_without_names_a_fault_that_has_no_budget(call, project, fault):
     code, output, errors = call("check", "--system=edited.py:transfer", "--runs=1", "--workers=1", "--without", fault)
 
     assert code == 0, errors
-    assert re.search(rf"left out.*{fault}", output, re.DOTALL)
+    assert f"without: {fault}" in output
 
 
 def test_each_variant_of_a_raft_lacks_the_fault_in_a_worker_too():

@@ -3,15 +3,22 @@
 from __future__ import annotations
 
 import random
+from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
 from checker.linearizability import short
 from checker.linearizability.calls import ClientCall, history_until
+from checker.traces.trace import Violation
 from raftframe.checked_app import ApplicationError
+from scenarios.language.loader import load
 from scenarios.raft.clients import problem_in
+from scenarios.raft.cluster import request_event
+from scenarios.runner import run_file
+from scenarios.runner.counterexamples.counterexample import CounterexampleFile
 from scenarios.runner.failure_report import report_lines
+from scenarios.runner.setting_up import dialect_of
 from tests.differential.plain_linearizability import explain
 from tests.unit.scenarios.runner.support import fails, passes
 
@@ -142,3 +149,16 @@ def test_a_stale_read_is_named_with_the_returns_before_it():
 def test_a_breach_of_the_applications_contract_is_no_violation_of_linearizability():
     with pytest.raises(ApplicationError):
         problem_in([ClientCall("c1", 9, 0, 1, answer=9)], Tally(ApplicationError))
+
+
+def test_a_saved_run_sends_a_request_that_its_server_does_not_take(tmp_path: Path) -> None:
+    requests = [request_event("c1", "write", name, 0) for name in ("s2", "s1")]
+    events = (*passes("elect s1\nsettle").replayable_events, *requests)
+    setup = dialect_of(load(text="scenario: a\n\nsettle").instances[0])
+    saved = CounterexampleFile(setup=setup, events=events, violation=Violation("election_safety", "it", 1))
+    (path := tmp_path / "a.scenario").write_text(str(saved))
+
+    lines = [line.partition("#")[0].strip() for line in str(saved).splitlines() if "client" in line]
+
+    assert lines == ["client c1 write to s2 => any", "client c1 write to s1"]
+    assert [event.serial for event in run_file(path).instances[0].replayable_events if event.verb == "client"] == [2]

@@ -102,12 +102,13 @@ def test_sigterm_in_the_step_of_a_node_is_no_finding(capfd):
 def test_a_node_cannot_catch_the_interrupt(number):
     def swallow(_):
         with suppress(BaseException):  # as a thread pool does
-            signal.getsignal(number)(number, None)
+            handler(number, None)
 
     system = ObjectSystem(["it"], lambda _name, _node: [], events={"go": list.clear})
     before = signal.signal(signal.SIGINT, signal.default_int_handler)  # a background job ignores it
     try:
         with pytest.raises(KeyboardInterrupt), sigterm_as_ctrl_c():
+            handler = signal.getsignal(number)  # inside a node, that function is simulated
             system.read(system.initial("it"), swallow)
     finally:
         signal.signal(signal.SIGINT, before)

@@ -50,9 +50,10 @@ system = Counter()
 """
 PROGRAM = """
 import json, sys
-print('{"nodes": ["a"], "events": [{"name": "go"}, {"name": "fail"}]}', flush=True)
+print('{"version": 2, "nodes": ["a"], "events": [{"name": "go"}, {"name": "fail"}]}', flush=True)
 for line in sys.stdin:
-    print(json.dumps({"error": "no"} if '"fail"' in line else {"state": {"x": 1}}), flush=True)
+    answers = [{"error": "no"} if "'fail'" in str(one) else {"state": {"x": 1}} for one in json.loads(line)]
+    print(json.dumps(answers), flush=True)
 """
 PIPE = "import sys, checker\nsystem = checker.PipeSystem([sys.executable, '-S', 'node.py'], timeout_s=300)"
 

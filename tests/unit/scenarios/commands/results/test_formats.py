@@ -247,10 +247,12 @@ def test_an_exception_is_annotated_where_it_is_raised(call: Call) -> None:
 
 PANICS = """
 import json, sys
-print(json.dumps({"nodes": ["a"], "events": [{"name": "go"}]}), flush=True)
-for request in map(json.loads, sys.stdin):
-    is_start = request["event"]["name"] == "start"
-    print(json.dumps({"state": {}} if is_start else {"error": "panic: no key", "stack": sys.argv[1]}), flush=True)
+def answer(request):
+    is_go = request.get("event", {}).get("name") == "go"
+    return {"error": "panic: no key", "stack": sys.argv[1]} if is_go else {"state": {}}
+print(json.dumps({"version": 2, "nodes": ["a"], "events": [{"name": "go"}]}), flush=True)
+for requests in map(json.loads, sys.stdin):
+    print(json.dumps([*map(answer, requests)]), flush=True)
 """
 
 
