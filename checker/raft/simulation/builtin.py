@@ -14,8 +14,6 @@ from checker.raft.properties import server_of
 from checker.raft.simulation.cluster import ResizableCluster, promised_properties
 from checker.raft.simulation.guide import RaftGuide
 from checker.raft.simulation.marks import OPTIONS_OF_MARKS
-from checker.raft.simulation.recovery import APPLY as APPLY_DEMAND
-from checker.raft.simulation.recovery import CAMPAIGN, TRANSFER
 from checker.raft.system import APPLY, RECEIPT, STORE, TORN, RaftServer, RaftSystem
 from checker.raft.view import LEADER, ServerView, has_majority
 from checker.runs.run import Run
@@ -76,10 +74,6 @@ class BuiltinGuide(RaftGuide):
         return RaftTraits(
             self.reader, self.background, checks_quorum=options.check_quorum, has_lease=options.lease_reads
         )
-
-    def excuse(self, run: Run, demand: str) -> bool:
-        """Only warn of the strict demands. A protocol variant cannot opt in, and may have voters that never lead."""
-        return demand in (APPLY_DEMAND, TRANSFER, CAMPAIGN)
 
     def unchecked(self, space: StateSpace) -> Mapping[str, str]:
         """Return why no time is measured."""

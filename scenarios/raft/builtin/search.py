@@ -139,7 +139,9 @@ class BuiltInPlan(RaftPlan):
         if not self.has_more_events:
             return parts.system(requests)
         orders = (*parts.orders, *open_orders(parts.states.options, parts.servers, parts.joining))
-        return evolve(parts, orders=orders).system(requests, lost_disks="wipe" in self.kinds)
+        system = evolve(parts, orders=orders).system(requests, lost_disks="wipe" in self.kinds)
+        system._without = frozenset(self.run.instance.header.without)
+        return system
 
     def _with_clients(self, system: RaftSystem, start: GlobalState) -> dict[str, Any]:
         """Return the arguments that check the history of clients, on from that of the scenario."""
