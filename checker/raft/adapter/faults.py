@@ -21,7 +21,7 @@ from checker.model.write_faults import (
 APPLY: Final = "apply"  # the background event in which a state machine applies committed entries
 MISDIRECTED: Final = "misdirected"
 """The budget of requests to servers that do not lead, and the first word of their kinds. With a budget of their own,
-they take no commands away from leaders, and leave the space of an existing bound as it is."""
+they take no commands away from leaders."""
 UNGUARDED_COMMAND: Final = "command in any role"  # no run takes it; it shows whether a follower would append a command
 MISDIRECTED_COMMAND: Final = f"{MISDIRECTED} command"
 FIRST_MISDIRECTED: Final = 100_000  # the number of the first such command; no other command gets that far

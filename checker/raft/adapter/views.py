@@ -71,9 +71,6 @@ class IdleServer(AdaptedServer):
 
 
 class ExpiredServer(AdaptedServer):
-    """A server that has had a `partial expire`, and since then no request of a leader.
-
-    A field for that would be missing in the checkpoints of earlier releases.
-    """
+    """A server that has had a `partial expire`, and since then no request of a leader."""
 
     __slots__ = ()

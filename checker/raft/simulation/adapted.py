@@ -75,7 +75,7 @@ class AdapterGuide(RaftGuide):
         self.costly -= {*self.background}
         if "clock" in self._features:  # `elapse` fires the same timers
             self.redundant = self.costly - ({"expire"} if stepper.countdown else set())
-        has_partial_expire = stepper.is_forward_only and stepper.make_live and stepper.timer and not self._has_expire
+        has_partial_expire = stepper.make_live and stepper.timer and not self._has_expire
         self._replaced = ("expire", PASS_TIME) if has_partial_expire and not stepper.countdown else ()
         with suppress(Exception):  # a run will show it
             self.polling_factor = max(1, raft.facts.timers_to_campaign / LEAST_TICKS) if raft.has_threads else 1
@@ -252,7 +252,8 @@ class AdapterGuide(RaftGuide):
     def timed_checks_after(self, count: int) -> Sequence[str]:
         """Return the experiments that the first *count* timed checks do not reach."""
         names = (str(experiment_of(timed_seed(0, number))) for number in range(len(EXPERIMENTS)))
-        return [name.replace("_", " ") for name in (*names, "lasting faults")][count:]
+        left = [*names, "lasting_faults"][count:]
+        return [name.replace("_", " ") for name in left if name not in self._raft._without]
 
     def time_check(self, run: Run, seed: int) -> TimeCheck | None:
         """Return the time check that *seed* selects, if the clocks can advance."""
