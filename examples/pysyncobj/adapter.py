@@ -6,10 +6,9 @@ from checker import ObjectSystem, RaftAdapter
 from examples.pysyncobj.store import EVENTS, Store, cluster, compact, text_of
 
 ROLES = ("follower", "candidate", "leader")
-WITHOUT = (
-    "power_failures",  # it syncs neither the file with its term and vote, nor its snapshot
-    "disk_faults",  # a server neither handles the error of a write to its journal, nor stops
-)
+# PySyncObj syncs neither the file with its term and vote, nor its snapshot. A server neither handles the error of a
+# write to its journal, nor stops.
+WITHOUT = ("power_failures", "disk_faults")
 SETTINGS = {"journalFile": "journal", "fullDumpFile": "dump", "appendEntriesBatchSizeBytes": 30}
 
 

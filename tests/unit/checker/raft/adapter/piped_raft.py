@@ -10,26 +10,29 @@ ROOT = Path(__file__).parents[5]
 raft = RaftAdapter(lambda names: PipeSystem([sys.executable, __file__, *names]), events={"restart": None})
 
 
-def answer(request, names):
+def answer(request, servers, names):
     from examples import small_raft
 
-    sends = []
-    server = small_raft.Server(request["node"], names, lambda to, message: sends.append({"to": to, "message": message}))
-    server.save = lambda: None
-    for event in request["events"][1:]:
-        sends.clear()
-        if event["name"] == "message":
-            server.receive(event["from"], event["message"])
-        elif event["name"] == "tick":
-            server.tick()
-        else:
-            server.propose(event["number"])
-    return {"state": small_raft.server(server), "sends": sends}
+    if request.get("drop"):
+        servers.pop(request["id"], None)
+        return {}
+    event, sends = request["event"], []
+    if event["name"] == "start":
+        servers[request["id"]] = small_raft.Server(event["node"], names, None)
+    server = servers[request["id"]]
+    server.save, server.send = lambda: None, lambda to, message: sends.append({"to": to, "message": message})
+    if event["name"] == "message":
+        server.receive(event["from"], event["message"])
+    elif event["name"] == "tick":
+        server.tick()
+    elif event["name"] == "command":
+        server.propose(event["number"])
+    return json.loads(json.dumps({"state": small_raft.server(server), "sends": sends}))  # a copy of the log
 
 
 if __name__ == "__main__":
     sys.path.insert(0, str(ROOT))
-    events = [{"name": "tick"}, {"name": "command", "numbered": True}]
-    print(json.dumps({"nodes": sys.argv[1:], "partial": True, "events": events}), flush=True)
+    servers, events = {}, [{"name": "tick"}, {"name": "command", "numbered": True}]
+    print(json.dumps({"version": 2, "nodes": sys.argv[1:], "partial": True, "events": events}), flush=True)
     for line in sys.stdin:
-        print(json.dumps(answer(json.loads(line), sys.argv[1:])), flush=True)
+        print(json.dumps([answer(request, servers, sys.argv[1:]) for request in json.loads(line)]), flush=True)

@@ -7,6 +7,7 @@ from attrs import evolve
 
 from benchmarks.killers.mutants.snapshots import IgnoresASnapshotThatOmitsIt
 from checker import AdapterError, Bounds, Local, RaftAdapter, Unbounded, check
+from checker.model.system import as_steps
 from checker.raft.adapter.builtin import adapt
 from checker.raft.adapter.fault_free import first_leader
 from checker.raft.mutants import find_mutant
@@ -218,8 +219,10 @@ class LosesItsLastEntryAndLeadsOn(LeadsAfterRestart):
 
 def test_a_leader_that_leads_on_may_lose_an_entry_that_it_had_not_stored():
     raft = adapt_class(LosesItsLastEntryAndLeadsOn, habits=["leads_after_restart"], servers=1, trial=False)
-    rules = [one for one in raft.properties if one.name == "leader_append_only"]
+    [rule] = [one for one in raft.properties if one.name == "leader_append_only"]
+    leader = raft.step("s1", raft.step("s1", raft.initial("s1"), Local("timeout")).state, Local("command")).state
 
-    report = check(raft, properties=rules, bounds=Bounds({"timeouts": 1, "commands": 1, "restarts": 1}))
+    restart = as_steps(raft.step("s1", leader, Local("restart")))[0]
 
-    assert report.verdict == "pass"
+    assert (len(leader.view.log), len(restart.state.view.log), restart.state.role) == (1, 0, "leader")
+    assert rule.check("s1", leader, Local("restart"), restart) is None

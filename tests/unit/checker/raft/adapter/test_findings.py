@@ -30,7 +30,7 @@ def test_the_rules_of_figure_2_can_be_the_properties_of_a_random_simulation():
 
     report = check(raft, properties=raft.rules, strategy=Unbounded(runs=5, workers=1))
 
-    assert report.verdict == "pass"
+    assert (report.violations, report.sampling.runs) == ((), 5)
 
 
 class SyncsOnlyTheFile(small_raft.Server):

@@ -97,13 +97,13 @@ def test_random_runs_try_background_timers_without_a_replay(monkeypatch):
     check(raft, strategy=strategy)  # and so may the probes
     replays = spy(monkeypatch, _MomentSystem, "return_to")
 
-    assert check(raft, strategy=strategy).verdict == "pass"
+    assert not check(raft, strategy=strategy).violations
     assert not replays
 
 
 @pytest.mark.parametrize(("kind", "verdict"), [(AppliesInTicks, "pass"), (AppliesUncommitted, "fail")])
 def test_polls_leave_the_verdict_as_it_is(kind, verdict):
-    assert check(ticking(kind), strategy=Unbounded(runs=40, workers=1)).verdict == verdict
+    assert check(ticking(kind), strategy=Unbounded(runs=70, workers=1)).verdict == verdict
 
 
 def test_idle_polls_do_not_hide_a_stuck_cluster():

@@ -241,7 +241,7 @@ def test_a_leader_that_confirms_a_refused_command_violates_linearizability(tmp_p
 
 
 def test_a_command_that_the_leader_appends_much_later_is_no_violation(tmp_path):
-    lines = ["elect s1", "event command s1", "event command s1", "exchange", "expect s1.commit == 2"]
+    lines = ["elect s1", "event command s1", "event command s1", "exchange", "expect s1.answered == 2"]
 
     assert play(tmp_path, "queueing", lines).verdict == "pass"
 

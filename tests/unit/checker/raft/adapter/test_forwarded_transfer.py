@@ -43,7 +43,8 @@ def test_a_forwarded_transfer_blocks_recovery_only_if_it_never_expires(program, 
     def cluster(names):
         return ObjectSystem(names, lambda name, node: program(name, names, node.send), program.receive, events=events)
 
-    raft = RaftAdapter(cluster, server=server, features=["transfer"], trial=False)
+    # No transfer of these servers ever succeeds, which `strict_recovery` would demand.
+    raft = RaftAdapter(cluster, server=server, features=["transfer"], trial=False, without=["strict_recovery"])
     run = Run.of(raft)
     with closing(run.nodes):
         for actor, event in (0, "timeout"), (1, "misdirected transfer to s3"):

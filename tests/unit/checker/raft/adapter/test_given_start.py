@@ -1,4 +1,4 @@
-"""Random simulation from a given state, without live nodes."""
+"""Random simulation from a given state."""
 
 from checker import Bounds, Unbounded, check
 from checker.model.state_space import StateSpace

@@ -5,7 +5,7 @@ import sys
 import pytest
 
 from checker import PipeSystem, RaftAdapter
-from checker.model.system import Local
+from checker.model.system import EVENT_IGNORED, Local
 from checker.raft.adapter.timers import TIMEOUTS_OF_SILENCE
 
 # Only s1 stands at its first timeout. s2 stands at its ninth, which it counts in `details`. s3 never does.
@@ -42,16 +42,19 @@ def live_servers(timeouts, is_partial):
     return servers
 
 
-def test_a_server_that_never_stands_gets_only_a_few_timeouts_however_often_it_is_tried(timeouts):
+def test_a_server_that_never_stands_gets_only_a_few_timeouts_in_each_step(timeouts):
     servers = live_servers(timeouts, is_partial=True)
 
     answers = servers.take([(0, "s3", Local("timeout"), "")] * 3)
 
-    assert (answers, len(timeouts.read_text())) == ([None] * 3, TIMEOUTS_OF_SILENCE)
+    assert [EVENT_IGNORED in step.marks for step in answers] == [True] * 3
+    assert len(timeouts.read_text()) == 3 * TIMEOUTS_OF_SILENCE
 
 
 def test_a_server_whose_details_stay_the_same_gets_no_further_timeout(timeouts):
-    assert live_servers(timeouts, is_partial=False).take([(0, "s3", Local("timeout"), "")]) == [None]
+    (step,) = live_servers(timeouts, is_partial=False).take([(0, "s3", Local("timeout"), "")])
+
+    assert EVENT_IGNORED in step.marks
     assert len(timeouts.read_text()) == 3
 
 

@@ -75,7 +75,7 @@ def test_random_runs_never_return_to_an_earlier_state(looks_ahead, monkeypatch):
 
     report = check(raft, strategy=Unbounded(runs=15, workers=1, recovery=False))
 
-    assert report.verdict == "pass"
+    assert (report.violations, report.sampling.runs) == ((), 15)
     assert bool(returns) == looks_ahead
 
 

@@ -13,7 +13,6 @@ from checker.objects.runtimes.programs import inspecting
 from checker.objects.steps.live import LiveNode
 from checker.raft.adapter.live import _MomentSystem
 from checker.raft.adapter.steps import Stepper
-from checker.raft.adapter.timers import LEAST_TICKS
 from checker.raft.operations.scheduler import RunScheduler
 from checker.raft.simulation.adapted import AdapterGuide
 from checker.runs.replaying import repeat_move
@@ -86,7 +85,7 @@ def test_a_leader_with_open_calls_gets_less_time_for_a_heartbeat(run):
     assert run.fire(0, "heartbeat")  # nobody accepts its connections
 
     assert not run.fire(0, "heartbeat")
-    assert run.moves[-1].choice.count("sleep") == LEAST_TICKS < adapt("connections").facts.patience
+    assert run.moves[-1].choice.count("sleep") == 10  # They are just longer than an election timeout.
 
 
 def moves_of_a_walk(raft, steps):

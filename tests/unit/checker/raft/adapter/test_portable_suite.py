@@ -12,13 +12,13 @@ import pytest
 from attrs import evolve
 
 from checker import RaftAdapter
+from checker.raft.adapter import builtin
 from checker.raft.adapter.builtin import adapt
 from checker.raft.adapter.rules import RULES
 from checker.raft.habits import HABITS
 from checker.raft.mutants import MUTANTS, find_mutant
 from examples import small_raft
 from raftframe import Options
-from scenarios.dialects import NAMED_SYSTEMS, imported
 from scenarios.raft.adapter.dialect import AdaptedRaft
 from scenarios.raft.adapter.portable import FOLDER, TOPICS
 from scenarios.raft.adapter.vocabulary import NAMED_RAFT, RULE_NAMES
@@ -98,7 +98,7 @@ def test_the_language_knows_each_rule_of_figure_2():
 
 
 def test_lint_knows_each_event_that_a_run_of_the_named_raft_knows():
-    assert NAMED_RAFT.events == AdaptedRaft.vocabulary_of(imported(NAMED_SYSTEMS["raft"][1])).events
+    assert NAMED_RAFT.events == AdaptedRaft.vocabulary_of(builtin.raft).events
 
 
 @pytest.mark.parametrize(

@@ -11,6 +11,7 @@ import pytest
 
 from checker import Bounds, Deliver, Local, ObjectSystem, PipeSystem, RaftAdapter, check, replay
 from checker.model.state_space import Delivery, LocalEvent
+from checker.model.system import EVENT_IGNORED
 from checker.raft.adapter.builtin import adapt
 from checker.raft.adapter.timers import LEAST_TICKS, MOST_TICKS
 from checker.raft.mutants import find_mutant
@@ -41,16 +42,20 @@ class CountsTimeouts(small_raft.Server):
             self.tick()
 
 
-@pytest.mark.parametrize(("first", "name"), [(300, "s1"), (1, "s2")])
-def test_an_event_named_timeout_is_repeated_while_it_changes_the_server(first, name, monkeypatch):
+@pytest.mark.parametrize(("first", "name", "steps"), [(300, "s1", 1), (1, "s2", 6)])
+def test_an_event_named_timeout_is_repeated_and_the_next_step_goes_on_from_there(first, name, steps, monkeypatch):
     monkeypatch.setattr(CountsTimeouts, "first", first)
     program = CountsTimeouts
     events = {"timeout": program.count_down, "heartbeat": program.replicate, "command": program.propose}
     names = ("s1", "s2")
     system = ObjectSystem(names, lambda me, node: program(me, names, node.send), program.receive, events=events)
     raft = RaftAdapter(system, server=small_raft.server)
+    state = raft.initial(name)
 
-    assert raft.step(name, raft.initial(name), Local("timeout")).state.role == "candidate"
+    for _ in range(steps):
+        state = raft.step(name, state, Local("timeout")).state
+
+    assert state.role == "candidate"
 
 
 COUNTING_PROGRAM = """
@@ -73,7 +78,7 @@ for line in sys.stdin:
 def test_a_partial_program_gets_further_timeouts_only_while_it_prints_a_change(counter, stands):
     raft = RaftAdapter(PipeSystem([sys.executable, "-c", COUNTING_PROGRAM, counter]))
 
-    assert (raft.step("s1", raft.initial("s1"), Local("timeout")) is not None) == stands
+    assert (raft.step("s1", raft.initial("s1"), Local("timeout")).state.role == "candidate") == stands
 
 
 def test_a_candidate_that_gives_up_does_so_in_its_next_timeout():
@@ -216,7 +221,7 @@ def test_a_silent_leader_gets_fewer_ticks_than_an_election_may_take():
     leader = raft.step("s1", asked.state, Deliver("s2", voted.sends[0].message)).state
 
     with mock.patch.object(raft.stepper, "system", wraps=raft.system, actors=raft.system.actors) as system:
-        assert raft.step("s1", leader, Local("heartbeat")) is None
+        assert EVENT_IGNORED in raft.step("s1", leader, Local("heartbeat")).marks
 
     assert LEAST_TICKS <= system.step.call_count < MOST_TICKS / 10
 

@@ -1,9 +1,9 @@
 """A Raft gets each fault and demand that it supports, unless `without` names it. Reports name the others."""
 
+import os
 import pickle
 import subprocess
 import sys
-from contextlib import closing, nullcontext
 from functools import partial
 from pathlib import Path
 
@@ -11,13 +11,12 @@ import pytest
 from click.testing import CliRunner
 
 from checker import Bounds, ObjectSystem, PipeSystem, RaftAdapter, UsageError, check
+from checker.model.system import Local, as_steps
 from checker.model.system_info import describe_fault_model, has_faults_in_restarts
 from checker.model.without import FAULTS_AND_DEMANDS, left_out, not_tried
-from checker.runs.run import Found
 from checker.workloads import KeyValue, Service
 from examples.small_raft import Server, cluster, server
 from scenarios.cli import raftframe
-from tests.differential.sampling import new_run, open_variant
 from tests.quality import storage_mutants
 from tests.unit.checker.raft.adapter import deployed_rafts
 
@@ -128,21 +127,22 @@ def test_a_search_has_no_event_of_a_fault_that_is_left_out(name, budget):
     assert budget in full - reduced
 
 
-class NeverSyncs(Server):
+class NeverSyncsItsFolder(Server):
     def store(self, text):
         self.file.with_suffix(".new").write_text(text)
+        with self.file.with_suffix(".new").open() as draft:
+            os.fsync(draft)
         self.file.with_suffix(".new").replace(self.file)
 
 
-@pytest.mark.parametrize("without", [[], ["power_failures"]])
-def test_a_restart_loses_unsynced_writes_unless_power_failures_are_left_out(without):
-    raft = deployed_rafts.adapt(NeverSyncs, without=without)
-    run = new_run(open_variant(raft, raft.properties), 0)
+@pytest.mark.parametrize(("without", "terms"), [([], {0, 1}), (["power_failures"], {1})])
+def test_a_restart_loses_unsynced_writes_unless_power_failures_are_left_out(without, terms):
+    raft = deployed_rafts.adapt(NeverSyncsItsFolder, without=without)
+    candidate = raft.step("s1", raft.initial("s1"), Local("timeout")).state
 
-    with closing(run.nodes), nullcontext() if without else pytest.raises(Found):
-        for _ in range(8):
-            run.fire(0, "timeout")
-            run.fire(0, "restart")
+    restarts = as_steps(raft.step("s1", candidate, Local("restart")))
+
+    assert {step.state.view.term for step in restarts} == terms
 
 
 def inner_without_disk_faults(names):
@@ -172,7 +172,7 @@ def test_another_process_unpickles_an_adapter_with_all_its_lists():
     code = "import pickle, sys; raft = pickle.load(sys.stdin.buffer); print(len(raft.actors), *sorted(raft._without))"
 
     done = subprocess.run(
-        [sys.executable, "-c", code], input=pickle.dumps(raft), capture_output=True, cwd=Path(__file__).parents[5]
+        [sys.executable, "-c", code], input=pickle.dumps(raft), capture_output=True, cwd=Path(__file__).parents[4]
     )
 
     assert done.stdout.decode() == "5 answers any_role clock disk_faults promises\n", done.stderr.decode()
@@ -225,7 +225,7 @@ SHOWS_FAULTS = """
 import json, os, sys
 print(json.dumps({"version": 2, "nodes": ["a"], "events": []}), flush=True)
 for line in sys.stdin:
-    print(json.dumps({"state": os.environ["RAFTFRAME_OPT_INS"]}), flush=True)
+    print(json.dumps([{"state": os.environ["RAFTFRAME_OPT_INS"]} for _ in json.loads(line)]), flush=True)
 """
 program = partial(PipeSystem, [sys.executable, "-S", "-c", SHOWS_FAULTS])
 

@@ -177,7 +177,9 @@ class LeadsAfterRestart(Server):
     def save(self):
         super().save()
         mark = self.file.with_suffix(".leads")
-        mark.write_text("") if self.role == "leader" else mark.unlink(missing_ok=True)
+        if mark.exists() != (self.role == "leader"):
+            mark.touch() if self.role == "leader" else mark.unlink()
+            self.store(self.saved)  # This syncs the folder.
 
 
 class CommitsWithHalf(Server):

@@ -16,6 +16,7 @@ from tests.differential.sampling import new_run, open_variant
 from tests.tidy.plans import compile_plan
 
 NAMES = sorted({plan.name for plan in conformance_plans()})
+REFERENCE = "checker.raft.adapter.builtin:raft"
 CHECKS = (tree.Expect, tree.Premise, tree.Always, tree.Never)
 
 
@@ -50,7 +51,7 @@ def as_planned(instance):
     return evolve(instance, statements=tuple(lines), header=evolve(instance.header, tries_each_setting=False))
 
 
-def ends_of(name, system=None):
+def ends_of(name, system=REFERENCE):
     """Return the servers after the scenario and after its plan, or None if *system* cannot run the scenario."""
     instance, clusters, make = (
         as_planned(load_to_run(FOLDER / f"{name}.scenario", system=system).instances[0]),
@@ -72,7 +73,7 @@ def ends_of(name, system=None):
         variant.close()
 
 
-def differences(system=None):
+def differences(system=REFERENCE):
     """Return the number of files that *system* runs, and the ends of those whose plan ends differently."""
     ends = {name: pair for name in NAMES if (pair := ends_of(name, system))}
     return len(ends), {name: pair for name, pair in ends.items() if pair[0] != pair[1]}

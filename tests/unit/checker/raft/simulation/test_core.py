@@ -52,7 +52,7 @@ def test_a_plan_for_a_size_that_cannot_be_made_is_not_tried(monkeypatch):
 
     monkeypatch.setattr("checker.raft.simulation.plans.core.FIGURE_2", {"duplicates": "messages/duplicated_vote"})
 
-    report = search(RaftAdapter(cluster, server=small_raft.server), 1)
+    report = search(RaftAdapter(cluster, **LEAST), 1)
 
     assert report.sampling.core.untried == {"duplicates": "5 servers"}
 

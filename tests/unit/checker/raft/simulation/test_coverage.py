@@ -71,7 +71,7 @@ def test_many_short_runs_are_no_pass(monkeypatch):
 
 @pytest.mark.parametrize(
     ("budgets", "demanded"),
-    [({"timeouts": 1}, set()), ({"crashes": 0}, {LEADER_CHANGES, LATER_COMMITS})],
+    [({"timeouts": 1}, set()), ({"crashes": 0}, {LEADER_CHANGES, LATER_COMMITS, TIMED_CHECKS})],
 )
 def test_a_pass_needs_nothing_that_the_bounds_rule_out(monkeypatch, budgets, demanded):
     report = search_until(1, adapted(), monkeypatch, bounds=Bounds(budgets))
@@ -79,6 +79,7 @@ def test_a_pass_needs_nothing_that_the_bounds_rule_out(monkeypatch, budgets, dem
     assert (report.verdict, {*report.sampling.least_coverage}) == ("unknown", demanded)
 
 
+@pytest.mark.usefixtures("no_core")
 def test_a_raft_with_a_clock_needs_a_timed_recovery_check(monkeypatch):
     monkeypatch.setattr("checker.raft.simulation.hints.LEAST_COVERAGE", 0)
     monkeypatch.setattr(AdapterGuide, "timed", lambda _guide, ending, _number: ending)
@@ -89,6 +90,7 @@ def test_a_raft_with_a_clock_needs_a_timed_recovery_check(monkeypatch):
 
 
 @pytest.mark.parametrize("runs", [1, 2, FIRST_TIMED_RUN - 1, FIRST_TIMED_RUN + 1])
+@pytest.mark.usefixtures("no_core")
 def test_a_search_of_a_few_runs_has_its_timed_recovery_checks(monkeypatch, runs):
     monkeypatch.setattr(AdapterGuide, "timed", lambda _guide, ending, _number: ending)
 
@@ -108,6 +110,7 @@ def test_overhead_may_take_a_quarter_of_the_time():
 
 
 @pytest.mark.parametrize("verdict", ["pass", "unknown"])
+@pytest.mark.usefixtures("no_core")
 def test_only_a_pass_waits_for_a_slow_audit_after_the_time_limit(verdict, monkeypatch):
     take_run, repeat_move, runs, repeated, compared = Sampler._take_run, sampler.repeat_move, [], [], []
     monkeypatch.delenv(SWITCH)
@@ -124,6 +127,7 @@ def test_only_a_pass_waits_for_a_slow_audit_after_the_time_limit(verdict, monkey
     assert repeated
 
 
+@pytest.mark.usefixtures("no_core")
 def test_a_pass_without_a_second_process_has_an_audit_too(monkeypatch):
     audits = []
     monkeypatch.setenv(SWITCH, "off")
@@ -137,6 +141,7 @@ def test_a_pass_without_a_second_process_has_an_audit_too(monkeypatch):
 
 
 @pytest.mark.parametrize("is_last", [False, True], ids=["between runs", "before a worker completes the coverage"])
+@pytest.mark.usefixtures("no_core")
 def test_a_pass_repeats_an_audit_that_the_time_limit_has_cut(is_last, monkeypatch):
     audit, repeat_move, lengths, repeated = Sampler._audit, sampler.repeat_move, [], []
     least = {CRASHES: 1_000 * is_last}

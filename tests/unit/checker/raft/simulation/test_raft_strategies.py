@@ -83,7 +83,9 @@ def test_four_workers_each_begin_with_another_quarter_of_the_scenarios():
 
 
 def test_a_pass_repeats_no_scenario_if_its_runs_cannot_differ():
-    small, full = ([plan.name for plan in portfolio(raft).plans] for raft in (small_raft.raft, builtin.raft))
+    unaimed = adapted(small_raft.Server, without=["crash_points", "disk_faults"])
+
+    small, full = ([plan.name for plan in portfolio(raft).plans] for raft in (unaimed, builtin.raft))
 
     assert len(small) == len({*small})
     assert len(full) > len({*full})

@@ -31,7 +31,8 @@ from tests.unit.checker.raft.simulation.recovery_runs import (
     ("program", "name", "seed", "demand", "text"),
     [
         (rafts.AwaitsAnEntryAfterARestart, "strict_recovery", UNTIMED, "apply", "s2 never applies the committed entry"),
-        (rafts.LosesItsTimerInARestart, "strict_recovery", UNTIMED, "campaign", "s3 is a voter, and never campaigns"),
+        # With the seed 0, a transfer makes s3 the leader, and a leader need not campaign.
+        (rafts.LosesItsTimerInARestart, "strict_recovery", 4, "campaign", "s3 is a voter, and never campaigns"),
         (rafts.IgnoresTransfersAfterARestart, "strict_recovery", UNTIMED, "transfer", "transfer fails 3 times"),
         (rafts.KeepsClientsWaiting, "answers", UNTIMED, "answer", "s1 never answers `command 1`"),
         (rafts.SendsRareHeartbeats, "clock", ABSENCE, "stable leader", "a healthy cluster keeps no leader"),
@@ -87,6 +88,7 @@ def test_the_timers_of_threads_fire_after_their_ticks():
     assert 0.6 < dict(times.keys())["election"] <= 1
 
 
+@pytest.mark.usefixtures("no_core")
 def test_a_correct_raft_passes_and_its_report_has_the_times():
     report = check(rafts.correct, strategy=Unbounded(runs=25))
 
@@ -131,6 +133,7 @@ def test_a_wrong_deadline_is_refused(deadlines, error):
     ("deadline", "recovery", "verdict", "is_unmeasured"),
     [("step_down", True, "unknown", True), ("step_down", False, "pass", True), ("election", True, "pass", False)],
 )
+@pytest.mark.usefixtures("no_core")
 def test_a_deadline_that_no_recovery_check_measures_is_no_pass(deadline, recovery, verdict, is_unmeasured):
     raft = RaftAdapter(small_raft.cluster, server=small_raft.server, deadlines={deadline: 30})
 

@@ -103,7 +103,7 @@ def test_a_legal_variation_has_no_witness():
 
 
 def test_a_rule_of_the_causal_past_without_a_witness_is_a_warning_with_a_trace():
-    raft = adapted(CreditsEveryFollower, servers=5)
+    raft = adapted(CreditsEveryFollower, servers=5, without=["clock"])  # or the only run is a timed one
 
     with (
         patch.object(portfolio, "core_plans", lambda _: [COMMAND]),
