@@ -27,7 +27,7 @@ from scenarios.language import tree
 from scenarios.language.loaded import Instance
 from scenarios.language.loader import load
 from scenarios.raft.adapter.portable import FOLDER, TOPICS
-from scenarios.raft.adapter.vocabulary import named_raft
+from scenarios.raft.adapter.vocabulary import NAMED_RAFT
 from scenarios.raft.tree import Elect
 from scenarios.runner import run_file
 from scenarios.runner.results import EXPECTATIONS, Failure, InstanceResult
@@ -143,7 +143,7 @@ def _is_check(statement: tree.Statement) -> bool:
 def instance_of(file: str) -> Instance:
     """Return *file* as an adapter reads it. On the built-in Raft, its lines would need further options."""
     path = FOLDER / f"{file}.scenario"
-    return load(path, vocabulary_of=lambda _path, header: named_raft(header.server_count)).instances[0]
+    return load(path, vocabulary_of=lambda _path, _header: NAMED_RAFT).instances[0]
 
 
 @cache
