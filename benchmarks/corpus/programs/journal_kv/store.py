@@ -4,6 +4,31 @@ import asyncio
 import contextlib
 import json
 import os
+import sys
+
+
+def sync(path):
+    descriptor = os.open(path, os.O_RDONLY)
+    os.fsync(descriptor)
+    os.close(descriptor)
+
+
+def rewrite_journal(records):
+    with open("journal.new", "w") as file:
+        file.writelines(records)
+    sync("journal.new")
+    os.replace("journal.new", "journal")
+    sync(".")
+
+
+def append(record):
+    try:
+        with open("journal", "a") as file:
+            file.write(json.dumps(record) + "\n")
+            file.flush()
+            os.fsync(file.fileno())
+    except OSError:
+        sys.exit(1)  # the next record would follow a part of this one; a new start repairs the journal
 
 
 class Store:
@@ -13,10 +38,9 @@ class Store:
         self.server = None
         if os.path.exists("journal"):
             with open("journal") as file:
-                for line in file:
-                    key, value = json.loads(line)
-                    self.data[key] = value
-                os.fsync(file)  # the last process may have died before its own sync
+                records = [line for line in file if line.endswith("\n")]  # a crash can tear the last one
+            self.data = dict(map(json.loads, records))
+            rewrite_journal(records)  # the last process may have died before its sync, or after a failed one
 
     async def listen(self):
         self.server = await asyncio.start_server(self.serve, "0.0.0.0", 7000)
@@ -37,10 +61,7 @@ class Store:
         if name == "cas" and self.data.get(key) != values[0]:
             return False
         await asyncio.sleep(0.01)  # spare the disk
-        with open("journal", "a") as file:
-            file.write(json.dumps([key, values[-1]]) + "\n")
-            file.flush()
-            os.fsync(file.fileno())
+        append([key, values[-1]])
         self.data[key] = values[-1]
         return True if name == "cas" else None
 

@@ -34,12 +34,10 @@ def server(s):
 
 
 FEATURES = ["prevote", "check_quorum", "snapshots", "reads", "transfer"]
-OPT_INS = ["guarded_commands", "forward_only", "strict_recovery", "clock", "any_role", "crash_points", "disk_faults"]
 raft = RaftAdapter(
     cluster,
     server=server,
     reply=lambda answer: answer,
-    events={"restart": "power_failure"},
-    features=FEATURES + OPT_INS,
+    features=FEATURES,
     settings={"max_batch": [8, 1]},
 )

@@ -106,7 +106,7 @@ def read_lines(path):
     if not os.path.exists(path):
         return []
     with open(path) as file:
-        return [json.loads(line) for line in file]
+        return [json.loads(line) for line in file if line.endswith("\n")]  # a crash can tear the last record
 
 
 class Storage:
