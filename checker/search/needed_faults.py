@@ -76,18 +76,24 @@ def needed_faults(found: Counterexample, *, is_sampled: bool) -> Iterator[str]:
     texts = {name: row.text for name, row in FAULTS.items()} | ({} if trace.logs else _PLAIN_FAULTS)
     spendable = {*budgets.values()} - budgets_of(left_out(system))
     verb = "has" if found.is_cut_short else "needs"
-    for name in dict.fromkeys(name for name in names if name in texts):
+    faults = dict.fromkeys(name for name in names if name in texts)
+    for name in faults:
         harsher = [fault for fault in _HARSHER.get(name, ()) if budgets_of([fault]) <= spendable]
         yield f"{verb} {texts[name]}; if you need not survive that: {line_without(system, name, *harsher)}"
-    for name in dict.fromkeys(_demands_of(found, steps, budgets)):
+    for name in dict.fromkeys(_demands_of(found, steps, budgets, has_faults=bool(faults))):
         yield f"demands that {DEMANDS[name].text}; if you do not promise that: {line_without(system, name)}"
 
 
-def _demands_of(found: Counterexample, steps: Sequence[TraceStep], budgets: dict[str, str | None]) -> Iterator[str]:
-    """Yield the demands that have added *steps* to the run, or that it violates."""
+def _demands_of(
+    found: Counterexample, steps: Sequence[TraceStep], budgets: dict[str, str | None], *, has_faults: bool
+) -> Iterator[str]:
+    """Yield the demands that have added *steps* to the run, or that it violates.
+
+    If the run *has_faults*, those are the likely cause, and the kind of a client's call is an accident.
+    """
     if found.unmet_demand:
         yield found.unmet_demand
-    if demands_in := abilities_of(found.space.system)._demands_in:
+    if not has_faults and (demands_in := abilities_of(found.space.system)._demands_in):
         yield from demands_in(steps)
     if found.trace.logs:
         spent = {budgets.get(step.name.partition(" (")[0]) for step in steps}

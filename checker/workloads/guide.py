@@ -149,6 +149,14 @@ class ServiceGuide(Guide):
         why = f"it needs {', '.join(bounded)} without a bound" if bounded else "it needs every link and every event"
         return {} if self.can_recover_in(space) else {"all": why}
 
+    def plainer(self, name: str) -> Sequence[Sequence[str]]:
+        """Prefer `put` to a `cas` that only happens to write the key. A report then blames no demand about `cas`."""
+        events = self.service.client_events
+        template, node = events.get(name, ((), None))
+        if template[:1] != ("cas",):
+            return ()
+        return [[other] for other, (call, at) in events.items() if (call[:2], at) == (("put", *template[1:2]), node)]
+
     def draw_ending(self, random: Random, *, is_last: bool) -> FaultEnding:
         """Return a random end of the faults."""
         return FaultEnding(loses_messages=random.random() < 0.5, gone=None, seed=random.randrange(1_000))

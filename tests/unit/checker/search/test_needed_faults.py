@@ -8,8 +8,9 @@ import pytest
 
 from checker import Bounds, EventKind, ObjectSystem, Send, Step, Unbounded, check
 from checker.model.system import Deliver
-from checker.workloads import Service, UniqueIds
+from checker.workloads import KeyValue, Service, UniqueIds
 from tests.unit.checker.fragile import Expiring, InMemory, Racing, Repeating, Truncating, Unsynced, ids, store
+from tests.unit.checker.raft.adapter.slow_rafts import keeps_clients_waiting
 from tests.unit.checker.workloads.test_open_calls import Forgetful, service
 from tests.unit.checker.workloads.test_recovery_time import CountedLease, Flickers, service_of
 from tests.unit.checker.workloads.test_service_recovery import RepairedByWrites, is_fresh
@@ -75,10 +76,30 @@ def test_a_failure_without_faults_names_none(make):
     assert (report.verdict, "without" in text_of(report)) == ("fail", False)
 
 
+@pytest.mark.parametrize("seed", range(4))
+def test_a_cas_that_only_writes_the_key_is_not_blamed(seed):
+    def start(values, request):
+        key, *rest = request.args
+        assert request.name != "get" or key not in values
+        writes = request.name == "put" or (request.name == "cas" and values.get(key) == rest[0])
+        values.update({key: rest[-1]} if writes else {})
+        request.ok(None if request.name == "get" else writes)
+
+    system = Service(ObjectSystem(["a"], lambda *_: {}), KeyValue(keys=["x"]), start=start, faults_at=[])
+
+    report = check(system, strategy=Unbounded(runs=30, workers=1, seed=seed))
+
+    assert (report.verdict, named_by(report)) == ("fail", [])
+
+
 def test_an_exhaustive_search_does_not_name_the_faults_that_its_bounds_ask_for():
     report = check(ids(Unsynced, clients=1), bounds=Bounds({"calls": 2, "power_failures": 1}))
 
     assert (report.verdict, named_by(report)) == ("fail", [])
+
+
+def test_a_raft_names_the_demand_that_it_fails():
+    assert named_by(search(keeps_clients_waiting[1])) == ["answers"]
 
 
 class Greeting:
