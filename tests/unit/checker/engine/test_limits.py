@@ -85,7 +85,7 @@ def test_a_run_that_was_found_is_not_lost(monkeypatch: pytest.MonkeyPatch) -> No
     assert len(report.violations[0].schedule) == 6
 
 
-@pytest.mark.parametrize("options", [{}, {"bounds": Bounds({"drops": 3})}, {"strategy": Full()}])
+@pytest.mark.parametrize("options", [{"bounds": Bounds()}, {"bounds": Bounds({"drops": 3})}, {"strategy": Full()}])
 def test_bounds_without_any_event_are_refused(options: dict[str, Any]) -> None:
     """One state is no search. The error names the events, and what to write."""
     with pytest.raises(UsageError, match=r'no budget for confirm, .* tick; .* bounds=Bounds\({"confirm": 2}\)'):

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from checker import Full, Report, check
+from checker import Bounds, Full, Report, check
 from checker.model.state_space import LocalEvent
 from checker.search.strategy import Strategy
 from examples.alternating_bit import FAIRNESS, all_arrive, alternating_bit, bits_differ_for_ever, has_short_channels
@@ -24,7 +24,7 @@ DEFAULT_AND_FULL = pytest.mark.parametrize("options", [{}, {"strategy": Full()}]
 def search_register(system: RegisterSystem, **options: Strategy) -> Report:
     """Search all runs of the clients, and keep their history in each state."""
     monitors = [one_value, recorder]
-    return check(system, properties=monitors, initial=system.start(monitors), **options)
+    return check(system, properties=monitors, bounds=Bounds(), initial=system.start(monitors), **options)
 
 
 @pytest.mark.parametrize(

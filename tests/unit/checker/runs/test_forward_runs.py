@@ -22,6 +22,7 @@ from checker import (
     open_cluster,
     promised_properties,
 )
+from checker.model.properties import ExactProperties
 from checker.raft.adapter.builtin import adapt
 from checker.runs.replaying import repeat_move
 from checker.runs.run import Found
@@ -38,6 +39,7 @@ from tests.differential.sampling import new_run, open_variant
 from tests.unit.checker.ledgers import Ledger
 from tests.unit.checker.pipes import gossip
 from tests.unit.checker.raft.adapter import calling_rafts
+from tests.unit.checker.verdicts import passes_so_far
 
 
 def adapted(program=Server, **arguments):
@@ -65,7 +67,7 @@ def test_a_bug_that_needs_an_even_number_of_servers_is_found():
 def test_a_number_of_servers_that_was_named_stays():
     report = search(adapted(HalfIsEnough, servers=3), runs=8)
 
-    assert (report.verdict, report.sampling.sizes) == ("pass", (3,))
+    assert (passes_so_far(report), report.sampling.sizes) == (True, (3,))
 
 
 def three_only(names):
@@ -85,7 +87,7 @@ class OneOfThree(Server):
 def test_a_system_that_cannot_be_made_in_other_sizes_keeps_its_own(cluster):
     report = search(RaftAdapter(cluster, server=server), runs=8)
 
-    assert (report.verdict, report.sampling.sizes) == ("pass", (3,))
+    assert (passes_so_far(report), report.sampling.sizes) == (True, (3,))
 
 
 def test_no_server_is_left_out_that_a_property_of_the_user_may_name():
@@ -96,7 +98,7 @@ def test_no_server_is_left_out_that_a_property_of_the_user_may_name():
 
     report = check(raft, properties=[*raft.properties, s3_is_sane], strategy=Unbounded(runs=40))
 
-    assert report.verdict == "pass"
+    assert passes_so_far(report)
     assert min(report.sampling.sizes) == 3 < max(report.sampling.sizes)
 
 
@@ -133,7 +135,7 @@ def test_a_pass_names_the_values_that_no_run_had():
 
 
 def test_a_pass_names_no_value_that_a_run_had():
-    assert search(with_settings().with_settings({"careless": False}), runs=40).sampling.never_drawn == ()
+    assert search(with_settings().with_settings({"careless": False}), runs=80).sampling.never_drawn == ()
 
 
 @pytest.mark.parametrize("seed", range(3))
@@ -158,10 +160,12 @@ class VotesForAnyLog(Server):
 
 
 def test_a_broken_rule_of_figure_2_is_a_warning_with_a_short_run():
-    report = check(adapted(VotesForAnyLog, servers=3), properties=[], strategy=Unbounded(runs=25, recovery=False))
+    report = check(
+        adapted(VotesForAnyLog, servers=3), properties=ExactProperties(), strategy=Unbounded(runs=25, recovery=False)
+    )
 
     departure = next(one for one in report.departures if one.property == "election_restriction")
-    assert report.verdict == "pass"
+    assert passes_so_far(report)
     assert len(departure.schedule) <= 8
     assert any("voted for a candidate with an older log" in text for text in report.warnings)
 
@@ -223,7 +227,7 @@ def test_a_log_must_commit_without_a_further_command(message):
 
 
 def test_the_run_of_a_stuck_cluster_ends_with_one_turn_of_its_loop():
-    found = search(adapted(ForgetsToCount, servers=3, trial=False)).violations[0]
+    found = search(adapted(ForgetsToCount, servers=3, trial=False, without=["clock"])).violations[0]
 
     loop = [step.name.split()[0] for step in found.trace.steps[found.trace.loop :]]
     assert (found.property, sorted(loop)) == ("recovers", ["deliver"] * 4 + ["heartbeat"])
@@ -549,7 +553,7 @@ class CommitsOnItsTimer(Server):
 def test_a_raft_that_works_on_its_timer_recovers():
     raft = adapted(CommitsOnItsTimer, servers=3)
 
-    report = search(raft, runs=6)
+    report = search(raft, runs=20)
 
     assert raft.background_kinds == ("timer",)
-    assert (report.verdict, report.sampling.recoveries > 0, report.events["timer"] > 0) == ("pass", True, True)
+    assert (passes_so_far(report), report.sampling.recoveries > 0, report.events["timer"] > 0) == (True, True, True)

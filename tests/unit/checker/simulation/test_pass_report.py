@@ -46,7 +46,7 @@ def reads_one_node(nodes):
 
 def search(properties, wrap=lambda system: system):
     system = wrap(ObjectSystem(["a", "b"], Counter, events={"add": Counter.add}))
-    return check(system, properties=properties, strategy=Unbounded(runs=2, workers=1))
+    return check(system, properties=properties, strategy=Unbounded(runs=8, workers=1))
 
 
 @pytest.mark.parametrize("wrap", [lambda system: system, lambda system: Service(system, faults_at=[])])

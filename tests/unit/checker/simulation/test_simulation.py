@@ -31,6 +31,7 @@ from raftframe.states import CandidateState, FollowerState
 from tests.clocks import ticking_clock
 from tests.differential.sampling import new_run, open_variant
 from tests.unit.checker.ledgers import Ledger, no_more_than_paid
+from tests.unit.checker.verdicts import passes_so_far
 
 
 def less_than_twelve(states):
@@ -265,7 +266,7 @@ def test_a_cluster_that_elects_nobody_does_not_recover(options):
 
 
 def test_recovery_can_be_left_out():
-    assert search_raft(Options(), mixin=NeverStands, runs=20, recovery=False).verdict == "pass"
+    assert passes_so_far(search_raft(Options(), mixin=NeverStands, runs=20, recovery=False))
     assert search_raft(Options(), mixin=NeverStands, runs=20).verdict == "fail"
 
 
@@ -275,7 +276,7 @@ def test_an_adapted_raft_gets_reigns_and_recovery():
 
     failed, passed = (check(one, properties=one.properties, strategy=Unbounded(runs=40)) for one in (wrong, right))
 
-    assert (failed.verdict, passed.verdict) == ("fail", "pass")
+    assert (failed.verdict, passes_so_far(passed)) == ("fail", True)
     assert passed.sampling.recoveries > 0
 
 
@@ -284,7 +285,7 @@ def test_an_adapted_raft_does_its_background_work_when_the_faults_have_ended():
 
     report = check(raft, properties=raft.properties, strategy=Unbounded(runs=3))
 
-    assert report.verdict == "pass", report
+    assert passes_so_far(report), report
     assert report.sampling.recoveries > 0
 
 
@@ -293,7 +294,13 @@ def test_an_adapted_leader_is_not_blamed_for_a_transfer_whose_order_is_lost(even
     builtin = adapt(Options(transfer=True), mixin=find_mutant("never_hands_over").rules)
     server, message, reply = builtin._readers
     raft = RaftAdapter(
-        builtin.system, server=server, message=message, reply=reply, features=["transfer"], events=events
+        builtin.system,
+        server=server,
+        message=message,
+        reply=reply,
+        features=["transfer"],
+        events=events,
+        without=["strict_recovery"],
     )
     variant = open_variant(raft)
     run = new_run(variant, 0)
@@ -317,4 +324,4 @@ EVERYTHING = evolve(LEASES, sessions=True, membership=True, snapshots=True, asyn
 def test_the_standard_rules_pass(options, lost_disks, runs):
     report = search_raft(options, lost_disks=lost_disks, runs=runs)
 
-    assert report.verdict == "pass", report
+    assert passes_so_far(report) if runs < 100 else report.verdict == "pass", report

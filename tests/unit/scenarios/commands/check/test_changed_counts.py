@@ -174,7 +174,8 @@ def test_a_scenario_does_not_pass_if_its_search_raises(call, tmp_path, monkeypat
     ids=["crash", "failure", "recovery"],
 )
 def test_saved_files_warn_if_their_fault_has_moved_out_of_reach(call, tmp_path, monkeypatch, flags):
-    text, late = STORE.replace(".touch()", '.write_text("x")'), "may have moved to a later write"
+    text = STORE.replace(".touch()", '.write_text("x")').replace("Store.save}", 'Store.save}, without=["late_writes"]')
+    late = "may have moved to a later write"
     with in_folder(tmp_path / "saved", saved := f"COUNT, IS_FIXED = 0, False{text}"):
         write_files(call, Case(saved, "", ("--workers=1", "--system=program.py:system", *flags.split())))
 

@@ -68,11 +68,11 @@ def test_the_written_scenario_fails_with_the_bug_and_passes_without(call, words)
     assert code == 0, output + Path("found.scenario").read_text()
 
 
-def test_a_pass_exits_with_0_and_says_what_was_sampled(call):
+def test_a_search_that_ends_within_the_core_is_unknown_and_says_what_was_sampled(call):
     code, output, _ = call("check", "--runs", "5", "--seed", "7", "--format", "json")
 
     report = json.loads(output)
-    assert (code, report["verdict"], report["complete"], report["sampling"]["seed"]) == (0, "pass", False, 7)
+    assert (code, report["verdict"], report["complete"], report["sampling"]["seed"]) == (3, "unknown", False, 7)
     assert "dropped_malformed" in report["sampling"]["never_marked"]
     assert "granted_prevote" not in report["sampling"]["never_marked"]
 

@@ -390,7 +390,7 @@ def test_a_finding_of_format_2_is_accepted_with_a_hint_until_it_is_recorded_agai
 
     assert (report.verdict, "hint:" in str(report)) == ("pass", True)
     assert (old.exit_code, "hint:" in old.output, new.exit_code, "hint:" in new.output) == (0, True, 0, False)
-    assert (stored()["format"], stored()["findings"]) == (3, {"linearizable [result of get]": "ticket 7"})
+    assert (stored()["format"], stored()["findings"]) == (5, {"linearizable [result of get]": "ticket 7"})
 
 
 @pytest.mark.parametrize(

@@ -60,7 +60,7 @@ def test_a_known_finding_is_accepted_and_is_no_pass(search):
     assert "pass" not in done.output
 
 
-@pytest.mark.parametrize("search", [BOUND, "--runs=3"])
+@pytest.mark.parametrize("search", [BOUND, "--runs=20"])
 def test_a_new_finding_after_a_known_one_fails_and_is_written(search):
     done = check(search, "--invariant=counter.py:is_small", "--json", "--trace=found.json")
 

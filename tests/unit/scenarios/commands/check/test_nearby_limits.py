@@ -166,7 +166,7 @@ def test_a_line_that_names_its_failed_call_tries_no_other(call, monkeypatch, pee
     Path("a.scenario").write_text(f"scenario: a call fails\nsystem: adapter.py:raft\n\n{lines}")
     further, events = ObjectSystem._further_outcomes, []
     monkeypatch.setattr(ObjectSystem, "_further_outcomes", lambda *given: events.append(given[2]) or further(*given))
-    call("run", "a.scenario", "--to=5")  # the smoke test fails calls too
+    call("run", "a.scenario", "--to=4")  # the smoke test fails calls too
     events.clear()
 
     found, out, errors = call("run", "a.scenario")

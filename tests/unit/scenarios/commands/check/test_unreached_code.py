@@ -81,7 +81,7 @@ def test_a_pass_names_the_largest_code_first_and_writes_the_lines_that_ran(tmp_p
 
 
 def test_a_line_that_only_a_worker_ran_is_reached(tmp_path):
-    report = json.loads(check(tmp_path, "--workers", "2", "--json").stdout)
+    report = json.loads(check(tmp_path, "--workers", "2", "--runs", "8", "--json").stdout)
 
     assert [(code["first_line"], code["kind"]) for code in report["never_ran"]] == [(18, "function"), (15, "branch")]
 
@@ -99,7 +99,7 @@ def test_beside_coverage_py_the_answer_is_right_or_missing(tmp_path):
 def test_no_data_file_is_written_without_a_measurement(call):
     code, _, errors = call("check", "--runs", "1", "--workers", "1", "--coverage-file", "data")
 
-    assert (code, "data was not written" in errors, Path("data").exists()) == (0, True, False)
+    assert (code, "data was not written" in errors, Path("data").exists()) == (3, True, False)  # the core has not ended
 
 
 def test_only_whole_statements_within_functions_are_listed():

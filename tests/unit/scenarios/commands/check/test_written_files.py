@@ -85,13 +85,15 @@ def holds(nodes):
 PIPE = """
 import json, sys
 
+def answer(event):
+    sends = [{"to": ACTORS[1], "message": one} for one in MESSAGES if event.get("name") == KIND]
+    is_last = len({json.dumps(one, sort_keys=True) for one in (event.get("message"), MESSAGES[-1])}) == 1
+    return {"state": {"has_last": is_last}, "sends": sends}
+
 if __name__ == "__main__":
-    print(json.dumps({"nodes": ACTORS, "events": [{"name": KIND, "budget": "sends"}]}), flush=True)
+    print(json.dumps({"version": 2, "nodes": ACTORS, "events": [{"name": KIND, "budget": "sends"}]}), flush=True)
     for line in sys.stdin:
-        event = json.loads(line)["event"]
-        sends = [{"to": ACTORS[1], "message": one} for one in MESSAGES if event["name"] == KIND]
-        is_last = len({json.dumps(one, sort_keys=True) for one in (event.get("message"), MESSAGES[-1])}) == 1
-        print(json.dumps({"state": {"has_last": is_last}, "sends": sends}), flush=True)
+        print(json.dumps([answer(request.get("event", {})) for request in json.loads(line)]), flush=True)
     sys.exit()
 
 from checker import PipeSystem
