@@ -171,8 +171,8 @@ def load_if_fit(
     may_be_typo = system == STANDARD_SYSTEM and mode == "sim" and written is None  # an adapter may have any field
     if loaded.ok or not own.ok or may_be_typo:
         return loaded
-    if written in NAMED_SYSTEMS and LIBRARY in Path(path).resolve().parents:
-        portable = load(path, vocabulary_of=lambda _path, _header: imported(NAMED_SYSTEMS[written]))
+    if (words := NAMED_SYSTEMS.get(written or "")) and LIBRARY in Path(path).resolve().parents:
+        portable = load(path, vocabulary_of=lambda _path, _header: imported(words))
         if not portable.ok:
             return portable
     reason = f"line {loaded.errors[0].span.line}: {loaded.errors[0].message}"

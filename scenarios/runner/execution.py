@@ -300,7 +300,8 @@ def _with_hints(run: AnyRun, failures: tuple[Failure, ...]) -> tuple[Failure, ..
     if first is None or instance.header.texts.get("format") == str(FORMAT):
         return failures
     text, failed = "\n".join(run.reporter.sources.lines(instance.path)), first.diagnostic
-    last = max((one.span.line for one in (failed, *failed.chain) if one.span.path == instance.path), default=0)
+    spans = failed.span, *(via.span for via in failed.chain)
+    last = max((span.line for span in spans if span.path == instance.path), default=0)
     notes = imported(STORED_HINTS)(instance.path, text, instance.header, instance.vocabulary, range(last + 1))
     if not notes:
         return failures

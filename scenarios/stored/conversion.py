@@ -98,7 +98,7 @@ class Conversion:
         ]
         named = commands + lines if any(command.startswith("$") for command in commands) else commands
         has_app = header.app or any(re.match(r"((call|for) .*\b)?(credit|debit|query)\b", text) for text in named)
-        has_app = has_app or re.search(r"\b(credit|debit|query)\b", header.texts.get("param", ""))
+        has_app = has_app or bool(re.search(r"\b(credit|debit|query)\b", header.texts.get("param", "")))
         reads_app = any(
             re.search(r"\b(write|append)\b.*=> *ok +\S|\.state\b|^show\b| sending ", line) for line in lines
         )
