@@ -452,8 +452,7 @@ class _UnboundedSearch:
         marks = sum((Counter(report.marks) for report in searched), tally.marks)
         first = min(findings, key=Finding.length, default=wanted) if not self._decisive else None
         sampling = self._sampling(tally, marks, first)
-        kinds = kinds_by_name(self._system)
-        events = {name: count for name, count in tally.events.items() if name in kinds}
+        events = self._declared_events(tally)
         own: dict[str, Any] = {
             "verdict": self._verdict(sampling, is_broken=bool(violations), is_reached=reached is not None),
             "complete": rounds.is_whole,
@@ -465,7 +464,7 @@ class _UnboundedSearch:
             "reached": reached,
             "sometimes": {one.name: self._sometimes(one.name, tally) for one in problem.predicates.sometimes},
             "marks": dict(sorted(marks.items())),
-            "events": dict(sorted((events | {f"deliver {name}": n for name, n in tally.delivered.items()}).items())),
+            "events": dict(sorted({**events, **{f"deliver {name}": n for name, n in tally.delivered.items()}}.items())),
             "shortest": first is None and not findings and all(one.shortest for one in self._decisive),
             "sampling": sampling,
             "seconds": self._clock.wall() - self._begin_s,
@@ -476,11 +475,23 @@ class _UnboundedSearch:
             }
         observations = [self._sampler.observations(monitor.name) for monitor in problem.space.monitors]
         own |= sampled_fields(
-            problem.space, events=tally.events, delivered=tally.delivered, observations=observations, searched=searched
+            problem.space,
+            events=tally.events | events,
+            delivered=tally.delivered,
+            observations=observations,
+            searched=searched,
         )
         own["gaps"] += (*self._missing_evidence(tally), *self._constant_fields(tally))
         why = SWITCHED_OFF if os.environ.get(SWITCH) == "off" else "the search has ended before that test"
         return SampledReport(**_counts_of(rounds.report) | (self._comparison or {"not_compared": why}) | own)
+
+    def _declared_events(self, tally: Tally) -> Counter[str]:
+        """Return the counts of the system's events. A variant, such as `partial timer`, counts as its plain event."""
+        kinds, events = kinds_by_name(self._system), Counter[str]()
+        for name, count in tally.events.items():
+            plain = [name] if name in kinds else next(iter(self._guide.plainer(name)), ())
+            events.update({one: count for one in plain if one in kinds})
+        return events
 
     def _missing_evidence(self, tally: Tally) -> Iterator[Gap]:
         """Yield the gaps that turn a pass into `unknown`."""

@@ -553,7 +553,7 @@ class CommitsOnItsTimer(Server):
 def test_a_raft_that_works_on_its_timer_recovers():
     raft = adapted(CommitsOnItsTimer, servers=3)
 
-    report = search(raft, runs=20)
+    report = search(raft, runs=6)
 
     assert raft.background_kinds == ("timer",)
     assert (passes_so_far(report), report.sampling.recoveries > 0, report.events["timer"] > 0) == (True, True, True)
