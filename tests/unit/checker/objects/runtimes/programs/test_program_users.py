@@ -16,14 +16,18 @@ from scenarios.cli import raftframe
 COUNTER = """
 import socket, sys, threading
 total, lock = 0, threading.Lock()
+def receive(connection):
+    if len(data := connection.recv(8, socket.MSG_WAITALL)) < 8:
+        raise ConnectionError
+    return int(data)
 def call(amount=0):
     with socket.create_connection(("localhost", 7001)) as connection:
         connection.sendall(b"%8d" % amount)
-        return int(connection.recv(8, socket.MSG_WAITALL))
+        return receive(connection)
 def serve(connection):
     global total
     try:
-        amount, seen = int(connection.recv(8, socket.MSG_WAITALL) or 0), total
+        amount, seen = receive(connection), total
         with lock:
             seen = total = ({} if amount else total) + amount
         connection.sendall(b"%8d" % seen)
@@ -40,7 +44,7 @@ from checker.workloads import AtomicCounter, Service
 def start(program, request):
     try:
         request.ok(program.call(*request.args))
-    except (OSError, ValueError):
+    except OSError:
         request.unknown()
 system = ObjectSystem(["front", "back"], lambda name, node: node.run_program(f"counter.py {name}"))
 service = Service(system, AtomicCounter(), start=start, nodes=["front"], network="tcp", faults_at=[])

@@ -217,11 +217,9 @@ def test_bounds_may_name_the_timers_of_such_a_thread():
 def test_an_adapted_raft_starts_a_thread_in_any_term(term, quorum, verdict):
     raft = app_of(RAFT.format(term=term, quorum=quorum)).raft
 
-    report = check(
-        raft, properties=raft.properties, bounds=Bounds({"restarts": 0}), strategy=Unbounded(runs=4, workers=1)
-    )
+    report = check(raft, bounds=Bounds({"restarts": 0}), strategy=Unbounded(runs=4, recovery=False))
 
-    assert (report.verdict, raft.has_threads) == (verdict, True), str(report)
+    assert (report.verdict, raft.has_threads) == (verdict, True)
 
 
 @pytest.mark.parametrize("lines", ["expect hall.free == 1", "timer hall\nexpect hall.free == 0"])
