@@ -11,11 +11,14 @@ from attrs import evolve
 
 from checker import Deliver, Disconnected, Local
 from checker.model.live import SteppedNodes
+from checker.model.write_faults import DAMAGE_BUDGETS
 from checker.objects.ground.libraries import LIBRARIES
 from checker.objects.memory.paths import contents
 from checker.objects.world.network.packets import Segment
 
 RARE = ("restart", "power_failure", "time_jump")
+OTHER_FAULTS = {"tears", "failed_writes", "repairs", "short_reads", "preemptions", *DAMAGE_BUDGETS}
+"""The budgets that these short runs do not spend. Their dozens of events would crowd out those of the program."""
 
 
 class Run:
@@ -33,7 +36,7 @@ class Run:
             return target, Deliver(source, self.channels[source, target].pop(0))
         if numbers.random() < 0.02:
             return numbers.choice(actors), Disconnected(numbers.choice(actors))
-        kinds = self.system.local_kinds
+        kinds = [kind for kind in self.system.local_kinds if kind.budget not in OTHER_FAULTS]
         (kind,) = numbers.choices(kinds, [1 if kind.name in RARE else 10 for kind in kinds])
         self.count += kind.numbered
         return numbers.choice(actors), Local(kind.name, self.count * kind.numbered)

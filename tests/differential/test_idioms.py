@@ -71,7 +71,7 @@ def compare(idiom, folder, monkeypatch):
     (folder / "search").mkdir()
     monkeypatch.chdir(folder / "search")
     events = {"add": Subject.add, "look": Subject.look}
-    system = ObjectSystem(["a", "b"], lambda _name, _node: Subject(idiom), events=events)
+    system = ObjectSystem(["a", "b"], lambda _name, _node: Subject(idiom), events=events, without=["preemptions"])
     for budget, real in zip(BUDGETS, runs, strict=True):
         bounds = Bounds({name.replace("restart", "restarts"): most for name, most in budget.items()})
         possible, last = set(real.values()), real[max(real, key=lambda one: (len(real[one]), one))]

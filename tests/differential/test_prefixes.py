@@ -28,7 +28,7 @@ heartbeat s1
 
 class Forgetful(small_raft.Server):
     def save(self):
-        self.file.write_text(f"[{self.term}, null, []]")
+        self.store(f"[{self.term}, null, []]")
 
 
 class Adder:

@@ -57,9 +57,9 @@ def make(name, node):
     return lines
 
 
-def lines_in_nodes(text, *names):
+def lines_in_nodes(text, *names, without=()):
     Path("main.py").write_text(START + text + END)
-    with Run(ObjectSystem(names, make, interleave="none")) as run:
+    with Run(ObjectSystem(names, make, interleave="none", without=without)) as run:
         for name in names:
             run.finish(name, lambda lines: "end" in lines)
         return [run.read(name, list)[:-1] for name in names]
@@ -98,7 +98,7 @@ def test_callers_of_the_loopback_interface_have_distinct_addresses_and_get_their
 )
 def test_a_call_beyond_the_model_is_refused(text, words):
     with pytest.raises(UsageError, match=words):
-        lines_in_nodes(text, "node")
+        lines_in_nodes(text, "node", without=["socket_options", "backpressure"])  # these would end two cases earlier
 
 
 @pytest.mark.parametrize(
@@ -135,7 +135,7 @@ def test_a_loop_of_small_sends_is_not_taken_for_an_idle_one(monkeypatch):
     text = "server = socket.create_server(('', 0)); s = socket.create_connection(('node', server.getsockname()[1]))\n"
 
     with pytest.raises(UsageError, match="are unread"):
-        lines_in_nodes(text + "while True: s.send(bytes(256))", "node")
+        lines_in_nodes(text + "while True: s.send(bytes(256))", "node", without=["backpressure"])
 
     assert max(sizes) >= HIGH_WATER
 

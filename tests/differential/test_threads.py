@@ -38,7 +38,7 @@ def test_a_live_node_gets_the_real_result(name):
 def test_each_run_of_a_search_gets_the_real_result_and_a_fresh_process_agrees(name, monkeypatch):
     monkeypatch.delenv(SWITCH, raising=False)
     real, system = real_result(PROGRAMS[name]), system_of(PROGRAMS[name], timer_budget="timers")
-    bounds = Bounds({"go": 1, "timers": 8, "restarts": 1})
+    bounds = Bounds({"go": 1, "timers": 8, "restarts": 1, "preemptions": 0})
 
     report = check(
         system, properties=[lambda nodes: nodes["it"].result in (None, real)], bounds=bounds, strategy=Full()
