@@ -213,13 +213,14 @@ def test_bounds_may_name_the_timers_of_such_a_thread():
     assert check(app.system, bounds=Bounds({"request": 1, "naps": 1}), strategy=Full()).events["timer"]
 
 
-@pytest.mark.parametrize(("term", "quorum", "verdict"), [(1, 2, "pass"), (4, 2, "pass"), (1, 1, "fail")])
+@pytest.mark.parametrize(("term", "quorum", "verdict"), [(1, 2, "unknown"), (4, 2, "unknown"), (1, 1, "fail")])
 def test_an_adapted_raft_starts_a_thread_in_any_term(term, quorum, verdict):
     raft = app_of(RAFT.format(term=term, quorum=quorum)).raft
 
     report = check(raft, bounds=Bounds({"restarts": 0}), strategy=Unbounded(runs=4, recovery=False))
 
     assert (report.verdict, raft.has_threads) == (verdict, True)
+    assert ("core plans have run" in str(report)) == (verdict == "unknown")  # only more runs are missing for a pass
 
 
 @pytest.mark.parametrize("lines", ["expect hall.free == 1", "timer hall\nexpect hall.free == 0"])
