@@ -88,3 +88,15 @@ def test_late_rewrites_of_a_whole_file_count_too():
     system = ObjectSystem(["a"], lambda name, node: Log(0), events={"rewrite": rewrite})
 
     assert check(system, bounds=Bounds({"rewrite": 1, "tears": 1})).not_explored == LATE_CRASH_GAP
+
+
+stamping = ObjectSystem(["a"], lambda *_: [], events={"look": lambda seen: seen.append(Path().stat().st_mtime)})
+
+
+def test_a_scenario_of_plain_objects_warns_where_the_simulation_differs_from_linux(tmp_path):
+    path = tmp_path / "a.scenario"
+    path.write_text(f"scenario: times\nsystem: {__name__}:stamping\n\nlook a\n")
+
+    (result,) = run_file(path).instances
+
+    assert (result.ok, sum("file timestamps" in one.message for one in result.warnings)) == (True, 1)
