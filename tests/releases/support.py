@@ -46,6 +46,9 @@ def sample(release, name, folder):
     else:
         shutil.copy(stored / name, folder)
     upgrade(folder)
+    for program in (FILES / "ported").glob("*.py"):  # the samples have these in version 1 of the pipe protocol
+        if (folder / program.name).exists():
+            shutil.copy(program, folder)
     return json.loads((stored / "expected.json").read_text()).get(name.partition(".")[0])
 
 
@@ -58,13 +61,3 @@ def source_of(release, folder, *paths):
     folder.mkdir(exist_ok=True)
     subprocess.run(["tar", "x"], input=archive.stdout, cwd=folder, check=True)
     return os.environ | {"PYTHONPATH": str(folder)}
-
-
-def project_of(release, language, folder):
-    """Return a folder in which `init` of *release* has written a Raft in *language*."""
-    paths = ("raftframe", "checker", "scenarios", "bank_app", "raftframe_entry.py", "pyproject.toml", "sdk", "docs")
-    environment, project = source_of(release, folder / "release", *paths), folder / "project"
-    project.mkdir()
-    command = [sys.executable, "-c", "from scenarios.cli import raftframe; raftframe()", "init", "--for", "raft"]
-    subprocess.run([*command, "--language", language], cwd=project, env=environment, check=True, capture_output=True)
-    return project

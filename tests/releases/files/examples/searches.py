@@ -18,7 +18,6 @@ raft = RaftAdapter(
     small_raft.cluster,
     server=small_raft.server,
     servers=2,
-    features=["crash_points"],
     events={"restart": "power_failure"},
 )
 
