@@ -4,6 +4,17 @@ import json
 import os
 
 
+def replace_file(path, lines):
+    with open(path + ".new", "w") as file:
+        file.writelines(lines)
+        file.flush()
+        os.fsync(file.fileno())
+    os.replace(path + ".new", path)
+    folder = os.open(".", os.O_RDONLY)
+    os.fsync(folder)
+    os.close(folder)
+
+
 class Depot:
     def __init__(self, send):
         self.send = send
@@ -40,7 +51,9 @@ class Shop:
         self.shelf = []
         if os.path.exists("shelf.log"):
             with open("shelf.log") as file:
-                self.shelf = [json.loads(line) for line in file]
+                records = [line for line in file if line.endswith("\n")]  # a crash can tear the last one
+            self.shelf = [json.loads(line) for line in records]
+            replace_file("shelf.log", records)  # after a failed sync, a record can be read and yet not be on disk
         self.last = max(self.shelf, default=0)
 
     def on_message(self, sender, message):
