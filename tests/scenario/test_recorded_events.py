@@ -43,6 +43,7 @@ def _cluster_after(instance: Instance) -> SimCluster:
     reporter = Reporter(Sources({}), cluster, instance.binding, instance.id, ())
     run = ScenarioRun(instance, setup, cluster, reporter, {**HANDLERS, **setup.handlers})
     with suppress(StopRun):
+        setup.begin(run)
         run.execute_all(each for each in instance.statements if not isinstance(each, tree.Explore))
     assert not [str(failure) for failure in run.failures if failure.check == "action"]
     return cluster
@@ -68,6 +69,7 @@ def test_every_instance_of_the_library_happens_again() -> None:
     files = (load_if_fit(path, vocabulary_of=vocabulary_by_import, system=system) for path, system in runs)
     ready = [one for file in files for one in file.instances if one.skip_reason is None]
     ready = [one for one in ready if dialect_of(one).problem_in("sim") is None]  # a run skips the others
+    ready = [one for one in ready if not any(isinstance(line, tree.Sweep) for line in one.statements)]  # several runs
 
     assert len(ready) > 600
     assert not [each for instance in ready for each in _differences(instance)]
@@ -116,6 +118,12 @@ def test_a_deferred_write_that_fails_happens_again(steps: str) -> None:
     header = "scenario: x\nservers: 3\nrequires: async_storage"
     loaded = load(text=f"{header}\n\nelect s1\nsettle\n{steps}\ntry restart all\nadvance 1s\n")
     assert loaded.ok, [str(error) for error in loaded.errors]
+
+    assert not list(_differences(loaded.instances[0]))
+
+
+def test_a_release_without_deferred_work_is_not_recorded() -> None:
+    loaded = load(text="scenario: x\nrequires: async_storage\n\ndisk s1 hold\ntimeout s1\ndisk s1 release 1\n")
 
     assert not list(_differences(loaded.instances[0]))
 

@@ -101,14 +101,17 @@ class SimCluster(BuiltInCluster):
 
     def complete(self, name: str, kind: LaterKind, *, send_at_once: bool = False) -> bool:
         """Complete the oldest deferred *kind* of the running *name*. Return False if there is none."""
-        server, event = self.servers[name], EVENT_OF[kind]
-        has_work = bool({STORE: server.stores, RECEIPT: server.receipts, APPLY: server.applies}[event])
+        event, has_work = EVENT_OF[kind], self._has_deferred(name, kind)
         if has_work:
             if self._is_recorded_singly(name):
                 self.recorder.act("disk", name, f"release {kind} 1")
             cause = StepCause(Local(event), event, send_at_once=send_at_once)
             self._take_outcome(self.outcomes(name, ProtocolEvent(event))[0], name, Local(event), cause)
         return has_work
+
+    def _has_deferred(self, name: str, kind: LaterKind) -> bool:
+        server = self.servers[name]
+        return bool({STORE: server.stores, RECEIPT: server.receipts, APPLY: server.applies}[EVENT_OF[kind]])
 
     def catch_up(self, name: str, *, send_at_once: bool = False) -> None:
         """Complete all deferred work of *name* that is not held."""
@@ -130,6 +133,8 @@ class SimCluster(BuiltInCluster):
 
         Return False if there were too few, or no hold.
         """
+        if count and not self._has_deferred(name, kind):
+            return False  # A replay would take the recorded line for one that cannot happen.
         if not self._is_recorded_singly(name):
             self.recorder.act("disk", name, f"release {kind}" if count is None else f"release {kind} {count}")
         if count is None:
