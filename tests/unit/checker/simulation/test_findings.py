@@ -22,6 +22,7 @@ from checker import (
     check,
 )
 from checker.errors import NondeterminismError, UsageError
+from checker.model.properties import ExactProperties
 from checker.objects.steps.live import LiveObjects
 from checker.runs.nodes import CheckedNodes
 from checker.search.counterexample import distinct
@@ -176,7 +177,7 @@ def test_the_limit_and_the_shrink_time_cover_many_findings_that_are_slow_to_conf
     "search", [{"strategy": Unbounded(runs=300, recovery=False)}, {"bounds": Bounds({"timeouts": 2})}]
 )
 def test_two_bugs_of_a_raft_behind_one_property_are_two_findings(search):
-    properties = [checked for checked in raft.properties if checked.name == "election_safety"]
+    properties = ExactProperties(checked for checked in raft.properties if checked.name == "election_safety")
 
     report = check(raft, properties=properties, stop_at_first=False, **search)
 
@@ -184,7 +185,7 @@ def test_two_bugs_of_a_raft_behind_one_property_are_two_findings(search):
 
 
 def test_a_rule_that_every_run_breaks_first_absorbs_no_bug():
-    properties = [checked for checked in boastful.properties if checked.name == "election_safety"]
+    properties = ExactProperties(checked for checked in boastful.properties if checked.name == "election_safety")
     strategy = Unbounded(runs=600, recovery=False)
 
     report = check(boastful, properties=properties, stop_at_first=False, strategy=strategy)

@@ -1,5 +1,6 @@
 """`raftframe maelstrom test` gives the right verdicts, and saves failures that replay."""
 
+import re
 import shutil
 from pathlib import Path
 
@@ -84,7 +85,8 @@ def test_without_leaves_out_a_fault_that_a_failure_needs():
     arguments = "unique-ids counter threads"
 
     code, output = run_node(arguments, "--concurrency 2n")
-    code_without, output_without = run_node(arguments, "--concurrency 2n --without preemptions", runs=10)
+    runs = re.search(r"after (\d+) runs?", output)[1]
+    code_without, output_without = run_node(arguments, "--concurrency 2n --without preemptions", runs=runs)
 
     assert (code, '"preemptions"' in output) == (1, True), output
     assert (code_without, "without: preemptions" in output_without) == (0, True), output_without

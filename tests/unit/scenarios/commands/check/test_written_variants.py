@@ -85,7 +85,7 @@ raft = RaftAdapter(lambda names: cluster(names, Agreeable), server=server, serve
 
 def test_a_run_that_is_only_a_warning_is_printed_listed_and_written(call):
     Path("departing_raft.py").write_text(DEPARTING, encoding="utf-8")
-    words = "check", "--system", "departing_raft.py:raft", "--workers", "1", "--runs", "40"
+    words = "check", "--system", "departing_raft.py:raft", "--workers", "1", "--runs", "70", "--seed", "1"
 
     code, out, errors = call(*words, "--write", "found.scenario", "--trace", "found.json")
     (departure, *_others) = json.loads(call(*words, "--json")[1])["departures"]
