@@ -30,7 +30,7 @@ from checker.model.without import budgets_of, left_out
 from checker.model.write_faults import LATE_CRASH_GAP, LATE_FAILURE_GAP, MEDIA_FAULTS
 from checker.objects.runtimes.aio.executors import THREAD_GAP
 from checker.objects.world.boundary import SUBMIT_GAP
-from checker.objects.world.listings import ORDER_GAP, SORTED_RUNS_GAP
+from checker.objects.world.listings import ORDER_GAP
 from checker.objects.world.randomness import FIXED_GAP
 from checker.objects.world.replacements import TIMER_GAP
 from checker.objects.world.time_jumps import CLOCK_GAP
@@ -62,7 +62,7 @@ TURN_S: Final = 0.1
 MEMORY_SLACK_BYTES: Final = 64 << 20  # beyond the limit on memory, for modules that are loaded on the way
 
 JOB_GAPS: Final = frozenset({SUBMIT_GAP, TIMER_GAP, THREAD_GAP})  # The setting `job_threads` closes these.
-_CLOSED_GAPS: Final = {"late_writes": (LATE_CRASH_GAP, LATE_FAILURE_GAP), "listing_order": (ORDER_GAP, SORTED_RUNS_GAP)}
+_CLOSED_GAPS: Final = {"late_writes": (LATE_CRASH_GAP, LATE_FAILURE_GAP), "listing_order": (ORDER_GAP,)}
 """The warnings that a fault makes needless in random runs."""
 
 

@@ -166,8 +166,12 @@ def _in_chosen_order(names: list[str]) -> list[str]:
     if calling_module() == "shutil":  # it copies or removes all of them
         return names
     shuffles = SHUFFLE_LISTINGS.name in node.memory.disk_modes
-    if not node.choices.is_open or (isinstance(node.choices.chooser, Random) and not shuffles):
-        node.gaps.add(SORTED_RUNS_GAP if node.choices.is_open else SORTED_START_GAP)
+    if not node.choices.is_open:
+        node.gaps.add(SORTED_START_GAP)
+        return names
+    if isinstance(node.choices.chooser, Random) and not shuffles:
+        if not node.has_damage_events:  # else other runs shuffle
+            node.gaps.add(SORTED_RUNS_GAP)
         return names
     orders = [names, names[::-1]]
     if len(names) <= MOST_NAMES_PERMUTED:

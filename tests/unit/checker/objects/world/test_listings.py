@@ -12,7 +12,7 @@ from random import Random
 
 import pytest
 
-from checker import Bounds, Local, ObjectSystem, check
+from checker import Bounds, Local, ObjectSystem, Unbounded, check
 
 LISTINGS = {
     "listdir": lambda: os.listdir("log"),  # noqa: PTH208
@@ -61,7 +61,7 @@ def test_code_that_sorts_the_names_has_one_outcome():
     assert (report.states, report.transitions) == (2, 1)
 
 
-def test_a_sampled_run_lists_in_sorted_order_and_says_so():
+def test_a_sampled_run_lists_in_sorted_order_until_it_shuffles():
     events = {"list": lambda found: found.extend(LISTINGS["listdir"]())}
     system = ObjectSystem(["a"], lambda _name, _node: [], events=events, files={"log/a": "", "log/b": ""})
 
@@ -70,7 +70,16 @@ def test_a_sampled_run_lists_in_sorted_order_and_says_so():
         choices = {nodes.take([(0, "a", Local("list"), Random(seed))])[0].choice for seed in range(8)}
 
     assert choices == {""}
-    assert "random runs listed folders in sorted order" in system.not_explored()
+
+
+@pytest.mark.parametrize("own_events", [{}, {"restart": list.clear}], ids=["simulated restart", "own restart"])
+def test_random_runs_that_cannot_shuffle_say_so(own_events):
+    events = {"list": lambda _found: LISTINGS["listdir"](), **own_events}
+    system = ObjectSystem(["a"], lambda _name, _node: [], events=events, files={"log/a": "", "log/b": ""})
+
+    report = check(system, strategy=Unbounded(runs=5))
+
+    assert ("listed folders in sorted order" in (report.not_explored or "")) == bool(own_events)
 
 
 def test_removing_a_tree_has_one_outcome():
