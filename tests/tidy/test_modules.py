@@ -92,11 +92,13 @@ def test_the_pytest_plugin_loads_nothing() -> None:
     assert not unwanted, f"import {PLUGIN} loads {', '.join(sorted(unwanted))}: import them where they are used"
 
 
-def _loaded_by(*words: str) -> set[str]:
+def _loaded_by(*words: str, exit_code: int = 0) -> set[str]:
     """Return the modules that a command has loaded at its end."""
     program = "import sys, atexit, raftframe_entry as entry; atexit.register(lambda: print(*sys.modules)); entry.main()"
     command = [sys.executable, "-c", program, *words]
-    return set(subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout.split())
+    result = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    assert result.returncode == exit_code, result.stdout + result.stderr
+    return set(result.stdout.split())
 
 
 def test_a_scenario_that_passes_loads_no_search_and_no_pages(tmp_path: Path) -> None:
@@ -111,8 +113,10 @@ def test_a_scenario_that_passes_loads_no_search_and_no_pages(tmp_path: Path) -> 
 
 
 def test_a_short_check_of_an_adapter_loads_no_compiler_and_no_mutants() -> None:
-    """Imports are most of the time of `check --runs 1`."""
-    loaded = _loaded_by("check", "--system", "examples/small_raft.py:raft", "--runs", "1", "--workers", "1")
+    """Imports are most of the time of `check --runs 1`. That ends within the core, so its verdict is `unknown`."""
+    words = "check", "--system", "examples/small_raft.py:raft", "--runs", "1", "--workers", "1"
+
+    loaded = _loaded_by(*words, exit_code=3)
 
     assert "checker.simulation.sampler" in loaded
     assert not loaded & {"numpy", "numba", "llvmlite", "scipy", "networkx", "rich", "checker.raft.mutants"}
