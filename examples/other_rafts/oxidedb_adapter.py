@@ -57,6 +57,6 @@ raft = RaftAdapter(
     features=["snapshots"],
     without=[
         "power_failures",  # JSONFileStorage syncs no file
-        "disk_faults",  # a server neither handles the error of a write, nor stops
+        "disk_faults",  # a server keeps an entry in memory if its write fails, and later acknowledges it
     ],
 )

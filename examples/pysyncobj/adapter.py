@@ -8,7 +8,7 @@ from examples.pysyncobj.store import EVENTS, Store, cluster, compact, text_of
 ROLES = ("follower", "candidate", "leader")
 # PySyncObj syncs neither the file with its term and vote, nor its snapshot. A server neither handles the error of a
 # write to its journal, nor stops.
-WITHOUT = ("power_failures", "disk_faults")
+WITHOUT = ["power_failures"]  # it syncs neither the file with its term and vote, nor its snapshot
 SETTINGS = {"journalFile": "journal", "fullDumpFile": "dump", "appendEntriesBatchSizeBytes": 30}
 
 

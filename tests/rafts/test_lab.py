@@ -187,7 +187,7 @@ def test_an_unknown_name_of_without_is_refused_before_anything_is_written(tmp_pa
     write(tmp_path, {"raft1/raft.go": COPIER})
     monkeypatch.chdir(tmp_path)
 
-    with pytest.raises(UsageError, match="did you mean .?clock"):
+    with pytest.raises(UsageError, match=r"did you mean .?clock"):
         lab.command.main(["raft1", "--no-trial", "--without=clok"], standalone_mode=False)
 
     assert not (tmp_path / "reports").exists()
