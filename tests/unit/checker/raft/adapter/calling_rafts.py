@@ -92,7 +92,7 @@ def adapt(program):
         events = {"tick": program.tick, "command": program.propose, "fail_call": program.fail_call}
         return ObjectSystem(names, lambda name, node: program(name, names, node.send), program.receive, events=events)
 
-    return RaftAdapter(cluster, server=server)
+    return RaftAdapter(cluster, server=server, without=["split_votes"])
 
 
 waits_for_all_calls = adapt(WaitsForAllCalls)

@@ -103,7 +103,12 @@ class KeepsConnections(ConnectsForEachMessage):
 
 def adapt(program, network, **named):
     def cluster(names):
-        return ObjectSystem(names, lambda name, _node: program(name, names), events={"command": program.propose})
+        return ObjectSystem(
+            names,
+            lambda name, _node: program(name, names),
+            events={"command": program.propose},
+            without=["split_votes"],
+        )
 
     return RaftAdapter(
         cluster, server=server, message=lambda data: json.loads(data.splitlines()[-1])[1], network=network, **named
