@@ -152,7 +152,7 @@ def test_a_run_that_its_text_does_not_repeat_is_refused() -> None:
 @pytest.mark.parametrize("line", ["given s1.log = [1 2]", "given logs\n  s1: 1 2"])
 def test_both_forms_of_a_given_log_raise_the_term(line: str) -> None:
     """And what is replayed is what the line says."""
-    loaded = load(text=f"scenario: x\nformat: 1\nservers: 3\n\n{line}\nexpect s1.term == 2\n")
+    loaded = load(text=f"scenario: x\nservers: 3\n\n{line}\nexpect s1.term == 2\n")
     (result,) = run_loaded(loaded).instances
     assert result.failures == ()
     assert [str(event) for event in result.replayable_events] == ["given s1.log = [1 2]"]

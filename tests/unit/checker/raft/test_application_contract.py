@@ -138,6 +138,7 @@ def test_check_fails_a_wrong_snapshot(call: Call, option: str) -> None:
 
 
 @pytest.mark.parametrize("flags", [(), ("--option", "snapshots=on", "--without", "snapshots")])
+@pytest.mark.usefixtures("no_core")
 def test_check_only_warns_of_a_snapshot_that_cannot_happen(call: Call, flags: tuple[str, ...]) -> None:
     code, out, _ = call(*LOSSY, *flags, "--json")
 
