@@ -147,7 +147,8 @@ def test_a_raft_with_other_habits_passes(run, program, network):
     assert failures_of(results) == {}
     # On tcp, a crash loses the rival's RequestVote, and no copy can arrive.
     lost = {"persistence/own_vote_survives", "persistence/restarted_voter_refuses_a_rival"}
-    unexercised = lost if network == "tcp" else set()
+    # `Unhurried` sends no entry while it waits for its write.
+    unexercised = {*lost, "persistence/leader_whose_write_fails"} if program is Unhurried else set()
     assert {name for name, result in results.items() if result.unmet_premise} == unexercised
     assert skipped_in(results) - unexercised == files_that_need_more(
         f"persistence ticks forgetting any_role clock crash_points disk_faults {'reordering' * (network != 'tcp')}"
@@ -157,13 +158,18 @@ def test_a_raft_with_other_habits_passes(run, program, network):
 SKIPPED_FOR_A_HABIT = {
     **dict.fromkeys(("repeats_its_vote", "asks_before_it_stores", "sticks", "expires_by_standing", "asks_in_turn"), ()),
     **dict.fromkeys(("waits_for_its_no_op", "asks_before_it_votes", "repeats_itself_freely"), ()),
-    "leads_after_restart": ("leader_restarts_as_follower", "appends_from_before_a_restart"),
+    "leads_after_restart": (
+        *("crash_in_a_vote", "failed_write_in_a_vote", "leader_restarts_as_follower"),
+        "appends_from_before_a_restart",
+    ),
     "own_commit_quorum": ("half_commits_nothing",),
     "no_single_server": ("single_server", "single_server_restarts"),
     "several_votes": (
         *("candidate_concedes", "candidates_refuse_each_other", "conceding_with_a_gap_keeps_the_vote"),
         *("forgetting_the_leader_keeps_the_vote", "granted_vote_restarts_the_timer"),
         *("late_vote_after_a_later_heartbeat", "one_vote_for_two_candidates", "split_vote"),
+        *("crash_in_a_campaign", "crash_in_a_contested_vote"),
+        *("failed_write_in_a_campaign", "failed_write_in_a_contested_vote"),
         *("own_vote_survives", "restarted_voter_refuses_a_rival", "vote_in_a_known_term_survives"),
         *("vote_survives", "conceding_keeps_the_vote"),
     ),
