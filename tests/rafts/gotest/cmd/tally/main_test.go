@@ -39,7 +39,7 @@ func TestUser(t *testing.T)    { raftframetest.Check(t, withReference(), search(
 
 func TestWithout(t *testing.T) {
 	system := with(belowTwo)
-	system.Without = []string{"user", "library"}
+	system.Main, system.Without = serve(false), []string{"library"}
 	raftframetest.Check(t, system, search())
 }
 
