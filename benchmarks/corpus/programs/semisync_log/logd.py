@@ -20,7 +20,7 @@ RETRY_S = 0.5
 PATH = Path("records.log")
 
 changed = threading.Condition()
-records = PATH.read_text().splitlines() if PATH.exists() else []
+records = PATH.read_text().split("\n")[:-1] if PATH.exists() else []  # a crash can tear the last one
 acknowledged = []
 
 
