@@ -56,6 +56,8 @@ STORES_PART: Final = "stores {} of {} bytes"
 """The choice of a failed write after `shorten failed writes`."""
 LOSES_FOLDERS, LOSES_WRITES, TEARS_FILE = "loses changes of folders", "loses writes to ", "tears "
 """The choices of a power failure. The name of a file follows the last two."""
+SYNC_LOST_DATA: Final = "failed_sync_lost_data"
+"""The mark of a restart after which the data of a failed sync is gone."""
 ARMED_FOR_RESTART: Final = "armed_for_restart"
 """The mark of a step that arms a fault while another one waits."""
 

@@ -30,6 +30,7 @@ from checker.model.write_faults import (
     LOSES_WRITES,
     POWER_FAILURE,
     SEARCHED_FAULTS,
+    SYNC_LOST_DATA,
     TEARS_FILE,
     armed_by,
     arming_kind,
@@ -51,6 +52,7 @@ _HARSHER: Final = dict.fromkeys(("crashes", "restarts"), ("power_failures", "cra
 _NETWORK_BUDGETS: Final = {event: budget for budget, event in FAULT_EVENTS.items()}
 _SIGNS: Final = {
     **dict.fromkeys((LOSES_FOLDERS, LOSES_WRITES, TEARS_FILE), "power_failures"),  # A Raft's event is `restart`.
+    SYNC_LOST_DATA: "failed_sync_loses_data",
     STREAMS_END: "stream_ends",
     PEERS_HEAR_NOTHING: "silent_peers",
     BUFFER_FULL: "backpressure",
@@ -64,6 +66,8 @@ def needed_faults(found: Counterexample, *, is_sampled: bool) -> Iterator[str]:
     budgets = {name: kind.budget for name, kind in kinds_by_name(system).items()}
     steps = trace.steps[: trace.faults_end]  # The recovery check restarts nodes too, and lets time pass.
     names = [name for step in steps for name in _outcomes_of(step)]
+    if not trace.logs or "power_failures" in left_out(system):  # Elsewhere, a power failure has its own event.
+        names = [name for name in names if name != "power_failures"]
     if [*abilities_of(system).settings.get(JOB_THREADS, ())] == [True]:
         names.append(PREEMPTIONS)
     if is_sampled:

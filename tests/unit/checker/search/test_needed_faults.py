@@ -1,6 +1,7 @@
 """A failure names the faults and demands that it needs, and the line that it prints makes it go."""
 
 import json
+import os
 import re
 from functools import partial
 
@@ -32,6 +33,30 @@ def repaired_by_writes(without=()):
     system = ObjectSystem(["a"], lambda *_: RepairedByWrites(), events={"damage": RepairedByWrites.damage})
     options = {"recovered": is_fresh, "timers": [], "faults_at": [], "recovery_rounds": 5, "without": without}
     return Service(system, UniqueIds(), start=RepairedByWrites.start, **options)
+
+
+class SyncsTwice:
+    def __init__(self):
+        self.file = os.open("ids", os.O_CREAT | os.O_WRONLY | os.O_APPEND)
+
+    def next_id(self):
+        os.write(self.file, b"x")
+        try:
+            os.fsync(self.file)
+        except OSError:
+            os.fsync(self.file)
+        return os.fstat(self.file).st_size
+
+
+def test_a_restart_that_loses_the_data_of_a_failed_sync_names_no_power_failure():
+    def make(*without):
+        system = ObjectSystem(["a"], lambda *_: SyncsTwice(), without=["power_failures", "crash_points", *without])
+        return Service(system, UniqueIds(), start=lambda node, request: request.ok(node.next_id()), clients=1)
+
+    failure = search(make())
+
+    assert {"failed_sync_loses_data", "power_failures"} & {*named_by(failure)} == {"failed_sync_loses_data"}
+    assert search(make("failed_sync_loses_data"), failure.sampling.runs).verdict == "pass"
 
 
 CASES = {
