@@ -7,9 +7,10 @@ from functools import partial
 
 import pytest
 
-from checker import Bounds, EventKind, ObjectSystem, Send, Step, Unbounded, check
+from checker import Bounds, EventKind, ObjectSystem, RaftAdapter, Send, Step, Unbounded, check
 from checker.model.system import Deliver
 from checker.workloads import KeyValue, Service, UniqueIds
+from examples import small_raft
 from tests.unit.checker.fragile import Expiring, InMemory, Racing, Repeating, Truncating, Unsynced, ids, store
 from tests.unit.checker.raft.adapter.slow_rafts import keeps_clients_waiting
 from tests.unit.checker.workloads.test_open_calls import Forgetful, service
@@ -125,6 +126,18 @@ def test_an_exhaustive_search_does_not_name_the_faults_that_its_bounds_ask_for()
 
 def test_a_raft_names_the_demand_that_it_fails():
     assert named_by(search(keeps_clients_waiting[1])) == ["answers"]
+
+
+class Unguarded(small_raft.Server):
+    def propose(self, command):
+        assert self.role == "leader"
+        return super().propose(command)
+
+
+def test_a_command_at_a_follower_names_any_role():
+    raft = RaftAdapter(lambda names: small_raft.cluster(names, Unguarded), server=small_raft.server, servers=3)
+
+    assert named_by(search(raft)) == ["any_role"]
 
 
 class Greeting:
