@@ -20,24 +20,27 @@ from checker.stored.checkpoints import CheckpointUnpickler
 from checker.workloads.maelstrom.protocol import JsonMessage
 from raftframe import Configuration
 
+from .files.upgrade import upgrade
 from .support import FILES
 
 EXAMPLES = FILES / "examples"
+_PROPERTIES = dict.fromkeys(("unused_events", "used_events"), "properties was holds")
 RESTARTS = {
     "3ac34021": {
-        "used_events": "the event power_failure after write 1",
+        **_PROPERTIES,
         "default_properties": "properties was none",
         "default_network": "network was unordered",
         "lost_sockets": "lost connections",
+        "service": "cas x to a",  # 0.5.0 has called no `cas` on an absent key
     },
-    # These services have no edition, but 0.6.0 has called their `cas` on absent keys.
-    "01fab0af": {"service": "cas x to a", "default_network": "cas x to a"},
+    "01fab0af": _PROPERTIES,
 }
 
 
 @pytest.mark.parametrize("commit", RESTARTS)
 def test_a_resumed_search_ends_as_a_fresh_one(commit, tmp_path):
     programs = shutil.copytree(EXAMPLES / "3ac34021", tmp_path / "examples")
+    upgrade(programs)
     (tmp_path / "pyproject.toml").touch()
     environment = {"PYTHONPATH": str(programs), "RAFTFRAME_SECOND_PROCESS": "off"}
     with tarfile.open(EXAMPLES / commit / "checkpoints.tar.xz") as archive:

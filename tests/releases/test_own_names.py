@@ -37,7 +37,12 @@ def cluster(names):
 
 plain = cluster(NAMES)
 service = Service(cluster(NAMES))
-raft = RaftAdapter(cluster, server=server, events=dict.fromkeys(("expire_leader", "expire_transfer", "expire_quorum")))
+raft = RaftAdapter(
+    cluster,
+    server=server,
+    events=dict.fromkeys(("expire_leader", "expire_transfer", "expire_quorum")),
+    without=["clock"],  # with a clock, `elapse` is an event of the adapter
+)
 
 
 def run(folder, system, text):

@@ -135,8 +135,8 @@ def test_a_checkpoint_of_raft_is_resumed_or_left_alone(release, tmp_path, caplog
     [
         ("0.3.0", "pipe", "counter", "up=6", 7, 0),
         ("0.4.0", "pipe", "counter", "up=6", 7, 0),
-        ("0.3.0", "raft", "stuck", "timeouts=1", 175, 1),  # a property has changed
-        ("0.4.0", "raft", "stuck", "timeouts=1", 175, 0),
+        ("0.3.0", "raft", "stuck", "timeouts=1", 175, 1),  # a Raft has more properties since
+        ("0.4.0", "raft", "stuck", "timeouts=1", 175, 1),
     ],
 )
 @pytest.mark.usefixtures("each_kernel")
@@ -493,7 +493,7 @@ def test_a_log_keeps_the_own_fields_of_a_state_map(release, tmp_path):
     ],
 )
 def test_a_counterexample_fails_although_releases_differ_about_its_steps(release, name, violated, tmp_path):
-    """0.8.0 has a shorter `elapse`, ends a step of threads after fewer choices, and gives 0.7 `split_votes`."""
+    """0.8.0 has a shorter `elapse`, and ends a step of threads after fewer choices."""
     sample(release, f"{name}.tar.xz", tmp_path)
 
     (_, scenario), (code, trace) = report_of("replay", "saved.scenario"), report_of("replay", "saved.json")
@@ -501,29 +501,17 @@ def test_a_counterexample_fails_although_releases_differ_about_its_steps(release
 
     assert (scenario["cause"], code, trace["reason"].partition(":")[0]) == (violated, 1, violated)
     assert re.search(rf"AssertionError: .*{violated}", test.stdout), test.stdout
-    assert scenario["diverged"] == (name == "raising_choice")  # its line names no options
+    # One has a line that names no options. The other does not say that its `elapse` is the long tick.
+    assert scenario["diverged"] == (name == "raising_choice" or (release, name) == ("0.7.0", "clock_ticks"))
 
 
-@pytest.mark.parametrize(("edition", "role"), [("0.7", "candidate"), ("0.8", "follower")])
-def test_the_line_elapse_keeps_the_length_of_its_edition(edition, role, tmp_path):
+@pytest.mark.parametrize(("line", "role"), [("long elapse at s1", "candidate"), ("elapse s1", "follower")])
+def test_long_elapse_is_the_tick_of_0_7(line, role, tmp_path):
     sample("0.7.0", "clock_ticks.tar.xz", tmp_path)
-    raft, lines = Path("loop_raft.py"), ["elapse s1"] * 8
-    raft.write_text(raft.read_text().replace('edition="0.7"', f'edition="{edition}"'))
     header = ["scenario: eight ticks", "format: 3", "system: loop_raft.py:raft", ""]
-    Path("eight.scenario").write_text("\n".join([*header, *lines, f"expect s1.role == {role}", ""]))
+    Path("eight.scenario").write_text("\n".join([*header, *[line] * 8, f"expect s1.role == {role}", ""]))
 
     assert report_of("replay", "eight.scenario")[1]["failures"] == []
-
-
-def test_the_short_ticks_of_a_search_are_saved_as_such_in_an_old_edition(tmp_path):
-    sample("0.7.0", "clock_ticks.tar.xz", tmp_path)
-    search = "--system loop_raft.py:raft --invariant loop_raft.py:nobody_leads --without timeouts --runs 60"
-    report_of("check", *search.split(), "--shrink-time=1", "--write", "new.scenario")
-
-    _, scenario = report_of("replay", "new.scenario")
-
-    assert "short elapse" in Path("new.scenario").read_text()
-    assert (scenario["cause"], scenario["diverged"]) == ("nobody_leads", False)
 
 
 @pytest.mark.parametrize(("options", "diverged"), [(12, 0), (9, 1)])

@@ -19,6 +19,7 @@ raft = RaftAdapter(
     server=small_raft.server,
     servers=2,
     events={"restart": "power_failure"},
+    without=["promises"],
 )
 
 
@@ -28,7 +29,8 @@ def service(**options):
     return Service(system, KeyValue(keys=["x"]), start=primary_backup.start, nodes=["a"], clients=1, **options)
 
 
-store, store_on_tcp = service(), service(network="tcp")
+# The releases lacked the demands in `without`. With them, no checkpoint could be continued.
+store, store_on_tcp = service(without=["cas-none"]), service(network="tcp", without=["cas-none"])
 
 
 def holds(_nodes):

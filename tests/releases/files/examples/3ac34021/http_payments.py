@@ -85,6 +85,7 @@ def system_of(server: type[Payments]) -> ObjectSystem:
         make=lambda name, _node: server().start() if name == "payments" else Shop(),
         events={"order": lambda node, number: isinstance(node, Shop) and node.check_out(f"order-{number}")},
         timer_budget="timeouts",
+        without=["backpressure", "short_reads", "silent_peers", "stream_ends", "clock"],  # as in the checkpoints
     )
 
 
