@@ -50,14 +50,13 @@ class SyncsTwice:
 
 
 def test_a_restart_that_loses_the_data_of_a_failed_sync_names_no_power_failure():
-    def make(*without):
-        system = ObjectSystem(["a"], lambda *_: SyncsTwice(), without=["power_failures", "crash_points", *without])
-        return Service(system, UniqueIds(), start=lambda node, request: request.ok(node.next_id()), clients=1)
+    def report(without):
+        system = ObjectSystem(["a"], lambda *_: SyncsTwice(), without=without)
+        service = Service(system, UniqueIds(), start=lambda node, request: request.ok(node.next_id()), clients=1)
+        return check(service, bounds=Bounds({"calls": 2, "failed_writes": 1, "restarts": 1}))
 
-    failure = search(make())
-
-    assert {"failed_sync_loses_data", "power_failures"} & {*named_by(failure)} == {"failed_sync_loses_data"}
-    assert search(make("failed_sync_loses_data"), failure.sampling.runs).verdict == "pass"
+    assert named_by(report([])) == ["failed_sync_loses_data"]
+    assert report(["failed_sync_loses_data"]).verdict == "pass"
 
 
 CASES = {
