@@ -92,6 +92,13 @@ class BuiltinGuide(RaftGuide):
         leases = (("heartbeat", True),) if self._options.lease_reads and kind.name in ("timeout", "expire") else ()
         return (*leases, ("expire", False)) if self._options.check_quorum and kind.name == "timeout" else leases
 
+    def end_leases(self, run: Run, server: int) -> None:
+        """End the leader's lease with its next heartbeat, and then the follower's, as good clocks would."""
+        if self._options.lease_reads:
+            for leader in [at for at, state in enumerate(run.states) if self.view(state).role == LEADER]:
+                run.fire(leader, "heartbeat")
+            run.fire(server, "expire")
+
     def is_void(self, history: Hashable) -> bool:
         """Check whether a timer has fired too early for good clocks."""
         return history == BAD_CLOCKS

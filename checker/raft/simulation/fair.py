@@ -146,6 +146,7 @@ class FairScheduler(RunScheduler):
         for leader in leaders:
             self.hints.let_time_pass(run, leader, idle_rounds)
         for server in silent:
+            self.hints.end_leases(run, server)
             self.hints.forget_leader(run, server)
         terms = {server: self.view(server).term for server in self.servers}
         candidate = self._campaign(sorted(silent, key=lambda server: (server - self._turn) % len(run.states)))

@@ -119,6 +119,9 @@ class RaftHints(Guide, ABC):
             if name in ("expire", EXPIRE_LEADER):
                 run.fire(server, name)
 
+    def end_leases(self, run: Run, server: int) -> None:
+        """Let the leases pass that keep *server* from campaigning. An adapter's `timeout` takes that time itself."""
+
     def has_effect(self, before: State, step: Step) -> bool:
         """Check whether *step* changes the view of its server, or answers a client."""
         return self.view(before) != self.view(step.state) or bool(step.outputs)

@@ -556,9 +556,10 @@ class RaftRecoveryCheck(Recovery):
         raise NotRecovered(partial(self._stuck, unmet, [end]))
 
     def _campaigns(self, server: int) -> bool:
-        run, known = self._run, len(self._run.sent)
         if self._view(server).role == LEADER or server in self._fair.candidates:
             return True
+        self._guide.end_leases(self._run, server)
+        run, known = self._run, len(self._run.sent)
         if run.fire(server, "timeout"):
             connects = any(segment_kind(packet.message) == "connect" for packet in run.sent[known:])
             if connects and not self._guide.traits.greetings():

@@ -38,6 +38,12 @@ def test_the_standard_rules_pass_after_the_whole_core_without_a_warning(options)
     assert core["ended"] == core["plans"] > 40
 
 
+def test_no_follower_must_campaign_while_it_backs_a_lease():
+    report = search("--option=lease_reads=on", "--option=linearizable_reads=on", "--option=check_quorum=on", runs=150)
+
+    assert (report["verdict"], report["departures"]) == ("pass", [])
+
+
 def test_an_unfinished_core_is_no_pass():
     assert search(runs=5)["verdict"] == "unknown"
 
