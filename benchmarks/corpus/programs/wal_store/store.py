@@ -64,7 +64,9 @@ class Store:
 
     def put(self, key, value):
         with self.lock:
-            os.write(self.log, json.dumps([key, value]).encode() + b"\n")
+            record = json.dumps([key, value]).encode() + b"\n"
+            while record:  # a write can be short
+                record = record[os.write(self.log, record) :]
             os.fsync(self.log)
             self.data[key] = value
             self.records += 1
