@@ -164,7 +164,7 @@ cli.main(owns_process=True)
 """
 
 
-@pytest.mark.parametrize("command", ["check --runs 1 --workers 1", "run a.scenario", "replay a.scenario"])
+@pytest.mark.parametrize("command", ["check --bound timeouts=1", "run a.scenario", "replay a.scenario"])
 def test_ctrl_c_after_the_report_keeps_the_exit_code(command, tmp_path):
     (tmp_path / "a.scenario").write_text(PASSING)
 
