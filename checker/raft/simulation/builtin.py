@@ -95,8 +95,11 @@ class BuiltinGuide(RaftGuide):
     def end_leases(self, run: Run, server: int) -> None:
         """End the leader's lease with its next heartbeat, and then the follower's, as good clocks would."""
         if self._options.lease_reads:
+            known = len(run.sent)
             for leader in [at for at, state in enumerate(run.states) if self.view(state).role == LEADER]:
                 run.fire(leader, "heartbeat")
+            while len(run.sent) > known:  # the heartbeat stays in flight: it would renew the lease
+                run.pop_sent(-1)
             run.fire(server, "expire")
 
     def is_void(self, history: Hashable) -> bool:

@@ -39,7 +39,9 @@ def test_the_standard_rules_pass_after_the_whole_core_without_a_warning(options)
 
 
 def test_no_follower_must_campaign_while_it_backs_a_lease():
-    report = search("--option=lease_reads=on", "--option=linearizable_reads=on", "--option=check_quorum=on", runs=150)
+    options = "lease_reads", "linearizable_reads", "check_quorum", "prevote", "transfer"
+
+    report = search(*(f"--option={name}=on" for name in options), runs=300)
 
     assert (report["verdict"], report["departures"]) == ("pass", [])
 
