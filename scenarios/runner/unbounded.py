@@ -46,7 +46,7 @@ def open_arguments(plan: exploration.Plan) -> dict[str, Any]:
     budgets = {kind.budget for kind in system.local_kinds}
     bounds = {name: count for name, count in plan.limits.items() if name in budgets or name not in others}
     known = {*budgets, *FAULTS[run.setup.network]}  # the file may have another network than the settings
-    ruled_out = {name: 0 for name in run.setup.header.without if name in known}
+    ruled_out = {name: 0 for name in run.instance.header.without if name in known}
     return arguments | {"allow": EventFilter(local), "bounds": Bounds(ruled_out | bounds)}
 
 

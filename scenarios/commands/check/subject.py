@@ -189,7 +189,7 @@ def _after_scenario(options: CheckOptions, path: Path) -> Iterator[Subject]:
             write=write,
             start=start,
             missed=tuple(plan.held()),
-            ruled_out=session.setup.header.without,
+            ruled_out=session.run.instance.header.without,
         )
 
 

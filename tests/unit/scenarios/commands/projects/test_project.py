@@ -435,7 +435,9 @@ def nothing_is_lost(nodes):
 """
 
 
-@pytest.mark.parametrize(("without", "code"), [('["drops"]', 1), ('["restarts", "power_failures"]', 0)])
+@pytest.mark.parametrize(
+    ("without", "code"), [('["drops"]', 1), ('["restarts", "power_failures", "crash_points", "disk_faults"]', 0)]
+)
 @pytest.mark.parametrize("way", ["check --runs 10", "check a.scenario --runs 10", "run b.scenario"])
 def test_searches_leave_out_the_faults_that_the_table_rules_out(without, code, way, monkeypatch):
     monkeypatch.setenv("RAFTFRAME_SECOND_PROCESS", "off")
@@ -448,6 +450,19 @@ def test_searches_leave_out_the_faults_that_the_table_rules_out(without, code, w
 
     assert found == code, output
     assert invoke("check", "--bound", "add=1", "--bound", "restarts=1")[0] == 1
+
+
+@pytest.mark.parametrize("way", ["check a.scenario --runs 2", "run b.scenario"])
+def test_a_search_from_a_scenario_of_the_built_in_raft_leaves_out_the_faults_of_the_table(way, monkeypatch):
+    spent = []
+    monkeypatch.setattr("checker.explore.without_bounds", lambda *given, **_: spent.append(given[2]) or given[2])
+    write_table('without = ["drops"]')
+    Path("a.scenario").write_text("scenario: a\n\nelect s1\n")
+    Path("b.scenario").write_text("scenario: a\n\nelect s1\nexplore\n  limit runs 2\n")
+
+    invoke(*way.split())
+
+    assert [bounds.budgets.get("drops") for bounds in spent] == [0]
 
 
 def test_a_misspelt_fault_of_the_table_is_an_error():
