@@ -277,7 +277,7 @@ def test_the_properties_of_the_table_are_checked_by_run_and_check():
         ("known-bug: sane; not mended", "../shop.py:Shop", ("../shop.py:sane",), {"prevote": "on"}),
         ("app: bank", "bank", (), {}),
         ("system: lock.py:workers", None, (), {}),
-        ("generated: raftframe check", None, (), {}),
+        ("format: 3\ngenerated: raftframe check", None, (), {}),
     ],
 )
 def test_the_table_adds_to_scenarios_about_its_application(own, app, invariants, options):
