@@ -66,12 +66,16 @@ def needed_faults(found: Counterexample, *, is_sampled: bool) -> Iterator[str]:
     budgets = {name: kind.budget for name, kind in kinds_by_name(system).items()}
     steps = trace.steps[: trace.faults_end]  # The recovery check restarts nodes too, and lets time pass.
     names = [name for step in steps for name in _outcomes_of(step)]
+    has_loss = "power_failures" in names or "silent_peers" in names
     if not trace.logs or "power_failures" in left_out(system):  # Elsewhere, a power failure has its own event.
         names = [name for name in names if name != "power_failures"]
     if [*abilities_of(system).settings.get(JOB_THREADS, ())] == [True]:
         names.append(PREEMPTIONS)
     if is_sampled:
         names = [*(name for step in steps for name in _events_of(step, budgets)), *names]
+        if abilities_of(system).counts_writes and not has_loss:  # Only the choices of Python nodes show each loss.
+            plain = "crash_points" if "crash_points" in names else "restarts"
+            names = [plain if name == "power_failures" else name for name in names]
     else:
         names = [name for name in names if not found.space.bounds.of(name)]
     if abilities_of(system)._fault_model:  # Time and losses belong to its own network, and `without` cannot stop them.

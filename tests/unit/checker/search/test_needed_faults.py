@@ -82,6 +82,12 @@ def test_the_printed_line_makes_the_failure_go(names):
     assert search(CASES[names](without=names.split()), max(20, failure.sampling.runs)).verdict == "pass"
 
 
+def test_a_power_failure_that_loses_nothing_counts_as_a_crash():
+    only_outages = Bounds({"restarts": 0, "tears": 0, "failed_writes": 0})
+
+    assert named_by(search(ids(InMemory), bounds=only_outages)) == ["restarts", "power_failures", "crash_points"]
+
+
 def test_a_condition_that_expires_names_strict_recovery():
     assert named_by(search(service_of(CountedLease, False))) == ["strict_recovery"]
 
