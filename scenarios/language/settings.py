@@ -55,6 +55,11 @@ class Settings:
         )
         return all(own is None or self.names(shared or "", own, place) for shared, own, place in pairs)
 
+    @property
+    def without_for_any(self) -> tuple[str, ...]:
+        """The names that any system leaves out. A table that names its own system or application has none."""
+        return () if self.app or self.system else self.without
+
     def names(self, shared: str, reference: str, folder: Path) -> bool:
         """Check whether *shared*, of the table, and *reference*, written in *folder*, name the same object.
 
@@ -129,7 +134,7 @@ def with_settings(header: Header, path: Path, is_fit: Callable[[Header], bool] =
         is_moved = header.is_system_replaced and not {"system", "app"} & header.texts.keys()
         if settings.app and is_moved and not is_shipped and is_fit(header):  # its commands still need the application
             return evolve(header, app=settings.seen_from(folder, settings.app))
-        return header
+        return evolve(header, without=settings.without_for_any)
     app, system = (one and settings.seen_from(folder, one) for one in (settings.app, settings.system))
     added = [
         one for one in settings.invariants if not any(settings.names(one, own, folder) for own in header.invariants)

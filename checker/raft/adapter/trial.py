@@ -639,9 +639,8 @@ class Trial(FaultFreeRun):
             self.expect(self.take(name, "restart"), f"the event {event!r} is impossible at {name}")
             if (self.view(name).term, self.view(name).log) != (first.term, first.log):
                 return
-        syncing = (
-            " and sync them (or opt out of power_failures)" if "power_failure" in self.stepper.events.values() else ""
-        )
+        loses_power = "power_failure" in self.stepper.events.values()
+        syncing = ' and sync them (or write without=["power_failures"])' if loses_power else ""
         raise self.wrong(
             f"{name} has lost its term and its whole log in a restart: it had term {before.term} and last index "
             f"{before.log.last_index}, and has {first.term} and {first.log.last_index}. "

@@ -322,7 +322,7 @@ class CheckOptions:
             flags = "--app, --mutant, --state-map, --option and --command"
             print_warning(f"{flags} select the built-in Raft, so {settings.system} is not checked")
         if settings is None or not settings.is_about(given, here) or (settings.system and wants_ours):
-            return self
+            return evolve(self, ruled_out=settings.without_for_any) if settings else self
         header = with_settings(given, here / "check")
         options = tuple(map("=".join, header.options))
         operations = self.operations or settings.commands

@@ -465,6 +465,21 @@ def test_a_search_from_a_scenario_of_the_built_in_raft_leaves_out_the_faults_of_
     assert [bounds.budgets.get("drops") for bounds in spent] == [0]
 
 
+@pytest.mark.parametrize(("app", "code"), [("", 0), ('app = "bank"', 1)])
+@pytest.mark.parametrize("way", ["check --runs 10 --invariant forgetful.py:nothing_is_lost", "run b.scenario"])
+def test_a_table_that_names_no_system_leaves_its_faults_out_of_any(app, code, way, monkeypatch):
+    monkeypatch.setenv("RAFTFRAME_SECOND_PROCESS", "off")
+    write_table(f'{app}\nwithout = ["restarts", "power_failures", "crash_points", "disk_faults"]')
+    Path("forgetful.py").write_text(FORGETFUL)
+    Path("b.scenario").write_text(
+        "scenario: a\ninvariant: forgetful.py:nothing_is_lost\n\nadd ann\nexplore\n  limit runs 10\n"
+    )
+
+    found, output = invoke(*way.split(), "--system", "forgetful.py:counters")
+
+    assert found == code, output
+
+
 def test_a_misspelt_fault_of_the_table_is_an_error():
     write_table('without = ["crashs"]')
 
