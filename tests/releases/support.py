@@ -47,7 +47,7 @@ def sample(release, name, folder):
         shutil.copy(stored / name, folder)
     upgrade(folder)
     for program in (FILES / "ported").glob("*.py"):  # the samples have these in version 1 of the pipe protocol
-        if (folder / program.name).exists():
+        if (folder / program.name).exists() and '"version"' not in (folder / program.name).read_text():
             shutil.copy(program, folder)
     return json.loads((stored / "expected.json").read_text()).get(name.partition(".")[0])
 

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import io
 import pickle
 
 import pytest
 from attrs import evolve
 
+from checker.stored.checkpoints import CheckpointUnpickler
 from raftframe import Configuration, DurableState, Options, Role, recover
 from raftframe.effects import StartTimer, Timer
 from raftframe.messages import AppendEntriesResponse, InstallSnapshotResponse
@@ -120,4 +122,4 @@ def test_a_pickle_without_the_later_fields_opens_with_their_defaults(monkeypatch
     progress = Progress("s2", 3, 1)
     monkeypatch.setattr(Progress, "__getstate__", lambda _: {"server": "s2", "next_index": 3, "match_index": 1})
 
-    assert pickle.loads(pickle.dumps(progress)) == progress
+    assert CheckpointUnpickler(io.BytesIO(pickle.dumps(progress))).load() == progress

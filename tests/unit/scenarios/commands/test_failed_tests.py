@@ -136,4 +136,4 @@ def test_the_counterexample_of_a_failed_test_names_the_fault_that_it_needs(tmp_p
 
     add_pages(result, error, tmp_path)
 
-    assert 'without=["restarts"]' in dict(result.sections)["counterexample"]
+    assert 'without=["restarts", "crash_points"]' in dict(result.sections)["counterexample"]
