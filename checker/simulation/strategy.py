@@ -398,7 +398,7 @@ class RandomStrategy:
         A stretch repeats a whole exchange, such as a request and the answers to it. Single messages hardly ever do.
         """
         run, random = self.run, self.random
-        again = run.arrived if run.may_spend(DUPLICATES) and self.chance(DUPLICATE_RATE) else ()
+        again = self.guide.repeatable(run) if run.may_spend(DUPLICATES) and self.chance(DUPLICATE_RATE) else ()
         pool = [one for one in (*again, *run.flight) if one.target == target and (fits is None or fits(one))]
         pool = [one for one in pool if one.link not in self.ailing]
         if not pool:

@@ -1,4 +1,4 @@
-"""Tells a service that works off a backlog from one that is stuck, by the sizes of its collections.
+"""Tells a service that works off a backlog, or counts up to a timeout, from one that is stuck, by its numbers.
 
 A backlog shows as a size or a count that falls towards 0, such as that of a queue. Or a number rises towards the size
 of a collection, such as the position in a log. A wrong guess only makes the recovery check wait longer.
@@ -7,11 +7,12 @@ of a collection, such as the position in a log. A wrong guess only makes the rec
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterator, Mapping, Sequence
 from itertools import islice, pairwise
 from typing import Any, Final, TypeAlias
 
 from checker.model.abilities import state_reader
+from checker.objects.steps.waiters import local_numbers
 from checker.runs.run import Run
 
 DEPTH, MOST_FIELDS = 4, 64
@@ -27,16 +28,25 @@ def sizes_in(run: Run) -> Sizes:
     return {(node, *path): number for node, found in numbers for path, number in found}
 
 
-def _numbers(thing: Any, path: tuple[object, ...]) -> Iterator[tuple[tuple[object, ...], int]]:
+def counters_in(run: Run, *, has_floats: bool) -> Hashable:
+    """Return all numbers with which the nodes might count their ticks. Floats tend to be readings of a clock."""
+    read, kinds = state_reader(run.rules.system), (int, float) if has_floats else (int,)
+    states = (run.states[node] for node in run.rules.nodes)
+    return tuple(read(state, lambda thing: (*_numbers(thing, (), kinds), *local_numbers())) for state in states)
+
+
+def _numbers(
+    thing: Any, path: tuple[object, ...], kinds: tuple[type, ...] = (int,)
+) -> Iterator[tuple[tuple[object, ...], int]]:
     kind = type(thing)
-    if kind is int:
+    if kind in kinds:
         yield path, thing
     elif issubclass(kind, _COLLECTIONS):
         yield (*path, _SIZE), len(thing)
     if len(path) < DEPTH and not (callable(thing) or hasattr(kind, "IS_ENVIRONMENT")):
         for name, part in islice(_fields(thing).items(), MOST_FIELDS):
             if type(name) in (str, int):
-                yield from _numbers(part, (*path, name))
+                yield from _numbers(part, (*path, name), kinds)
 
 
 def _fields(thing: Any) -> Mapping[Any, object]:

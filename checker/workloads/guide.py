@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from checker.model.caveats import Remedy, split_caveats, untried
 from checker.model.properties import Property
-from checker.model.state_space import StateSpace
+from checker.model.state_space import DUPLICATES, StateSpace
 from checker.model.system import EventKind
 from checker.objects.steps.grace_periods import GRACE_GAP
 from checker.objects.world.network.calls import FAIL_CALL
@@ -62,6 +62,15 @@ class ServiceGuide(Guide):
     def own_properties(self) -> Sequence[Property]:
         """Return the property of the workload."""
         return self.service.properties
+
+    def repeatable(self, run: Run) -> Iterable[Packet]:
+        """Leave out the requests, unless the user has asked for retries or for a number of duplicates.
+
+        Most services get their requests over a connection, which repeats none.
+        """
+        if self.service.has_retries or run.rules.allowed[DUPLICATES] < NO_BOUND:
+            return run.arrived
+        return (packet for packet in run.arrived if packet.source < len(self.service.servers))
 
     def doubts(self) -> Sequence[str]:
         """Return the warning of the workload, if it has one."""
@@ -317,8 +326,6 @@ class ServiceStrategy(RandomStrategy):
             run.fire(actor, self.random.choice(self.budgets[RETRIES]).name)
             run.take_sent(count)
         if not (has_retries and self.chance(LATE_REQUEST_RATE)) and run.deliver_in_turn(request):
-            if not has_retries:
-                run.forbid_duplicates([request])  # see `forget_requests`
             self.work(request.target)
         return True
 

@@ -13,12 +13,16 @@ too many heartbeats to simulate. So the wait takes `recovery_rounds` on the real
 between the rounds, and then takes as many rounds again. A jump is like a pause of all nodes. After it, the tick comes
 first and the overdue timers follow by deadline, so no timer fires that a tick would have restarted. A deadline that the
 code polls has no such protection, and `ServiceRecovery` repeats that wait with shorter jumps.
+
+A jump adds no ticks, so it cannot end a timeout that the code counts. Before a wait fails, it therefore goes on with
+many rounds between two attempts, until the numbers in the nodes repeat.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Hashable, Iterable, Iterator
+from functools import partial
 from itertools import islice, takewhile
 from random import Random
 from typing import Final
@@ -30,7 +34,7 @@ from checker.objects.world.network.calls import FAIL_CALL
 from checker.runs.clock import PERIOD_MS, Condition, NodeTimers, VirtualClock
 from checker.runs.run import MOST_MESSAGES, Run
 from checker.simulation.guide import Inconclusive
-from checker.workloads.backlog import is_shrinking, sizes_in
+from checker.workloads.backlog import counters_in, is_shrinking, sizes_in
 from checker.workloads.service import Service
 
 HASTY_ROUNDS, HASTY_STEPS = 12, 200
@@ -47,6 +51,7 @@ LEAST_ATTEMPTS: Final = 10  # of a probe in a stated time, so that a service tha
 SHORT_ROUND: Final = 2  # the number of a round with few timers, in which no RPC fails
 QUICK_JUMPS_MS: Final = (0, *(100 * 3**power for power in range(10)))  # they add up to almost an hour
 GRADUAL_MARGIN: Final = 4  # a client backs off, so it may call long after a timeout has ended
+IDLE_ROUNDS: Final = 20  # between two attempts, while a node may be counting
 MOST_EXTENSIONS: Final = 60  # of a wait, each by a quarter, while a backlog shrinks
 
 
@@ -213,6 +218,20 @@ class ServiceWaits:
                 yield from self._after_jumps([longest_ms])
         if has_jumped:
             yield from self._with_backlog(count)
+
+    def counting_rounds(self, until: Condition) -> Iterator[None]:
+        """Yield `recovery_rounds` more times, each after `IDLE_ROUNDS`, unless the numbers in the nodes repeat."""
+        clock, seen = self.clock, set[Hashable]()
+        counters = partial(counters_in, self._run, has_floats=not clock.is_polled)
+        for _ in range(0 if self._is_hasty or self._service.recovery_time_ms else self._service.recovery_rounds):
+            seen.add(counters())
+            for _ in range(IDLE_ROUNDS):
+                if not until():
+                    clock.take_round(SHORT_ROUND, until)
+            is_new = counters() not in seen
+            yield
+            if not is_new:
+                return
 
     def quick_rounds(self) -> Iterator[None]:
         """Do `rounds`, but let the clock jump far from the start. Most services that recover at all do so soon then."""

@@ -1,10 +1,10 @@
-"""Finds the place at which a node keeps a value, such as the request of a call that it has not answered."""
+"""Reads the variables of the tasks and threads of a node, such as the request of a call that it has not answered."""
 
 from __future__ import annotations
 
 import gc
 import types
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 from checker.model.describing.tracebacks import OUR_FOLDERS, lines_of
@@ -21,18 +21,30 @@ def stack_with(value: object, _object: object) -> list[str] | None:
     Return no lines if the node keeps the value elsewhere, and None if it does not have it.
     """
     memory = RUNNING.node.memory
-    stacks: list[tuple[list[types.FrameType], list[Any]]] = []  # the frames, and their variables
     with outside():
-        for loop in getattr(memory.runtime, "loops", [memory.runtime]):
-            for calls in ([*frames_of_task(task)] for task in getattr(loop, "tasks", ())):
-                stacks.append(([call[1] for call in calls], gc.get_referents(*(call[0] for call in calls))))
-        for frame in (thread.stack.gr_frame for thread in getattr(memory.runtime, "threads", ())):
-            stacks.append(([*frames_from(frame)][::-1], read_stack(frame)[0]))
+        stacks = [*_stacks_in(memory.runtime)]
         if memory.has_exited or not _reaches([vars(memory), stacks], value, object):
             return None
         frames = next((frames for frames, held in stacks if _reaches(held, value, types.CellType | tuple)), [])
         shown = [frame for frame in frames if not frame.f_code.co_filename.startswith((*OUR_FOLDERS, "<"))]
         return lines_of([(frame, frame.f_lineno) for frame in shown])
+
+
+def local_numbers() -> list[int]:
+    """Return the whole numbers in the variables of the tasks and threads, if a Python node is being read."""
+    if RUNNING.node is None:
+        return []
+    with outside():
+        return [one for _, held in _stacks_in(RUNNING.node.memory.runtime) for one in held if type(one) is int]
+
+
+def _stacks_in(runtime: object) -> Iterator[tuple[list[types.FrameType], list[Any]]]:
+    """Yield the frames of each task and thread, and their variables."""
+    for loop in getattr(runtime, "loops", [runtime]):
+        for calls in ([*frames_of_task(task)] for task in getattr(loop, "tasks", ())):
+            yield [call[1] for call in calls], gc.get_referents(*(call[0] for call in calls))
+    for frame in (thread.stack.gr_frame for thread in getattr(runtime, "threads", ())):
+        yield [*frames_from(frame)][::-1], read_stack(frame)[0]
 
 
 def _reaches(roots: Iterable[Any], value: object, through: Any) -> bool:

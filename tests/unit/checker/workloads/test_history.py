@@ -15,9 +15,9 @@ from .services import Queue
 QUEUE = Linearizable(Queue, ["enqueue {new}", "dequeue"])
 
 
-def problem(workload: Workload, *events: tuple, applies_once: bool = False) -> str | None:
+def problem(workload: Workload, *events: tuple) -> str | None:
     """Return the first violation. An event is (id, operation) for an arrival, or (id, outcome, value) for a reply."""
-    keeper, history, requests = HistoryKeeper(workload, applies_once), CallHistory(), {}
+    keeper, history, requests = HistoryKeeper(workload), CallHistory(), {}
     for number, text, *value in events:
         if value:
             waiting, reply = (
@@ -79,14 +79,14 @@ def test_a_failed_call_has_no_effect_before_or_after_its_reply() -> None:
 def test_a_retry_may_take_effect_although_the_other_attempt_has_failed() -> None:
     put = 1, "put x 1"
 
-    assert problem(KeyValue(), put, put, (1, "failed", "no"), *in_turn(("get x", 1)), applies_once=True) is None
+    assert problem(KeyValue(), put, put, (1, "failed", "no"), *in_turn(("get x", 1))) is None
 
 
-def test_a_duplicated_request_may_be_applied_twice_unless_the_service_promises_otherwise() -> None:
-    events = (1, "add 1"), (1, "ok", None), (1, "add 1"), *in_turn(("read", 2))
+def test_a_duplicated_request_is_one_call() -> None:
+    events = (1, "add 1"), (1, "ok", None), (1, "add 1")
 
-    assert problem(AtomicCounter(), *events) is None
-    assert problem(AtomicCounter(), *events, applies_once=True) is not None
+    assert problem(AtomicCounter(), *events, *in_turn(("read", 1))) is None
+    assert problem(AtomicCounter(), *events, *in_turn(("read", 2))) is not None
 
 
 def test_a_result_of_the_wrong_type_names_the_right_one() -> None:

@@ -236,3 +236,26 @@ def test_a_service_travels_to_other_processes() -> None:
 def test_a_wrong_argument_of_a_service_is_refused(options, message) -> None:
     with pytest.raises(UsageError, match=message):
         simulate(Service(askers(True), **options))
+
+
+class ForgetfulCounter:
+    total = 0
+
+    def start(self, request):
+        self.total += sum(request.args)
+        request.ok(self.total)
+
+
+@pytest.mark.parametrize(
+    ("search", "verdict"),
+    [
+        ({"strategy": Unbounded(runs=200, workers=1)}, "pass"),
+        ({"strategy": Unbounded(runs=200, workers=1), "bounds": Bounds({"duplicates": 2})}, "fail"),
+        ({"bounds": Bounds({"calls": 2, "duplicates": 1})}, "fail"),
+    ],
+)
+def test_a_request_is_duplicated_only_on_demand_and_is_then_one_call(search, verdict):
+    system = ObjectSystem(["a", "b"], lambda *_: ForgetfulCounter())
+    service = Service(system, AtomicCounter(), start=ForgetfulCounter.start, nodes=["a"], faults_at=[])
+
+    assert check(service, **search).verdict == verdict

@@ -484,3 +484,50 @@ def test_the_warning_about_the_clock_excepts_recovery_checks():
     report = check(service, strategy=Unbounded(runs=3, workers=1))
 
     assert "but outside of recovery checks no time passed" in report.not_explored
+
+
+class Counting:
+    """Serves calls once it has counted to *limit*."""
+
+    def __init__(self, limit, step=1):
+        self.limit, self.step, self.count = limit, step, 0
+
+    def tick(self):
+        self.count += self.step
+
+    def start(self, request):
+        request.ok(request.id) if self.count >= self.limit else request.fail()
+
+
+class CountingTask(Counting):
+    def __init__(self, limit):
+        super().__init__(limit)
+        self.task = asyncio.get_running_loop().create_task(self.wait())
+
+    async def wait(self):
+        for _ in range(self.limit):
+            await asyncio.sleep(0.1)
+        self.count = self.limit
+
+
+@pytest.mark.parametrize(
+    ("make", "events"), [(Counting, ["tick"]), (lambda limit: Counting(limit, 1.0), ["tick"]), (CountingTask, [])]
+)
+def test_a_timeout_that_a_node_counts_is_no_hang(make, events):
+    services = (
+        service_of(lambda *_, limit=limit: make(limit), UniqueIds(), events=events, recovery_rounds=8)
+        for limit in (150, 10**9)
+    )
+
+    assert [recover(service)[0] for service in services] == [None, "generate"]
+
+
+def test_a_wait_ends_early_if_no_number_changes():
+    services = (
+        service_of(lambda *_, step=step: Counting(10**9, step), UniqueIds(), events=["tick"], recovery_rounds=8)
+        for step in (0, 1)
+    )
+
+    idle, counting = (sum(move[2] == "tick" for move in recover(service)[1]) for service in services)
+
+    assert idle < 40 < 160 < counting

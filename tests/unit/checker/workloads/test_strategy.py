@@ -103,7 +103,7 @@ class JudgedAlways(KeyValue):
 
 def test_the_end_of_a_write_needs_no_verdict():
     random, verdicts = Random(0), set()
-    fast, slow = (HistoryKeeper(kind(), applies_once=False) for kind in (KeyValue, JudgedAlways))
+    fast, slow = (HistoryKeeper(kind()) for kind in (KeyValue, JudgedAlways))
     for _ in range(100):
         history, waiting = CallHistory(), []
         for number in range(12):

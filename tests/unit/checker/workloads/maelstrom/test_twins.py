@@ -20,7 +20,7 @@ EXAMPLE = Path(__file__).parents[5] / "examples" / "maelstrom_broadcast.py"
 
 @pytest.mark.parametrize("workload", ["echo", "unique-ids"])
 def test_the_indexed_history_rejects_the_same_results(workload):
-    keeper, random = HistoryKeeper(WORKLOADS[workload](), applies_once=False), Random(0)
+    keeper, random = HistoryKeeper(WORKLOADS[workload]()), Random(0)
     slow, fast, waiting, verdicts = CallHistory(), IndexedHistory(), [], set()
 
     for number in range(300):
