@@ -152,8 +152,9 @@ def exit_at_once(call: str, *_given: Any, **_named: Any) -> NoReturn:
 
 def survives(node: Node, error: BaseException) -> bool:
     """Check whether the process goes on after *error* has ended a background thread, task or callback."""
-    if not is_injected(node, error):
-        return node.survives(error)
+    is_expected = any(isinstance(one, node.injected_errors) for one in (error, error.__cause__))
+    if not (is_expected or is_injected(node, error)):
+        return False
     node.mark(survival_mark(error))
     return True
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import queue
 import zlib
 from collections.abc import Collection, Mapping
 from typing import Any, Final, NamedTuple, NoReturn
@@ -93,10 +94,16 @@ class JsonMessage:
 compact: Final = json.JSONEncoder(separators=(",", ":")).encode
 
 
-def start_node(command: tuple[str, ...], output: NodeOutput, resolution_s: float, name: str, node: Node) -> Any:
-    """Start the program *command* as the node *name*, and return its namespace."""
+def start_node(
+    command: tuple[str, ...], output: NodeOutput, resolution_s: float, is_lossy: bool, name: str, node: Node
+) -> Any:
+    """Start the program *command* as the node *name*, and return its namespace.
+
+    If the network *is_lossy*, a thread or task may end with the timeout of an RPC.
+    """
+    node.injected_errors = (TimeoutError, queue.Empty) if is_lossy else ()
     # Real processes share neither their random numbers nor the microsecond of their start.
-    node.memory.stream, node.survives_errors, node.line_chooser = (0, 0), True, line_chooser
+    node.memory.stream, node.line_chooser = (0, 0), line_chooser
     # Maelstrom sends `init` while Python still starts. Here it comes after the seed, but before any time passes.
     node.expects_input = True
     node.resolution_s = resolution_s

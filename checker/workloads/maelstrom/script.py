@@ -12,7 +12,7 @@ from typing import Any, Final, TypeAlias, cast
 from attrs import frozen
 
 from checker.errors import UsageError
-from checker.model.caveats import CaveatKind, split_caveats, untried
+from checker.model.caveats import untried
 from checker.model.environment import Timeout, is_environment, seed_kind
 from checker.model.preemption import holds_thread
 from checker.model.system import Local
@@ -174,13 +174,9 @@ class ScriptPlayer:
                     self.run.fire_event(self.run.rules.indexes[name], Local(SETUP_TIMEOUT))
                     raise UsageError(
                         f"{name} did not reply to {kind} with {kind}_ok within {timeout_ms // 1000} s: "
-                        f"{self.run.outputs[-1]}{self._background_errors()}"
+                        f"{self.run.outputs[-1]}"
                     )
         self.advance(WARM_UP_MS)
-
-    def _background_errors(self) -> str:
-        caveats = split_caveats(self.test.not_explored())
-        return "".join(f"; {caveat}" for caveat in caveats if caveat.kind is CaveatKind.SURVIVED_ERROR)
 
     @property
     def call_count(self) -> int:

@@ -13,7 +13,6 @@ from typing import Any, Final
 from attrs import evolve
 
 from checker.errors import UsageError, did_you_mean
-from checker.model.caveats import join_caveats
 from checker.model.describing.description import Description
 from checker.model.network import DROPS
 from checker.model.preemption import PREEMPTIONS
@@ -108,10 +107,7 @@ class MaelstromTest(Service):
         _expect_positive("availability", availability or 1, 1)  # like the rate, it may be 0
         nodes = nodes or [f"n{number}" for number in range(node_count)]
         _expect_names(nodes)
-        variables, options = _read_shebang(_python_shebang(Path(program)))
-        self._ignored_options = sorted(options.difference("uB"))
-        env = [] if hash_seed is None else [f"PYTHONHASHSEED={hash_seed}"]
-        env += variables + ["PYTHONUNBUFFERED=1"] * (unbuffered or "u" in options)
+        env = _variables_of(Path(program), hash_seed, is_unbuffered=unbuffered)
         self.rate, self.time_limit_ms = rate, math.ceil(1000 * time_limit_s)
         self.latency_ms, self.latency_dist = latency_ms, latency_dist
         self.has_partitions, self.nemesis_interval_ms = partitions and node_count > 1, 1000 * nemesis_interval_s
@@ -157,7 +153,7 @@ class MaelstromTest(Service):
         resolution_s = protocol.NODE_OFFSET_S if self.call_ms else protocol.DISJOINT_STEP_S
         system = ObjectSystem(
             nodes,
-            partial(protocol.start_node, command, output, resolution_s),
+            partial(protocol.start_node, command, output, resolution_s, self.has_partitions or self.latency_ms > 0),
             protocol.receive if self.call_ms else protocol.receive_later,
             events={
                 kind: partial(protocol.request_setup, senders[kind], kind, fields)
@@ -208,11 +204,6 @@ class MaelstromTest(Service):
     def describe_message(self, message: Message) -> str:
         """Return one line, the message's type first."""
         return str(message)
-
-    def not_explored(self) -> str | None:
-        """Return the gaps of the nodes, and a warning for each option of Python that they did not get."""
-        own = [f"Python's option -{letter} in the node's first line had no effect" for letter in self._ignored_options]
-        return join_caveats([super().not_explored(), *own])
 
     def validate_network(self, network: str, bounds: Bounds) -> None:
         """Raise UsageError for a change to the network."""
@@ -293,8 +284,18 @@ def _expect_names(nodes: Sequence[str]) -> None:
             )
 
 
+def _variables_of(program: Path, hash_seed: int | None, *, is_unbuffered: bool) -> list[str]:
+    """Return the environment of the nodes. Raise UsageError for an option of Python that is not modelled."""
+    variables, options = _read_shebang(_python_shebang(program))
+    for letter in sorted(options.difference("uB")):
+        raise UsageError(f"Python's option -{letter} is not modelled; remove it from the first line of {program}")
+    seed = [] if hash_seed is None else [f"PYTHONHASHSEED={hash_seed}"]
+    return [*seed, *variables, *(["PYTHONUNBUFFERED=1"] if is_unbuffered or "u" in options else [])]
+
+
 def _read_shebang(shebang: str) -> tuple[list[str], set[str]]:
     """Return the variables, and the letters of Python's options, in `#!/usr/bin/env -S TZ=UTC python3 -uB`."""
+    shebang = re.sub(r"\s-X ?utf8\b", "", shebang)  # The streams of a node always have that encoding.
     launcher, *rest = re.split(r"python[\d.]*(?!\S)", shebang)
     # The rest of a word after W or X is the value of that option.
     return re.findall(r"\s(\w+=\S*)", launcher), set("".join(re.findall(r"\s-([a-zA-VYZ]*[WX]?)", "".join(rest))))

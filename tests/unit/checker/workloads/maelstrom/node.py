@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import queue
 import random
 import select
 import sys
@@ -43,6 +44,8 @@ def echo(_name, body):
         sys.exit(3)
     if "raises" in FLAGS:
         threading.Thread(target=lambda: json.dumps(values)).start()
+    if "times_out" in FLAGS:
+        threading.Thread(target=lambda: queue.Queue().get(timeout=0.001)).start()
     if "logs" in FLAGS:
         print("got a request", flush=True)
     return None if "silent" in FLAGS else {"echo": body["echo"].upper() if "shouts" in FLAGS else body["echo"]}

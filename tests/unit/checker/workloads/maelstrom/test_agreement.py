@@ -110,8 +110,9 @@ def test_an_unbuffered_node_needs_no_flush(first, variable, is_unbuffered, monke
             run_text("-w echo --node-count 1", first=first, flush=False)
 
 
-def test_an_option_of_python_without_an_effect_gets_a_warning():
-    assert "option -O in the node's first line" in run_text("-w echo --node-count 1", first="#!/usr/bin/python3 -O")[1]
+def test_an_option_of_python_without_an_effect_is_refused():
+    with pytest.raises(UsageError, match="option -O is not modelled"):
+        run_text("-w echo --node-count 1", first="#!/usr/bin/python3 -O")
 
 
 POLLING = """

@@ -207,11 +207,17 @@ def test_nodes_hash_differently_unless_they_inherit_a_seed(seed, monkeypatch):
     assert ("differs between processes" in run_node("echo", "--bin node.py", runs=1)[1]) == (seed == "random")
 
 
-def test_a_report_shows_the_exception_of_a_thread_before_the_trace():
-    _, output = run_node("echo raises silent", "--node-count 1", runs=1)
+@pytest.mark.parametrize("flags", ["--node-count 1", "--node-count 2 --nemesis partition"])
+def test_the_exception_of_a_thread_fails_the_test(flags):
+    code, output = run_node("echo raises", flags, runs=1)
 
-    assert output.index("n0 went on after a thread or task raised TypeError") < output.index("# event")
-    assert "json.dumps(values)" in output and "set is not JSON serializable" in output
+    assert code == 1
+    assert "n0 raised TypeError: Object of type set is not JSON serializable (node.py:" in output
+
+
+@pytest.mark.parametrize(("flags", "code"), [("--node-count 1", 1), ("--node-count 2 --nemesis partition", 0)])
+def test_a_thread_may_end_with_a_timeout_only_if_messages_are_lost(flags, code):
+    assert run_node("echo times_out", flags, runs=1)[0] == code
 
 
 def test_a_flag_without_a_meaning_gets_a_note():
