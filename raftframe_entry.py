@@ -27,7 +27,6 @@ SCENARIO_HEADER = rb"(?m)^(\xef\xbb\xbf)?[ \t]*(scenario|servers)[ \t]*:"
 """Tells our scenario files from those of other programs, as `scenarios/language/project.py` does."""
 SYSTEM_PROPERTIES = ("raftframe_system", "raftframe_fault_model")
 """The names of the `user_properties` of a test that has run a system."""
-WARNING_PROPERTY = "raftframe_warning"
 """The name of the `user_properties` with the file and the message of a warning about a scenario's header."""
 MOST_SUMMARY_SYSTEMS = 5  # `pytest -v` prints all
 EMPTY_PASS = "raftframe: this pass says little"
@@ -215,8 +214,6 @@ def _name_systems(item: pytest.Item) -> None:
     if module is not None and hasattr(module, "take_recorded_systems"):  # a project may have its own `checker`
         for info in module.take_recorded_systems():
             item.user_properties += zip(SYSTEM_PROPERTIES, info, strict=True)
-        item.user_properties += [(WARNING_PROPERTY, warning) for warning in sorted(module.WARNINGS_IN_CURRENT_TEST)]
-        module.WARNINGS_IN_CURRENT_TEST.clear()
 
 
 def pytest_terminal_summary(terminalreporter: Any) -> None:  # Any: pytest 8.0 does not export its class
@@ -227,13 +224,12 @@ def pytest_terminal_summary(terminalreporter: Any) -> None:  # Any: pytest 8.0 d
     properties = [pair for report in reports for pair in getattr(report, "user_properties", ())]
     systems, fault_models = ([value for name, value in properties if name == key] for key in SYSTEM_PROPERTIES)
     if systems and find_hiding_package([]) is None:
-        from checker.model.system_info import SystemInfo, summarize_systems, summarize_warnings
+        from checker.model.system_info import SystemInfo, summarize_systems
 
         lines = summarize_systems(sorted(map(SystemInfo, systems, fault_models)))
         hidden = [at for at, line in enumerate(lines) if line.startswith("system: ")][MOST_SUMMARY_SYSTEMS:]
         if hidden and terminalreporter.verbosity < 1:
             lines[hidden[0] :] = [f"systems: {len(hidden)} more; -v lists them"]
-        lines += summarize_warnings(sorted(tuple(value) for name, value in properties if name == WARNING_PROPERTY))
         for line in lines:
             terminalreporter.write_line(f"raftframe {line}")
 

@@ -24,12 +24,14 @@ from checker.errors import USER_ERRORS, UsageError
 from checker.model.late_threads import grants, restarts_for_threads
 from checker.model.state_space import FAULTS
 from checker.traces.trace import Trace
+from scenarios.dialects import STANDARD_SYSTEM
 from scenarios.language import tree
 from scenarios.language.diagnostics import Diagnostic
 from scenarios.language.editing import text_before, text_of_instance, with_headers, without_plain_lines
 from scenarios.language.header import settings_text
 from scenarios.language.layout import split_lines
 from scenarios.language.loaded import FORMAT, Instance, LoadedFile
+from scenarios.language.settings import project_system
 from scenarios.language.text import name_in_line
 from scenarios.runner.cluster.controlled import Cluster
 from scenarios.runner.copying import copy_run
@@ -114,7 +116,7 @@ class ScenarioSession:
         format: int | None = None,
     ) -> ScenarioSession:
         """Return a session with new servers. *app*, *state_map* and *format* are those of a scenario's header."""
-        line = f"format: {format or FORMAT}\n"
+        line = f"format: {format or FORMAT}\n" + f"system: {STANDARD_SYSTEM}\n" * bool(project_system())
         text = f"scenario: {servers} servers that have just started\n{line}servers: {servers}\napp: {app}\n\n"
         return cls(_first_instance(_loaded(UNTITLED, text)), text, state_map=state_map, seed=seed)
 

@@ -47,17 +47,12 @@ class SystemInfo(NamedTuple):
 
 
 _IN_CURRENT_TEST: Final[dict[SystemInfo, None]] = {}
-WARNINGS_IN_CURRENT_TEST: Final[set[tuple[str, str]]] = set()  # the pytest plugin takes them out
 
 
-def record_for_pytest(info: SystemInfo, warnings: Iterable[tuple[str, str]] = ()) -> None:
-    """Name a system in the report of the running test, for pytest's summary and for --junitxml.
-
-    The summary also shows *warnings*. Unlike Python's warnings, they cannot fail a test under `-W error`.
-    """
+def record_for_pytest(info: SystemInfo) -> None:
+    """Name a system in the report of the running test, for pytest's summary and for --junitxml."""
     if "PYTEST_CURRENT_TEST" in os.environ:
         _IN_CURRENT_TEST[info] = None
-        WARNINGS_IN_CURRENT_TEST.update(warnings)
 
 
 def take_recorded_systems() -> list[SystemInfo]:
@@ -65,17 +60,6 @@ def take_recorded_systems() -> list[SystemInfo]:
     infos = list(_IN_CURRENT_TEST)
     _IN_CURRENT_TEST.clear()
     return infos
-
-
-def summarize_warnings(warnings: Iterable[tuple[str, str]]) -> list[str]:
-    """Return one line for each distinct message of *warnings*, which are pairs of a file and a message."""
-    files: dict[str, list[str]] = {}
-    for file, message in dict.fromkeys(warnings):
-        files.setdefault(message, []).append(file)
-    return [
-        f"{first}{f' and {len(others)} more' if others else ''}: warning: {message}"
-        for message, (first, *others) in files.items()
-    ]
 
 
 def summarize_systems(infos: Iterable[SystemInfo]) -> list[str]:

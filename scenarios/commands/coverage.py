@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 
 from scenarios.commands.common import json_option, print_json
-from scenarios.commands.loading import load_each, print_header_warnings, refuse_errors
+from scenarios.commands.loading import load_each, refuse_errors
 
 if TYPE_CHECKING:
     from scenarios.runner import FileResult
@@ -34,7 +34,6 @@ def command(paths: tuple[str, ...], as_json: bool) -> None:
     selections = list(load_each(paths))
     refuse_errors(selections)
     instances = [one for each in selections for one in each.file.instances]
-    print_header_warnings(instances)
     covers = {instance.id: instance.header.covers for instance in instances}
     results, is_interrupted = [], False
     try:

@@ -10,7 +10,7 @@ import click
 
 from checker.traces.fitting import counted
 from scenarios.commands.common import json_option, print_json
-from scenarios.commands.loading import load_each, print_header_warnings
+from scenarios.commands.loading import load_each
 
 if TYPE_CHECKING:
     from scenarios.language.diagnostics import Diagnostic
@@ -38,8 +38,7 @@ skip_others_option = click.option(
 def command(paths: tuple[str, ...], mode: str, skip_others: bool, as_json: bool, system: str | None = None) -> None:
     """Report errors and warnings of scenario files without running them.
 
-    Exits 2 if there are errors, 1 if there are only warnings. Warnings about the project's system go to standard
-    error, and do not change the exit code.
+    Exits 2 if there are errors, 1 if there are only warnings.
     """
     from scenarios.language.diagnostics import render
     from scenarios.language.project import is_of_another_tool
@@ -57,10 +56,9 @@ def command(paths: tuple[str, ...], mode: str, skip_others: bool, as_json: bool,
         is_interrupted = True
     warnings = [diagnostic for file in loaded for diagnostic in file.warnings]
     warnings += [diagnostic for file in loaded if system for diagnostic in _unfit_warnings(file)]
-    about_headers = print_header_warnings(instance for file in loaded for instance in file.instances)
     if as_json:
         texts = {"errors": [*map(render, errors)], "warnings": [*map(render, warnings)]}
-        print_json({"format": 1, "files": len(loaded), **texts, "header_warnings": about_headers})
+        print_json({"format": 1, "files": len(loaded), **texts, "header_warnings": []})
     else:
         for diagnostic in (*errors, *warnings):
             click.echo(render(diagnostic))

@@ -98,19 +98,7 @@ def one_instance(source: str, state_map: str | None, system: str | None = None, 
         click.echo(f"{chosen[0].id} (the file also has {others})", err=True)
     if with_header_errors([selection.with_file(instances=(chosen[0],))], state_map)[0].file.errors:
         raise click.exceptions.Exit(2)
-    print_header_warnings(chosen[:1])
     return chosen[0]
-
-
-def print_header_warnings(instances: Iterable[Instance]) -> list[str]:
-    """Print each distinct warning about the headers of *instances* once, to standard error. Return the lines."""
-    from checker.model.system_info import summarize_warnings
-    from scenarios.language.loaded import header_warnings
-
-    lines = summarize_warnings(header_warnings(instances))
-    for line in lines:
-        click.echo(line, err=True)
-    return lines
 
 
 def with_header_errors(selections: Iterable[FileSelection], state_map: str | None) -> list[FileSelection]:

@@ -16,7 +16,7 @@ from scenarios.language.diagnostics import Diagnostic, Suggestion
 from scenarios.language.files import read_text
 from scenarios.language.includes import Includer, ReadText
 from scenarios.language.layout import Block, SourceLayout, read_layout, split_lines
-from scenarios.language.loaded import LoadedFile, header_warnings
+from scenarios.language.loaded import LoadedFile
 from scenarios.language.loader import load, vocabulary_without_import
 from scenarios.language.project import project_of
 from scenarios.language.terms import Span
@@ -97,9 +97,7 @@ class ScenarioDocument:
 
     def problems(self) -> list[EditorProblem]:
         """Return the errors and warnings."""
-        found = [problem_in(self.path, one, is_error=one.is_error) for one in self.loaded.diagnostics]
-        texts = dict.fromkeys(header_warnings(self.loaded.instances))
-        return found + [EditorProblem(Span(path, 1, 1, len(self.line(1))), text, False) for path, text in texts]
+        return [problem_in(self.path, one, is_error=one.is_error) for one in self.loaded.diagnostics]
 
     def blocks(self) -> Iterator[Block]:
         """Yield all statements in the order of their lines."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from typing import Any, Final
 
 from attrs import field, frozen
@@ -104,8 +104,7 @@ class Instance:
     """One binding of the parameters, ready to run when *skip_reason* is None.
 
     An *id* is for instance `file.scenario[N=3,point=after]`. *needs* has the features that the header requires or the
-    statements use, *missing* those of them that the system lacks. *header_warnings* say that the file may test
-    something else than its author expects. They are no diagnostics of the file, which would make `lint` fail.
+    statements use, *missing* those of them that the system lacks.
     *converted_lines* has the text that the loader has read in place of a stored line, by its file and number.
     """
 
@@ -120,7 +119,6 @@ class Instance:
     unfit: str | None = None
     vocabulary: Vocabulary = field(factory=Vocabulary, eq=False, repr=False)
     ignored: tuple[str, ...] = field(default=(), kw_only=True)  # the properties that `--ignore` names
-    header_warnings: tuple[str, ...] = field(default=(), kw_only=True)
     converted_lines: Mapping[tuple[str, int], str] = field(factory=dict, eq=False, repr=False, kw_only=True)
 
     @property
@@ -135,11 +133,6 @@ class Instance:
         if self.mode not in self.header.modes:
             return f"mode {self.mode} is not in its `modes:`"
         return self.unfit
-
-
-def header_warnings(instances: Iterable[Instance]) -> list[tuple[str, str]]:
-    """Return the file and the message of each header warning of those *instances* that can run."""
-    return [(one.path, text) for one in instances if not one.skip_reason for text in one.header_warnings]
 
 
 @frozen

@@ -13,7 +13,7 @@ share is shown once, with the parameters of the first. A file with an error has 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import pairwise
@@ -162,6 +162,8 @@ def load_if_fit(
     """
     own = load(path, vocabulary_of=vocabulary_of)
     written = own.header.texts.get("system")  # the header also has what the project adds
+    if system is not None and not own.ok and own.header.system is None:  # the flag may be what the file lacks
+        own = load(path, vocabulary_of=vocabulary_of, system=STANDARD_SYSTEM)
     if system is not None and written not in (None, *NAMED_SYSTEMS):
         system, settings = None, ()  # they are those of the other system
     is_plain = mode == "sim" and system is None and not settings
@@ -235,7 +237,8 @@ class _Loader:
         found = self._found.sorted()
         header = instances[0].header if instances else self._quiet_header(layout)
         wrong = any(diagnostic.is_error for diagnostic in found)
-        if header.texts.get("system") not in (None, *NAMED_SYSTEMS):  # other files may just not fit this system
+        is_own = header.texts.get("system") not in NAMED_SYSTEMS and LIBRARY not in Path(self._path).resolve().parents
+        if wrong and is_own:  # other files may just not fit this system
             words = (word for one in found if one.is_error for word in re.findall(r"\w+", one.source.partition("#")[0]))
             self._last_vocabulary.on_refused_words(words)
         if wrong:
@@ -365,6 +368,8 @@ class _Loader:
             self._error(
                 line, "header `app` has no meaning here", "on a RaftAdapter, it does not go together with `invariant:`"
             )
+        if collected.steps or self._may_be_empty:
+            self._check_subject(header, layout)
         known = values | builtin_parameters(header)
         for text in headers:
             text.reader.check_variables(known)
@@ -392,15 +397,14 @@ class _Loader:
             tuple(sorted(needs - vocabulary.built)) if not vocabulary.is_open else (),
             self._mode,
             vocabulary=vocabulary,
-            header_warnings=tuple(self._header_warnings(header)),
             converted_lines=self._converted_lines,
         )
 
-    def _header_warnings(self, header: Header) -> Iterator[str]:
-        """Yield a warning about a project's system or invariants that go unused."""
+    def _check_subject(self, header: Header, layout: SourceLayout) -> None:
+        """Report a header that leaves out the project's system, application or invariants, and does not say so."""
         is_chosen = self._path == _NO_PATH or STANDARD_SYSTEM in (self._system, header.texts.get("system"))
-        if not is_chosen and (text := unused_settings(header, Path(self._path))):
-            yield text
+        if not is_chosen and layout.header and (problem := unused_settings(header, Path(self._path))):
+            self._error(header.lines.get("app") or header.lines.get("system") or layout.header[0], *problem)
 
     def _vocabulary_for(self, headers: Sequence[HeaderText]) -> Vocabulary:
         """Return the words of the instance with these *headers*. Report a system that cannot be made."""

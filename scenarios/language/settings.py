@@ -12,7 +12,7 @@ from attrs import evolve, fields_dict, frozen
 
 from checker.errors import UsageError, did_you_mean
 from checker.model.support.own_code import ROOT
-from checker.model.support.project import KEYS, project_tables, unknown_key
+from checker.model.support.project import KEYS, project_tables
 from checker.traces.system_names import is_same_place, place_of
 from scenarios.dialects import CHOOSING_A_SYSTEM, NAMED_SYSTEMS, STANDARD_NAME, STANDARD_SYSTEM
 from scenarios.language.header import NETWORKS
@@ -85,8 +85,6 @@ def settings_of(folder: Path) -> Settings | None:
 
 def _problem_with(table: Mapping[str, Any]) -> str | None:
     for key, value in table.items():
-        if key not in KEYS:
-            return unknown_key(key)
         kind, example = KEYS[key]
         texts = value if isinstance(value, list) else [value]
         form = _FORMS.get(key, r"(?s).+")
@@ -153,21 +151,25 @@ def with_settings(header: Header, path: Path, is_fit: Callable[[Header], bool] =
     )
 
 
-def unused_settings(header: Header, path: Path) -> str | None:
-    """Return a warning if *header*, after `with_settings`, leaves out the project's system, application or invariants.
+def unused_settings(header: Header, path: Path) -> tuple[str, str] | None:
+    """Return a problem and its way out, if *header* leaves out the project's system, application or invariants.
 
-    A header that names another system or application has asked for that. A file outside of any project is compared
-    with the project of the current folder.
+    *header* has passed `with_settings`. One that names another system or application has asked for that, and so has the
+    command that saved a counterexample. A file outside of any project is compared with that of the current folder.
     """
+    if header.generated or header.minimised or header.origin:
+        return None
     own = None if _PACKAGE in path.resolve().parents else settings_of(path.parent)
-    settings = own or settings_of(Path.cwd())
+    settings, written = own or settings_of(Path.cwd()), header.texts.get("system")
     if settings and settings.system and header.system is None:
-        return f"the {STANDARD_NAME} runs, and the project's {settings.system} is not tested; {CHOOSING_A_SYSTEM}"
-    if own and header.texts.get("system") in NAMED_SYSTEMS and not header.generated:
+        return f"the {STANDARD_NAME} would run, and not the project's {settings.system}", CHOOSING_A_SYSTEM
+    if own and written in NAMED_SYSTEMS:
         if own.app and not header.app:
-            return f"with `system: {header.texts['system']}`, the project's {own.app} is not tested; remove that header"
+            way_out = f"remove that header, or write `system: {STANDARD_SYSTEM}`"
+            return f"with `system: {written}`, the project's {own.app} would not be tested", way_out
         if own.invariants and header.app:
-            return "with `app:`, the project's invariants are not checked; remove that header"
+            way_out = "remove that header, or leave them out on purpose with `system: FILE.py:NAME`"
+            return "with `app:`, the project's invariants would not be checked", way_out
     return None
 
 

@@ -26,7 +26,7 @@ from checker.traces.departures import without_rules
 from checker.traces.trace import Trace
 from scenarios.dialects import STORED_HINTS, imported
 from scenarios.language.diagnostics import Diagnostic, Severity
-from scenarios.language.loaded import FORMAT, Instance, KnownBug, header_warnings
+from scenarios.language.loaded import FORMAT, Instance, KnownBug
 from scenarios.language.tree import walk_all
 from scenarios.runner.cluster.trace_recorder import TraceRecorder
 from scenarios.runner.counterexamples.saved_steps import ignored_by_header, saved_lines, with_matcher
@@ -133,7 +133,7 @@ def begin_run(
     run = ScenarioRun(instance, dialect, cluster, reporter, handlers, to_line=to_line, keep_going=overrides.keep_going)
     run.runs_to_end = overrides.runs_to_end
     dialect.begin(run)
-    record_for_pytest(_system_info(run), header_warnings([instance]))
+    record_for_pytest(_system_info(run))
     return run
 
 

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import os
-import warnings
 from collections.abc import Mapping
-from functools import cache, lru_cache
+from difflib import get_close_matches
+from functools import lru_cache
 from pathlib import Path
 from typing import Any, Final
 
@@ -30,61 +30,56 @@ KEYS: Final[Mapping[str, tuple[type, str]]] = {
 """The type of each key, and an example. Lists contain text."""
 
 
-def project_tables(folder: Path, key: str = "") -> dict[Path, dict[str, Any]]:
-    """Return the tables of the nearest project in or above *folder*, by their file. *key* is that of `read_table`."""
+def project_tables(folder: Path) -> dict[Path, dict[str, Any]]:
+    """Return the tables of the nearest project in or above *folder*, by their file. Raise UsageError."""
     folder = folder.resolve()
     for root in (folder, *folder.parents):
         files = [root / name for name in FILES if os.path.isfile(root / name)]  # noqa: PTH113  # It never raises.
-        tables = {file: table for file in files if (table := read_table(file, key)) is not None}
+        tables = {file: table for file in files if (table := read_table(file)) is not None}
         if (own := root / FILES[0]) in files and own not in tables:
-            warn_once(f"{own} has no table [tool.raftframe], so it has no effect; write that line above its keys")
+            raise UsageError(f"{own} has no valid table [tool.raftframe]; write that line above its keys")
         if tables or root / "pyproject.toml" in files:
             break
-    for file, table in tables.items() if key else ():  # Any other caller refuses these.
-        for name in sorted(table.keys() - KEYS):
-            warn_once(f"{file}: [tool.raftframe]: {unknown_key(name)}")
+    for file, table in tables.items():
+        if unknown := sorted(table.keys() - KEYS):
+            raise UsageError(f"{file}: [tool.raftframe]: unknown key {unknown[0]!r}; {did_you_mean(unknown[0], KEYS)}")
     return tables
 
 
-def unknown_key(key: str) -> str:
-    """Return the complaint about a *key* that is not in `KEYS`."""
-    return f"unknown key {key!r}; {did_you_mean(key, KEYS)}"
-
-
-@cache
-def warn_once(text: str) -> None:
-    """Warn of a mistake in a project's settings. Each system and each scenario reads them."""
-    warnings.warn_explicit(text, UserWarning, "raftframe", 0)
-
-
-def read_table(file: Path, key: str = "") -> dict[str, Any] | None:
-    """Return the table of *file*, or None if it has none. Raise UsageError if it cannot be read.
-
-    For a caller that needs only one *key*, a broken file is no error unless it mentions that key.
-    """
+def read_table(file: Path) -> dict[str, Any] | None:
+    """Return the table of *file*, or None if it has none. Raise UsageError if it cannot be read."""
     from checker.model.support.input_files import read_limited  # slow to import
 
     try:
-        return _parsed(file, read_limited(file, MOST_BYTES, "settings"), key)
+        return _parsed(file, read_limited(file, MOST_BYTES, "settings"))
     except OSError as error:
-        if key:
-            return None
         raise UsageError(f"{file} cannot be read: {error.strerror}") from error
 
 
 @lru_cache(maxsize=16)
-def _parsed(file: Path, data: bytes, key: str) -> dict[str, Any] | None:
+def _parsed(file: Path, data: bytes) -> dict[str, Any] | None:
     import tomllib  # slow to import
 
     is_wide = data.startswith((b"\xff\xfe", b"\xfe\xff"))
     text = data.decode("utf-16" if is_wide else "utf-8-sig", errors="replace")
     try:
-        tools = tomllib.loads(text).get("tool")
+        document = tomllib.loads(text)
     except (tomllib.TOMLDecodeError, RecursionError) as error:
-        if "tool.raftframe" not in text or key not in text:  # the mistake is no concern of ours
+        if "tool.raftframe" not in text:  # the mistake is no concern of ours
             return None
         raise UsageError(f"{file} is not valid TOML: {error}") from error
-    table = tools.get("raftframe") if isinstance(tools, dict) else None
-    if table is not None and not isinstance(table, dict) and key in text:
+    tools = document["tool"] if isinstance(document.get("tool"), dict) else {}
+    table = tools.get("raftframe")
+    if table is None and (misspelt := _misspelt_table(document)):
+        raise UsageError(f"{file}: [{misspelt}] has no effect; write [tool.raftframe]")
+    if table is not None and not isinstance(table, dict):
         raise UsageError(f"{file}: [tool.raftframe]: it must be a table")
     return table if isinstance(table, dict) else None
+
+
+def _misspelt_table(document: Mapping[str, Any]) -> str | None:
+    """Return the name of a table that has our keys, and nearly our name."""
+    outer = {name: table for name, table in document.items() if isinstance(table, dict)}
+    inner = {f"{first}.{name}": table for first in outer for name, table in outer[first].items()}
+    ours = [name for name, table in (outer | inner).items() if isinstance(table, dict) and table.keys() & KEYS]
+    return next(iter(get_close_matches("tool.raftframe", ours, cutoff=0.78)), None)

@@ -28,7 +28,6 @@ from checker.simulation import RECOVERS
 from scenarios.commands.check.fallback import with_fallback
 from scenarios.commands.check.flags import CheckOptions, SearchKind, Source
 from scenarios.commands.common import deadline_pairs, pairs, print_warning, setting_pairs
-from scenarios.commands.loading import print_header_warnings
 from scenarios.language.loaded import Header
 from scenarios.runner.importing import importing_from
 from scenarios.runner.user_code import folders_of_files, load_name, load_system, reported_name
@@ -149,7 +148,6 @@ def _after_scenario(options: CheckOptions, path: Path) -> Iterator[Subject]:
     from scenarios.session import LineError, ScenarioSession
 
     instances = load_to_run(path).instances
-    print_header_warnings(instances)
     if (count := len(instances)) > 1:
         raise UsageError(
             f"{path} has {count} parameter combinations, but a search needs exactly one: leave `param:` out"

@@ -420,6 +420,13 @@ class Cluster:
         if not self._pause_at(envelope.target, ("before", "handling"), envelope):
             self._take_message(envelope, send_at_once, choice)
 
+    def finish_start(self, name: str) -> None:
+        """Let *name* send its first messages and start its tasks, if it still waits for the event `start`."""
+        kind = self.setup.kinds.get("start")
+        is_free = self.is_generic and kind is not None and kind.budget is None
+        if is_free and self.is_running(name) and self.outcomes(name, Local("start")):
+            self.local(name, "start", "")
+
     def finish_postponed(self, name: str) -> bool:
         """Let *name* read the data and continue the loop that the seed has left waiting. Return whether it has moved.
 

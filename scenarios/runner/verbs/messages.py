@@ -116,11 +116,13 @@ def release(run: AnyRun, statement: tree.Release) -> None:
 
 
 def settle(run: AnyRun, statement: tree.Settle) -> None:
-    """Deliver messages until none is left or unread. A file with a line `loop_turn` takes those turns itself."""
-    names = run.servers_or_all(statement.servers, statement)
-    lines = tree.walk_all(run.instance.statements)
-    turning = () if any(isinstance(one, tree.Event) and one.kind == LOOP_TURN for one in lines) else names
-    scheduler.settle(run.cluster, names, lambda: any(map(run.cluster.finish_postponed, turning)))
+    """Deliver messages until none is left or unread. A file with `start` or `loop_turn` takes those events itself."""
+    cluster, names = run.cluster, run.servers_or_all(statement.servers, statement)
+    written = {one.kind for one in tree.walk_all(run.instance.statements) if isinstance(one, tree.Event)}
+    for name in () if "start" in written else names:
+        cluster.finish_start(name)
+    turning = () if LOOP_TURN in written else names
+    scheduler.settle(cluster, names, lambda: any(map(cluster.finish_postponed, turning)))
 
 
 def flush(run: AnyRun, statement: tree.Flush) -> None:

@@ -64,8 +64,7 @@ func (c command) run(result any, variables []string, subcommand string, argument
 // scenarioRuns is the result of raftframe run.
 type scenarioRuns struct {
 	Passed, Skipped int
-	KnownBug        int      `json:"known_bug"`
-	HeaderWarnings  []string `json:"header_warnings"`
+	KnownBug        int `json:"known_bug"`
 	Results         []struct {
 		Path        string
 		Diagnostics []string

@@ -31,9 +31,6 @@ func Run(t *testing.T, system System, paths ...string) {
 	if err := c.run(&result, nil, "run", slices.Concat([]string{"--reports=" + c.reports, "--html=" + c.index()}, flags, files)...); err != nil {
 		t.Fatal(err)
 	}
-	for _, warning := range result.HeaderWarnings {
-		c.warn(warning)
-	}
 	var failed []instance
 	for _, file := range result.Results {
 		for _, diagnostic := range file.Diagnostics {

@@ -9,7 +9,6 @@ from checker import Bounds, RaftAdapter, Unbounded, check
 from checker.model.without import left_out
 from examples import small_raft
 from scenarios import ClusterMachine, ScenarioSession
-from scenarios.language.settings import settings_of
 from scenarios.runner import run_file
 from scenarios.runner.importing import importing_from
 
@@ -192,13 +191,6 @@ def test_a_machine_selects_a_message_of_the_projects_raft_by_its_index(project, 
     machine.teardown()
 
     assert machine.cluster.step_count == before + 1
-
-
-def test_a_file_of_settings_without_its_table_causes_a_warning(tmp_path):
-    (tmp_path / "raftframe.toml").write_text('without = ["drops"]')
-
-    with pytest.warns(UserWarning, match=r"raftframe\.toml has no table \[tool\.raftframe\]"):
-        settings_of(tmp_path)
 
 
 @pytest.mark.parametrize(

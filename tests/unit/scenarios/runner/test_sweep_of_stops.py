@@ -98,3 +98,26 @@ def test_a_node_gets_the_answer_to_the_messages_of_its_start(run, between):
     lines = f"settle\nsweep crash a\n  work a\n{between}\nrestart a\nsettle\nexpect a.is_welcome == true"
 
     assert not run(lines, "greeters").failures
+
+
+LATE_HANDLER = """
+import signal, sys
+from checker import ObjectSystem
+
+class Worker:
+    def __init__(self, name, node):
+        if name == "a":
+            node.send("b", "hello")
+
+    def on_message(self, sender, message):
+        signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+
+system = ObjectSystem(["a", "b"], Worker, Worker.on_message)
+"""
+
+
+def test_a_line_sends_sigterm_to_a_handler_that_the_first_messages_have_set(call):
+    Path("late_handler.py").write_text(LATE_HANDLER)
+    Path("a.scenario").write_text("scenario: a stop\nformat: 3\n\nsettle\nsigterm b\n")
+
+    assert call("run", "a.scenario", "--system", "late_handler.py:system")[0] == 0

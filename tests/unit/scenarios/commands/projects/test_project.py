@@ -221,15 +221,23 @@ def test_init_warns_of_settings_for_another_subject_and_its_scenarios_name_their
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
-def test_a_raftframe_toml_without_the_table_hides_no_settings_above_it(encoding):
+def test_a_raftframe_toml_without_the_table_is_an_error(encoding):
     Path("raftframe.toml").write_text("[tool.raftframe]\r\nsystem = 'a.py:b'", encoding=encoding)
     Path("deploy").mkdir()
     Path("deploy/raftframe.toml").write_text("port = 1")
 
-    with pytest.warns(UserWarning, match="has no table"):
-        settings = settings_of(Path("deploy"))
+    with pytest.raises(UsageError, match="has no valid table"):
+        settings_of(Path("deploy"))
 
-    assert settings.system == "a.py:b"
+    assert settings_of(Path()).system == "a.py:b"
+
+
+@pytest.mark.parametrize("table", ["raftframe", "tool.raftfram", "tools.raftframe", "tool.raft-frame"])
+def test_a_misspelt_table_is_an_error(table):
+    Path("pyproject.toml").write_text(f"[tool.pytest]\npaths = []\n[{table}]\nsystem = 'a.py:b'")
+
+    with pytest.raises(UsageError, match=rf"\[{table}\] has no effect"):
+        settings_of(Path())
 
 
 def test_pyproject_overrides_single_keys_of_raftframe_toml():
