@@ -12,7 +12,7 @@ existing system. For the same reason, no system inherits from `Abilities`: its s
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from functools import cache
 from typing import TYPE_CHECKING, Any, Final, Protocol
@@ -145,6 +145,8 @@ class Abilities(OptionalMembers):
     """The condition that must hold after the faults have ended."""
     success_mark: str | None = None
     """The mark without which no search passes."""
+    _unserved_operations: Callable[[Any, Iterable[Hashable]], Iterable[str]] | None = None
+    """Return the operations that a state space calls, but which never succeed in the observations of its monitors."""
     _client_names: Sequence[ActorId] = ()
     """The last actors, which are clients and not nodes."""
     with_commands: Callable[[Callable[[Any, str], Any]], System] | None = None

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from itertools import chain
 from typing import TYPE_CHECKING, Any
 
 from attrs import frozen
 
+from checker.model.abilities import abilities_of
 from checker.model.describing.description import type_of_message
 from checker.model.describing.message_text import describe_message, kind_of
 from checker.model.network import FAULT_EVENTS
@@ -98,8 +100,13 @@ class Evidence:
             "happened": (*sorted({name for name, _type in self.shown}), *self._faults(space)),
             "delivered": tuple(sorted({type_ for _name, type_ in self.shown if type_ is not None})),
             "never_enabled": tuple(name for name in _allowed_kinds(space) if name not in self.enabled),
-            "gaps": tuple(_idle_monitors(space, self.observations)),
+            "gaps": (*_idle_monitors(space, self.observations), *self._unserved_operations(space)),
         }
+
+    def _unserved_operations(self, space: StateSpace) -> Iterator[Gap]:
+        """Yield a gap for each operation without a success. A scenario may rule out an operation on purpose."""
+        if space.start is None and (unserved := abilities_of(space.system)._unserved_operations):
+            yield from (Gap(GapKind.NEVER_SUCCEEDS, name) for name in unserved(space, chain(*self.observations)))
 
     def _faults(self, space: StateSpace) -> Iterator[str]:
         """Yield the faults of the network that happened. Nothing but its budget and a message is needed for one."""

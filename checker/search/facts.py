@@ -33,7 +33,7 @@ class GapKind(Enum):
     LONGER_LOGS = auto()  # count: the entries of the longest log that was checked
     HOLDS_INITIALLY = auto()  # subject: the property; detail: the name of its condition
     NO_SUCCESS = auto()  # of an operation of a workload
-    NEVER_SUCCEEDS = auto()  # subject: an operation of a workload; count: its calls
+    NEVER_SUCCEEDS = auto()  # subject: an operation of a workload
     NO_RECOVERY = auto()
     WRONG_SNAPSHOT = auto()  # detail: the breach of the application's contract
     CONSTANT_FIELD = auto()  # subject: a property of an adapter; detail: the field

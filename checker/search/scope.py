@@ -52,6 +52,8 @@ def with_scope(report: Report, problem: SearchProblem) -> Report:
     is_void = report.verdict == "pass" and bool(
         no_success or lacks_evidence or (nothing and temporal and space.start is None)
     )
+    is_moot = (report.verdict == "fail" and problem.stop_at_first) or Gap(GapKind.NO_SUCCESS) in no_success
+    gaps = [gap for gap in report.gaps if not (is_moot and gap.kind is GapKind.NEVER_SUCCEEDS)]
     has_torn = any(kind.budget == "tears" and kind.name in seen for kind in space.system.local_kinds)
     unspent = [name for name, count in space.bounds.budgets.items() if not count] if report.sampling else []
     fault_model = describe_fault_model(space.system, space.network, excluded, has_torn=has_torn, unspent=unspent)
@@ -63,7 +65,7 @@ def with_scope(report: Report, problem: SearchProblem) -> Report:
         properties=names,
         violations=with_original(report.violations, space),
         departures=with_original(report.departures, space),
-        gaps=(*nothing, *no_success, *report.gaps, *no_property),
+        gaps=(*nothing, *no_success, *gaps, *no_property),
         exercised=tuple(feature.name for feature in features if feature not in unused),
         missed=(*events, *(_missed_feature(one, report, space) for one in unused), *_places_left_out(space)),
     )

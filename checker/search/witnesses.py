@@ -17,6 +17,7 @@ from checker.engine.reductions.search import WORK_OF_A_STEP
 from checker.engine.walks import ActionClasses, RandomWalkSearch, WalkStore
 from checker.engine.watchdog import Limits
 from checker.search.evidence import Evidence
+from checker.search.facts import GapKind
 from checker.search.problem import SearchProblem
 from checker.search.report import Report
 from checker.search.strategy import RandomWalks
@@ -41,6 +42,10 @@ def with_witnesses(
                 found |= Evidence.of_run(run, problem.space)
         found = _with_walks(found, wanted, problem, most_steps=max(proof.work / 4 / WORK_OF_A_STEP, LEAST_STEPS))
     fields = found.as_fields(problem.space) | {"never_enabled": report.never_enabled}
+    # The witnesses are chosen by events and marks, so they need not have a success of each operation.
+    fields["gaps"] = tuple(
+        gap for gap in fields["gaps"] if gap.kind is not GapKind.NEVER_SUCCEEDS or gap in report.gaps
+    )
     return evolve(report, **fields, unconfirmed=tuple(sorted(wanted - found.names)))
 
 

@@ -84,7 +84,7 @@ _GAPS: Final = {
     GapKind.LONGER_LOGS: "no run was checked beyond a log of {count} entries",
     GapKind.NO_SUCCESS: "no operation has succeeded, so no history could be wrong",
     GapKind.NEVER_SUCCEEDS: (
-        "`{subject}` never succeeded in {count:,} calls, so none of its results was checked; "
+        "`{subject}` never succeeded, so none of its results was checked; "
         "see why in a scenario: `client c1 {subject} ... => ok`"
     ),
     GapKind.NO_RECOVERY: "no recovery check has ended, so the condition was never checked",
@@ -94,7 +94,7 @@ _GAPS: Final = {
     ),
 }
 _VOID_PASSES: Final = {
-    GapKind.NEVER_SUCCEEDS: "fix that operation, or leave it out of the workload",
+    GapKind.NEVER_SUCCEEDS: "allow more calls or runs, fix that operation, or leave it out of the workload",
     GapKind.NO_RECOVERY: "run a random simulation with unbounded timers, and look for messages that never cease",
     GapKind.NO_SUCCESS: "allow more calls and timers, or see why a call fails: run `client c1 ... => ok`",
     GapKind.NOTHING_HAPPENED: (

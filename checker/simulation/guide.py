@@ -156,9 +156,9 @@ class Guide(Hints):
         """Return the warnings about arguments with which an operation never succeeds."""
         return ()
 
-    def operations_without_success(self, events: Mapping[str, int], succeeded: Collection[str]) -> Mapping[str, int]:
-        """Return the calls of each operation that is frequent among the *events*, but has never *succeeded*."""
-        return {}
+    def operations_without_success(self, space: StateSpace, succeeded: Collection[str]) -> Collection[str]:
+        """Return the operations that *space* lets a client call, but which have never *succeeded*."""
+        return ()
 
     def call_outcomes(self, run: Run) -> Counter[bool]:
         """Count the calls of *run* by whether they succeeded, if the report is to show the availability."""

@@ -499,8 +499,10 @@ class _UnboundedSearch:
         if is_stuck or self._problem.predicates.goal is not None:
             return
         if space.start is None or tally.recoveries:  # a scenario may rule out an operation on purpose
-            for name, count in self._guide.operations_without_success(tally.events, tally.succeeded).items():
-                yield Gap(GapKind.NEVER_SUCCEEDS, name, count=count)
+            searched = self._rounds.report
+            for name in self._guide.operations_without_success(space, tally.succeeded):
+                if searched is None or Gap(GapKind.NEVER_SUCCEEDS, name) in searched.gaps:
+                    yield Gap(GapKind.NEVER_SUCCEEDS, name)
         if self._strategy.recovery and not tally.recoveries and (tally.inconclusive or self._guide.lacks_timers(space)):
             yield Gap(GapKind.NO_RECOVERY)
 

@@ -23,7 +23,7 @@ from checker.workloads.clients import FAILED, WAITING, ClientReply, OperationReq
 from checker.workloads.history import CallHistory, HistoryKeeper
 from checker.workloads.operations import OLD, Operation, operation_text
 from checker.workloads.recovery import ServiceRecovery, history_of
-from checker.workloads.service import CALLS, RETRIES, RETRY, Service
+from checker.workloads.service import CALLS, RETRIES, Service
 from checker.workloads.waiting import due_ticks
 
 CALL_WEIGHT, RETRY_WEIGHT, FAULT_WEIGHT = 5.0, 2.0, 0.4
@@ -33,7 +33,6 @@ ONE_KEY_RATE: Final = 0.7  # of the runs: all calls use the same key, since most
 IMPATIENCE_RATE: Final = 0.1  # of the calls: any client makes them, and not one without an open call
 PATIENT_RUN_RATE: Final = 0.75  # of the runs: see `is_patient`
 CALL_RATE: Final = 0.7  # of the requests of other strategies; the rest are any events, by their weights
-LEAST_FUTILE_CALLS: Final = 20  # of one operation, before a search without any success is `unknown`
 FUTILE_CHANCE: Final = 1e-4  # A warning names a call if bad luck explains its failures with less than this chance.
 MOST_OPEN_CALLS: Final = 10  # to ask whether the model refuses a call; each doubles the orders to try
 
@@ -131,13 +130,10 @@ class ServiceGuide(Guide):
         )
         return [untried(f"{text} from the recovery check", Remedy.CODE)] if calls else []
 
-    def operations_without_success(self, events: Mapping[str, int], succeeded: Collection[str]) -> Mapping[str, int]:
-        """Return the calls of each operation that is frequent among the *events*, but has never *succeeded*."""
-        calls: Counter[str] = Counter()
-        for event, (operation, _) in self.service.client_events.items():
-            if operation is not RETRY and str(operation[0]) not in succeeded:
-                calls[str(operation[0])] += events.get(event, 0)
-        return {name: count for name, count in calls.items() if count >= LEAST_FUTILE_CALLS}
+    def operations_without_success(self, space: StateSpace, succeeded: Collection[str]) -> Collection[str]:
+        """Return the operations that *space* lets a client call, but which have never *succeeded*."""
+        operations = self.service._operations_in(space) if self.service.success_mark else ()
+        return [name for name in operations if name not in succeeded]
 
     def needed_to_recover(self) -> Collection[str]:
         """Return the budgets of the events that the fair scheduler takes."""

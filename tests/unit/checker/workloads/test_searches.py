@@ -259,3 +259,18 @@ def test_a_request_is_duplicated_only_on_demand_and_is_then_one_call(search, ver
     service = Service(system, AtomicCounter(), start=ForgetfulCounter.start, nodes=["a"], faults_at=[])
 
     assert check(service, **search).verdict == verdict
+
+
+class Refusing(ForgetfulCounter):
+    def start(self, request):
+        request.fail() if request.name == "add" else request.ok(0)
+
+
+@pytest.mark.parametrize("search", [{"bounds": Bounds({"calls": 1})}, {"strategy": Unbounded(runs=1, recovery=False)}])
+@pytest.mark.parametrize(("kind", "verdict"), [(ForgetfulCounter, "pass"), (Refusing, "unknown")])
+def test_a_pass_needs_a_success_of_each_operation(search, kind, verdict):
+    service = Service(ObjectSystem(["a"], lambda *_: kind()), AtomicCounter(), start=kind.start, faults_at=[])
+
+    report = check(service, **search)
+
+    assert (report.verdict, "`add` never succeeded" in str(report)) == (verdict, kind is Refusing)

@@ -34,7 +34,7 @@ def store(**options):
     ],
 )
 def test_cas_is_called_on_an_absent_key_unless_that_is_left_out(options, verdict):
-    assert check(store(**options), bounds=Bounds({"calls": 1})).verdict == verdict
+    assert check(store(**options), bounds=Bounds({"calls": 2})).verdict == verdict
 
 
 def test_random_runs_and_recovery_can_call_cas_only_with_a_seen_value():
@@ -61,7 +61,7 @@ def test_maelstrom_calls_cas_on_an_absent_key():
 )
 def test_a_search_has_the_network_of_the_service(network, faults):
     report = check(
-        store(network=network, without=["cas-none", "cas_on_absent_keys"]), bounds=Bounds({"calls": 1, **faults})
+        store(network=network, without=["cas-none", "cas_on_absent_keys"]), bounds=Bounds({"calls": 2, **faults})
     )
 
     assert report.verdict == "pass" and f"network {network}" in report.fault_model

@@ -53,7 +53,7 @@ def test_cas_is_called_on_an_absent_key(matches, cas, verdict):
     ],
 )
 def test_without_leaves_out_each_kind_of_cas_on_an_absent_key(matches, without, verdict):
-    assert check(store(matches, "cas", without=without), bounds=Bounds({"calls": 1})).verdict == verdict
+    assert check(store(matches, "cas", without=without), bounds=Bounds({"calls": 2})).verdict == verdict
 
 
 def test_a_client_that_knows_a_value_also_calls_cas_with_none():
