@@ -36,6 +36,7 @@ from raftframe.comms.udp import Address
 from raftframe.effects import Done, Outcome, Refused
 from raftframe.ids import ServerId
 from raftframe.options import SNAPSHOT_EVERY
+from raftframe.private_files import make_private_folder
 from raftframe.server import ServerError
 
 P = ParamSpec("P")
@@ -321,7 +322,7 @@ def cluster(count: int, data: Path | None, history: Path | None, event_logs: Pat
 
     with ExitStack() as stack:
         directory = data if data is not None else Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="bank-")))
-        directory.mkdir(parents=True, exist_ok=True)
+        make_private_folder(directory)
         key_file = directory / "cluster.key"
         if not key_file.exists():
             ClusterKey.random().write(key_file)

@@ -16,6 +16,7 @@ from raftframe.api.storage import StorageError
 from raftframe.client import Client, HistoryFile
 from raftframe.clusters.processes import ProcessCluster
 from raftframe.ids import ServerId
+from raftframe.private_files import FILE_MODE
 from raftframe.server import ServerError
 
 HELP: Final = """\
@@ -135,7 +136,7 @@ class Teller:
         if name not in self.cluster.names:
             self.cluster.admit(name)
             if data is not None:
-                (data / f"{name}.sqlite-joins").touch()
+                (data / f"{name}.sqlite-joins").touch(FILE_MODE)
         if not self.cluster.is_up(name):
             self.cluster.start(name)
         address = self.cluster.addresses[name]

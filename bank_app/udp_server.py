@@ -23,6 +23,7 @@ from raftframe.comms.udp import Address, UDPComms
 from raftframe.effects import Outcome
 from raftframe.event_log import open_event_log
 from raftframe.ids import ServerId
+from raftframe.private_files import FILE_MODE, make_private, make_private_folder
 from raftframe.server import Server, Timing
 from raftframe.server_status import ServerStatus
 from raftframe.storage.sqlite import SqliteLogStore
@@ -92,7 +93,7 @@ class UDPBankTellerServer(TellerWindow):
         super().__init__(identity)
         self.path = Path(data) / f"{identity}.sqlite"
         if create:
-            self.path.parent.mkdir(parents=True, exist_ok=True)
+            make_private_folder(self.path.parent)
         first_members = _first_members(identity, addresses, self.path, create=create, join=join)
         with contextlib.ExitStack() as undo:
             comms = UDPComms(identity, addresses, cluster=cluster, key=key, codec=BANK_CODEC)
@@ -149,7 +150,8 @@ def _first_members(
     if join and len(addresses) < 2:
         raise ValueError(f"{identity} joins a cluster, so the servers must name its members too")
     if join and not log.exists() and create:
-        marker.touch()
+        marker.touch(FILE_MODE)
     elif create and not log.exists():
         marker.unlink(missing_ok=True)  # left by a first start that failed
+    make_private(marker)
     return Configuration(name for name in addresses if name != identity or not (join or marker.exists()))

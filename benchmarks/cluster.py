@@ -5,7 +5,7 @@
     python -m benchmarks.cluster --seconds 10    longer rounds, with longer logs
 
 Each row is a fresh cluster on this machine. A client sends its next request when it has the response to the last one.
-*network* clients use authenticated TCP, as real ones do. *inside* clients call the leader in its own process. PySyncObj
+*network* clients use encrypted TCP, as real ones do. *inside* clients call the leader in its own process. PySyncObj
 has no others, so compare it with these rows only. SQLite syncs before each response, and PySyncObj's journal does not.
 
 Systems take turns within a round, so that other work on the machine affects all of them. `CPU us` is the processor time

@@ -9,9 +9,9 @@ kinds take turns:
 
 * *noise*: random bytes;
 * *mutated*: a valid datagram with random changes;
-* *resummed*: the same with a correct CRC, so that only the HMAC is wrong;
-* *resealed*: a payload of noise or mutated msgpack, with a correct HMAC;
-* *rebuilt*: random numbers, names and fragments in the header, with a correct HMAC.
+* *resummed*: the same with a correct CRC, so that only the tag is wrong;
+* *resealed*: a payload of noise or mutated msgpack, with a correct tag;
+* *rebuilt*: random numbers, names and fragments in the header, with a correct tag.
 
 Only the last two reach msgpack and the codec.
 """
@@ -31,7 +31,7 @@ from attrs import frozen
 
 from bank_app import Credit, Debit, Query
 from raftframe import NOOP, Command, Entry
-from raftframe.comms.frames import CHECKS_BYTES, DropReason, Frame, FrameFormat, FrameKind
+from raftframe.comms.frames import DropReason, Frame, FrameFormat, FrameKind
 from raftframe.comms.keys import ClusterKey
 from raftframe.comms.peers import AuthenticatedPeers
 from raftframe.comms.wire import Codec
@@ -140,11 +140,11 @@ class Fuzzer:
 
     def resummed(self) -> bytes:
         """Return a changed datagram with a correct CRC."""
-        body = self.changed(self.random.choice(self.real)[:-CHECKS_BYTES])
-        return body + struct.pack(">I", zlib.crc32(body)) + self.random.randbytes(16)
+        body = self.changed(self.random.choice(self.real)[:-4])
+        return body + struct.pack(">I", zlib.crc32(body))
 
     def resealed(self) -> bytes:
-        """Return an invalid payload with a correct HMAC."""
+        """Return an invalid payload with a correct tag."""
         noisy = self.random.random() < 0.1
         return self.sealed(
             self.random.randbytes(self.random.randrange(60))
@@ -153,7 +153,7 @@ class Fuzzer:
         )
 
     def rebuilt(self) -> bytes:
-        """Return an invalid header with a correct HMAC."""
+        """Return an invalid header with a correct tag."""
         chooser = self.random
         self.sequence += 1
         fragments = chooser.choice((1, 1, 2, 3, 200, 65535))

@@ -29,6 +29,7 @@ from raftframe.log import Log
 from raftframe.membership import Change, ChangeStyle
 from raftframe.messages import MESSAGE_TYPES
 from raftframe.options import Options
+from raftframe.private_files import make_private_folder, open_private
 from raftframe.release import RELEASE
 from raftframe.server_state import (
     CandidateData,
@@ -80,7 +81,7 @@ class EventLog:
 
     def __init__(self, path: Path | str, options: Options) -> None:
         self._number = _count_lines(Path(path))  # a server that restarts continues its log
-        self._file = Path(path).open("ab", buffering=0)  # noqa: SIM115  # it stays open
+        self._file = open_private(Path(path))
         self._options = options.for_servers()
 
     def start(self, state: ServerState) -> None:
@@ -128,7 +129,7 @@ def open_event_log(directory: Path | None, server: ServerId, options: Options) -
     """Return the log of *server* in *directory*, which is created if necessary. Return None without a directory."""
     if directory is None:
         return None
-    directory.mkdir(parents=True, exist_ok=True)
+    make_private_folder(directory)
     return EventLog(directory / f"{server}.jsonl", options)
 
 

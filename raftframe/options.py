@@ -4,13 +4,14 @@ An option that switches a feature on has the feature's name in the scenario lang
 scenario file is enough to get it.
 
 Searches and scenarios run the small protocol of the paper. Real servers (`raftframe.server.Server`) need a few more
-features to work well. Five options are therefore None by default, which means *off* in searches and scenarios, and the
+features to work well. Six options are therefore None by default, which means *off* in searches and scenarios, and the
 following in real servers. Explicit values are kept.
 
     option           real servers
     pipelining       on, with at most `INFLIGHT` messages in flight to a follower
     reject_hint      on
     transfer         on, so that a leader can hand over when it stops
+    sessions         on, with `filter_retries`, so that a retried command is applied once
     batch_bytes      `BATCH_BYTES`
     snapshot_every   `SNAPSHOT_EVERY`, and as many entries are kept
 """
@@ -50,6 +51,8 @@ class Options:
     linearizable_reads: commands that only read get no log entry; a round of heartbeats confirms them (dissertation
         §6.4).
     sessions: a command that is sent again is applied once, and gets the same answer (dissertation §6.3).
+    filter_retries: with `sessions`, the leader keeps retries out of the log, and servers apply every entry. So a log
+        that was written without sessions gives the same state. Otherwise servers skip the retries in their logs.
     most_sessions: the maximum number of client sessions; see `raftframe.sessions`.
     lease_reads: a leader answers reads without a round while its lease lasts (dissertation §6.4.1). Needs
         `linearizable_reads`, and `check_quorum`, on which the lease relies.
@@ -83,7 +86,7 @@ class Options:
     transfer: bool | None = None
     forget_leader: bool = False
     linearizable_reads: bool = False
-    sessions: bool = False
+    sessions: bool | None = None
     most_sessions: int = field(default=1024, validator=_POSITIVE)
     lease_reads: bool = False
     progress: bool = False
@@ -98,6 +101,7 @@ class Options:
     snapshot_every: int | None = field(default=None, validator=validators.optional(_NOT_NEGATIVE))
     snapshot_keeps: int = field(default=0, validator=_NOT_NEGATIVE)
     async_storage: bool = False
+    filter_retries: bool = False
 
     def __attrs_post_init__(self) -> None:
         if self.lease_reads and not (self.check_quorum and self.linearizable_reads):
@@ -112,6 +116,8 @@ class Options:
             chosen = evolve(chosen, reject_hint=True)
         if chosen.transfer is None:
             chosen = evolve(chosen, transfer=True)
+        if chosen.sessions is None:
+            chosen = evolve(chosen, sessions=True, filter_retries=True)
         if chosen.batch_bytes is None:
             chosen = evolve(chosen, batch_bytes=BATCH_BYTES)
         if chosen.snapshot_every is None:
@@ -126,6 +132,7 @@ class Options:
             pipelining=bool(self.pipelining),
             reject_hint=bool(self.reject_hint),
             transfer=bool(self.transfer),
+            sessions=bool(self.sessions),
             batch_bytes=self.batch_bytes or 0,
             snapshot_every=self.snapshot_every or 0,
         )

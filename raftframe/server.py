@@ -175,6 +175,7 @@ class Server:
         self.identity = identity
         self._guard = RequestGuard(identity, states.app, comms, store)
         self._states = states.for_server(cutting_for(comms)).with_guard(self._guard)
+        self._given_states = states
         self._peers = comms if isinstance(comms, SupportsMembership) and states.options.membership else None
         self._heard_s: dict[ServerId, float] = {}  # when the last message of each peer was handled
         self._is_stopping = False
@@ -238,6 +239,11 @@ class Server:
         return self._is_stopping
 
     @property
+    def keeps_sessions(self) -> bool:
+        """True if a retried command is applied once."""
+        return bool(self._states.options.sessions)
+
+    @property
     def configuration(self) -> Configuration:
         """The latest configuration in the log, committed or not."""
         return self._state.configuration
@@ -278,7 +284,8 @@ class Server:
         Do not cancel it. Its callbacks run on the server's thread, and must return quickly.
 
         A command that the store cannot write, or the network cannot carry, is `Refused` with the reason. Submitting a
-        waiting request again returns the same future. Raises ValueError if the operation differs.
+        waiting request again returns the same future. Raises ValueError if the operation differs. With sessions, a
+        later request with the same *client* and *serial* is a retry, also after a restart, and is not applied again.
         """
         return self._submit(Command(client, serial, operation), None).promise()
 
@@ -324,8 +331,10 @@ class Server:
         """Return the event that hands *submission* to the protocol, or the reason why it is refused."""
         if not isinstance(submission, Command):
             return (self._peers and self._peers.problem_with_change(submission, self.configuration)) or submission
+        # Until a session has closed, any serial opens one. So by default a client's first read needs no entry for that.
+        states = self._states if self._state.sessions.some_closed else self._given_states
         try:
-            return self._guard.problem_with(submission, decode=decode) or self._states.event_for(submission)
+            return self._guard.problem_with(submission, decode=decode) or states.event_for(submission)
         except Exception as error:
             if not self._guard.contains_errors:
                 raise

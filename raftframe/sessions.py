@@ -16,6 +16,10 @@ The table is bounded, by rules that every server follows at the same index of th
 The table cannot tell a late copy of serial 1 from a new client. Such a copy would reopen its session, and each command
 of that session could be applied again. So the leader keeps it out of the log (`ClientSessions.objection_to_opening`).
 Do not move that check into the table: stored logs, and servers of earlier releases, would then reach other states.
+
+With the option `filter_retries`, the leader alone consults the table, and servers apply every entry. The application's
+state then does not depend on the table. So the log may begin with entries that were written without sessions, in which
+a serial can occur twice.
 """
 
 from __future__ import annotations
@@ -101,11 +105,11 @@ class Sessions:
 
 def _answered(session: Session, command: Command, answer: object, index: Index) -> Session:
     answers = (*session.answers, (command.serial, answer))
-    if len(session.answers) and session.answers[-1][0] > command.serial:
-        answers = tuple(sorted(answers, key=lambda pair: pair[0]))
+    if session.answers[-1][0] >= command.serial:
+        answers = tuple(sorted(dict(answers).items()))  # the serials differ, so no answers are compared
     if len(answers) <= MOST_ANSWERS:
         return Session(session.client, index, answers, session.given_up)
-    return Session(session.client, index, answers[1:], given_up=answers[0][0])
+    return Session(session.client, index, answers[1:], max(session.given_up, answers[0][0]))
 
 
 NO_SESSIONS: Final = Sessions()

@@ -90,9 +90,10 @@ class WatchedCluster(PausingCluster):
         """
         calls: dict[object, ClientCall] = {}
         first: dict[tuple[ClientId, int], int] = {}
+        keeps_sessions = self.states.options.for_servers().sessions
         for future, (command, called) in list(self._calls.items()):
             outcome, key = future.result() if future.done() else None, cast(object, future)
-            if self.states.options.sessions:  # the attempts of a command are one call, as long as they agree
+            if keeps_sessions:  # the attempts of a command are one call, as long as they agree
                 called = first.setdefault((command.client, command.serial), called)
                 key = (command.client, command.serial, outcome) if isinstance(outcome, Done) else future
             if isinstance(outcome, Done):

@@ -17,6 +17,7 @@ _GROWN_CLASSES: Final = {  # a missing field gets its default, which must be a c
     "checker.raft.view": ("ServerView",),
     "raftframe.configuration": ("Configuration",),
     "raftframe.membership": ("Change",),
+    "raftframe.options": ("Options",),
     "raftframe.server_state": ("DurableState", "FollowerData", "LeaderData", "Progress", "ServerState"),
 }
 

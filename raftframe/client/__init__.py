@@ -1,4 +1,4 @@
-"""Clients of a running cluster: `Client`, the `ClientPort` of a server, and the authenticated stream between them.
+"""Clients of a running cluster: `Client`, the `ClientPort` of a server, and the encrypted stream between them.
 
 A server accepts clients at the TCP port whose number is that of its UDP port. Clients use TCP because commands may be
 large, and because a lost connection tells the client something that a lost datagram would not.

@@ -10,11 +10,14 @@ crashes, loses its leadership, loses the connection, or is too slow. Servers wit
 from a new command, so a retry could apply it twice. `ask` then returns `Unknown` and does not retry, unless
 *repeatable* says that the operation changes nothing.
 
-Servers with the option `sessions` (dissertation §6.3; `raftframe.sessions`) remember the commands that they have
-applied and answer a retry with the first answer. For such servers, give the client an *opening*, an operation that
-changes nothing. The client sends it as its first command, which opens the session. After that a server knows for
-certain whether it has applied a command, so every operation can be retried until there is an answer or the time is up.
-If the servers have closed the session to make room for others, the client opens a new one under a new name.
+By default, servers keep sessions (dissertation §6.3; `raftframe.sessions`): they remember the commands that they have
+applied, and answer a retry with the first answer. To use that, give the client an *opening*, an operation that changes
+nothing. The client sends it as its first command, which opens the session. After that a server knows for certain
+whether it has applied a command, so every operation can be retried until there is an answer or the time is up. If the
+servers have closed the session to make room for others, the client opens a new one under a new name.
+
+At the start of each connection, the server says whether it keeps sessions. Once a server has denied that, the client
+retries only its opening and what *repeatable* allows.
 
 The opening is never retried under the same name. The unanswered copy could arrive after the session has closed, and
 reopen it. So the client abandons that name, and sends a new opening under the next one.
@@ -78,6 +81,7 @@ class _ServerConnection:
     socket: socket.socket
     stream: ClientStream
     responses: list[Response] = field(factory=list)
+    keeps_sessions: bool = False  # as the server has said
 
     @property
     def is_stale(self) -> bool:
@@ -106,7 +110,8 @@ class _ServerConnection:
                 self.read(codec, end_s)
         except (StreamError, ConnectionError) as error:
             raise StreamError("it rejected this client: check that both have the same cluster key") from error
-        self.responses.clear()
+        status = self.responses.pop()
+        self.keeps_sessions = isinstance(status, StatusResponse) and status.keeps_sessions
 
     def read(self, codec: Codec, end_s: float) -> None:
         """Read the data that arrives next. Raise OSError, StreamError or RequestError."""
@@ -127,7 +132,7 @@ class Client:
     name: identifies the client's commands, together with serial numbers that the client counts. No two clients may use
     the same name, not even one after the other. By default it is random.
     repeatable: returns whether an operation may be sent again after an unknown outcome. See the module's docstring.
-    opening: opens a session with servers that keep sessions, and makes every operation repeatable.
+    opening: opens a session. If the servers confirm that they keep sessions, every operation is then repeatable.
 
     Threads may share a client. It executes one operation at a time.
     """
@@ -149,7 +154,8 @@ class Client:
         self.leader: ServerId | None = None  # the last known one
         self._addresses, self._codec, self._opening = dict(addresses), codec, opening
         self._given = frozenset(addresses)
-        self._repeatable = repeatable if opening is None else lambda _: True
+        self._repeatable = repeatable
+        self._has_sessions = opening is not None  # until a server denies it
         self._first_name, self._names_used = self.name, 1
         self._credentials = Credentials(cluster, key)
         self._connections: dict[ServerId, _ServerConnection] = {}
@@ -257,7 +263,9 @@ class Client:
 
     def _query(self, server: ServerId, request: StatusRequest | MembersRequest, end_s: float) -> Response | None:
         try:
-            return self._exchange(server, request, request_bytes(request, self._codec), end_s, end_s)
+            return self._exchange(
+                server, self._connected(server, end_s), request, request_bytes(request, self._codec), end_s
+            )
         except (_NotSent, _NoResponse):
             return None
 
@@ -274,12 +282,9 @@ class Client:
         return names[0] if server is None else names[(names.index(server) + 1) % len(names)]
 
     def _exchange(
-        self, server: ServerId, request: Request, payload: bytes, connect_end_s: float, end_s: float
+        self, server: ServerId, connection: _ServerConnection, request: Request, payload: bytes, end_s: float
     ) -> Response:
-        """Send *request*, whose bytes are *payload*, to *server* and return the response. Raise _NotSent or
-        _NoResponse.
-        """
-        connection = self._connected(server, min(connect_end_s, time.monotonic() + CONNECT_TIMEOUT_S))
+        """Send *request*, whose bytes are *payload*, to *server* and return the response. Raise _NoResponse."""
         try:
             connection.socket.settimeout(_timeout_until(end_s))
             connection.socket.sendall(connection.stream.seal(payload))
@@ -302,6 +307,7 @@ class Client:
             if not known.is_stale:
                 return known
             self._disconnect(server)
+        end_s = min(end_s, time.monotonic() + CONNECT_TIMEOUT_S)
         try:
             timeout_s = _timeout_until(end_s)
             opened = socket.create_connection(self._addresses[server], timeout=timeout_s)
@@ -315,6 +321,7 @@ class Client:
         except (OSError, StreamError, RequestError) as error:
             self._disconnect(server)
             raise _NotSent(f"{server}: {error}") from error
+        self._has_sessions &= connection.keeps_sessions
         return connection
 
     def _disconnect(self, server: ServerId) -> None:
@@ -365,20 +372,27 @@ class _Submission:
 
     def _replace_opening(self) -> None:
         """Continue under a new name if the command is the client's opening."""
-        if self.command.serial == 1 and self.client._opening is not None:
+        if self._is_opening():
             self.client._change_name()
             fresh = self.client._new_submission(self.client._opening, self.end_s)
             self.command, self.payload = fresh.command, fresh.payload
             self.patience *= 2  # otherwise a slow cluster would answer no opening in time
 
+    def _is_opening(self) -> bool:
+        return self.command.serial == 1 and self.client._opening is not None
+
     def _is_repeatable(self) -> bool:
-        return isinstance(self.command, Command) and self.client._repeatable(self.command.operation)
+        return isinstance(self.command, Command) and (
+            self.client._has_sessions or self._is_opening() or self.client._repeatable(self.command.operation)
+        )
 
     def _attempt(self, server: ServerId) -> Outcome | Unavailable:
-        end_s = self.end_s
+        connection, end_s = self.client._connected(server, self.end_s), self.end_s
         if self._is_repeatable():
             end_s = min(end_s, time.monotonic() + self.patience * REPEAT_AFTER_S)
-        response = self.client._exchange(server, self.command, self.payload, self.end_s, end_s)
+        elif self.may_have_taken_effect:
+            raise _NoResponse(f"{server} keeps no sessions, so it must not get the retry")
+        response = self.client._exchange(server, connection, self.command, self.payload, end_s)
         assert isinstance(response, Answer)
         if type(response.outcome) is Unknown:
             raise _NoResponse(f"{server} lost its leadership")

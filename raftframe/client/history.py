@@ -7,6 +7,8 @@ import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from raftframe.private_files import open_private
+
 
 class HistoryFile:
     """A history of several clients, on one or more threads or processes of one machine, which share its clock.
@@ -16,7 +18,7 @@ class HistoryFile:
     """
 
     def __init__(self, path: Path | str, about: Mapping[str, object] | None = None) -> None:
-        self._file = Path(path).open("ab", buffering=0)  # noqa: SIM115  # it stays open
+        self._file = open_private(Path(path))
         self._about = dict(about or {})
 
     def call(self, client: str, operation: Sequence[object]) -> None:

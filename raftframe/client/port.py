@@ -80,7 +80,7 @@ _log = logging.getLogger(__name__)
 
 class CommandTarget(Protocol):
     """The server behind a port. `raftframe.server.Server` implements it. The port also reads the attributes
-    `is_stopping` and `configuration`, if the server has them.
+    `is_stopping`, `configuration` and `keeps_sessions`, if the server has them.
     """
 
     @property
@@ -284,7 +284,8 @@ class ClientPort:
             return
         self._counts["requests"] += 1
         if isinstance(request, StatusRequest):
-            self._answers.append((connection, StatusResponse.of(self._server.status())))
+            keeps_sessions = getattr(self._server, "keeps_sessions", False)
+            self._answers.append((connection, StatusResponse.of(self._server.status(), keeps_sessions)))
         elif isinstance(request, MembersRequest):
             configuration = getattr(self._server, "configuration", None)
             if configuration is None:

@@ -12,7 +12,7 @@
 ("unknown", client, serial)                  may or may not take effect
 ("expired", client, serial)                  has no effect now, but an earlier attempt may have had one; the session
                                              is closed, and the client must open a new one
-("status", identity, phase, role, term, leader, commit index, applied index, last index)
+("status", identity, phase, role, term, leader, commit index, applied index, last index, keeps sessions)
 ("members", voters, outgoing, learners, next learners, auto leave, addresses)
 
 `AnswerLost` is sent as "refused" with the negated serial, which carries the reason, and then as "unknown".
@@ -89,9 +89,10 @@ class StatusResponse:
     commit_index: Index
     applied_index: Index
     last_index: Index
+    keeps_sessions: bool = False
 
     @classmethod
-    def of(cls, status: ServerStatus) -> StatusResponse:
+    def of(cls, status: ServerStatus, keeps_sessions: bool) -> StatusResponse:
         """Return the part of *status* that clients may see."""
         return cls(
             status.identity,
@@ -102,6 +103,7 @@ class StatusResponse:
             status.commit_index,
             status.applied_index,
             status.last_index,
+            keeps_sessions,
         )
 
     def __str__(self) -> str:
@@ -221,7 +223,7 @@ def response_from(payload: bytes, codec: Codec) -> Response:
                 return Answer(client, serial, lost)
         raise RequestError(str(error)) from error
     match decoded:
-        case ("status", *fields) if len(fields) == 8:
+        case ("status", *fields) if len(fields) == 9:
             return StatusResponse(*fields)
         case ("members", *fields) if len(fields) == 6:
             try:

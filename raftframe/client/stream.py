@@ -1,17 +1,16 @@
-"""An authenticated byte stream between a client and a server. No sockets and no threads.
+"""An encrypted byte stream between a client and a server. No sockets and no threads.
 
     server  ── hello   magic, version, cluster, the server's nonce ───────────────────────▶  client
     client  ── proof   magic, version, cluster, the client's nonce, HMAC of both nonces ──▶  server
-    then, in both directions:   records of length (4 bytes), payload, HMAC (16 bytes) of number and payload
+    then, in both directions:   records of length (4 bytes), encrypted payload, tag (16 bytes)
 
 The client may send its first record directly after its proof, which saves a round trip.
 
 Each direction has its own key, derived from the cluster's key, the cluster's whole name and both nonces. Its records
 are numbered from 0. An attacker can therefore neither replay a record, on this connection or another, nor send it back,
-omit it or reorder it: the HMAC would be wrong, and the first wrong HMAC ends the stream.
+omit it or reorder it: the tag would be wrong, and the first wrong tag ends the stream.
 
-Before the proof, a server trusts nothing and stores at most `PROOF_BYTES` of a client. The bytes are not encrypted, so
-everybody on the network path can read them.
+Before the proof, a server trusts nothing and stores at most `PROOF_BYTES` of a client.
 """
 
 from __future__ import annotations
@@ -23,17 +22,17 @@ import struct
 from abc import ABC, abstractmethod
 from typing import Final
 
+from raftframe.comms.cipher import TAG_BYTES, Cipher
 from raftframe.comms.keys import ClusterKey
 
 MAGIC: Final = b"RFCL"
-VERSION: Final = 1
+VERSION: Final = 2
 NONCE_BYTES: Final = 16
 MAC_BYTES: Final = 16
 LARGEST_PAYLOAD_BYTES: Final = (1 << 20) + 4096  # the largest operation of `wire.Codec`, and the rest of a request
 
 _HELLO = struct.Struct(f">4sB8s{NONCE_BYTES}s")
 _LENGTH = struct.Struct(">I")
-_NUMBER = struct.Struct(">Q")
 HELLO_BYTES: Final = _HELLO.size
 PROOF_BYTES: Final = _HELLO.size + MAC_BYTES
 
@@ -49,7 +48,7 @@ class Credentials:
         self._cluster = hashlib.sha256(cluster.encode()).digest()[:8]
         if not cluster:
             raise ValueError("a cluster needs a name, which distinguishes its clients from those of other clusters")
-        self._key = key.derived(f"raftframe clients 1 {cluster}")
+        self._name, self._key = cluster, key
 
     def __repr__(self) -> str:
         return f"Credentials(cluster {self._cluster.hex()})"
@@ -64,14 +63,21 @@ class Credentials:
         if magic != MAGIC:
             raise StreamError("it does not use the protocol of raftframe's clients")
         if version != VERSION:
-            raise StreamError(f"it uses version {version} of the protocol, not {VERSION}")
+            raise StreamError(f"it uses version {version} of the protocol, not {VERSION}: upgrade the older side")
         if cluster != self._cluster:
             raise StreamError("it belongs to another cluster")
         return bytes(nonce)
 
-    def mac(self, purpose: bytes, nonces: bytes) -> bytes:
-        """Return an HMAC of 32 bytes, which only a member of the cluster can compute."""
-        return hmac.digest(self._key, purpose + nonces, "sha256")
+    def proof(self, nonces: bytes) -> bytes:
+        """Return an HMAC of *nonces*, which only a member of the cluster can compute."""
+        return self._key.derived(self._purpose("proof", nonces))[:MAC_BYTES]
+
+    def cipher(self, direction: str, nonces: bytes) -> Cipher:
+        """Return the cipher for one *direction* of the connection with *nonces*."""
+        return Cipher(self._key, self._purpose(direction, nonces))
+
+    def _purpose(self, use: str, nonces: bytes) -> str:
+        return f"raftframe clients {VERSION} {use} {nonces.hex()} {self._name}"
 
 
 class Stream(ABC):
@@ -81,13 +87,13 @@ class Stream(ABC):
         self._credentials = credentials
         self._nonce = secrets.token_bytes(NONCE_BYTES)
         self._arrived = bytearray()
-        self._out_key = self._in_key = b""
-        self._sent = self._received = 0
+        self._outgoing: Cipher | None = None
+        self._incoming: Cipher | None = None
 
     @property
     def authenticated(self) -> bool:
         """Return whether the handshake is done, so that records can be sealed."""
-        return bool(self._out_key)
+        return self._outgoing is not None
 
     def feed(self, data: bytes) -> tuple[bytes, list[bytes]]:
         """Return the bytes to send back at once, and the payloads that *data* completes. Raise StreamError."""
@@ -96,51 +102,47 @@ class Stream(ABC):
         if not self.authenticated:
             reply = self._handshake()
         payloads: list[bytes] = []
-        while self.authenticated and (payload := self._next_payload()) is not None:
+        while self._incoming is not None and (payload := self._next_payload(self._incoming)) is not None:
             payloads.append(payload)
         return reply, payloads
 
     def seal(self, payload: bytes) -> bytes:
         """Return the record of *payload*. Records must be sent in the order in which they are sealed.
 
-        Raise StreamError if *payload* is too large.
+        Raise StreamError if *payload* is too large, or if the handshake is not done.
         """
         if len(payload) > LARGEST_PAYLOAD_BYTES:
             raise StreamError(f"a record has at most {LARGEST_PAYLOAD_BYTES} bytes, not {len(payload)}")
-        mac = hmac.digest(self._out_key, _NUMBER.pack(self._sent) + payload, "sha256")[:MAC_BYTES]
-        self._sent += 1
-        return _LENGTH.pack(len(payload)) + payload + mac
+        if self._outgoing is None:
+            raise StreamError("no record can be sent before the handshake")
+        length = _LENGTH.pack(len(payload))
+        return length + self._outgoing.encrypt(payload, length)
 
     @abstractmethod
     def _handshake(self) -> bytes:
         """Read hello or proof if it has arrived completely, and return the reply."""
 
-    def _derive_keys(self, server_nonce: bytes, client_nonce: bytes, *, out: bytes, into: bytes) -> None:
-        nonces = server_nonce + client_nonce
-        self._out_key = self._credentials.mac(out, nonces)
-        self._in_key = self._credentials.mac(into, nonces)
+    def _derive_keys(self, nonces: bytes, *, out: str, into: str) -> None:
+        self._outgoing, self._incoming = self._credentials.cipher(out, nonces), self._credentials.cipher(into, nonces)
 
     def _consume(self, size: int) -> bytes:
         taken = bytes(self._arrived[:size])
         del self._arrived[:size]
         return taken
 
-    def _next_payload(self) -> bytes | None:
+    def _next_payload(self, cipher: Cipher) -> bytes | None:
         """Return the payload of the next record if it has arrived completely."""
         if len(self._arrived) < _LENGTH.size:
             return None
         size: int = _LENGTH.unpack_from(self._arrived)[0]
         if size > LARGEST_PAYLOAD_BYTES:
             raise StreamError(f"it sent a record of {size} bytes, and only {LARGEST_PAYLOAD_BYTES} are allowed")
-        end = _LENGTH.size + size
-        if len(self._arrived) < end + MAC_BYTES:
+        if len(self._arrived) < _LENGTH.size + size + TAG_BYTES:
             return None
-        record = self._consume(end + MAC_BYTES)
-        payload = record[_LENGTH.size : end]
-        expected = hmac.digest(self._in_key, _NUMBER.pack(self._received) + payload, "sha256")[:MAC_BYTES]
-        if not hmac.compare_digest(expected, record[end:]):
+        length = self._consume(_LENGTH.size)
+        payload = cipher.decrypt(self._consume(size + TAG_BYTES), length)
+        if payload is None:
             raise StreamError("it sent a record that was not made with the cluster's key")
-        self._received += 1
         return payload
 
 
@@ -157,11 +159,10 @@ class ServerStream(Stream):
         if len(self._arrived) < PROOF_BYTES:
             return b""
         proof = self._consume(PROOF_BYTES)
-        client_nonce = self._credentials.nonce_of(proof[:HELLO_BYTES])
-        expected = self._credentials.mac(b"proof", self._nonce + client_nonce)[:MAC_BYTES]
-        if not hmac.compare_digest(expected, proof[HELLO_BYTES:]):
+        nonces = self._nonce + self._credentials.nonce_of(proof[:HELLO_BYTES])
+        if not hmac.compare_digest(self._credentials.proof(nonces), proof[HELLO_BYTES:]):
             raise StreamError("it does not know the cluster's key")
-        self._derive_keys(self._nonce, client_nonce, out=b"to client", into=b"to server")
+        self._derive_keys(nonces, out="to client", into="to server")
         return b""
 
 
@@ -171,7 +172,6 @@ class ClientStream(Stream):
     def _handshake(self) -> bytes:
         if len(self._arrived) < HELLO_BYTES:
             return b""
-        server_nonce = self._credentials.nonce_of(self._consume(HELLO_BYTES))
-        proof = self._credentials.mac(b"proof", server_nonce + self._nonce)[:MAC_BYTES]
-        self._derive_keys(server_nonce, self._nonce, out=b"to server", into=b"to client")
-        return self._credentials.header(self._nonce) + proof
+        nonces = self._credentials.nonce_of(self._consume(HELLO_BYTES)) + self._nonce
+        self._derive_keys(nonces, out="to server", into="to client")
+        return self._credentials.header(self._nonce) + self._credentials.proof(nonces)

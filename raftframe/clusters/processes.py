@@ -57,6 +57,7 @@ from raftframe.comms.wire import Codec
 from raftframe.effects import Outcome, Timer
 from raftframe.event_log import remove_event_logs
 from raftframe.ids import ClientId, ServerId
+from raftframe.private_files import make_private_folder
 from raftframe.server import Order, ServerError, Timing
 from raftframe.server_state import ServerState
 from raftframe.server_status import Phase, ServerStatus
@@ -489,7 +490,7 @@ class ProcessCluster(ServerCluster, LinkControl):
                 f"the log of {name} was in memory and is gone: only start(..., empty=True) lets it forget its vote"
             )
         if self.data is not None:
-            self.data.mkdir(parents=True, exist_ok=True)
+            make_private_folder(self.data)
         spec = self._prepare(self._spec(name, place, paused))
         place.remote = Remote(spec, self._thread(), partial(self._take_news, name), self._method)
 

@@ -1,41 +1,48 @@
-"""The frame format: the content of one datagram, authenticated by the cluster's key.
+"""The frame format: the content of one datagram, encrypted and authenticated with the cluster's key.
 
     offset  size
        0      4   magic "RFRM"
-       4      1   format version, 1
-       5      1   kind: 1 handshake, 2 message, 3 message that requests an acknowledgement, 4 acknowledgement
-       6      8   cluster: the first bytes of SHA-256 of its name
-      14      8   incarnation of the sender
-      22      8   incarnation of the receiver that the sender knows; 0 if it knows none
-      30      1   protocol of the sender, 3; protocols 1 and 2 both send 0
-      31      7   sequence number, from 1, never reused within one incarnation
-      38      2   index of this fragment within its message, from 0
-      40      2   number of fragments of the message, from 1
-      42      1   length of the sender's name, n
-      43      1   length of the receiver's name, m
-      44      n   sender, UTF-8
-    44+n      m   receiver, UTF-8
-    44+n+m    p   payload, up to the two checks
-      -20     4   CRC-32 of everything before it
-      -16    16   HMAC-SHA256 of everything before it, its first 16 bytes
+       4      1   format version, 2
+       5      8   cluster: the first bytes of SHA-256 of its name
+      13     16   salt: random bytes
+      29          the body, encrypted
+     -20     16   the tag of the body and of the 29 bytes before it
+      -4      4   CRC-32 of everything before it
+
+The body:
+
+       0      1   kind: 1 handshake, 2 message, 3 message that requests an acknowledgement, 4 acknowledgement
+       1      8   incarnation of the sender
+       9      8   incarnation of the receiver that the sender knows; 0 if it knows none
+      17      1   protocol of the sender, 3
+      18      7   sequence number, from 1, never reused within one incarnation
+      25      2   index of this fragment within its message, from 0
+      27      2   number of fragments of the message, from 1
+      29      1   length of the sender's name, n
+      30      1   length of the receiver's name, m
+      31      n   sender, UTF-8
+    31+n      m   receiver, UTF-8
+    31+n+m        payload
 
 All numbers are big-endian. `peers` explains handshakes and incarnations, `pacing` explains acknowledgements.
 
 The *format version* names this layout, and the *protocol* names the meaning of payloads.
 
-The checks run from cheap to expensive. Magic, version, cluster and CRC only classify a bad datagram for the counters:
-noise, another program, another cluster. The HMAC alone decides whether a frame is accepted. It is compared in constant
-time, and nothing behind the first 14 bytes is interpreted before it is verified. Its key is derived from the cluster's
-key *and* the cluster's whole name, so two clusters that use the same key by mistake still reject each other's frames.
+Each frame has its own key, derived from the cluster's key, the salt and the cluster's whole name. So two clusters that
+use the same key by mistake still reject each other's frames. Do not replace the salt by incarnation and sequence
+number: they repeat if a clock is set back. Random nonces under one key would not do either, because a busy cluster
+sends more frames than 96 bits can safely tell apart.
 
-All members share one key and trust each other: a member can send frames under another member's name. Frames are not
-encrypted, so everybody on the network path can read them.
+The checks run from cheap to expensive. Magic, version, cluster and CRC only classify a bad datagram for the counters:
+noise, another program, another cluster. The tag alone decides whether a frame is accepted.
+
+All members share one key and trust each other: a member can send frames under another member's name.
 """
 
 from __future__ import annotations
 
 import hashlib
-import hmac
+import secrets
 import struct
 import zlib
 from enum import IntEnum, StrEnum
@@ -43,23 +50,23 @@ from typing import Final
 
 from attrs import frozen
 
+from raftframe.comms.cipher import TAG_BYTES, Cipher
 from raftframe.comms.keys import ClusterKey
 from raftframe.ids import ServerId
 
 MAGIC: Final = b"RFRM"
-VERSION: Final = 1
+VERSION: Final = 2
 PROTOCOL: Final = 3
 SEQUENCE_MASK: Final = (1 << 56) - 1
 LONGEST_NAME_BYTES: Final = 64
 LARGEST_DATAGRAM_BYTES: Final = 65_507  # UDP over IPv4
 MAX_FRAGMENTS: Final = 0xFFFF
-CHECKS_BYTES: Final = 20
 
-_PREFIX = struct.Struct(">4sBB8s")
-_HEADER = struct.Struct(">4sBB8sQQQHHBB")
+_SALT_BYTES: Final = 16
+_PREFIX = struct.Struct(f">4sB8s{_SALT_BYTES}s")
+_HEADER = struct.Struct(">BQQQHHBB")
 _CRC = struct.Struct(">I")
-_MAC_BYTES: Final = 16
-MIN_FRAME_BYTES: Final = _HEADER.size + CHECKS_BYTES
+MIN_FRAME_BYTES: Final = _PREFIX.size + _HEADER.size + TAG_BYTES + _CRC.size
 
 
 class DropReason(StrEnum):
@@ -69,7 +76,7 @@ class DropReason(StrEnum):
     OTHER_VERSION = "other version"
     OTHER_CLUSTER = "other cluster"
     CORRUPTED = "corrupted"  # the CRC is wrong: a transmission error
-    UNAUTHENTICATED = "unauthenticated"  # the HMAC is wrong: the sender does not have the key
+    UNAUTHENTICATED = "unauthenticated"  # the tag is wrong: the sender does not have the key
     MISDIRECTED = "misdirected"  # the source or the target is wrong
     UNKNOWN_SERVER = "unknown server"
     REPLAYED = "replayed"  # the sequence number was seen before, or belongs to an earlier incarnation of the sender
@@ -116,7 +123,7 @@ class FrameFormat:
         self._cluster = hashlib.sha256(cluster.encode()).digest()[:8]
         if not cluster:
             raise ValueError("a cluster needs a name, which distinguishes its frames from those of other clusters")
-        self._key = key.derived(f"raftframe frames 1 {cluster}")
+        self._name, self._key = cluster, key
 
     def __repr__(self) -> str:
         return f"FrameFormat(cluster {self._cluster.hex()})"
@@ -125,10 +132,7 @@ class FrameFormat:
         """Return the datagram for *frame*."""
         sender, receiver = frame.sender.encode(), frame.receiver.encode()
         header = _HEADER.pack(
-            MAGIC,
-            VERSION,
             frame.kind,
-            self._cluster,
             frame.incarnation,
             frame.receiver_incarnation,
             frame.protocol << 56 | frame.sequence,
@@ -137,27 +141,30 @@ class FrameFormat:
             len(sender),
             len(receiver),
         )
-        body = b"".join((header, sender, receiver, frame.payload))
-        checked = body + _CRC.pack(zlib.crc32(body))
-        return checked + hmac.digest(self._key, checked, "sha256")[:_MAC_BYTES]
+        salt = secrets.token_bytes(_SALT_BYTES)
+        prefix = _PREFIX.pack(MAGIC, VERSION, self._cluster, salt)
+        checked = prefix + self._cipher(salt).encrypt(b"".join((header, sender, receiver, frame.payload)), prefix)
+        return checked + _CRC.pack(zlib.crc32(checked))
 
     def open(self, datagram: bytes) -> Frame | DropReason:
         """Return the frame in *datagram*, or why it is dropped. Never raise, whatever the bytes are."""
-        if len(datagram) < MIN_FRAME_BYTES:
+        if len(datagram) < _PREFIX.size:
             return DropReason.MALFORMED
-        magic, version, _, cluster = _PREFIX.unpack_from(datagram)
+        magic, version, cluster, salt = _PREFIX.unpack_from(datagram)
         if magic != MAGIC:
             return DropReason.MALFORMED
         if version != VERSION:
             return DropReason.OTHER_VERSION
         if cluster != self._cluster:
             return DropReason.OTHER_CLUSTER
-        if zlib.crc32(datagram[:-CHECKS_BYTES]) != _CRC.unpack_from(datagram, len(datagram) - CHECKS_BYTES)[0]:
+        checked = datagram[: -_CRC.size]
+        if _CRC.pack(zlib.crc32(checked)) != datagram[-_CRC.size :]:
             return DropReason.CORRUPTED
-        expected = hmac.digest(self._key, datagram[:-_MAC_BYTES], "sha256")[:_MAC_BYTES]
-        if not hmac.compare_digest(expected, datagram[-_MAC_BYTES:]):
-            return DropReason.UNAUTHENTICATED
-        return _frame(datagram)
+        body = self._cipher(salt).decrypt(checked[_PREFIX.size :], checked[: _PREFIX.size])
+        return DropReason.UNAUTHENTICATED if body is None else _frame(body)
+
+    def _cipher(self, salt: bytes) -> Cipher:
+        return Cipher(self._key, f"raftframe frames {VERSION} {salt.hex()} {self._name}")
 
 
 def overhead_bytes(sender: ServerId, receiver: ServerId) -> int:
@@ -165,23 +172,23 @@ def overhead_bytes(sender: ServerId, receiver: ServerId) -> int:
     return MIN_FRAME_BYTES + len(sender.encode()) + len(receiver.encode())
 
 
-def _frame(datagram: bytes) -> Frame | DropReason:
-    """Parse *datagram*, whose HMAC is valid. A member with a bug may still have sent impossible fields."""
-    header = _HEADER.unpack_from(datagram)
-    _, _, kind, _, incarnation, receiver_incarnation, sequence, fragment, fragments, sender_bytes, receiver_bytes = (
-        header
-    )
+def _frame(body: bytes) -> Frame | DropReason:
+    """Parse a decrypted *body*. A member with a bug may still have sent impossible fields."""
+    if len(body) < _HEADER.size:
+        return DropReason.MALFORMED
+    header = _HEADER.unpack_from(body)
+    kind, incarnation, receiver_incarnation, sequence, fragment, fragments, sender_bytes, receiver_bytes = header
     protocol, sequence = sequence >> 56, sequence & SEQUENCE_MASK
     begin = _HEADER.size + sender_bytes
     end = begin + receiver_bytes
-    if end > len(datagram) - CHECKS_BYTES or not (sequence > fragment < fragments) or not incarnation:
+    if end > len(body) or not (sequence > fragment < fragments) or not incarnation:
         return DropReason.MALFORMED
     try:
-        sender, receiver = datagram[_HEADER.size : begin].decode(), datagram[begin:end].decode()
+        sender, receiver = body[_HEADER.size : begin].decode(), body[begin:end].decode()
         kind = FrameKind(kind)
     except ValueError:
         return DropReason.MALFORMED
-    payload = datagram[end:-CHECKS_BYTES]
+    payload = body[end:]
     return Frame(
         kind, sender, receiver, incarnation, receiver_incarnation, sequence, payload, fragment, fragments, protocol
     )

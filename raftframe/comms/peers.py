@@ -1,6 +1,6 @@
-"""Encodes messages into authenticated datagrams and decodes datagrams, for one server. No sockets and no threads.
+"""Encodes messages into encrypted datagrams and decodes datagrams, for one server. No sockets and no threads.
 
-A valid HMAC proves that a member of the cluster made a frame, but not when. An attacker may replay an old frame. Three
+A valid tag proves that a member of the cluster made a frame, but not when. An attacker may replay an old frame. Three
 mechanisms prevent that such a frame is accepted:
 
 * **Incarnations.** Each run of a server has an *incarnation number*, its start time in nanoseconds. A frame carries the
@@ -35,7 +35,6 @@ their handshake.
 If the clock went back while a server was down, its new incarnation number is too small, and its peers ignore it. A
 handshake tells the server which incarnation the peer knows. The server then continues with a larger number.
 
-Servers of protocols 1 and 2 name no protocol, and get no handshake. They would misread snapshots or membership changes.
 A peer with a later protocol knows this one, and decides by itself.
 
 A message that does not fit into one datagram is split into fragments with consecutive sequence numbers, so the number
@@ -46,7 +45,6 @@ authenticated data is ever kept.
 
 from __future__ import annotations
 
-import logging
 import struct
 import threading
 import time
@@ -59,7 +57,6 @@ from raftframe.comms.backlog import Backlog
 from raftframe.comms.frames import (
     LONGEST_NAME_BYTES,
     MAX_FRAGMENTS,
-    PROTOCOL,
     SEQUENCE_MASK,
     DropReason,
     Frame,
@@ -71,7 +68,6 @@ from raftframe.comms.pacing import Pacer
 from raftframe.comms.wire import Codec, WireError
 from raftframe.ids import ServerId
 from raftframe.messages import Message
-from raftframe.release import RELEASE
 
 WINDOW: Final = 1 << 14  # sequence numbers
 HANDSHAKES_AT_ONCE: Final = 8
@@ -84,7 +80,6 @@ _HANDSHAKE = struct.Struct(">Q")  # the incarnation of the receiver that the sen
 _ACK = struct.Struct(">QH")  # the sequence number of a fragment, and how many fragments before it are missing
 _WINDOW_MASK = (1 << WINDOW) - 1
 _MAX_INCARNATION = 1 << 62
-_log = logging.getLogger(__name__)
 
 
 @define
@@ -183,7 +178,6 @@ class Peer:
     window: ReplayWindow = field(factory=ReplayWindow)
     handshakes: float = HANDSHAKES_AT_ONCE  # a token bucket: how many may be sent now
     counted_at_s: float = 0.0
-    refused_incarnation: int = 0  # the latest one whose refusal is in the log
 
     def may_handshake(self, now_s: float, kept: int = 0) -> bool:
         """Return whether the rate limit permits another handshake and *kept* more, and count the first."""
@@ -331,8 +325,6 @@ class AuthenticatedPeers:
         peer = self._peers.get(frame.sender)
         if peer is None:
             return ReceiveResult(drop=DropReason.UNKNOWN_SERVER)
-        if not frame.protocol:
-            return self._refuse(peer, frame)
         if frame.incarnation > peer.incarnation:
             return evolve(self._on_frame(peer, frame), locates=peer.name)
         return self._on_frame(peer, frame)
@@ -363,17 +355,6 @@ class AuthenticatedPeers:
         if not peer.may_handshake(self._clock_s()):
             return ReceiveResult(drop=drop)
         return ReceiveResult(None, drop, peer.name, self._handshake(peer, frame.incarnation))
-
-    def _refuse(self, peer: Peer, frame: Frame) -> ReceiveResult:
-        """Drop *frame*, which names no protocol. It may be a replay, so it must not end a working connection."""
-        if frame.incarnation > max(peer.incarnation, peer.refused_incarnation):
-            peer.refused_incarnation = frame.incarnation
-            _log.warning(
-                "%s refuses %s: it runs raftframe 0.1.0 or 0.2.0, and this server runs raftframe %s (protocol %d). "
-                "Upgrade %s",
-                *(self._identity, peer.name, RELEASE, PROTOCOL, peer.name),
-            )
-        return ReceiveResult(drop=DropReason.OTHER_VERSION)
 
     def _reset_peer(self, peer: Peer, frame: Frame) -> None:
         peer.window = ReplayWindow()

@@ -14,7 +14,7 @@ QUIET_S: Final = 30.0
 """The time after a warning in which refusals for the same reason are only counted."""
 
 EXPLANATIONS: Final[Mapping[DropReason, str]] = {
-    DropReason.OTHER_VERSION: "it has another version of the protocol",
+    DropReason.OTHER_VERSION: "it has another version of the protocol; run the same release on all servers",
     DropReason.OTHER_CLUSTER: "it belongs to a cluster of another name",
     DropReason.UNAUTHENTICATED: "it was not made with the cluster's key",
     DropReason.UNKNOWN_SERVER: "its sender is not among this server's addresses",

@@ -4,8 +4,6 @@
 messages to the server. `send` writes to the socket on the caller's thread and never waits. If the operating system has
 no room for a datagram, the datagram is lost, as on any network, and counted. This module handles the sockets; `frames`
 and `peers` handle bytes, keys and replays, and `address_book` handles host names.
-
-Datagrams are authenticated, and not encrypted: everybody on the network path can read them.
 """
 
 from __future__ import annotations
@@ -78,7 +76,7 @@ class UDPComms:
 
     addresses: host and port of this server and of its peers. Members that are added later bring their addresses.
     cluster: the name of the cluster. Datagrams of other clusters are dropped.
-    key: the secret of the cluster. Datagrams that were made without it are dropped.
+    key: the secret of the cluster. It encrypts all datagrams, and those that were made without it are dropped.
     codec: knows the application's classes.
     datagram_bytes: the largest datagram to send, 512 to 65507. By default it fits into the packets of almost any
     network, or is much larger if all servers are on this machine.
@@ -287,7 +285,7 @@ class UDPComms:
                     break
         if arrival.drop is not None:
             self._dropped[arrival.drop] += 1
-            if arrival.drop in EXPLANATIONS and arrival.reply_to is None:  # `peers` logs the servers that it probes
+            if arrival.drop in EXPLANATIONS and arrival.reply_to is None:
                 where = f"{source[0]}:{source[1]}"
                 self._refusals.note(arrival.drop, f"refuses a datagram from {where}: {EXPLANATIONS[arrival.drop]}")
         if arrival.message is not None:

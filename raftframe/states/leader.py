@@ -23,6 +23,7 @@ from raftframe.server_state import Progress, Role, ServerState
 from raftframe.states.base_state import BaseState
 from raftframe.states.pending_step import PendingStep
 from raftframe.states.rules.check_quorum import CheckQuorum
+from raftframe.states.rules.client_sessions import UnappliedCommands
 from raftframe.states.rules.commit import leader_data
 from raftframe.states.rules.flow import FlowControl
 from raftframe.states.rules.leases import LeaseReads
@@ -69,8 +70,13 @@ class LeaderState(FlowControl, LeaseReads, CheckQuorum, Reconfiguration, BaseSta
         (§5.3).
         """
         accepted: list[Command] = []
+        options = self.states.options
+        unapplied = UnappliedCommands.of(step.state) if options.sessions and options.filter_retries else None
         for command in commands:
+            count = len(accepted)
             step = self.admit_command(step, command, accepted)
+            if unapplied is not None and len(accepted) > count:
+                step = self.withdraw_retry(step, accepted, unapplied)
         if not accepted:
             return step
         step = self.append(step, *accepted)
@@ -89,6 +95,8 @@ class LeaderState(FlowControl, LeaseReads, CheckQuorum, Reconfiguration, BaseSta
             return self.reply(step, command, Refused(problem)).mark(Mark.REFUSED_COMMAND)
         known = self.answer_known(step.state.sessions, command)
         if known is not None:
+            if (problem := self.problem_with_reuse(step.state, command)) is not None:
+                return self.reply(step, command, Refused(problem)).mark(Mark.REFUSED_COMMAND)
             return self.reply(step, command, Done(known[0])).mark(Mark.REPEATED_ANSWER)
         if command.serial == 1 and self.states.options.sessions:
             objection = self.objection_to_opening(step.state, command, accepted)
@@ -97,6 +105,14 @@ class LeaderState(FlowControl, LeaseReads, CheckQuorum, Reconfiguration, BaseSta
         if isinstance(command, FirstCommand):
             command = Command(command.client, command.serial, command.operation)
         accepted.append(command)
+        return step
+
+    def withdraw_retry(self, step: PendingStep, accepted: list[Command], unapplied: UnappliedCommands) -> PendingStep:
+        """Remove the last command of *accepted* and answer it, if it might be applied twice (dissertation §6.3)."""
+        objection = self.objection_to_retry(step.state.sessions, accepted[-1], unapplied)
+        if objection is not None:
+            return self.reply(step, accepted.pop(), objection).mark(Mark.REFUSED_COMMAND)
+        unapplied.append(accepted[-1])
         return step
 
     def pre_vote_objection(self, state: ServerState, message: PreVote) -> Mark | None:

@@ -16,6 +16,7 @@ from attrs import astuple, define, frozen
 
 from raftframe.api.storage import StorageError
 from raftframe.ids import Index, ServerId, Term
+from raftframe.private_files import FILE_MODE, make_private
 from raftframe.storage.drives import sync_to_drive
 from raftframe.storage.sync_witness import SyncWitness, witness_of
 from raftframe.storage.wal import problem_with_wal
@@ -144,6 +145,7 @@ def open_store(path: Path, owner: StoreIdentity, *, create: bool) -> tuple[sqlit
     with explained(path):
         _check_files(path, owner, create=create)
         _examine(path, owner)
+        _make_files_private(path)
         connection = sqlite3.connect(path, timeout=0.0, isolation_level=None, check_same_thread=False)
         try:
             claim(connection, path)
@@ -163,6 +165,21 @@ def explained(path: Path) -> Iterator[None]:
         raise StorageError(f"{path}: {describe_error(error)}. Nothing was changed") from error
     except OSError as error:
         raise StorageError(f"{path}: {error.strerror}. Nothing was changed") from error
+
+
+def _make_files_private(path: Path) -> None:
+    """Make the files of the log *path* private, since it may be a copy or come from an earlier release. Raise
+    StorageError.
+    """
+    target = path.resolve()
+    for file in (path, wal_of(path), target.with_name(f"{target.name}-shm"), witness_of(path)):
+        try:
+            make_private(file)
+        except OSError as error:
+            raise StorageError(
+                f"{file} is open to other users, and its mode cannot be changed: {error.strerror}. Make the user of "
+                f"this server its owner"
+            ) from error
 
 
 def read_only(path: Path) -> contextlib.closing[sqlite3.Connection]:
@@ -315,6 +332,7 @@ def _create(path: Path, owner: StoreIdentity) -> None:
     exist.
     """
     new = _unfinished(path)
+    new.touch(FILE_MODE)  # SQLite gives the same mode to the files that it creates beside it
     connection = sqlite3.connect(new, isolation_level=None)
     try:
         connection.execute("PRAGMA auto_vacuum = INCREMENTAL")  # for `shrink`

@@ -203,6 +203,7 @@ OPTIONS: Mapping[str, str | None] = {
     "forget_leader": "forget_leader",
     "sessions": "sessions",
     "most_sessions": "sessions",
+    "filter_retries": "sessions",
     "network": None,
     "election_timeout": None,
     "heartbeat_interval": None,

@@ -70,7 +70,7 @@ def shape_of_baseline(_folder):
 
 
 def shape_of_frames(_folder):
-    return [frames._HEADER.format, *(f"{kind.value} {kind.name}" for kind in frames.FrameKind)]
+    return [frames._PREFIX.format, frames._HEADER.format, *(f"{kind.value} {kind.name}" for kind in frames.FrameKind)]
 
 
 def shape_of_protocol(_folder):

@@ -1,4 +1,4 @@
-"""Servers of this version beside the oldest and the newest release that they accept, as processes on loopback."""
+"""Servers of this version on the files of earlier releases and beside them, as processes on loopback."""
 
 import itertools
 import json
@@ -11,12 +11,11 @@ import pytest
 
 from raftframe.comms.keys import ClusterKey
 from raftframe.comms.udp import loopback_addresses
-from raftframe.release import RELEASE
 
 from .support import RELEASES, source_of
 
 NAMES = ("s1", "s2", "s3")
-ACCEPTED = ("0.3.0", [*RELEASES][-1])
+EARLIER = ("0.3.0", [*RELEASES][-1])
 
 
 class MixedCluster:
@@ -36,6 +35,13 @@ class MixedCluster:
 
     def stop(self, name):
         self.running.pop(name).communicate(timeout=30)
+
+    def restart(self):
+        """Stop all servers, and start this version on their files."""
+        for name in NAMES:
+            self.stop(name)
+        for name in NAMES:
+            self.start(name)
 
     def status(self, name, operations=(), opening=None):
         """Submit *operations* to *name*, and return its role, applied index and state.
@@ -81,25 +87,34 @@ def cluster(tmp_path):
         process.communicate()
 
 
-@pytest.mark.parametrize("release", ACCEPTED)
-def test_a_rolling_upgrade_keeps_the_state(cluster, release):
+@pytest.mark.parametrize("release", EARLIER)
+def test_an_upgrade_keeps_the_state(cluster, release):
     for name in NAMES:
         cluster.start(name, release)
     cluster.write("ann")
     cluster.wait_for_value("ann")
 
-    for name in NAMES:
-        cluster.stop(name)
-        cluster.start(name)
-        assert cluster.status(name)[2] in (b"\xa3ann", b"\xa0")  # from its snapshot, or before it has applied any
-        cluster.write("ann")
-    cluster.wait_for_value("ann")
+    cluster.restart()
 
+    cluster.wait_for_value("ann")
     cluster.write("bob")
     cluster.wait_for_value("bob")
 
 
-def test_servers_agree_on_late_first_commands_during_an_upgrade_from_0_7(cluster):
+def test_an_upgrade_keeps_the_commands_that_were_applied_twice(cluster):
+    cluster.options = {}
+    for name in NAMES:
+        cluster.start(name, EARLIER[-1])
+    for value in ("ann", "bob"):  # both are the first command of one client
+        wait_for(lambda value=value: any(cluster.status(one, [value], "c")[2][1:].decode() == value for one in NAMES))
+        cluster.wait_for_value(value)
+
+    cluster.restart()
+
+    cluster.wait_for_value("bob")
+
+
+def test_servers_agree_on_late_first_commands_after_an_upgrade_from_0_7(cluster):
     def send(client):
         return [cluster.status(name, [client], opening=client)[2][1:].decode() for name in NAMES]
 
@@ -113,43 +128,22 @@ def test_servers_agree_on_late_first_commands_during_an_upgrade_from_0_7(cluster
     for client in ("ann", "bob", "ann"):  # 0.7.0 applies the copy
         open_session(client)
 
-    for name in NAMES:
-        cluster.stop(name)
-        cluster.start(name)
-        if name == "s1":
-            cluster.wait_for_value("ann")  # it has replayed the copy too
-        open_session(f"a{name}")
-        open_session(f"b{name}")
-        send(f"a{name}")
-        wait_for(lambda: len({cluster.status(one)[1:] for one in NAMES}) == 1)
+    cluster.restart()
 
-    cluster.wait_for_value("bs3")
+    cluster.wait_for_value("ann")  # they have replayed the copy too
+    for client in ("cid", "dan"):
+        open_session(client)
+    send("cid")
+    cluster.wait_for_value("dan")
 
 
-@pytest.mark.parametrize(
-    ("majority", "latecomer"),
-    [pair for release in ACCEPTED for pair in ((release, None), (None, release))],
-)
-def test_snapshots_travel_between_this_version_and_a_release(cluster, majority, latecomer):
+@pytest.mark.parametrize(("majority", "latecomer"), [("0.1.0", None), (None, EARLIER[-1])])
+def test_a_server_that_does_not_encrypt_is_refused(cluster, majority, latecomer):
     for name in ("s1", "s2"):
         cluster.start(name, majority)
     cluster.write("ann")
 
     cluster.start("s3", latecomer)
 
-    cluster.wait_for_value("ann")
-
-
-@pytest.mark.parametrize(("majority", "latecomer"), [("0.1.0", None), (None, "0.2.0")])
-def test_a_server_before_0_3_is_refused_with_both_versions(cluster, majority, latecomer):
-    for name in ("s1", "s2"):
-        cluster.start(name, majority)
-    cluster.write("ann")
-
-    cluster.start("s3", latecomer)
-
-    def logged():
-        return "".join(path.read_text() for path in cluster.folder.glob("*.log"))
-
-    wait_for(lambda: f"raftframe 0.1.0 or 0.2.0, and this server runs raftframe {RELEASE}" in logged())
+    wait_for(lambda: any("run the same release" in path.read_text() for path in cluster.folder.glob("*.log")))
     assert cluster.status("s3")[1:] == (0, b"\xa0")

@@ -52,6 +52,7 @@ class _FirstStateMap(StandardStateMap):
 
 def states_of_revision(revision: int, app: AppAPI, options: Options) -> StandardStateMap:
     """Return the rules of a real server of *revision*. Raise ValueError for a revision that this release lacks."""
+    options = evolve(options, sessions=bool(options.sessions))  # up to 0.9.0, a start line omits it if it is off
     if revision == REVISION:
         return StandardStateMap(app, options).for_server()
     if revision == 2:

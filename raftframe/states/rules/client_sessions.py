@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from attrs import frozen
+from attrs import define, field, frozen
 
 from raftframe.api.app import Applied, SupportsReadOnlyOperations
 from raftframe.effects import Done, Expired, Outcome, Unknown
@@ -15,7 +15,7 @@ from raftframe.marks import Mark
 from raftframe.server_state import ServerState
 from raftframe.sessions import Sessions
 from raftframe.states.rules.base import Rules
-from raftframe.values import copy_of
+from raftframe.values import copy_of, key_of
 
 MOST_SEARCHED: Final = 10_000
 """The number of entries that a leader searches for a closed session. A longer search would delay its heartbeats."""
@@ -31,6 +31,33 @@ class AppliedState:
     sessions: Sessions
 
 
+@define
+class UnappliedCommands:
+    """The commands at the end of a leader's log that the table of sessions does not have yet.
+
+    `last_index` is the index of the last entry. `used` has the index of each client's latest command.
+    """
+
+    last_index: Index
+    serials: set[tuple[ClientId, int]] = field(factory=set)
+    used: dict[ClientId, Index] = field(factory=dict)
+
+    @classmethod
+    def of(cls, state: ServerState) -> UnappliedCommands:
+        """Return the commands that *state* has not applied."""
+        unapplied = cls(state.applied_index)
+        for entry in state.log.between(state.applied_index + 1, state.log.last_index):
+            unapplied.append(entry.command)
+        return unapplied
+
+    def append(self, command: object) -> None:
+        """Add the *command* of the next entry."""
+        self.last_index += 1
+        if isinstance(command, Command):
+            self.serials.add((command.client, command.serial))
+            self.used[command.client] = self.last_index
+
+
 class ClientSessions(Rules):
     """Rules of client sessions. Every server keeps the table of sessions as part of its applied state."""
 
@@ -40,13 +67,14 @@ class ClientSessions(Rules):
         """Apply *command*, which is committed at *index*, unless it was applied before. Return the state after it with
         the client's outcome.
         """
-        known = self.answer_known(applied_state.sessions, command)
-        if known is not None:
-            marks.append(Mark.PASSED_OVER_REPETITION)
-            return applied_state, Done(known[0])
-        if self.has_expired(applied_state.sessions, command):
-            marks.append(Mark.PASSED_OVER_EXPIRED)
-            return applied_state, Expired()
+        if not self.states.options.filter_retries:
+            known = self.answer_known(applied_state.sessions, command)
+            if known is not None:
+                marks.append(Mark.PASSED_OVER_REPETITION)
+                return applied_state, Done(known[0])
+            if self.has_expired(applied_state.sessions, command):
+                marks.append(Mark.PASSED_OVER_EXPIRED)
+                return applied_state, Expired()
         applied = self.applied(applied_state, command)
         sessions = self.sessions_after(applied_state.sessions, command, applied.answer, index)
         return AppliedState(applied.state, sessions), Done(applied.answer)
@@ -101,6 +129,40 @@ class ClientSessions(Rules):
             newer = waiting[waiting.index(client) :] if client in waiting else []
         # The waiting commands may close the session before this one is applied. One of them may be its earlier copy.
         return Unknown() if len({*newer} - {client}) >= self.states.options.most_sessions else None
+
+    def problem_with_reuse(self, state: ServerState, command: Command) -> str | None:
+        """Return why *command*, which has a known answer, is no retry, as far as the log still has the first command.
+
+        A program that restarts under the same name would otherwise get old answers, and lose its commands unawares.
+        """
+        session, name = state.sessions.of(command.client), (command.client, command.serial)
+        last = 0 if session is None or not self.states.options.filter_retries else session.used
+        for index in range(last, max(state.log.base_index, last - MOST_SEARCHED), -1):
+            first = state.log.at(index).command
+            if isinstance(first, Command) and (first.client, first.serial) == name:
+                if key_of(first.operation) == key_of(command.operation):
+                    return None
+                return f"request {command.serial} of {command.client} was another operation: use a new name or serial"
+        return None
+
+    def objection_to_retry(self, sessions: Sessions, command: Command, unapplied: UnappliedCommands) -> Outcome | None:
+        """Return the outcome of a *command* without a known answer that must stay out of the log, or None.
+
+        This is the rule of `filter_retries`. Wherever the command is applied, the leader's log precedes it, so it is
+        applied once if that log has no copy of it (dissertation §6.3).
+        """
+        if (command.client, command.serial) in unapplied.serials:
+            return Unknown()
+        session, used = sessions.of(command.client), unapplied.used.get(command.client)
+        if (session is not None or used is None) and self.has_expired(sessions, command):
+            return Expired()
+        used, most = used or (session and session.used), self.states.options.most_sessions
+        if not used or unapplied.last_index - used < most:
+            return None
+        # If the session closes first, the command opens a new one, which lacks the client's earlier serials.
+        newer = {other.client for other in sessions.table if other.used > used}
+        newer.update(client for client, index in unapplied.used.items() if index > used)
+        return Expired() if len(newer) >= most else None
 
     def sessions_after(self, sessions: Sessions, command: Command, answer: object, index: Index) -> Sessions:
         """Return the table of sessions after *command*. If the table is full, the log alone decides which session

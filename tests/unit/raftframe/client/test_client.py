@@ -35,7 +35,7 @@ class Scripted:
 
     def __init__(self, name: str, script: Callable[[Command], Outcome | None]) -> None:
         self.name, self.script = name, script
-        self.phase = Phase.RUNNING
+        self.phase, self.keeps_sessions = Phase.RUNNING, True
         self.asked: list[Command] = []
 
     def submit_with_callback(self, command: Command, told: Callable[[Outcome], None]) -> None:
@@ -326,7 +326,7 @@ def test_status_is_told(stage: Stage) -> None:
     stage.serve("s2", always(None))
     client = stage.client()
 
-    assert client.status("s2") == StatusResponse("s2", "running", "follower", 3, None, 1, 1, 2)
+    assert client.status("s2") == StatusResponse("s2", "running", "follower", 3, None, 1, 1, 2, True)
     assert client.status("s1") is None
     with pytest.raises(KeyError):
         client.status("s9")
@@ -396,6 +396,17 @@ def test_with_a_session_a_credit_is_sent_again_under_its_own_name(stage: Stage) 
 
     assert [command.operation for command in first.asked] == [Query(), Credit(5)]
     assert other.asked == first.asked[1:] and other.asked[0].serial == 2
+
+
+@pytest.mark.parametrize("without", ["s1", "s2"])
+def test_a_credit_is_not_sent_again_if_a_server_keeps_no_sessions(stage: Stage, without: str) -> None:
+    first = stage.serve("s1", lambda command: Unknown() if command.serial > 1 else Done(Balance(0)))
+    other = stage.serve("s2", always(Done(Balance(5))))
+    stage.servers[without].keeps_sessions = False
+
+    assert stage.client(opening=Query()).ask(Credit(5), timeout_s=60) == Unknown()
+
+    assert [command.operation for command in first.asked + other.asked] == [Query(), Credit(5)]
 
 
 def test_an_unanswered_opening_is_not_in_the_session_that_the_client_uses(stage: Stage) -> None:

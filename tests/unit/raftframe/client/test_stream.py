@@ -85,6 +85,20 @@ def test_records_are_not_repeated_reflected_or_left_out() -> None:
         server.feed(second)
 
 
+def test_a_record_shows_neither_its_payload_nor_that_it_repeats_another() -> None:
+    (client, server), (other, _) = acquainted(), acquainted()
+
+    records = [side.seal(b"the door code") for side in (client, client, server, other)]
+
+    assert not any(b"door code" in record for record in records)
+    assert len({record[4:-16] for record in records}) == 4
+
+
+def test_no_record_is_sealed_before_the_handshake() -> None:
+    with pytest.raises(StreamError, match="before the handshake"):
+        ClientStream(MEMBER).seal(b"hasty")
+
+
 def test_records_have_a_largest_size() -> None:
     """A length beyond it is refused before its bytes are waited for."""
     client, server = acquainted()

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import zlib
 from collections.abc import Iterable
 
 import pytest
 from attrs import evolve
+from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
 
 from benchmarks.fuzz_wire import fuzz
 from raftframe import Command, Entry
@@ -62,29 +64,6 @@ def test_a_message_to_one_who_has_not_greeted_is_lost_but_greets() -> None:
     assert departure.drop is DropReason.NO_HANDSHAKE
     exchange(one, other, departure.datagrams)
     assert other.incoming(*one.outgoing(VOTE).datagrams).message == VOTE
-
-
-def without_protocol(datagram: bytes) -> bytes:
-    return FRAMES.seal(evolve(FRAMES.open(datagram), protocol=0))
-
-
-def test_a_server_that_names_no_protocol_is_refused_and_logged_once(caplog) -> None:
-    old, new = link("s1", 10), link("s2", 20)
-
-    results = arrivals(new, [without_protocol(old.handshakes()["s2"])] * 2)
-
-    assert results == [ReceiveResult(drop=DropReason.OTHER_VERSION)] * 2
-    assert not new.knows("s1")
-    assert caplog.text.count("s2 refuses s1: it runs raftframe 0.1.0 or 0.2.0") == 1
-
-
-def test_a_replayed_frame_from_before_an_upgrade_leaves_the_connection_alone(caplog) -> None:
-    one, other = acquainted()
-
-    other.incoming(without_protocol(link("s1", 1).handshakes()["s2"]))
-
-    assert other.incoming(*one.outgoing(VOTE).datagrams) == ReceiveResult(VOTE)
-    assert not caplog.text
 
 
 def test_a_datagram_is_accepted_once() -> None:
@@ -285,10 +264,29 @@ def test_the_bytes_of_a_frame_are_pinned() -> None:
     """A change of them is a change of the version."""
     sealed = FRAMES.seal(evolve(FRAME, payload=b"payload"))
 
-    assert sealed[:14].hex() == "5246524d0102" + FRAMES._cluster.hex()
-    assert sealed[14:-20].hex() == (
-        "000000000000000a000000000000001403000000000001f4000000010202" + b"s1s2payload".hex()
-    )
+    key = KEY.derived(f"raftframe frames 2 {sealed[13:29].hex()} bank")
+    body = ChaCha20Poly1305(key).decrypt(bytes(11) + b"\1", sealed[29:-4], sealed[:29])
+    assert sealed[:13].hex() == "5246524d02" + FRAMES._cluster.hex()
+    assert body.hex() == "02000000000000000a000000000000001403000000000001f4000000010202" + b"s1s2payload".hex()
+
+
+def test_a_frame_shows_neither_its_payload_nor_that_it_repeats_another() -> None:
+    """A server whose clock was set back repeats its incarnation and its sequence numbers."""
+    frame = evolve(FRAME, payload=b"the door code")
+
+    first, second = (FrameFormat("bank", KEY).seal(frame) for _ in range(2))
+
+    assert b"door code" not in first
+    assert first[29:45] != second[29:45]
+    assert FRAMES.open(first) == FRAMES.open(second) == frame
+
+
+def test_a_changed_byte_is_refused_although_the_crc_fits() -> None:
+    checked = FRAMES.seal(FRAME)[:-4]
+
+    for at in range(13, len(checked)):
+        changed = checked[:at] + bytes([checked[at] ^ 1]) + checked[at + 1 :]
+        assert FRAMES.open(changed + zlib.crc32(changed).to_bytes(4, "big")) is DropReason.UNAUTHENTICATED
 
 
 def test_a_window_is_a_set_of_what_was_seen() -> None:
@@ -317,7 +315,7 @@ def test_a_link_and_its_frames_tell_nothing() -> None:
     """No `repr` has the key in it."""
     for thing in (KEY, FRAMES, link("s1", 1)):
         assert "sixteen" not in f"{thing} {thing!r}"
-        assert KEY.derived("raftframe frames 1 bank").hex() not in f"{thing!r}"
+        assert b"sixteen".hex() not in f"{thing!r}"
 
 
 @pytest.mark.parametrize("room", [1, 2, 5])

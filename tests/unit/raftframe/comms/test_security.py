@@ -212,11 +212,16 @@ def test_the_key_is_in_no_text(cluster: Cluster, caplog: pytest.LogCaptureFixtur
         cluster.attack(b"RFRM nonsense")
     things = [cluster.comms["s1"], cluster.comms["s1"]._peers, cluster.comms["s1"]._peers._frames, ClusterKey(SECRET)]
 
-    derived = ClusterKey(SECRET).derived("raftframe frames 1 bank")
     for text in (caplog.text, *map(repr, things), repr(cluster.comms["s1"].stats())):
         assert SECRET.decode() not in text
         assert SECRET.hex() not in text
-        assert derived.hex() not in text
+
+
+class Unshown(list[bytes]):
+    """Secrets that the test itself must not put into the traceback."""
+
+    def __repr__(self) -> str:
+        return "..."
 
 
 def _forged_proof(key: ClusterKey) -> object:
@@ -258,17 +263,17 @@ def _received(key: ClusterKey) -> object:
     ],
     ids=["derive", "hash", "frames", "seal", "credentials", "opening", "comms", "proof", "record", "receive"],
 )
-def test_the_key_is_in_no_traceback(fails: Callable[[ClusterKey], object]) -> None:
+def test_the_key_is_in_no_traceback(fails: Callable[[ClusterKey], object], monkeypatch: pytest.MonkeyPatch) -> None:
     """Not even in one that shows the local variables of every function on the way."""
-    key = ClusterKey(SECRET)
+    key, secrets, derived = ClusterKey(SECRET), Unshown([SECRET]), ClusterKey.derived
+    monkeypatch.setattr(ClusterKey, "derived", lambda *given: secrets.append(derived(*given)) or secrets[-1])
     try:
         fails(key)
     except Exception as error:
         text = "".join(traceback.TracebackException.from_exception(error, capture_locals=True).format())
 
     assert "key = ClusterKey(<redacted>)" in text
-    purposes = ("raftframe frames 1 bank", "raftframe clients 1 bank")
-    for secret in (SECRET, *(key.derived(purpose) for purpose in purposes)):
+    for secret in secrets:
         assert repr(secret) not in text and secret.hex() not in text
 
 
@@ -296,5 +301,5 @@ def error_of(secret: bytes) -> str:
 
 
 def test_datagrams_do_not_carry_the_key(cluster: Cluster) -> None:
-    """Nor anything derived from it, but for the HMAC."""
+    """Nor anything derived from it, but for the tag."""
     assert not any(SECRET in datagram for datagram, _ in cluster.seen)

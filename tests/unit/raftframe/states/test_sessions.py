@@ -193,10 +193,10 @@ class ReopensSessions(BaseState):
         return None
 
 
-def applied_in_a_random_run(seed, mixin=None):
+def applied_in_a_random_run(seed, mixin=None, **options):
     """Return the operations that three servers apply if requests arrive late, repeatedly, and in any order."""
     rng = random.Random(seed)
-    options = Options(sessions=True, most_sessions=1 + seed % 3, snapshot_every=(None, 2, 7, 3)[seed % 4])
+    options = Options(sessions=True, most_sessions=1 + seed % 3, snapshot_every=(None, 2, 7, 3)[seed % 4], **options)
     cluster, sent = Cluster(options=options, mixin=mixin), []
     cluster.elect("s1", by=["s2"])
     for number in range(30):
@@ -221,8 +221,9 @@ def applied_in_a_random_run(seed, mixin=None):
 
 
 @pytest.mark.parametrize("seed", range(12))
-def test_each_command_is_applied_at_most_once(seed) -> None:
-    applied = applied_in_a_random_run(seed)
+@pytest.mark.parametrize("filter_retries", [False, True])
+def test_each_command_is_applied_at_most_once(seed, filter_retries) -> None:
+    applied = applied_in_a_random_run(seed, filter_retries=filter_retries)
 
     assert len(applied) == len(set(applied)) > 5
 
@@ -232,3 +233,24 @@ def test_random_runs_expose_a_leader_that_reopens_sessions(seed) -> None:
     applied = applied_in_a_random_run(seed, ReopensSessions)
 
     assert len(applied) > len(set(applied))
+
+
+FILTERS = StandardStateMap(RecordingApp(), Options(noop=False, sessions=True, most_sessions=2, filter_retries=True))
+
+
+@pytest.mark.parametrize(
+    ("batch", "applied", "objections"),
+    [
+        ("a2 a2", "a2", [Unknown()]),
+        ("b1 c1 a2", "b1 c1", [Expired()]),
+        ("b1 a2 c1 a3", "b1 a2 c1 a3", []),
+        ("b1 c1 d1 d2", "b1 c1 d1 d2", []),
+    ],
+)
+def test_a_leader_that_filters_appends_neither_a_copy_nor_a_command_of_a_closing_session(batch, applied, objections):
+    commands = tuple(Command(name[0], int(name[1]), name) for name in batch.split())
+
+    after = step(after_openings("a", states=FILTERS), ClientRequests(commands), FILTERS)
+
+    assert after.state.app_state == ("a.1", *applied.split())
+    assert [outcome for outcome in told(after.effects) if not isinstance(outcome, Done)] == objections
