@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
+from collections.abc import Collection, Hashable, Mapping, Sequence
 from random import Random
 
 from checker.history import PossibleOrders
@@ -13,7 +13,7 @@ from checker.model.write_faults import DISK_MODES, FINISH_WRITE, REPAIR_DISK, RE
 from checker.objects.runtimes.base import LOOP_TURN, TIMER
 from checker.objects.world.network.calls import DEADLINE
 from checker.runs.rules import RunGuide, RunRules
-from checker.runs.run import Packet, Run
+from checker.runs.run import Run
 
 
 class Hints(RunGuide):
@@ -82,9 +82,9 @@ class Hints(RunGuide):
         """Count the open calls of the monitor `linearizable`."""
         return len(history.open_calls) if type(history) is PossibleOrders else 0
 
-    def repeatable(self, run: Run) -> Iterable[Packet]:
-        """Return the messages that have arrived, and that a random run may deliver again."""
-        return run.arrived
+    def repeats_requests(self, rules: RunRules) -> bool:
+        """Check whether a random run may duplicate the messages of clients, and not only those of nodes."""
+        return True
 
     def has_effect(self, before: State, step: Step) -> bool:
         """Check whether *step* seems to matter, apart from its messages. Minimising removes the others first."""

@@ -225,10 +225,13 @@ class NearbySearch:
             while prefix and is_environment(prefix[-1].kind):  # time must pass at all nodes, or at none
                 prefix = prefix[:-1]
             _Follower(run, prefix, self).follow()
-            RandomStrategy(cast(Guide, run.rules.guide), run).take_phases(len(self.steps) - len(prefix) + 1)
+            strategy = RandomStrategy(cast(Guide, run.rules.guide), run)
+            strategy.repeats_requests = self._repeats_requests
+            strategy.take_phases(len(self.steps) - len(prefix) + 1)
 
         def simulate_anew(run: Run) -> None:
             strategy = cast(Guide, run.rules.guide).strategy(run)
+            strategy.repeats_requests = self._repeats_requests
             strategy.write_faults.begin_run()
             strategy.take_phases(run.random.choice(SIMULATED_PHASES))
 
@@ -365,6 +368,12 @@ class NearbySearch:
 
     def _count_variants(self) -> CountVariants:
         return CountVariants(self.steps, [kind.name for kind in self.space.system.local_kinds], self.fixed_events)
+
+    @property
+    def _repeats_requests(self) -> bool:
+        """True if the saved steps duplicate a request. A service need not survive that just as any other duplicate."""
+        clients = {*map(str, abilities_of(self.space.system)._client_names)}
+        return any(step.verb == DUPLICATE and step.source in clients for step in self.steps)
 
     def _checked(self) -> set[str]:
         return {NO_HANDLER_ERROR, DETERMINISTIC_STEP, UNCHANGED_INPUT, *self.properties.names}

@@ -99,6 +99,7 @@ class RandomStrategy:
     def __init__(self, guide: Hints, run: Run) -> None:
         self.guide, self.run, self.random = guide, run, run.random
         self.actors = run.rules.nodes
+        self.repeats_requests = guide.repeats_requests(run.rules)
         self.most_messages = MOST_MESSAGES * len(self.actors)  # of one phase
         choice = self.random.choice
         self.budgets = {**guide.budgets, **({DISCONNECTS: []} if run.rules.is_tcp else {})}
@@ -398,7 +399,8 @@ class RandomStrategy:
         A stretch repeats a whole exchange, such as a request and the answers to it. Single messages hardly ever do.
         """
         run, random = self.run, self.random
-        again = self.guide.repeatable(run) if run.may_spend(DUPLICATES) and self.chance(DUPLICATE_RATE) else ()
+        arrived = run.arrived if run.may_spend(DUPLICATES) and self.chance(DUPLICATE_RATE) else ()
+        again = (packet for packet in arrived if self.repeats_requests or packet.source in self.actors)
         pool = [one for one in (*again, *run.flight) if one.target == target and (fits is None or fits(one))]
         pool = [one for one in pool if one.link not in self.ailing]
         if not pool:

@@ -14,6 +14,7 @@ from checker.model.state_space import DUPLICATES, StateSpace
 from checker.model.system import EventKind
 from checker.objects.steps.grace_periods import GRACE_GAP
 from checker.objects.world.network.calls import FAIL_CALL
+from checker.runs.rules import RunRules
 from checker.runs.run import Packet, Run
 from checker.simulation import NO_BOUND
 from checker.simulation.guide import Guide, Stuck
@@ -33,7 +34,7 @@ ONE_KEY_RATE: Final = 0.7  # of the runs: all calls use the same key, since most
 IMPATIENCE_RATE: Final = 0.1  # of the calls: any client makes them, and not one without an open call
 PATIENT_RUN_RATE: Final = 0.75  # of the runs: see `is_patient`
 CALL_RATE: Final = 0.7  # of the requests of other strategies; the rest are any events, by their weights
-FUTILE_CHANCE: Final = 1e-4  # A warning names a call if bad luck explains its failures with less than this chance.
+FUTILE_CHANCE: Final = 1e-4  # A call rules out a pass if bad luck explains its failures with less than this chance.
 MOST_OPEN_CALLS: Final = 10  # to ask whether the model refuses a call; each doubles the orders to try
 
 
@@ -62,14 +63,12 @@ class ServiceGuide(Guide):
         """Return the property of the workload."""
         return self.service.properties
 
-    def repeatable(self, run: Run) -> Iterable[Packet]:
-        """Leave out the requests, unless the user has asked for retries or for a number of duplicates.
+    def repeats_requests(self, rules: RunRules) -> bool:
+        """Check whether the user has asked for retries, or for a number of duplicates.
 
         Most services get their requests over a connection, which repeats none.
         """
-        if self.service.has_retries or run.rules.allowed[DUPLICATES] < NO_BOUND:
-            return run.arrived
-        return (packet for packet in run.arrived if packet.source < len(self.service.servers))
+        return self.service.has_retries or rules.allowed[DUPLICATES] < NO_BOUND
 
     def doubts(self) -> Sequence[str]:
         """Return the warning of the workload, if it has one."""
