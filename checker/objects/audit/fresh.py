@@ -14,18 +14,22 @@ import gc
 import os
 import pickle
 import select
+import shutil
 import signal
 import socket
 import sys
+import tempfile
 import warnings
 import weakref
 from collections.abc import Callable, Hashable
 from contextlib import suppress
+from pathlib import Path
 from typing import Any, BinaryIO, Final, NoReturn
 
 from checker.model.determinism.second_process import SWITCH
 from checker.model.introspection import is_main_thread
 from checker.model.support.machine import ProcessStopwatch
+from checker.objects.ground import dispatch
 from checker.objects.ground.redirects import outside
 from checker.objects.world.guard import GUARD, MAX_TICK_S, BlockingCallError
 
@@ -228,14 +232,15 @@ def _in_child(packed: bytes, answer: Callable[[Any], Any]) -> tuple[int, bytes]:
     import resource
 
     source, target = os.pipe()
+    real_folder, folder = (".", ".") if dispatch.is_available() else (str(Path.cwd()), tempfile.mkdtemp())
     pid = _fork()
     if not pid:
         try:
             sys.dont_write_bytecode = True
             resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
             request = pickle.loads(packed)
-            GUARD.on_pause = _set_limits
-            _set_limits(is_lifted=False)
+            GUARD.on_pause = lambda is_lifted: _set_limits(is_lifted, real_folder if is_lifted else folder)
+            GUARD.on_pause(False)
             with os.fdopen(target, "wb") as pipe:
                 pickle.dump(answer(request), pipe)
         finally:
@@ -248,15 +253,22 @@ def _in_child(packed: bytes, answer: Callable[[Any], Any]) -> tuple[int, bytes]:
     with os.fdopen(source, "rb") as pipe:
         data = pipe.read()
     code = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
+    if folder != real_folder:
+        code = -signal.SIGXFSZ if any(Path(folder).iterdir()) else code
+        shutil.rmtree(folder)
     # The alarm counts real time, of which a busy machine may have given the child too little.
     return (0, b"") if code == -signal.SIGALRM and watch.seconds < GUARD.limit_s else (code, data)
 
 
 @outside()  # A step can pause its guard from within the node, where these calls would be refused.
-def _set_limits(is_lifted: bool) -> None:
-    """Let the operating system end this process if C code hangs, or writes a real file. Imports may do both."""
+def _set_limits(is_lifted: bool, folder: str) -> None:
+    """Let the operating system end this process if C code hangs, or writes a real file. Imports may do both.
+
+    On a machine that cannot dispatch system calls, the working *folder* of a step is an empty private one.
+    """
     import resource
 
+    os.chdir(folder)
     for number in (signal.SIGALRM, signal.SIGXFSZ):
         signal.signal(number, signal.SIG_DFL)
     most = resource.getrlimit(resource.RLIMIT_FSIZE)[1]

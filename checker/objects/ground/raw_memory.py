@@ -1,4 +1,4 @@
-"""All reads and writes of the memory of CPython and SQLite. No other module follows a raw pointer.
+"""All reads and writes of the memory of CPython and SQLite. Elsewhere, only `dispatch.py` follows raw pointers.
 
 These layouts are private, and a write at a wrong offset would corrupt the process. So each offset has a probe, which
 compares the memory with a value that a public API gives. Probes never write, and read with `_peek`, which survives a

@@ -19,6 +19,7 @@ from threading import get_ident, get_native_id
 from typing import Any, Final, NamedTuple, NoReturn, cast
 
 from checker.engine.garbage import FREEZER
+from checker.objects.ground.dispatch import set_dispatch
 from checker.objects.ground.raw_memory import MISMATCH, builtin_patch, constructor_of, copy_builtin, while_mutable
 
 Function = Callable[..., Any]
@@ -33,6 +34,11 @@ class Running:
 
     def __init__(self) -> None:
         self.thread: int | None = None
+
+    def set_thread(self, thread: int | None) -> None:
+        """Put the caller, whose identity is *thread*, into the step, or take it out. Its system calls follow."""
+        set_dispatch(thread is not None)
+        self.thread = thread
 
     @property
     def is_here(self) -> bool:
@@ -69,12 +75,12 @@ def outside() -> Iterator[None]:
     thread = RUNNING.thread
     is_here = thread == real_thread()
     if is_here:
-        RUNNING.thread = None
+        RUNNING.set_thread(None)
     try:
         yield
     finally:
         if is_here:
-            RUNNING.thread = thread
+            RUNNING.set_thread(thread)
 
 
 def note_run_gap(gap: str) -> None:

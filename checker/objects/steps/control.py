@@ -24,6 +24,7 @@ from checker.model.caveats import untried
 from checker.model.exclusive import acquire_process, exclusive, owns_process, release_process
 from checker.model.introspection import codes_in
 from checker.model.support.own_code import file_of_module, top_level
+from checker.objects.ground import dispatch
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.libraries import LIBRARIES
 from checker.objects.ground.loans import LENDER, Loan
@@ -38,6 +39,7 @@ from checker.objects.world import boundary
 from checker.objects.world.clocks import timed_waits
 from checker.objects.world.disk import set_or_forget
 from checker.objects.world.guard import GUARD, StepInterrupted, refuse
+from checker.objects.world.native_calls import UNGUARDED_GAP
 from checker.objects.world.node import Node
 from checker.objects.world.node_memory import NodeMemory
 from checker.objects.world.output import OUTPUT
@@ -151,16 +153,21 @@ class Control:
     @property
     def gaps(self) -> list[str]:
         """Return a sentence for all state outside of the nodes that is not saved."""
+        unguarded: list[str] = [] if dispatch.is_available() else [UNGUARDED_GAP]
         escaped = [
             f"steps have changed {name}, which all nodes and all runs shared: if it is more than a cache, "
             f"{self.survey.advice(name)}"
             for name in self.survey.changed()[:3]
         ]
-        return escaped + [
-            f"{way.text} is an object of a C extension that was created before the search, so changes to it were not "
-            "saved: create it in make=, or name it in ignore= if it does not change"
-            for way in self.finder.unreadable
-        ]
+        return (
+            unguarded
+            + escaped
+            + [
+                f"{way.text} is an object of a C extension that was created before the search, so changes to it were "
+                "not saved: create it in make=, or name it in ignore= if it does not change"
+                for way in self.finder.unreadable
+            ]
+        )
 
     def _survey(self, packages: Iterable[str]) -> None:
         self.survey.add(package for package in packages if not self.finder.is_tracked(package, None))
@@ -193,7 +200,8 @@ class Control:
                 vars(sys).update(memory.streams)
                 self.switch_process(memory.process)
             LENDER.lend(self.loan)
-            RUNNING.node, RUNNING.watch, RUNNING.thread = node, variables.watch, real_thread()
+            RUNNING.node, RUNNING.watch = node, variables.watch
+            RUNNING.set_thread(real_thread())
         except BaseException:
             release_process()
             raise
@@ -201,7 +209,7 @@ class Control:
     def leave(self) -> None:
         """End the step. Call `save` before: here the global variables get their first values."""
         try:
-            RUNNING.thread = None
+            RUNNING.set_thread(None)
             if self._process is not None:
                 self.switch_process(None)
             sys.stdin, sys.stdout, sys.stderr = self._streams
@@ -212,9 +220,8 @@ class Control:
                 _fence(resource, None)
             self.variables.reset()
             if (outer := self._outer.pop()) is not None:
-                RUNNING.thread, RUNNING.node, RUNNING.watch, _ENTERED[-1].context, changes, process, self._streams = (
-                    outer
-                )
+                thread, RUNNING.node, RUNNING.watch, _ENTERED[-1].context, changes, process, self._streams = outer
+                RUNNING.set_thread(thread)
                 _ENTERED[-1].switch_process(process)
                 _ENTERED[-1].variables.write(changes)
         finally:
@@ -239,7 +246,8 @@ class Control:
         _ENTERED.append(self)
         OUTPUT.begin_step()
         LENDER.lend(self.loan)
-        RUNNING.node, RUNNING.watch, RUNNING.thread = node, self.variables.watch, real_thread()
+        RUNNING.node, RUNNING.watch = node, self.variables.watch
+        RUNNING.set_thread(real_thread())
         try:
             if node.memory.process is not None:
                 self.switch_process(node.memory.process)
@@ -247,7 +255,7 @@ class Control:
         except StepInterrupted as interruption:
             raise interruption.ERROR(str(interruption)) from None
         finally:
-            RUNNING.thread = None
+            RUNNING.set_thread(None)
             if self._process is not None:
                 self.switch_process(None)
             OUTPUT.end_step()

@@ -43,6 +43,7 @@ from checker.objects.world import (
     file_locks,
     files,
     identities,
+    native_calls,
     packages,
     randomness,
     refusals,
@@ -74,7 +75,7 @@ def install() -> None:
     """Redirect everything that Python itself has. Libraries follow when they are imported."""
     require_known_layout()
     with outside():
-        for part in (clocks, files, identities, randomness, replacements, shown_step, signals, refusals):
+        for part in (clocks, files, identities, randomness, replacements, shown_step, signals, refusals, native_calls):
             part.install()
         _install_process()
         _install_logging()
@@ -304,6 +305,7 @@ class LibraryHooks:
             "fcntl": _install_fcntl,
             "coverage.control": _install_coverage,
             "pdb": shown_step.install_debugger,
+            "_ssl": native_calls.install_tls,
             "_dbm": files.install_dbm,
             "_gdbm": files.install_dbm,
             "_multiprocessing": _install_multiprocessing,

@@ -98,8 +98,9 @@ class StepDebugger(pdb.Pdb):
 
 @contextmanager
 def _on_the_node() -> Iterator[None]:
-    thread, RUNNING.thread = RUNNING.thread, real_thread()
+    thread = RUNNING.thread
+    RUNNING.set_thread(real_thread())
     try:
         yield
     finally:
-        RUNNING.thread = thread
+        RUNNING.set_thread(thread)

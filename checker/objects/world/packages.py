@@ -1,6 +1,7 @@
 """Deals with the packages whose native code or own event loop would reach the real machine.
 
-Python announces none of their calls. So each package is refused by name, before it has an effect.
+`native_calls.py` refuses the system calls of any package. Those here are modelled, or have a better way out. The three
+databases are refused by name for the machines that cannot dispatch system calls.
 """
 
 from __future__ import annotations
