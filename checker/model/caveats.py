@@ -20,6 +20,7 @@ class CaveatKind(Enum):
     OTHER = auto()  # This includes each warning of a user's own system or program.
     UNTRIED = auto()  # Some runs were not tried. That limits a pass, and cannot explain a failure.
     WALL_CLOCK = auto()  # The code reads the wall clock, and no run has tried to change that.
+    INCONCLUSIVE = auto()  # The runs may differ from real ones in a way that hides a bug. A pass becomes `unknown`.
     MISSED_FILE = auto()  # A node looked for a file that only the real disk has.
     WEAKER_SEARCH = auto()  # The usual search was impossible. No other warning may take this one's place in a report.
     SURVIVED_ERROR = auto()  # A thread or task raised an exception, and its process went on.
