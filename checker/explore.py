@@ -38,7 +38,6 @@ from checker.model.properties import (
     Monitor,
     Predicate,
     Property,
-    StepRule,
     as_property,
     properties_for,
 )
@@ -71,7 +70,6 @@ from checker.search.strategy import (
 )
 from checker.simulation.application import after_application
 from checker.simulation.findings import with_settings_label
-from checker.simulation.guide import guide_of
 from checker.simulation.search import JOB_GAPS, explore_unbounded, report_if_too_slow, without_bounds
 from checker.simulation.variants import SimulationConfig, Variation
 from checker.traces.baseline import Baseline
@@ -121,19 +119,18 @@ def check(
     ones, such as `Eventually(...)`, are checked on every run that *fairness* allows (see checking.md). *bounds* say how
     often each budget may be spent, from *initial* on. *network*, *blocked*, *allow* and *state_constraint* restrict the
     state space. A `Service` or `RaftAdapter` adds its properties, and without *initial* brings its network. A state in
-    which *goal* holds ends the search. *sometimes* predicates are counted. The search does not continue from states in
-    which a *prune* predicate holds. Unless *stop_at_first*, it continues after a violation. It always finishes a level
-    before a violation or a goal ends it. *known_failures* names a baseline (docs/guides/ci.md). Its findings never end
-    the search, and the report has them as `known` and not as `violations`.
+    which *goal* holds ends the search. A pass needs a state for each *sometimes* predicate. The search stops at states
+    in which a *prune* predicate holds. Unless *stop_at_first*, it continues after a violation. It always finishes a
+    level before a violation or a goal ends it. *known_failures* names a baseline (docs/guides/ci.md). Its findings
+    never end the search, and the report has them as `known` and not as `violations`.
 
     *limits* stop the search early. The limit on time does not count the time before JIT compilation ends. *strategy*
     is `Reduced(...)`, `Full(...)`, `RandomWalks(...)`, `Distributed(...)`, or `Unbounded(...)`, for which a budget that
     *bounds* do not name has no bound. Without *bounds* and *strategy*, the search is that of `raftframe check`: random
-    simulation, unless no event has a budget, a property is temporal, or *limits* count states or depth.
-    In an exhaustive search, the number of workers changes nothing in
-    the report but its times. The checker runs a sample of the distinct steps twice, to test that they are
-    deterministic, or all with *test_every_step*. *progress* is called with a `SearchProgress` twice a second. *stop*
-    ends the search when it returns True. *clock* replaces the real time.
+    simulation, unless no event has a budget, a property is temporal, or *limits* count states or depth. In an
+    exhaustive search, the number of workers changes nothing in the report but its times. The checker runs a sample of
+    the distinct steps twice, to test that they are deterministic, or all with *test_every_step*. *progress* gets a
+    `SearchProgress` twice a second. *stop* ends the search when it returns True. *clock* replaces the real time.
     """
     _validate_limits(limits)
     network = _default_network(system, initial) if network is None else network
@@ -141,15 +138,13 @@ def check(
     predicates, stop_at_first = Predicates.of(goal, sometimes, prune), stop_at_first and not known
     plain, liveness = _split_properties(() if properties is None else properties, fairness, predicates)
     if strategy is None:
-        is_open = bounds is None and liveness is None and limits.depth is None and limits.states is None
-        strategy = Unbounded() if is_open and (initial is not None or has_budgets(system)) else ALL_REDUCTIONS
+        strategy = _default_strategy(system, limits, initial, is_bounded=bounds is not None or liveness is not None)
     limits, strategy = _with_pytest_options(limits, strategy)
     if isinstance(strategy, Unbounded):
         bounds = without_bounds(system, network, bounds, has_temporal=liveness is not None)
     plain = _with_own_properties(system, plain, properties, has_initial=initial is not None)
     strategy = _prepare(strategy, limits, liveness)
-    checked = Properties.by_shape(plain, _monitors_read(predicates, liveness))
-    _validate_names(checked, predicates)
+    checked = _validate_names(Properties.by_shape(plain, _monitors_read(predicates, liveness)), predicates)
     limited = partial(StateSpace, blocked=blocked, allow=allow or EventFilter(), state_constraint=state_constraint)
     observed = partial(limited, monitors=checked.monitors, step_rules=checked.step_rules)
     with exclusive() if abilities_of(system).hidden_difference else nullcontext():  # its steps borrow the process
@@ -160,16 +155,25 @@ def check(
         space = observed(system=system, bounds=bounds or Bounds(), network=network, start=initial)
         sample, workers = _sample_of(system, test_every_step=test_every_step), strategy.workers or 1
         problem = SearchProblem(space, checked, predicates, watchdog, stop_at_first, workers, sample, liveness=liveness)
+        problem = evolve(problem, ignored=properties.ignored) if isinstance(properties, ExactProperties) else problem
         report = _solve(problem, strategy, test_every_step=test_every_step)
         report = _with_search_bounds(with_scope(report, problem), space, predicates)
     report = without_known(report, known, has_goal=goal is not None, is_interrupted=bool(known) and stop())
     return _flag_empty_pass(system, bounds, report)
 
 
-def has_budgets(system: System) -> bool:
-    """Check whether an event of *system* spends a budget. Otherwise it bounds itself, and can be searched whole."""
+def _default_strategy(system: System, limits: Limits, initial: GlobalState | None, *, is_bounded: bool) -> Strategy:
+    is_open = not is_bounded and limits.depth is None and limits.states is None
+    return Unbounded() if is_open and needs_sampling(system, has_start=initial is not None) else ALL_REDUCTIONS
+
+
+def needs_sampling(system: System, *, has_start: bool) -> bool:
+    """Check whether a search without bounds is a random simulation.
+
+    If no event of *system* spends a budget, it bounds itself, and is searched whole from its initial state.
+    """
     validate_system(system)
-    return any(kind.budget not in (None, *CLOCK_BUDGETS) for kind in system.local_kinds)
+    return has_start or any(kind.budget not in (None, *CLOCK_BUDGETS) for kind in system.local_kinds)
 
 
 def _with_search_bounds(report: Report, space: StateSpace, predicates: Predicates) -> Report:
@@ -248,14 +252,11 @@ def _solve(problem: SearchProblem, strategy: Strategy, *, test_every_step: bool)
             return after_application(problem, strategy, sample)
         from checker.search.exhaustive import explore_bounded
 
-        def rules() -> list[StepRule]:
-            return [one for one in guide_of(problem.space.system).warnings if isinstance(one, StepRule)]
-
-        report = explore_bounded(problem, strategy, reductions, rules)
+        report = explore_bounded(problem, strategy, reductions)
         if report.verdict != "pass" or (threaded := _with_job_threads(problem, strategy, report)) is None:
             return report
         with suppress(CannotCheckError):  # The first report warns that the jobs were atomic.
-            report = explore_bounded(threaded, strategy, reductions, rules)
+            report = explore_bounded(threaded, strategy, reductions)
         return evolve(report, violations=tuple(with_settings_label(found, _THREADED) for found in report.violations))
 
 
@@ -344,8 +345,8 @@ def _validate_strategy(strategy: Strategy) -> None:
             raise UsageError(f"workers is {strategy.workers}; a distributed search has {MOST_OWNERS} at most")
 
 
-def _validate_names(properties: Properties, predicates: Predicates) -> None:
-    """Raise UsageError if two properties or predicates have the same name."""
+def _validate_names(properties: Properties, predicates: Predicates) -> Properties:
+    """Return *properties*. Raise UsageError if two properties or predicates have the same name."""
     own = [DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT]
     checked: tuple[Property | Predicate, ...] = (*properties.all, *predicates.watched)
     seen: set[str] = set()
@@ -353,6 +354,7 @@ def _validate_names(properties: Properties, predicates: Predicates) -> None:
         if name in seen:
             raise UsageError(f"two properties or predicates are named {name!r}; give each a name of its own")
         seen.add(name)
+    return properties
 
 
 # --- iterative deepening ---------------------------------------------------------------------------------------------

@@ -132,7 +132,7 @@ def _judge_nearby(
         report = _search_on(run.system, schedule.budgets(done), run.states[-1], properties, network)
         if report is not None and report.violations:
             trace, note = report.violations[0].trace, f"{note}, but an exhaustive search after step {done} has"
-        elif report is not None and report.verdict != "pass":
+        elif report is not None and report.limits_hit:
             note += f", and an exhaustive search was stopped by {', '.join(report.limits_hit)}"
     if trace.violation is not None:
         trace = evolve(trace, title=f"{trace.violation.property}: {trace.violation.reason}")
@@ -259,7 +259,7 @@ def _check_endless_run(
         raise AssertionError(
             f"{found.property}: {found.reason}\n\nThe saved run passes now, but this one fails:\n\n{text}"
         )
-    if report.verdict != "pass":
+    if report.limits_hit:
         raise AssertionError(
             f"the run of this test no longer violates {given.name}. A search of all runs was stopped by "
             f"{', '.join(report.limits_hit)}; find a new counterexample with `raftframe check`, or delete this test"

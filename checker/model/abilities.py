@@ -139,6 +139,8 @@ class Abilities(OptionalMembers):
 
     _default_properties: Sequence[Any] = ()
     """The properties that `check` uses if it gets none."""
+    _step_rules: Sequence[Any] = ()
+    """The rules about single steps. A search reports a broken one if it finds no violation that follows from it."""
     complete_properties: Callable[..., Sequence[Any]] | None = None
     """Return the given properties as this system needs them, and with `adds_own` also its own."""
     recovered: Any = None

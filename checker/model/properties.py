@@ -20,7 +20,7 @@ from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from functools import partial
 from itertools import islice
 from pathlib import Path
-from typing import Any, ClassVar, TypeAlias, TypeVar
+from typing import Any, ClassVar, Self, TypeAlias, TypeVar
 
 from attrs import field, frozen
 
@@ -137,7 +137,7 @@ class Monitor:
     observe(actor, state before, event, step) returns an observation, or None for a step that does not concern the
     monitor. advance(monitor state, observation) returns a MonitorMove; equal arguments must give equal results.
     describe(observations) returns the observations of a run as text, which a counterexample adds to its reason.
-    why_vacuous(observations) gets all distinct ones of a search, and returns a warning if they show too little.
+    why_vacuous(observations) gets all distinct ones of a search, and returns a reason if they are too few for a pass.
     """
 
     name: str
@@ -229,9 +229,17 @@ def as_property(given: AnyProperty) -> Property:
 
 
 class ExactProperties(tuple[Any, ...]):
-    """Properties to which `check` adds none of an adapter's own, because the caller has already chosen among those."""
+    """Properties to which `check` adds none of an adapter's own, because the caller has already chosen among those.
 
-    __slots__ = ()
+    The rules of Raft are checked all the same, apart from the *ignored* ones.
+    """
+
+    ignored: frozenset[str]
+
+    def __new__(cls, properties: Iterable[Any] = (), ignored: Iterable[str] = ()) -> Self:
+        made = super().__new__(cls, properties)
+        made.ignored = frozenset(ignored)
+        return made
 
 
 def properties_for(system: object, given: Iterable[AnyProperty], *, adds_own: bool) -> tuple[AnyProperty, ...]:

@@ -29,10 +29,11 @@ from numbers import Number
 from random import Random
 from typing import Any, Final, NamedTuple
 
-from checker.errors import UsageError
+from checker.errors import USER_ERRORS, UsageError
 from checker.model.describing.description import shorten, show
 from checker.model.determinism.second_process import SEEDS, SWITCH, TIMEOUT_S, CannotCompare, SecondProcess, pack
 from checker.model.properties import as_tuple
+from checker.model.step_runner import describe_error
 from checker.model.system import Local, Step
 from raftframe.api.app import AppAPI, SupportsChunkedState, SupportsReadOnlyOperations
 from raftframe.checked_app import own_app
@@ -74,6 +75,7 @@ class ContractBreach(NamedTuple):
     rule: str
     reason: str
     trial: ContractTrial
+    error: BaseException | None = None  # of taking or restoring a snapshot
 
 
 def check_application(app: Any, commands: Iterable[Hashable], *, trials: int = TRIALS, seed: int = 0) -> None:
@@ -95,7 +97,7 @@ def check_application(app: Any, commands: Iterable[Hashable], *, trials: int = T
             raise UsageError(f"the application rejects the command `{text}`: {problem}")
     check = ContractCheck(app, operations)
     if breach := check.find_breach(trials, Random(seed)) or check.compare_processes(Random(seed)):
-        raise AssertionError(breach.reason)
+        raise breach.error or AssertionError(breach.reason)
 
 
 class _AppInstance:
@@ -134,8 +136,7 @@ class _Outcome(NamedTuple):
 class ContractCheck:
     """The trials of *app*, a class or an object, with *operations*, which it has by their texts."""
 
-    def __init__(self, app: Any, operations: Mapping[str, Hashable], *, takes_snapshots: bool = True) -> None:
-        self._takes_snapshots = takes_snapshots
+    def __init__(self, app: Any, operations: Mapping[str, Hashable]) -> None:
         self._app, self._operations = own_app(app), operations
         made = app() if isinstance(app, type) else self._app
         reader = made if isinstance(made, SupportsReadOnlyOperations) else None
@@ -224,15 +225,23 @@ class ContractCheck:
         before, after = trial.before, trial.after
         first = _AppInstance(self._app)
         expected = self._answers(first, before)
-        snapshot = first.snapshot() if self._takes_snapshots else ()
+        try:
+            snapshot = first.snapshot()
+        except USER_ERRORS as error:
+            reason = f"the snapshot after {_listed(before)} raises {describe_error(error)}"
+            return ContractBreach("taking", reason, trial, error)
         taken = copy.deepcopy(snapshot)
         expected += self._answers(first, after)
         replayed = _Outcome(dict(enumerate(expected)), first.state)
         with clocks_ahead(trial.skew_s):
             second = self._replay(trial)
-        if (breach := _disagreement(trial, replayed, second)) or not self._takes_snapshots:
+        if breach := _disagreement(trial, replayed, second):
             return breach
-        return self._breach_of_snapshot(trial, replayed, snapshot, taken)
+        try:
+            return self._breach_of_snapshot(trial, replayed, snapshot, taken)
+        except USER_ERRORS as error:  # The same commands have not raised without a restore.
+            reason = f"a server that restores the snapshot after {_listed(before)} raises {describe_error(error)}"
+            return ContractBreach("restoring", reason, trial, error)
 
     def _breach_of_snapshot(
         self, trial: ContractTrial, replayed: _Outcome, snapshot: tuple[object, ...], taken: object

@@ -2,7 +2,7 @@
 
 1. The cluster elects a leader and comes to rest. The state of its application is the start.
 2. `application_contract.py` compares replicas, snapshots and replays. The cluster only shows the commands of a breach.
-   If no server of the search can take a snapshot, a wrong snapshot is only a warning.
+   Snapshots count even if no server of the search takes one, because real servers do.
 3. The commands are applied in every order, breadth first over distinct states. If these do not end, random sequences
    get the second half of the time.
 4. An exception is a finding. So is a state that violates one of the user's invariants, when all servers have it.
@@ -39,7 +39,7 @@ from checker.runs.replaying import repeat_move
 from checker.runs.rules import RunGuide, RunRules
 from checker.runs.run import Found, Run
 from checker.search.confirm import CounterexampleReplay
-from checker.search.facts import ApplicationCoverage, Gap, GapKind
+from checker.search.facts import ApplicationCoverage
 from checker.search.problem import SearchProblem
 from checker.search.report import Counterexample
 from checker.simulation.application import Findings
@@ -80,7 +80,7 @@ def search_application(problem: SearchProblem, seed: int, progress: Callable[[in
     search.breadth_first()
     search.at_random(Random(seed))
     search.compare_processes(Random(seed))
-    return tuple(search.found.values()), search.coverage, tuple(search.gaps)
+    return tuple(search.found.values()), search.coverage
 
 
 def _is_own(invariant: Invariant) -> bool:
@@ -112,7 +112,6 @@ class _CommandSearch:
         self.operations = dict(self._valid_operations())
         self._kinds = {cluster.system.requests[kind].text: kind for kind in self.operations}
         self.found: dict[str, Counterexample] = {}
-        self.gaps: list[Gap] = []
         self._applied = self._steps = self._states = self._depth = self._sequences = 0
         self._is_complete = False
 
@@ -144,23 +143,18 @@ class _CommandSearch:
         def find(check: ContractCheck) -> ContractBreach | None:
             return check.find_breach(TRIALS, random, partial(self._is_over, TimeShare.CONTRACT))
 
-        has_snapshots = self._cluster.may_take_snapshots()
-        self._report(self._breach(find, has_snapshots))
-        if not has_snapshots and CONTRACT not in self.found and (breach := self._breach(find, True)):
-            self.gaps.append(Gap(GapKind.WRONG_SNAPSHOT, detail=breach.reason))
+        self._report(self._breach(find))
 
     def compare_processes(self, random: Random) -> None:
         """Compare replicas in new processes. This comes last, because their start would use up the time of the rest."""
         is_decided = CONTRACT in self.found or (self.found and self._problem.stop_at_first)
         if not is_decided and self._problem.watch.check_time() is None:
-            self._report(self._breach(lambda check: check.compare_processes(random), False))
+            self._report(self._breach(lambda check: check.compare_processes(random)))
 
-    def _breach(
-        self, find: Callable[[ContractCheck], ContractBreach | None], takes_snapshots: bool
-    ) -> ContractBreach | None:
+    def _breach(self, find: Callable[[ContractCheck], ContractBreach | None]) -> ContractBreach | None:
         operations = {text: self.operations[kind] for text, kind in self._kinds.items()}
         try:
-            return find(ContractCheck(self._app, operations, takes_snapshots=takes_snapshots))
+            return find(ContractCheck(self._app, operations))
         except USER_ERRORS:  # the other searches find an exception, with a run that a scenario repeats
             return None
 
@@ -305,13 +299,6 @@ class _FaultFreeCluster:
                     self._take_in_turn(run, ("heartbeat",))
                     return True
         return False
-
-    def may_take_snapshots(self) -> bool:
-        """Check whether a server takes snapshots by itself, or the bounds let an operator order one."""
-        space, system = self.space, self.system
-        orders = (kind.name for kind in system.local_kinds if kind.budget == "snapshots")
-        is_allowed = any(space.allow.allows(kind, actor) for kind in orders for actor in system.actors)
-        return bool(system.states.options.snapshot_every) or (is_allowed and space.bounds.of("snapshots") > 0)
 
     def application_state(self) -> object:
         """Return the state of the leader's application."""

@@ -12,12 +12,12 @@ from attrs import frozen
 class Habit:
     """A departure from the paper.
 
-    usual: the word with which a scenario requires the usual behaviour. Such a scenario is skipped.
+    usual: the word with which a scenario requires the usual behaviour, if one does. Such a scenario is skipped.
     unchecked: the properties and rules that do not hold for such a Raft.
     """
 
     text: str
-    usual: str
+    usual: str = ""
     unchecked: tuple[str, ...] = ()
 
     def __str__(self) -> str:
@@ -33,11 +33,24 @@ class Habit:
 #   may send RequestVote before that write.
 HABITS: Final[Mapping[str, Habit]] = {
     "leads_after_restart": Habit("a leader stays leader after a restart", "follower_after_restart"),
-    "own_commit_quorum": Habit("fewer servers than a majority can commit", "majority_commits", ("commit_on_majority",)),
+    "own_commit_quorum": Habit(
+        "fewer servers than a majority can commit",
+        "majority_commits",
+        ("commit_on_majority", "informed_commit", "final_commit"),
+    ),
+    "remembers_matches": Habit("a follower may commit what an earlier request of its leader has matched"),
     "several_votes": Habit(
         "a server may vote for several candidates in a term",
         "one_vote_per_term",
-        ("election_safety", "one_vote_per_term", "log_matching", "one_vote", "truncation", "promises_kept"),
+        (
+            "election_safety",
+            "one_vote_per_term",
+            "log_matching",
+            "one_vote",
+            "truncation",
+            "promises_kept",
+            "final_commit",
+        ),
     ),
     "no_single_server": Habit("a cluster has two voters or more", "single_server"),
     "no_return": Habit("a server that was removed never joins again", "newcomers"),

@@ -145,12 +145,12 @@ def check_recovery(
             found.append(_counterexample(one, space, stem, loop))
             if stop_at_first:
                 break
-    complete = not graph.limits_hit and not unclear
+    complete, gaps = not graph.limits_hit and not unclear, (*unclear, *_gaps(graph, properties))
     excluded = {kind.name for kind in space.raft.local_kinds} - {*map(space.verb_of, space.kinds)}
     return Report(
         system=system_name(space.raft),
         fault_model=f"{describe_crashes(space.raft, excluded)}; synchronous network with partitions",
-        verdict="fail" if found else "pass" if complete else "unknown",
+        verdict="fail" if found else "pass" if complete and not any(gap.rules_out_pass for gap in gaps) else "unknown",
         complete=complete,
         limits_hit=tuple(graph.limits_hit),
         states=len(graph.clusters),
@@ -171,7 +171,7 @@ def check_recovery(
         visited_bytes=0,
         disk_bytes=0,
         collision_probability=0.0,
-        gaps=(*unclear, *_gaps(graph, properties)),
+        gaps=gaps,
         properties=tuple(one.name for one in properties),
         happened=tuple(sorted({space.verb_of(space.kinds[event]) for event in {move[2] for move in graph.moves}})),
     )

@@ -1,4 +1,6 @@
-"""Tells apart the violations of one property in an exhaustive search, by the rules that each run has broken.
+"""Checks the rules of a system in an exhaustive search, and tells the violations of one property apart by them.
+
+The first search has only the properties, so that it goes on to the damage that a broken rule does.
 
 The engine keeps one violation for each property. So the search is repeated with a monitor that remembers the broken
 rules, and that excuses the property after each set of rules that has a counterexample already.
@@ -14,6 +16,7 @@ from attrs import evolve, frozen
 from checker.engine.discoveries import Discovery
 from checker.model.properties import Invariant, Monitor, MonitorMove, Property, Reason, StepRule
 from checker.model.state_space import StateSpace
+from checker.model.step_runner import is_whole_step
 from checker.model.system import ActorId, Event, State, Step
 from checker.search.confirm import CounterexampleReplay
 from checker.search.counterexample import distinct
@@ -107,9 +110,44 @@ def with_every_rule(
     return report
 
 
+def with_broken_rules(
+    report: Report, problem: SearchProblem, rules: Sequence[StepRule], explore: Callable[[SearchProblem], Report]
+) -> Report:
+    """Return *report* with a counterexample for each broken one of *rules* that none of its violations shows."""
+    shown = {*problem.properties.names, *(name for found in report.violations for name in found.signature().rules)}
+    broken = _broken_in_tables(
+        problem, [one for one in rules if one.name not in shown and problem.is_binding(one.name)]
+    )
+    if not broken:
+        return report
+    again = explore(evolve(_with_properties(problem, broken), stop_at_first=problem.stop_at_first))
+    if again.violations:
+        violations = distinct((*report.violations, *again.violations))
+        return evolve(report, verdict="fail", violations=violations, shortest=report.shortest and again.shortest)
+    if again.complete or report.violations:
+        return report
+    return evolve(report, verdict="unknown", complete=False, limits_hit=again.limits_hit)
+
+
+def _broken_in_tables(problem: SearchProblem, rules: Sequence[StepRule]) -> list[StepRule]:
+    """Return those of *rules* that a step of the search breaks. A proof also takes steps that no run reaches."""
+    kept = list(rules)
+    for tables in problem.tables if rules else ():
+        for state, column, first in tables.steps.items():
+            if first in tables.violations:  # A step that has raised has no result.
+                continue
+            if problem.watch.check_time() == "interrupted":
+                return list(rules)
+            actor, before, event = tables.input_of(state, column)
+            for step in tables.rebuild_steps(first):
+                if is_whole_step(before, event, step):
+                    kept = [rule for rule in kept if not rule.check(tables.actors[actor], before, event, step)]
+    return [rule for rule in rules if rule not in kept]
+
+
 def _with_properties(problem: SearchProblem, checked: Sequence[Property]) -> SearchProblem:
     predicates = Predicates(None, (), problem.predicates.prune)
     properties = Properties.by_shape(checked, (predicate.monitor for predicate in predicates.all))
-    space = evolve(problem.space, monitors=properties.monitors, step_rules=())
+    space = evolve(problem.space, monitors=properties.monitors, step_rules=properties.step_rules)
     watch = evolve(problem.watch, level_sizes=[])
     return SearchProblem(space, properties, predicates, watch, stop_at_first=False, workers=problem.workers)

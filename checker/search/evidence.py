@@ -99,7 +99,7 @@ class Evidence:
             "first_depth": dict(sorted(self.first_depth.items())),
             "happened": (*sorted({name for name, _type in self.shown}), *self._faults(space)),
             "delivered": tuple(sorted({type_ for _name, type_ in self.shown if type_ is not None})),
-            "never_enabled": tuple(name for name in _allowed_kinds(space) if name not in self.enabled),
+            "never_enabled": tuple(name for name in allowed_kinds(space) if name not in self.enabled),
             "gaps": (*_idle_monitors(space, self.observations), *self._unserved_operations(space)),
         }
 
@@ -140,7 +140,7 @@ def sampled_fields(
     return {
         "happened": tuple(sorted(happened)),
         "delivered": tuple(sorted(types)),
-        "never_enabled": tuple(name for name in _allowed_kinds(space) if name not in happened),
+        "never_enabled": tuple(name for name in allowed_kinds(space) if name not in happened),
         "gaps": tuple(gap for gap in _idle_monitors(space, observations) if all(gap.subject in one for one in idle)),
     }
 
@@ -151,7 +151,7 @@ def _idle_monitors(space: StateSpace, observations: Sequence[Sequence[Hashable]]
         why = None if monitor.why_vacuous is None else monitor.why_vacuous(seen)
         observe = without_real_types(monitor.observe)
         is_foreign = origin_of(getattr(getattr(observe, "func", observe), "__module__", None)) == "foreign"
-        if why is not None or (not seen and is_foreign):
+        if why is not None or (not seen and is_foreign and monitor.why_vacuous is None):
             yield Gap(GapKind.IDLE_MONITOR, monitor.name, why or "")
 
 
@@ -173,7 +173,7 @@ def _as_shown(system: System, events: Iterable[Event]) -> frozenset[tuple[str, s
     return frozenset(shown)
 
 
-def _allowed_kinds(space: StateSpace) -> Iterator[str]:
+def allowed_kinds(space: StateSpace) -> Iterator[str]:
     """Yield the kinds of local events that the user has allowed, and therefore expects."""
     for kind in space.system.local_kinds:
         may_happen = any(space.allow.allows(kind.name, actor) for actor in space.system.actors)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
 from contextlib import closing
 from functools import partial
 from typing import Any
@@ -19,8 +18,8 @@ from checker.engine.walks import ActionClasses, RandomWalkSearch, WalkStore
 from checker.engine.workers import Workers
 from checker.errors import ForcedStop, StaleCheckpointError
 from checker.model.abilities import abilities_of
-from checker.model.properties import Predicate, Property, StepRule
-from checker.search.by_rule import with_every_rule
+from checker.model.properties import Predicate, Property
+from checker.search.by_rule import with_broken_rules, with_every_rule
 from checker.search.hash_seeds import begin
 from checker.search.liveness import check_liveness
 from checker.search.problem import SearchProblem
@@ -40,18 +39,18 @@ from checker.search.strategy import (
 )
 
 
-def explore_bounded(
-    problem: SearchProblem,
-    strategy: Strategy,
-    reductions: ReductionChoice,
-    rules: Callable[[], Sequence[StepRule]],
-) -> Report:
-    """Return the report of any *strategy* but `Unbounded`. The *rules* tell the violations of one property apart."""
+def explore_bounded(problem: SearchProblem, strategy: Strategy, reductions: ReductionChoice) -> Report:
+    """Return the report of any *strategy* but `Unbounded`."""
     try:
         report = _explore_and_compare(problem, strategy, reductions)
-        if problem.stop_at_first or not report.violations:
+        if report.violations and problem.stop_at_first:
             return report
-        return with_every_rule(report, problem, rules(), explore_by_default)
+        rules = abilities_of(problem.space.system)._step_rules
+        if report.violations:
+            report = with_every_rule(report, problem, rules, explore_by_default)
+        return with_broken_rules(
+            report, problem, rules, lambda again: _explore(again, _without_files(strategy), reductions)
+        )
     except ForcedStop as stop:
         return report_after(stop, problem)
 

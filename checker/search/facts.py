@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Literal
 
 from attrs import field, frozen
 
+from checker.model.caveats import CaveatKind, split_caveats
 from checker.model.system_info import SystemInfo
 from checker.search.counterexample import Counterexample, Witness
 
@@ -35,8 +36,9 @@ class GapKind(Enum):
     NO_SUCCESS = auto()  # of an operation of a workload
     NEVER_SUCCEEDS = auto()  # subject: an operation of a workload
     NO_RECOVERY = auto()
-    WRONG_SNAPSHOT = auto()  # detail: the breach of the application's contract
     CONSTANT_FIELD = auto()  # subject: a property of an adapter; detail: the field
+    NO_OWN_EVENT = auto()  # at most faults and background work have happened
+    SUSPECT_STEP = auto()  # subject: a rule of the causal past that a run has broken, without a witness
 
 
 VACUOUS = frozenset(
@@ -48,20 +50,28 @@ VACUOUS = frozenset(
         GapKind.HOLDS_INITIALLY,
         GapKind.NEVER_SUCCEEDS,
         GapKind.CONSTANT_FIELD,
+        GapKind.NO_OWN_EVENT,
     }
 )
 """These say that a property was never at risk. The other kinds say that runs were not checked."""
+UNTRIED = frozenset({GapKind.NO_PROPERTY, GapKind.CONSTRAINED, GapKind.EVERY_RUN_ENDS, GapKind.LONGER_LOGS})
+"""These only limit what a pass covers. Every other kind turns it into `unknown`."""
 
 
 @frozen
 class Gap:
-    """One gap of a verdict."""
+    """One gap of a verdict. If it `is_excused`, it concerns a property that the user has not asked for."""
 
     kind: GapKind
     subject: str = ""
     detail: str = ""
     names: tuple[str, ...] = ()
     count: int = 0
+    is_excused: bool = False
+
+    @property
+    def rules_out_pass(self) -> bool:
+        return self.kind not in UNTRIED and not self.is_excused
 
 
 @frozen(kw_only=True)
@@ -298,7 +308,7 @@ class ReportFacts:
     decided_by: str | None = None  # the method, if it was no search; `states` then counts abstract states
     shortest: bool = True  # no shorter run to what was found exists
     sampling: Sampling | None = None  # of a search without bounds
-    departures: tuple[Counterexample, ...] = ()  # runs that are only warnings, such as a broken rule of figure 2
+    departures: tuple[Counterexample, ...] = ()  # runs that are only warnings, such as a slow election
     known: tuple[KnownFinding, ...] = ()  # the violations that a baseline accepts; the verdict is about the others
     never_ran: tuple[UnreachedCode, ...] | None = None  # the largest first; only the command line measures this
     lines_not_measured: str | None = None  # why it could not
@@ -322,3 +332,13 @@ class ReportFacts:
     def unmet_sometimes(self) -> tuple[str, ...]:
         """Return the names of the `sometimes` predicates that never held."""
         return tuple(name for name, result in self.sometimes.items() if not result.count)
+
+    @property
+    def _is_inconclusive(self) -> bool:
+        return any(caveat.kind is CaveatKind.INCONCLUSIVE for caveat in split_caveats(self.not_explored))
+
+    @property
+    def _is_void(self) -> bool:
+        """True if the lack of a violation proves nothing. A search that has reached its goal has done its job."""
+        has_doubt = any(gap.rules_out_pass for gap in self.gaps) or self._is_inconclusive
+        return self.reached is None and (has_doubt or bool(self.unmet_sometimes))

@@ -8,10 +8,10 @@ from attrs import evolve
 
 from checker.model.properties import PropertyMistake
 from checker.search.confirm import FOUND_BY_COMPARING
-from checker.search.facts import GapKind, KnownFinding, Verdict
+from checker.search.facts import KnownFinding, Verdict
 from checker.search.report import Counterexample, Report
 from checker.traces.baseline import Baseline
-from checker.traces.signature import Signature
+from checker.traces.signature import Signature, rules_in
 
 
 class KnownFindings(dict[str, str]):
@@ -48,7 +48,9 @@ def entry_of(found: Counterexample, known: Collection[str]) -> str | None:
     signature = found.signature()
     if not may_be_known(found):
         return None
-    return _entry(found, signature, known) or _entry(found, signature.without_condition(), _outdated_in(known))
+    entry = _entry(found, signature, known) or _entry(found, signature.without_condition(), _outdated_in(known))
+    # A broken rule is the cause of a known violation, also in a search that has not come as far as that violation.
+    return entry or next((text for text in sorted(known) if found.property in rules_in(text)), None)
 
 
 def _entry(found: Counterexample, signature: Signature, known: Collection[str]) -> str | None:
@@ -77,7 +79,7 @@ def without_known(report: Report, known: Mapping[str, str], *, has_goal: bool, i
 def _verdict(report: Report, *, has_goal: bool, is_interrupted: bool) -> Verdict:
     if has_goal and report.reached is None:
         return "fail" if report.complete else "unknown"
-    if any(gap.kind in (GapKind.NO_SUCCESS, GapKind.NO_RECOVERY, GapKind.NEVER_SUCCEEDS) for gap in report.gaps):
+    if report._is_void:
         return "unknown"
     has_enough_runs = report.sampling is not None and report.sampling.shortfall is None
     return "pass" if not is_interrupted and (has_goal or report.complete or has_enough_runs) else "unknown"

@@ -73,9 +73,10 @@ def check_liveness(report: Report, space: StateSpace, problem: LivenessProblem, 
             found.append(evolve(failure, violated=violated, fairness=problem.chosen))
         if found and stop_at_first:
             break
-    if found:
-        return evolve(report, verdict="fail", violations=(*report.violations, *found))
     vacuous = filter(None, map(searched.why_vacuous, problem.properties))
+    if found:  # A baseline may accept these violations, and the other properties then decide.
+        gaps = report.gaps if stop_at_first else (*report.gaps, *vacuous)
+        return evolve(report, verdict="fail", violations=(*report.violations, *found), gaps=gaps)
     return evolve(report, gaps=(*report.gaps, *_not_covered(report, fair, len(cut), problem), *vacuous))
 
 

@@ -13,6 +13,7 @@ from attrs import field, frozen
 from checker.engine.discoveries import Discoveries
 from checker.engine.reductions.choice import ReductionChoice, choose_reductions
 from checker.engine.watchdog import Watchdog
+from checker.model.abilities import abilities_of
 from checker.model.properties import Predicate
 from checker.model.properties import Predicates as Predicates
 from checker.model.sample import Sample
@@ -64,6 +65,12 @@ class SearchProblem:
     tables: list[Tables] = field(factory=list)  # of every search that was made for it
     liveness: LivenessProblem | None = None
     reports: list[Report] = field(factory=list)  # the best of the searches that have ended, for a forced stop
+    ignored: frozenset[str] = frozenset()  # the names of rules that may be broken
+
+    def is_binding(self, rule: str) -> bool:
+        """Check whether a step must keep *rule*. Without restarts, a server need not store anything."""
+        is_moot = rule in abilities_of(self.space.system).rules_about_crashes and not self.space.bounds.of("restarts")
+        return not (is_moot or rule in self.ignored)
 
     def reductions_for(self, strategy: Strategy) -> ReductionChoice:
         """Return the reductions of *strategy* that are sound for this search."""

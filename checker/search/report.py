@@ -30,7 +30,8 @@ class Report(ReportFacts):
 
     The verdict is `fail` if a property was violated. Otherwise, if every state was searched, it is `pass`; with a goal,
     it is `pass` if the goal was reached, and `fail` if every state was searched without reaching it. If a limit stopped
-    the search before that, the verdict is `unknown`, and `limits_hit` names the limit.
+    the search before that, the verdict is `unknown`, and `limits_hit` names the limit. It is also `unknown` if the
+    search has tested nothing, or if a property or a `sometimes` condition was vacuous.
     """
 
     def __str__(self) -> str:

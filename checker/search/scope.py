@@ -19,10 +19,13 @@ from checker.model.state_space import DROPS, DUPLICATES, FAULTS, StateSpace
 from checker.model.support.own_code import origin_of, package_of
 from checker.model.system import EventKind, Feature
 from checker.model.system_info import describe_fault_model, record_for_pytest, system_name
+from checker.model.without import fault_of_budget
 from checker.search import wording
+from checker.search.evidence import allowed_kinds
 from checker.search.facts import Gap, GapKind, Missed, Why
 from checker.search.problem import SearchProblem
 from checker.search.report import Counterexample, Report
+from checker.simulation.guide import guide_of
 
 
 def with_scope(report: Report, problem: SearchProblem) -> Report:
@@ -48,18 +51,13 @@ def with_scope(report: Report, problem: SearchProblem) -> Report:
     excluded = {event.name for event in _missed_events(report, space) if event.why in (Why.NO_BUDGET, Why.NOT_ALLOWED)}
     nothing = tuple(_nothing_happened(report, space))
     no_success = tuple(_no_success(report, problem, seen, has_property=not no_property))
-    lacks_evidence = any(gap.kind in (GapKind.NO_RECOVERY, GapKind.NEVER_SUCCEEDS) for gap in report.gaps)
-    is_void = report.verdict == "pass" and bool(
-        no_success or lacks_evidence or (nothing and temporal and space.start is None)
-    )
     is_moot = (report.verdict == "fail" and problem.stop_at_first) or Gap(GapKind.NO_SUCCESS) in no_success
-    gaps = [gap for gap in report.gaps if not (is_moot and gap.kind is GapKind.NEVER_SUCCEEDS)]
+    gaps = [_with_excuse(gap, space) for gap in report.gaps if not (is_moot and gap.kind is GapKind.NEVER_SUCCEEDS)]
     has_torn = any(kind.budget == "tears" and kind.name in seen for kind in space.system.local_kinds)
     unspent = [name for name, count in space.bounds.budgets.items() if not count] if report.sampling else []
     fault_model = describe_fault_model(space.system, space.network, excluded, has_torn=has_torn, unspent=unspent)
-    return evolve(
+    report = evolve(
         report,
-        verdict="unknown" if is_void else report.verdict,
         system=system_name(space.system),
         fault_model=fault_model,
         properties=names,
@@ -69,6 +67,13 @@ def with_scope(report: Report, problem: SearchProblem) -> Report:
         exercised=tuple(feature.name for feature in features if feature not in unused),
         missed=(*events, *(_missed_feature(one, report, space) for one in unused), *_places_left_out(space)),
     )
+    return evolve(report, verdict="unknown") if report.verdict == "pass" and report._is_void else report
+
+
+def _with_excuse(gap: Gap, space: StateSpace) -> Gap:
+    """Excuse an idle monitor that the system has brought along. A search of elections gives `linearizable` no call."""
+    is_own = gap.kind is GapKind.IDLE_MONITOR and gap.subject in guide_of(space.system).fatal_properties()
+    return evolve(gap, is_excused=is_own)
 
 
 def with_original(found: Iterable[Counterexample], space: StateSpace) -> tuple[Counterexample, ...]:
@@ -77,10 +82,18 @@ def with_original(found: Iterable[Counterexample], space: StateSpace) -> tuple[C
 
 
 def _nothing_happened(report: Report, space: StateSpace) -> Iterator[Gap]:
-    """Yield a gap if the space has a single state, and events lack a budget. One may have been forgotten."""
-    kinds = [kind for kind in space.system.local_kinds if not space.bounds.allow(kind)]
-    if kinds and report.complete and not report.transitions and not report.violations:
-        yield Gap(GapKind.NOTHING_HAPPENED, detail=str(kinds[0].budget), names=tuple(kind.name for kind in kinds))
+    """Yield a gap if the space has a single state, or if no event of the test itself has ever happened."""
+    if report.violations or report.reached or not (report.complete or (report.sampling and report.sampling.runs)):
+        return
+    kinds, is_empty = space.system.local_kinds, report.complete and not report.transitions
+    if is_empty and (unpaid := [kind for kind in kinds if not space.bounds.allow(kind)]):
+        yield Gap(GapKind.NOTHING_HAPPENED, detail=str(unpaid[0].budget), names=tuple(kind.name for kind in unpaid))
+        return
+    faults = {kind.name for kind in kinds if kind.budget in ("crashes", "restarts") or fault_of_budget(kind.budget)}
+    own = {*allowed_kinds(space)} - faults
+    # After a scenario, the messages in flight may be all that the search is about.
+    if is_empty or (own and space.start is None and own <= {*report.never_enabled}):
+        yield Gap(GapKind.NO_OWN_EVENT)
 
 
 def _no_success(report: Report, problem: SearchProblem, seen: Set[str], *, has_property: bool) -> Iterator[Gap]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import textwrap
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Final
+from typing import Final, NamedTuple
 
 from checker.model.caveats import Caveat, CaveatKind, Remedy, split_caveats
 from checker.model.describing.description import assignments
@@ -88,21 +88,42 @@ _GAPS: Final = {
         "see why in a scenario: `client c1 {subject} ... => ok`"
     ),
     GapKind.NO_RECOVERY: "no recovery check has ended, so the condition was never checked",
-    GapKind.WRONG_SNAPSHOT: (
-        "this search takes no snapshots, but real servers do, and those would be wrong: {detail}; "
-        "with the option snapshots=on, this is a failure"
-    ),
+    GapKind.NO_OWN_EVENT: "nothing was tested, because no event of the test has happened",
 }
-_VOID_PASSES: Final = {
-    GapKind.NEVER_SUCCEEDS: "allow more calls or runs, fix that operation, or leave it out of the workload",
-    GapKind.NO_RECOVERY: "run a random simulation with unbounded timers, and look for messages that never cease",
-    GapKind.NO_SUCCESS: "allow more calls and timers, or see why a call fails: run `client c1 ... => ok`",
-    GapKind.NOTHING_HAPPENED: (
+
+
+class _Void(NamedTuple):
+    """The reason why a search cannot pass, and the next step."""
+
+    why: str
+    next_step: str
+
+
+_VACUOUS: Final = _Void("a property was never at risk", "correct that property, or allow the events that lead to it")
+_VOID_GAPS: Final = {
+    GapKind.NO_RECOVERY: _Void(
+        "recovery is unchecked", "run a random simulation with unbounded timers, and look for messages that never cease"
+    ),
+    GapKind.NO_SUCCESS: _Void(
+        "no operation has succeeded", "allow more calls and timers, or see why a call fails: run `client c1 ... => ok`"
+    ),
+    GapKind.NEVER_SUCCEEDS: _Void(
+        "an operation never succeeded", "allow more calls or runs, fix that operation, or leave it out of the workload"
+    ),
+    GapKind.NOTHING_HAPPENED: _Void(
+        "nothing has happened",
         "give events a --bound; or let random simulation check recovery, with "
-        + phrase("recovered", "--recovered or Service(system, recovered=CONDITION)")
+        + phrase("recovered", "--recovered or Service(system, recovered=CONDITION)"),
     ),
+    GapKind.NO_OWN_EVENT: _Void("nothing was tested", "make an event of the test possible, or allow what leads to it"),
+    GapKind.SUSPECT_STEP: _Void(
+        "a step looks unsafe", "read that run; if your Raft has other quorums on purpose, declare that in `habits`"
+    ),
+    **dict.fromkeys(VACUOUS - {GapKind.NEVER_SUCCEEDS, GapKind.NO_OWN_EVENT}, _VACUOUS),
 }
-"""The next step after each gap that turns a pass into `unknown`."""
+"""The gaps that turn a pass into `unknown`, the most telling first."""
+_NEVER_TRUE: Final = _Void("a `sometimes` condition never held", "correct it, or allow the events that lead to it")
+_INCONCLUSIVE: Final = _Void("these runs can hide a bug", "remove the cause that the first warning names")
 _WHY: Final = {
     Why.IMPOSSIBLE: "never possible",
     Why.NOT_FOUND: "found in no run",
@@ -154,17 +175,26 @@ def summary(report: ReportFacts, bounds: str) -> str:
         events = "1 event" if report.searched_events == 1 else f"up to {report.searched_events} events"
         searched = f"; every run of {events} was searched{f' by {report.searched_by}' if report.searched_by else ''}"
     size = f"{counted(report.states, 'state')}, {counted(report.transitions, 'transition')}"
-    return f"{space}, {size}, depth {report.depth}{searched}"
+    void = why_void(report) if report.verdict == "unknown" else ""
+    return f"{space}, {size}, depth {report.depth}{searched}{void and f'; {void}'}"
 
 
 def why_void(report: ReportFacts) -> str:
     """Return why no number of such runs would be a pass, or an empty string."""
-    kinds = {gap.kind for gap in report.gaps}
-    if GapKind.NO_RECOVERY in kinds:
-        return "recovery is unchecked"
-    if GapKind.NO_SUCCESS in kinds:
-        return "no operation has succeeded"
-    return "an operation never succeeded" if GapKind.NEVER_SUCCEEDS in kinds else ""
+    void = _void_of(report)
+    return "" if void is None else void.why
+
+
+def _void_of(report: ReportFacts) -> _Void | None:
+    """Return the main reason against a pass. A search that was cut short may lack only the states beyond its limit."""
+    if report._is_inconclusive:
+        return _INCONCLUSIVE
+    kinds = {gap.kind for gap in report.gaps if gap.rules_out_pass}
+    is_cut_short = not report.complete and (report.sampling is None or report.sampling.shortfall is not None)
+    for kind, void in _VOID_GAPS.items():
+        if kind in kinds and not (is_cut_short and (void is _VACUOUS or kind is GapKind.NO_OWN_EVENT)):
+            return void
+    return _NEVER_TRUE if report.unmet_sometimes and not is_cut_short else None
 
 
 def shortfall(sampling: Sampling) -> str:
@@ -350,8 +380,8 @@ def next_step(report: ReportFacts) -> str | None:
     """Return what to try if the verdict is `unknown`."""
     if report.verdict != "unknown":
         return None
-    if void := [_VOID_PASSES[gap.kind] for gap in report.gaps if gap.kind in _VOID_PASSES]:
-        return void[-1]
+    if (void := _void_of(report)) is not None:
+        return void.next_step
     if report.sampling is not None:
         return next_without_bounds(report, report.sampling, phrase("search_limit", "--limit time=SECONDS"))
     return next(
@@ -545,7 +575,8 @@ def warnings(report: ReportFacts) -> tuple[str, ...]:
     if report.unmet_sometimes:
         found.append(f"never true, although it should be sometimes: {', '.join(report.unmet_sometimes)}")
     every = *found, *sorted(split_caveats(report.not_explored), key=_urgency)
-    return tuple(sorted(every, key=lambda text: Caveat(text).kind is not CaveatKind.WEAKER_SEARCH))
+    first = CaveatKind.INCONCLUSIVE, CaveatKind.WEAKER_SEARCH
+    return tuple(sorted(every, key=lambda text: [Caveat(text).kind is not kind for kind in first]))
 
 
 def _urgency(caveat: Caveat) -> tuple[Remedy, bool]:
@@ -559,13 +590,7 @@ def main_warnings(texts: Iterable[str]) -> list[str]:
 
 def _warning_runs(report: ReportFacts) -> Iterator[str]:
     for run in report.departures:
-        if run.sampled_size is not None and run.property in report.properties:
-            yield (
-                f"{run.property} was violated only with {run.sampled_size} servers, a size that you did not ask for; "
-                f"--servers {run.sampled_size} makes that a failure, and {_fixed_size(report)}"
-            )
-        else:
-            yield f"no property fails, but a run of {len(run.trace.steps)} steps violates {run.trace.title}"
+        yield f"no property fails, but a run of {len(run.trace.steps)} steps violates {run.trace.title}"
 
 
 def _fixed_size(report: ReportFacts) -> str:
@@ -576,7 +601,8 @@ def _fixed_size(report: ReportFacts) -> str:
 
 def gaps(report: ReportFacts, *, vacuous: bool) -> tuple[str, ...]:
     """Return a sentence for each property that holds vacuously, or else for the runs that were not checked."""
-    return tuple(_gap(gap) for gap in report.gaps if (gap.kind in VACUOUS) == vacuous)
+    worded = (gap for gap in report.gaps if gap.kind is not GapKind.SUSPECT_STEP)  # Its run has a warning.
+    return tuple(_gap(gap) for gap in worded if (gap.kind in VACUOUS) == vacuous)
 
 
 def _gap(gap: Gap) -> str:

@@ -14,7 +14,7 @@ from attrs import evolve
 from checker.model.abilities import abilities_of
 from checker.model.state_space import LocalEvent
 from checker.search.counterexample import distinct
-from checker.search.facts import ApplicationCoverage, Gap
+from checker.search.facts import ApplicationCoverage
 from checker.search.problem import SearchProblem
 from checker.search.report import Counterexample, Report
 from checker.search.strategy import DEFAULT_TIME_S, Unbounded
@@ -25,7 +25,7 @@ from checker.simulation.search import report_without_runs
 PATIENCE: Final = 3  # the share is of processor time, but on a busy machine it ends after so many times as much
 COMMANDS_PER_RUN: Final = 20  # if a number of runs ends the search, and no clock may: about a tenth of a run's work
 
-Findings = tuple[tuple[Counterexample, ...], ApplicationCoverage, tuple[Gap, ...]]
+Findings = tuple[tuple[Counterexample, ...], ApplicationCoverage]
 
 
 def after_application(problem: SearchProblem, strategy: Unbounded, search: Callable[[], Report]) -> Report:
@@ -41,7 +41,7 @@ def after_application(problem: SearchProblem, strategy: Unbounded, search: Calla
         findings = resolve_name(name)(problem, strategy.seed, _progress_of(problem, strategy))
     if findings is None:
         return search()
-    violations, coverage, gaps = findings
+    violations, coverage = findings
     if violations and problem.stop_at_first:
         kinds = {action.kind for one in violations for action in one.schedule if isinstance(action, LocalEvent)}
         report: Report = report_without_runs(Sampling(seed=strategy.seed), problem.watch.clock.wall() - begin_s)
@@ -53,7 +53,7 @@ def after_application(problem: SearchProblem, strategy: Unbounded, search: Calla
         report = search()
     if violations:
         report = evolve(report, verdict="fail", violations=distinct((*violations, *report.violations)), shortest=False)
-    return evolve(report, application=coverage, gaps=(*report.gaps, *gaps))
+    return evolve(report, application=coverage)
 
 
 def _progress_of(problem: SearchProblem, strategy: Unbounded) -> Callable[[int], float]:

@@ -77,7 +77,7 @@ def counterexample_of(config: SimulationConfig, finding: Finding) -> Counterexam
     """Return the counterexample of *finding*. Its space has the variant of the system that the run has drawn."""
     config = config.varied(finding.variation)
     space, properties = _space_of(config.space, finding.actions), config.properties
-    is_rule = finding.is_warning and finding.stuck is None and not config.is_user_property(finding.name)
+    is_rule = finding.is_warning and finding.stuck is None
     named = [one for one in guide_of(space.system).warnings if one.name == finding.name] if is_rule else []
     rules = [one for one in named if not isinstance(one, HistoryRule)]
     if finding.stuck is not None or rules != named:

@@ -57,7 +57,7 @@ class FoundAtDemand(Found):
 
 @frozen
 class HistoryRule:
-    """A warning that depends on which move has sent each message, so that no property can check it.
+    """A rule that depends on which move has sent each message, so that no property can check it.
 
     watch: follows a run, and reports the name and the reason of each broken rule. Several rules may share one.
     """
@@ -74,8 +74,9 @@ class Guide(Hints):
 
     tests_recovery: `recovery_problem` can tell whether the system recovers.
     measures_times: a recovery check can measure how long it takes, so a report says if none has.
-    warnings: rules whose violation is only a warning. Those in `looking_ahead` need states that stay valid. Unlike a
-        step rule, the others are no part of the signature of a later failure.
+    warnings: rules after whose violation a search goes on, to find the damage. Without any, a step rule fails the
+        search, and a `HistoryRule` makes it `unknown`. Those in `looking_ahead` need states that stay valid. Only a
+        step rule is a part of the signature of a later failure.
     portfolio: names a subclass of `RunPortfolio` as `module:Class`, if the system has several strategies.
     shrinker: names a subclass of `Shrinker` in the same way, if single moves must not be left out.
     has_exhaustive_part: every order of events is legal, so an exhaustive search could cover the runs.

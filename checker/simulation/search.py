@@ -45,6 +45,7 @@ from checker.search.problem import SearchProblem
 from checker.search.report import Counterexample, Report, SometimesResult, Verdict
 from checker.search.scope import with_original
 from checker.search.strategy import DEFAULT_TIME_S, Unbounded
+from checker.simulation import RECOVERS
 from checker.simulation.alarm import Alarm
 from checker.simulation.findings import Confirmations, counterexamples_of, labelled, witness_of
 from checker.simulation.guide import HistoryRule
@@ -359,7 +360,7 @@ class _UnboundedSearch:
             violations = self._confirmed(self._violations_in(tally))
             self._offer(violations)
             with self._sampler.budget.overhead():
-                self._warnings(tally, violations)
+                self._confirmed(self._unexplained(tally, violations))
         self._problem.watch.check_limits(tally.moves, tally.longest, 0, lambda: 0)
         self._set_alarm()
 
@@ -444,6 +445,9 @@ class _UnboundedSearch:
         violations = distinct((*self._complete, *self._confirmed(findings)))
         if problem.stop_at_first and violations:
             violations = violations[: 2 - violations[0].is_confirmed]
+        else:
+            rules = self._broken_rules(tally, violations)[: 1 if problem.stop_at_first else None]
+            findings, violations = [*findings, *rules], distinct((*violations, *self._confirmed(rules)))
         if not self._is_forced:
             self._offer(violations)
         reached = next((report.reached for report in self._decisive if report.reached), None)
@@ -482,6 +486,9 @@ class _UnboundedSearch:
             searched=searched,
         )
         own["gaps"] += (*self._missing_evidence(tally), *self._constant_fields(tally))
+        own["gaps"] += tuple(
+            Gap(GapKind.SUSPECT_STEP, one.property) for one in own["departures"] if one.property != RECOVERS
+        )
         why = SWITCHED_OFF if os.environ.get(SWITCH) == "off" else "the search has ended before that test"
         return SampledReport(**_counts_of(rounds.report) | (self._comparison or {"not_compared": why}) | own)
 
@@ -495,7 +502,7 @@ class _UnboundedSearch:
 
     def _missing_evidence(self, tally: Tally) -> Iterator[Gap]:
         """Yield the gaps that turn a pass into `unknown`."""
-        space, is_stuck = self._problem.space, any(finding.stuck for finding in tally.findings)
+        space, is_stuck = self._problem.space, any(one.stuck for one in self._violations_in(tally))
         if is_stuck or self._problem.predicates.goal is not None:
             return
         if space.start is None or tally.recoveries:  # a scenario may rule out an operation on purpose
@@ -515,15 +522,29 @@ class _UnboundedSearch:
         every = *tally.findings, *self._differing
         return [finding for finding in every if not (finding.is_warning or self._config.is_goal(finding.name))]
 
-    def _warnings(self, tally: Tally, violations: Sequence[Counterexample]) -> tuple[Counterexample, ...]:
-        """Return the warnings that none of *violations* shows already."""
+    def _unexplained(self, tally: Tally, violations: Sequence[Counterexample]) -> list[Finding]:
+        """Return the warnings and the broken rules that none of *violations* shows already, the shortest first."""
         if violations and self._problem.stop_at_first:
-            return ()
+            return []
         shown = {name for found in violations for name in (found.property, *found.signature().rules)}
         if violations:  # they may be the witnesses of these rules, which are no part of a signature
-            shown |= {rule.name for rule in self._guide.warnings if isinstance(rule, HistoryRule)}
-        warnings = (finding for finding in tally.findings if finding.is_warning)
-        return self._confirmed([finding for finding in warnings if finding.stuck or finding.name not in shown])
+            shown |= self._history_rules
+        found = sorted((one for one in tally.findings if one.is_warning), key=Finding.length)
+        return [one for one in found if one.stuck or (one.name not in shown and self._problem.is_binding(one.name))]
+
+    @property
+    def _history_rules(self) -> set[str]:
+        return {rule.name for rule in self._guide.warnings if isinstance(rule, HistoryRule)}
+
+    def _broken_rules(self, tally: Tally, violations: Sequence[Counterexample]) -> list[Finding]:
+        """Return the broken rules that fail the search. No saved file could check a `HistoryRule`."""
+        return [
+            one for one in self._unexplained(tally, violations) if not (one.stuck or one.name in self._history_rules)
+        ]
+
+    def _warnings(self, tally: Tally, violations: Sequence[Counterexample]) -> tuple[Counterexample, ...]:
+        found = self._unexplained(tally, violations)
+        return self._confirmed([one for one in found if one.stuck or one.name in self._history_rules])
 
     def _confirmed(self, findings: Sequence[Finding]) -> tuple[Counterexample, ...]:
         """Return a counterexample for each signature of *findings*, the shortest first, nondeterminism last."""

@@ -69,14 +69,14 @@ class Symptom(NamedTuple):
     kind: str
     demand: str
     broken_rules: frozenset[str]
-    may_only_warn: bool
+    is_warning: bool
 
 
 @frozen(kw_only=True)
 class PendingFailure:
     """The `moves` of a run that seems to violate the property `name`, or to reach the goal of this name.
 
-    If the system does not recover after them, `ending` has ended the faults. A `rule` is no property, but a warning.
+    If the system does not recover after them, `ending` has ended the faults. A `rule` is no property.
     """
 
     variant: Variant
@@ -108,8 +108,7 @@ class PendingFailure:
     def symptom(self) -> Symptom:
         """The key of its bucket."""
         signature, rules = self.signature, frozenset(() if self.is_warning else self.broken_rules)
-        may_only_warn = self.is_warning or _is_other_size(self.variant, self.name)
-        return Symptom(self.name, failure_kind(self.reason), signature.waits_for, rules, may_only_warn)
+        return Symptom(self.name, failure_kind(self.reason), signature.waits_for, rules, self.is_warning)
 
     @property
     def length(self) -> int:
@@ -123,7 +122,7 @@ class PendingFailure:
 
     @property
     def is_warning(self) -> bool:
-        """True if it does not fail the search."""
+        """True if the search goes on after it. A broken rule fails the search only at its end."""
         return self.rule is not None or (self.stuck is not None and self.stuck.is_excused)
 
 
@@ -207,11 +206,6 @@ def _outline(run: Run, moves: Sequence[Move]) -> list[tuple[object, ...]]:
 
 def _do_work(run: Run, kinds: Sequence[str]) -> bool:
     return any(run.fire(node, kind) for node in run.rules.nodes for kind in kinds)
-
-
-def _is_other_size(variant: Variant, name: str) -> bool:
-    """A user's property may count on the default size, as in "at most one server lacks a committed entry"."""
-    return variant.variation.servers is not None and variant.config.is_user_property(name)
 
 
 def watch_rules(
@@ -451,7 +445,7 @@ class Shrinker:
         return evolve(
             failure.finding(pending.name),
             variation=self._variant.variation,
-            is_warning=pending.is_warning or _is_other_size(self._variant, pending.name),
+            is_warning=pending.is_warning,
             strategy=pending.strategy,
             symptom=pending.symptom,
             is_cut_short=is_cut_short,
@@ -614,9 +608,9 @@ class Shrinker:
             self._attempt([move._replace(seed=0, choice=None) if move.seed else move for move in self._best])
 
     def _use_plainer_variant(self) -> None:
-        """Try the given size and settings, also beyond the budget: the size decides whether a finding only warns."""
+        """Try the given size and settings. The size gets its try beyond the budget, since the report names it."""
         for variation in self._variant.variation.plainer():
-            is_decisive = variation.servers is None and _is_other_size(self._variant, self.pending.name)
+            is_decisive = variation.servers is None and self._is_at_sampled_size()
             if self._has_no_time() or (self._is_over() and not is_decisive):
                 return
             before, self._variant = self._variant, self._variants[variation]
@@ -627,6 +621,10 @@ class Shrinker:
                 self._use_plainer_variant()
                 return
             self._variant = self._variants[before.variation]
+
+    def _is_at_sampled_size(self) -> bool:
+        """Check whether a user's property fails at a size that it may not be written for."""
+        return self._variant.variation.servers is not None and self._variant.config.is_user_property(self.pending.name)
 
     def _use_plainer_moves(self) -> None:
         """Use the guide's plainer events, and the first option of each choice, wherever the run fails so too."""

@@ -16,6 +16,7 @@ from typing import Final
 from attrs import Factory, define, evolve
 
 from checker.engine.watchdog import never_stop
+from checker.model.caveats import Caveat, CaveatKind
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.support.activity import ACTIVITY, CommandPhase
 from checker.search.confirm import FOUND_BY_COMPARING
@@ -92,7 +93,7 @@ class Triage:
             self.false_alarms += 1
             return False
         bucket.samples = sorted([*bucket.samples, pending], key=lambda kept: len(kept.moves))
-        if not pending.symptom.may_only_warn and not self._config.is_goal(pending.name):
+        if not pending.is_warning and not self._config.is_goal(pending.name):
             if pending.signature not in self.notices and not self._is_urgent(pending):
                 self._undrafted.append(pending)
             self.notices.setdefault(pending.signature, reason)
@@ -121,19 +122,20 @@ class Triage:
                 self._dropped.add(symptom.name)
 
     def warnings(self) -> list[str]:
-        """Return a warning for each violation that has no finding."""
+        """Return a warning for each violation that has no finding. Each rules out a pass."""
         shown = {finding.name for finding in self.findings()}
         hidden = {symptom.name for symptom, bucket in self._buckets.items() if bucket.findings} - shown
         texts = [
             f"{name} was violated in a random run too, but its replay meets an exception first: fix that one"
             for name in sorted(hidden)
         ]
-        return texts + [
+        texts += [
             f"{name} was violated in a random run, but no replay confirmed it: either the nodes share state, as in a "
             "library's global variable, or the property keeps a part of a node that changes later"
             for name in sorted(self._dropped - {symptom.name for symptom in self._buckets})
             if not self._config.is_goal(name)
         ]
+        return [Caveat(text, CaveatKind.INCONCLUSIVE) for text in texts]
 
     # Shrinking
 
@@ -152,7 +154,7 @@ class Triage:
             return []
         waiting = [(symptom, bucket) for symptom, bucket in self._buckets.items() if not bucket.findings]
         waiting.sort(
-            key=lambda pair: (pair[0].may_only_warn, pair[0].name in FOUND_BY_COMPARING, pair[1].samples[0].length)
+            key=lambda pair: (pair[0].is_warning, pair[0].name in FOUND_BY_COMPARING, pair[1].samples[0].length)
         )
         return [bucket for _, bucket in waiting]
 

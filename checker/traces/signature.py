@@ -11,6 +11,7 @@ not inside a node's method, a sum, an argument, a tuple that is looped over, a v
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterable, Iterator
 from itertools import combinations
 from typing import Final
@@ -119,6 +120,12 @@ def is_other_bug(reason: str, saved: str) -> bool:
 def text_of_rules(names: Iterable[str]) -> str:
     """Return the field `rule` for *names*. Their order depends on the schedule, so they are sorted."""
     return _AND.join(sorted({*names}))
+
+
+def rules_in(signature: str) -> list[str]:
+    """Return the rules in the text of a *signature*, as a baseline stores it."""
+    match = re.search(r"(?:\[|, )after ([a-z_ ]+)]$", signature)
+    return match[1].split(_AND) if match else []
 
 
 def _broken_rules(trace: Trace, last_step: int) -> Iterator[list[str]]:

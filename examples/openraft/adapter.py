@@ -24,6 +24,6 @@ raft = RaftAdapter(
     lambda names: PipeSystem([build_program(__file__)], nodes=names),
     message=message,
     features=("snapshots", "reads", "membership", "learners", "joint"),
-    habits=("leads_after_restart", "several_votes"),
+    habits=("leads_after_restart", "several_votes", "remembers_matches"),
     first_index=0,
 )

@@ -200,7 +200,7 @@ class Plan:
             properties = [*seeing_through(one for one in properties if one not in own), *own]
         return {
             "system": system,
-            "properties": ExactProperties(properties),
+            "properties": ExactProperties(properties, self.run.cluster.ignored),
             "fairness": dict(setup.header.fairness) if self.temporal and setup.header.fairness else None,
             "bounds": self.bounds(),
             "network": setup.network,

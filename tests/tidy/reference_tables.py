@@ -110,7 +110,7 @@ def transitions() -> Iterator[str]:
 
 def deviations() -> Iterator[str]:
     """Draw the table of `HABITS`."""
-    rows = ((f"`{name}`", row.text, _code(row.unchecked), f"`{row.usual}`") for name, row in HABITS.items())
+    rows = ((f"`{name}`", row.text, _code(row.unchecked), _code(row.usual.split())) for name, row in HABITS.items())
     return table(("deviation", "meaning", "not checked", "skips scenarios that require"), rows)
 
 

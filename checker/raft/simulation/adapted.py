@@ -66,7 +66,8 @@ class AdapterGuide(RaftGuide):
         super().__init__(raft)
         self._raft, self._features, stepper = raft, raft.features, raft.stepper
         self.background, self.looking_ahead = raft.background_kinds, raft.rules_about_crashes
-        self.warnings = *raft.rules, *causal_rules(self)
+        unchecked = {name for habit in raft.habits for name in HABITS[habit].unchecked}
+        self.warnings = *raft.rules, *(rule for rule in causal_rules(self) if rule.name not in unchecked)
         self._forgetting, self._giving_up = stepper.expiry(EXPIRE_LEADER), stepper.expiry(EXPIRE_TRANSFER)
         self._has_expire = self._forgetting in stepper.events
         # Without the event, forgetting a leader means looking ahead, which is slow. Only these features need it.

@@ -192,10 +192,7 @@ def print_runs(report: Report, *, is_brief: bool) -> None:
         if is_brief and report.violations:
             print_wrapped(one_line(f"warning: another run, which -v shows, violates {departure.trace.title}"))
             continue
-        if departure.sampled_size is not None and departure.property in report.properties:
-            click.echo(f"warning: this run has {departure.sampled_size} servers, a size that you did not ask for")
-        else:
-            click.echo("warning: this run does not fail the check")
+        click.echo("warning: this run violates no property")
         print_text(departure.trace, brief=is_brief)
         click.echo("")
 

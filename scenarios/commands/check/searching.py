@@ -20,7 +20,7 @@ from checker.explore import (
     check,
     check_deepening,
     conclusive_round,
-    has_budgets,
+    needs_sampling,
 )
 from checker.model.describing.description import assignments
 from checker.model.late_threads import request_if_named
@@ -71,7 +71,7 @@ def search(
     arguments: dict[str, Any] = {
         **subject.start,
         "system": subject.system,
-        "properties": ExactProperties(subject.properties),
+        "properties": ExactProperties(subject.properties, (*options.ignore, *subject.ignored)),
         "network": subject.network,
         "fairness": None if options.recovered else pairs(options.fairness, "--fairness", "timeout=weak"),
         "bounds": bounds,
@@ -127,13 +127,9 @@ def _goal(options: CheckOptions, subject: Subject) -> Predicate | None:
 
 
 def _kind_of(options: CheckOptions, subject: Subject) -> SearchKind:
-    """Return the first search that takes the flags. A system without budgets bounds itself, and is searched whole."""
-    possible = list(options.searches)
-    return (
-        possible[0]
-        if has_budgets(subject.system) or subject.start
-        else next((one for one in possible if one is not SearchKind.SAMPLED), possible[0])
-    )
+    """Return the first search that takes the flags and suits the system."""
+    possible, may_sample = list(options.searches), needs_sampling(subject.system, has_start=bool(subject.start))
+    return next((one for one in possible if may_sample or one is not SearchKind.SAMPLED), possible[0])
 
 
 def bounds_and_limits(options: CheckOptions, subject: Subject) -> tuple[Bounds, dict[str, int], Limits]:

@@ -6,7 +6,7 @@ from the flags, with the events that its kind of search needs.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
@@ -25,6 +25,7 @@ from checker.model.without import FAULTS_AND_DEMANDS
 from checker.search.facts import Missed
 from checker.search.report import Counterexample
 from checker.simulation import RECOVERS
+from checker.simulation.guide import guide_of
 from scenarios.commands.check.fallback import with_fallback
 from scenarios.commands.check.flags import CheckOptions, SearchKind, Source
 from scenarios.commands.common import deadline_pairs, pairs, print_warning, setting_pairs
@@ -51,6 +52,7 @@ class Subject:
     properties: Sequence[Property | TemporalProperty]
     network: str
     write: Callable[[Counterexample, Path, Mapping[str, str]], str]
+    ignored: Collection[str] = ()  # the rules that a scenario ignores
     start: Mapping[str, Any] = field(factory=dict)
     references: Mapping[str, str] = field(factory=dict)
     missed: Sequence[Missed] = ()  # the events that a scenario holds back
@@ -73,8 +75,9 @@ def subject_of(options: CheckOptions) -> Iterator[Subject]:
             yield _built_in(options) if options.source is Source.BUILT_IN else with_fallback(options, _own)
 
 
-def _without_ignored(options: CheckOptions, defaults: Sequence[Property]) -> list[Property]:
+def _without_ignored(options: CheckOptions, defaults: Sequence[Property], system: System) -> list[Property]:
     names = [*(one.name for one in defaults), *([RECOVERS] if SearchKind.SAMPLED in options.searches else [])]
+    names += [rule.name for rule in guide_of(system).warnings] if options.ignore else []
     if NO_HANDLER_ERROR in options.ignore and (options.checkpoint_folder or options.ray_address):
         raise UsageError(f"--ignore {NO_HANDLER_ERROR} works neither with a checkpoint nor on a Ray cluster")
     names.append(NO_HANDLER_ERROR)
@@ -131,7 +134,7 @@ def _own(options: CheckOptions) -> Subject:
         reference=options.reference,
         pinned=pinned,
         unconfigured=system,
-        properties=[*_without_ignored(options, setup.searched_properties), *own],
+        properties=[*_without_ignored(options, setup.searched_properties, setup.system), *own],
         network=setup.network,
         write=write,
         references=dict(zip((one.name for one in own), (*header.invariants, *header.temporal), strict=True)),
@@ -170,7 +173,8 @@ def _after_scenario(options: CheckOptions, path: Path) -> Iterator[Subject]:
             start = open_arguments(plan)
         except ActionError as error:
             raise UsageError(f"{path}: {error}") from error
-        given, properties = session.cluster.recorder.replayable_events, _without_ignored(options, start["properties"])
+        given = session.cluster.recorder.replayable_events
+        properties = _without_ignored(options, start["properties"], start["system"])
 
         def write(failure: Counterexample, place: Path, origin: Mapping[str, str]) -> str:
             watch = plan.watches.get(failure.property)
@@ -185,6 +189,7 @@ def _after_scenario(options: CheckOptions, path: Path) -> Iterator[Subject]:
             properties=properties,
             network=start["network"],
             write=write,
+            ignored=start["properties"].ignored,
             start=start,
             missed=tuple(plan.held()),
             ruled_out=session.run.instance.header.without,
@@ -217,11 +222,11 @@ def _built_in(options: CheckOptions) -> Subject:
     system._without = frozenset({*options.ruled_out, *options.without} & FAULTS_AND_DEMANDS.keys())
     own = {reference: own_property(given, reference) for reference, given in _invariants(options).items()}
     if SearchKind.SAMPLED in options.searches:
-        properties = [*_without_ignored(options, promised_properties(system)), *own.values()]
+        properties = [*_without_ignored(options, promised_properties(system), system), *own.values()]
     else:  # where every operation is an entry, the other properties imply that the history is linearizable
         may_differ = system.states.options.linearizable_reads or any(one.serial for one in system.requests.values())
         history = [linearizable(system)] if may_differ else []
-        kept = _without_ignored(options, [*RAFT_PROPERTIES, *history])
+        kept = _without_ignored(options, [*RAFT_PROPERTIES, *history], system)
         properties = [*_stepwise(kept), *own.values(), *(one for one in history if one in kept)]
     headers = {"app": app, "options": ", ".join(map("=".join, chosen.items()))}
 

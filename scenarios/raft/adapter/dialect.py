@@ -135,7 +135,7 @@ class AdaptedRaft(RaftDialect):
 
     @property
     def searched_properties(self) -> tuple[Property, ...]:
-        """A search goes on to the damage that a departure from figure 2 does."""
+        """A search checks the rules itself, and first looks for the damage that a broken one does."""
         return self.system.properties
 
     @property

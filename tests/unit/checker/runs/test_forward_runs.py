@@ -159,15 +159,14 @@ class VotesForAnyLog(Server):
         return True
 
 
-def test_a_broken_rule_of_figure_2_is_a_warning_with_a_short_run():
+def test_a_broken_rule_of_figure_2_fails_with_a_short_run():
     report = check(
         adapted(VotesForAnyLog, servers=3), properties=ExactProperties(), strategy=Unbounded(runs=25, recovery=False)
     )
 
-    departure = next(one for one in report.departures if one.property == "election_restriction")
-    assert passes_so_far(report)
-    assert len(departure.schedule) <= 8
-    assert any("voted for a candidate with an older log" in text for text in report.warnings)
+    (found,) = report.violations
+    assert (found.property, len(found.schedule) <= 8) == ("election_restriction", True)
+    assert "voted for a candidate with an older log" in found.reason
 
 
 class RecordsItsLeader(Server):

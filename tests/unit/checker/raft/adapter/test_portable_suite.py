@@ -268,7 +268,9 @@ def test_each_file_that_repeats_only_responses_or_holds_a_disk_requires_that():
 
 
 def test_the_language_knows_the_opposite_of_each_habit():
-    assert {habit.usual for habit in HABITS.values()} == BEHAVIOURS.keys() - SHOWN_BY_THE_SYSTEM - {"late_responses"}
+    words = {habit.usual for habit in HABITS.values() if habit.usual}
+
+    assert words == BEHAVIOURS.keys() - SHOWN_BY_THE_SYSTEM - {"late_responses"}
 
 
 def test_the_lost_entry_of_pysyncobj_is_found(run):

@@ -13,7 +13,6 @@ from checker.raft.simulation.hints import CRASHES, LATER_COMMITS, LEADER_CHANGES
 from checker.raft.simulation.plans.runner import PlanRunner
 from checker.raft.simulation.witnesses import Witnesses
 from checker.search.facts import Shortfall
-from checker.search.wording import main_warnings, warnings
 from checker.simulation import sampler
 from checker.simulation.ledger import TimeBudget
 from checker.simulation.sampler import FIRST_TIMED_RUN, TIMED_CHECKS, Sampler
@@ -173,15 +172,14 @@ class ForgetsItsVote(small_raft.Server):
         super().on_append(*given, **named)
 
 
-def test_a_warning_keeps_its_trace_when_the_time_is_up(monkeypatch):
+def test_a_broken_rule_keeps_its_trace_when_the_time_is_up(monkeypatch):
     raft = RaftAdapter(lambda names: small_raft.cluster(names, ForgetsItsVote), server=small_raft.server, servers=3)
     monkeypatch.setattr(Witnesses, "add", lambda *_: None)
 
     report = search_until(2, raft, monkeypatch)
 
-    assert [run.property for run in report.departures] == ["one_vote"]
-    assert "but 1 warning with a trace" in str(report)
-    assert any("one_vote" in text and "cleared its vote" in text for text in main_warnings(warnings(report)))
+    assert (report.verdict, [run.property for run in report.violations]) == ("fail", ["one_vote"])
+    assert "cleared its vote" in str(report)
 
 
 def test_a_pass_names_the_timed_experiments_that_have_not_run():

@@ -31,13 +31,12 @@ def unpacks_three(servers):
 
 @pytest.mark.parametrize("make", [built_in, adapted])
 @pytest.mark.parametrize("invariant", [at_most_three_have_a_term, unpacks_three])
-def test_a_user_invariant_that_fails_only_at_a_sampled_size_is_a_warning(make, invariant):
+def test_a_user_invariant_that_fails_only_at_a_sampled_size_fails_and_names_the_flag(make, invariant):
     report = search(make(), invariant)
 
-    (run,) = report.departures
-    (warning,) = (text for text in report.warnings if invariant.__name__ in text)
-    assert (report.verdict, run.property) == ("pass", invariant.__name__)
-    assert f"--servers {run.sampled_size} makes that a failure, and --servers 3" in warning
+    (run,) = report.violations
+    assert (report.verdict, run.property, run.sampled_size > 3) == ("fail", invariant.__name__, True)
+    assert "--servers 3" in str(report)
 
 
 def test_a_user_invariant_fails_at_a_size_that_was_asked_for():
@@ -46,16 +45,8 @@ def test_a_user_invariant_fails_at_a_size_that_was_asked_for():
     assert (report.verdict, "--servers" in str(report)) == ("fail", False)
 
 
-def test_an_invariant_is_still_checked_at_the_default_size_after_its_warning():
-    sizes = set()
-
-    def fails_later_with_three(servers):
-        sizes.add(len(servers))
-        return len(servers) == 3 and (sizes == {3} or not any(server.view.term for server in servers.values()))
-
-    report = search(built_in(), fails_later_with_three, runs=100)
-
-    assert (report.verdict, report.violations[0].sampled_size) == ("fail", None)
+def test_an_invariant_that_assumes_three_servers_passes_with_that_size():
+    assert search(built_in(servers=3), unpacks_three, runs=100).violations == ()
 
 
 class QuorumOfTwo(small_raft.Server):

@@ -102,7 +102,7 @@ def test_a_legal_variation_has_no_witness():
     assert violations_of(raft, [HEARTBEAT]) == {}
 
 
-def test_a_rule_of_the_causal_past_without_a_witness_is_a_warning_with_a_trace():
+def test_a_rule_of_the_causal_past_without_a_witness_is_unknown_with_a_trace():
     raft = adapted(CreditsEveryFollower, servers=5, without=["clock"])  # or the only run is a timed one
 
     with (
@@ -112,7 +112,7 @@ def test_a_rule_of_the_causal_past_without_a_witness_is_a_warning_with_a_trace()
         report = check(raft, strategy=Unbounded(runs=1))
 
     [warning] = [one for one in report.departures if one.property == "informed_commit"]
-    assert report.violations == ()
+    assert (report.violations, report.summary().endswith("a step looks unsafe")) == ((), True)
     assert warning.reason == "s1 commits entry 1 before it knows that a majority stores it"
     assert warning.trace.violations[0].step == len(warning.trace.steps) <= 14
 

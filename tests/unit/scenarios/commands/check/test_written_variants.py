@@ -83,16 +83,13 @@ raft = RaftAdapter(lambda names: cluster(names, Agreeable), server=server, serve
 """
 
 
-def test_a_run_that_is_only_a_warning_is_printed_listed_and_written(call):
+def test_a_broken_rule_fails_and_is_written(call):
     Path("departing_raft.py").write_text(DEPARTING, encoding="utf-8")
     words = "check", "--system", "departing_raft.py:raft", "--workers", "1", "--runs", "70", "--seed", "1"
 
     code, out, errors = call(*words, "--write", "found.scenario", "--trace", "found.json")
-    (departure, *_others) = json.loads(call(*words, "--json")[1])["departures"]
-    (first, *_more) = json.loads(call(*words, "--format", "sarif")[1])["runs"][0]["results"]
 
-    assert (code, "warning: this run does not fail the check" in out) == (0, True), errors
-    assert (first["level"], departure["property"] in out) == ("warning", True)
+    assert (code, "warning: this run" in out) == (1, False), errors
     assert (call("run", "found.scenario")[0], call("replay", "found.json")[0]) == (1, 1)
 
 
