@@ -4,7 +4,7 @@ import pytest
 
 from checker import (
     Bounds,
-    EventKind,
+
     Eventually,
     LeadsTo,
     Monitor,
@@ -71,7 +71,7 @@ def test_a_temporal_property_that_was_never_at_risk_is_unknown(given):
 
 
 def test_a_property_of_quiet_states_is_unknown_without_one():
-    system = ObjectSystem(["a"], lambda name, node: Job(), events={EventKind("ask"): Job.flip})
+    system = ObjectSystem(["a"], lambda name, node: Job(), events={"ask": Job.flip}, unbounded=["ask"])
 
     assert check(system, properties=[WhenQuiet(misspelt)], fairness={"ask": "weak"}).verdict == "unknown"
 
