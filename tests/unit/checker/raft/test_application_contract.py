@@ -139,19 +139,36 @@ def test_check_fails_a_wrong_snapshot(call: Call, option: str) -> None:
 
 @pytest.mark.parametrize("flags", [(), ("--option", "snapshots=on", "--without", "snapshots")])
 @pytest.mark.usefixtures("no_core")
-def test_check_only_warns_of_a_snapshot_that_cannot_happen(call: Call, flags: tuple[str, ...]) -> None:
+def test_check_fails_a_wrong_snapshot_although_no_run_takes_one(call: Call, flags: tuple[str, ...]) -> None:
     code, out, _ = call(*LOSSY, *flags, "--json")
 
-    assert (code, sum(WRONG_ANSWER in warning for warning in json.loads(out)["warnings"])) == (0, 1)
+    assert (code, WRONG_ANSWER in json.loads(out)["violations"][0]["reason"]) == (1, True)
 
 
-class HasNoSnapshots(ReadsTheClock):
+class CannotSplit(Store):
     def parts_of(self, state):
         raise NotImplementedError
 
+    def joined(self, parts):
+        return parts[0]
 
-def test_check_compares_replicas_of_an_application_without_snapshots(call: Call) -> None:
-    code, out, _ = call("check", "--app", f"{__name__}:HasNoSnapshots", "--command", "put a 1", "--runs", "1")
+
+class CannotJoin(CannotSplit):
+    def parts_of(self, state):
+        return ()
+
+
+@pytest.mark.parametrize(("app", "error"), [(CannotSplit, NotImplementedError), (CannotJoin, IndexError)])
+def test_an_exception_in_a_snapshot_fails(call: Call, app: type, error: type[Exception]) -> None:
+    code, out, _ = call("check", "--app", f"{__name__}:{app.__name__}", "--command", "put a 1", "--runs", "1")
+
+    assert (code, error.__name__ in out) == (1, True)
+    with pytest.raises(error):
+        check_application(app, ["put a 1"])
+
+
+def test_check_compares_replicas_without_taking_snapshots(call: Call) -> None:
+    code, out, _ = call("check", "--app", f"{__name__}:ReadsTheClock", "--command", "put a 1", "--runs", "1")
 
     assert (code, "at one replica" in out) == (1, True)
 

@@ -72,9 +72,9 @@ def search(request, monkeypatch):
     monkeypatch.setattr(methods, "PROOF_SHARE", 10**9)
     strategy = {"full": Full(), "reduced": Reduced(("dead", "confluent")), "proof": Reduced()}[request.param]
 
-    def checked(system, properties=(holds,)):
+    def checked(system, properties=(holds,), verdict="pass"):
         report = check(system, properties=properties, bounds=BOUNDS, strategy=strategy)
-        assert (report.verdict, report.decided_by is not None) == ("pass", request.param == "proof")
+        assert (report.verdict, report.decided_by is not None) == (verdict, request.param == "proof")
         return report
 
     return checked
@@ -95,7 +95,7 @@ def test_no_method_reports_a_step_that_no_run_takes(search) -> None:
     """The abstraction of a proof delivers one answer again and again."""
     commits = Monitor("commits", 0, lambda *step: step[3].marks or None, lambda state, _seen: MonitorMove(state))
 
-    report = search(Commit(needed=4), [commits])
+    report = search(Commit(needed=4), [commits], "unknown")
 
     assert "committed" not in report.marks and "publish" not in report.happened
     assert ["publish" in report.warnings[0], "commits holds vacuously" in report.warnings[1]] == [True, True]
@@ -152,7 +152,7 @@ def test_a_history_needs_a_call_and_a_result(events, warning, search) -> None:
         lambda _actor, event, _outputs: events if getattr(event, "kind", "") == "begin" else (), specification=Register
     )
 
-    report = search(Commit(needed=3), [clients])
+    report = search(Commit(needed=3), [clients], "unknown" if warning else "pass")
 
     assert [warning in text for text in report.warnings] == [True] * bool(warning)
 

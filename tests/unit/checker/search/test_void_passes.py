@@ -4,7 +4,6 @@ import pytest
 
 from checker import (
     Bounds,
-
     Eventually,
     LeadsTo,
     Monitor,

@@ -330,8 +330,8 @@ def is_never(_states: Mapping[str, Any]) -> bool:
 @pytest.mark.parametrize(
     ("given", "warning"), [(WhenQuiet(is_never), "no state is quiet"), (LeadsTo(is_never, is_never), "never holds")]
 )
-def test_a_temporal_property_that_is_never_at_risk_gets_a_warning(given: Any, warning: str) -> None:
+def test_a_temporal_property_that_is_never_at_risk_is_unknown(given: Any, warning: str) -> None:
     report = check(Retry(ticks=True), properties=[given])
 
-    assert report.verdict == "pass"
+    assert report.verdict == "unknown"
     assert [warning in line for line in report.vacuous] == [True]

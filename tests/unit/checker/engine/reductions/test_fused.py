@@ -198,4 +198,4 @@ def test_nothing_is_said_where_there_is_nothing_to_fuse() -> None:
     """Without crashes, it is neither used nor refused."""
     report = search(Scripted({}), {"restarts": 1})
 
-    assert (report.verdict, report.reduced_by, dict(report.not_reduced)) == ("pass", (), {})
+    assert (report.complete, report.reduced_by, dict(report.not_reduced)) == (True, (), {})

@@ -8,6 +8,7 @@ import pytest
 from attrs import evolve
 
 from checker import RaftAdapter, Unbounded, check
+from checker.model.properties import ExactProperties
 from checker.raft.simulation import portfolio
 from checker.raft.simulation.causal_past import CausalWatch, causal_past
 from checker.raft.simulation.leader_terms import LeaderTermStrategy
@@ -109,7 +110,7 @@ def test_a_rule_of_the_causal_past_without_a_witness_is_unknown_with_a_trace():
         patch.object(portfolio, "core_plans", lambda _: [COMMAND]),
         patch.object(Witnesses, "add", lambda *_: None),
     ):
-        report = check(raft, strategy=Unbounded(runs=1))
+        report = check(raft, properties=ExactProperties(raft.properties, ["leader_commit"]), strategy=Unbounded(runs=1))
 
     [warning] = [one for one in report.departures if one.property == "informed_commit"]
     assert (report.violations, report.summary().endswith("a step looks unsafe")) == ((), True)
