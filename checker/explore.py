@@ -30,7 +30,7 @@ from checker.model.abilities import abilities_of
 from checker.model.caveats import split_caveats
 from checker.model.exclusive import exclusive
 from checker.model.late_threads import restarts_for_threads
-from checker.model.preemption import JOB_THREADS, PREEMPTIONS
+from checker.model.preemption import JOB_THREADS, PREEMPT, PREEMPTIONS
 from checker.model.properties import (
     AnyPredicate,
     AnyProperty,
@@ -153,6 +153,7 @@ def check(
         if late:
             return late
         space = observed(system=system, bounds=bounds or Bounds(), network=network, start=initial)
+        space = space if isinstance(strategy, Unbounded) else _with_preemption(space)
         sample, workers = _sample_of(system, test_every_step=test_every_step), strategy.workers or 1
         problem = SearchProblem(space, checked, predicates, watchdog, stop_at_first, workers, sample, liveness=liveness)
         problem = evolve(problem, ignored=properties.ignored) if isinstance(properties, ExactProperties) else problem
@@ -174,6 +175,15 @@ def needs_sampling(system: System, *, has_start: bool) -> bool:
     """
     validate_system(system)
     return has_start or any(kind.budget not in (None, *CLOCK_BUDGETS) for kind in system.local_kinds)
+
+
+def _with_preemption(space: StateSpace) -> StateSpace:
+    """Return *space* with one preemption, unless its bounds name another number. Real threads always have them."""
+    system, budgets = space.system, space.bounds.budgets
+    is_possible = PREEMPT in system.local_kinds and any(space.allow.allows(PREEMPT.name, one) for one in system.actors)
+    if PREEMPTIONS in budgets or not is_possible:
+        return space
+    return evolve(space, bounds=Bounds({**budgets, PREEMPTIONS: 1}))
 
 
 def _with_search_bounds(report: Report, space: StateSpace, predicates: Predicates) -> Report:

@@ -1,4 +1,4 @@
-"""Lets a caller of `System.step` do without the outcomes in which a thread is held.
+"""Lets a caller of `System.step` do without the extra outcomes: a held thread, or another random number.
 
 A search wants all of them. A scenario takes one only if its line names it, and each outcome costs a replay of the node.
 """
@@ -17,8 +17,13 @@ from checker.model.system import EventKind
 LOOP_TURN: Final = "loop_turn"  # the event that continues what such an outcome has left
 HELD: Final = " is held "  # in the `choice` of such an outcome, behind the name of the thread
 HELD_DATA: Final = f"the data{HELD}back"  # as a hold, it costs a scenario no replay for each message
+HELD_TURN: Final = f"the next turn{HELD}back"  # of an event loop, so that another callback joins the last one
+DRAW: Final = "random draw "  # in the `choice` of an outcome with another random number, before the number of the call
 CONTINUES: Final = " continues"  # in the `choice` of `LOOP_TURN`, between the thread's name and its further choices
 BEFORE_LINE: Final = "before the line"  # follows `HELD`
+
+CHOICE_OF_ERROR: Final = "_raftframe_choice"
+"""The attribute of an exception in an outcome with other random numbers. Without that choice, no replay would raise."""
 
 PREEMPTIONS: Final = "preemptions"  # the fault, and its budget
 PREEMPT: Final = EventKind("preempt", PREEMPTIONS, is_expected=False)
@@ -42,6 +47,10 @@ class HiddenView(Enum):
     INTERRUPTED = "interrupted"
 
 
+class _HoldsOnly:
+    """The token of a context in which random numbers still vary."""
+
+
 class Preemption:
     """Says whether steps have these outcomes now. The others, and their states, are the same either way.
 
@@ -60,10 +69,15 @@ class Preemption:
         """True unless a context has turned preemption off."""
         return not self.blocks
 
+    @property
+    def varies_draws(self) -> bool:
+        """True if steps have the outcomes with other random numbers."""
+        return all(type(token) is _HoldsOnly for token in self.blocks)
+
     @contextmanager
-    def only_if(self, is_wanted: bool) -> Iterator[None]:
-        """Hold no thread within this context, unless that *is_wanted*."""
-        blocks, token = self.blocks, object()
+    def only_if(self, is_wanted: bool, *, keeps_draws: bool = False) -> Iterator[None]:
+        """Leave out the extra outcomes within this context, unless it *is_wanted*. With *keeps_draws*, only holds."""
+        blocks, token = self.blocks, _HoldsOnly() if keeps_draws else object()
         try:
             if not is_wanted:
                 blocks.add(token)
@@ -122,5 +136,10 @@ def holds_thread(choice: str | None) -> bool:
 
 
 def preempts_thread(choice: str | None) -> bool:
-    """Do the same, but leave out the outcomes that only delay data."""
-    return choice is not None and HELD in choice.replace(HELD_DATA, "")
+    """Do the same, but leave out the outcomes that only delay data or the turn of a loop."""
+    return choice is not None and HELD in choice.replace(HELD_DATA, "").replace(HELD_TURN, "")
+
+
+def is_extra_outcome(choice: str | None) -> bool:
+    """Check whether a step has the outcome with *choice* only while `PREEMPTION` is on."""
+    return choice is not None and (HELD in choice or DRAW in choice)

@@ -312,7 +312,8 @@ class Bounds:
     """The bounds of a search: how many events of each kind, such as timeouts, one run may have.
 
     `budgets` maps the name of a budget (timeouts, commands, crashes, drops, duplicates ...) to a number. A budget that
-    is not named is 0. Bounds define the space, so a search that has covered everything within them is *complete*.
+    is not named is 0, but `check` allows one of the `preemptions`. Bounds define the space, so a search that has
+    covered everything within them is *complete*.
     """
 
     budgets: Mapping[str, int] = field(factory=dict)

@@ -13,7 +13,7 @@ from checker.model.channels import ExactMessage
 from checker.model.determinism.second_process import RecordedStep
 from checker.model.forward import EXACT_TIMES, FORWARD
 from checker.model.live import Chooser, LiveNodes, choose
-from checker.model.preemption import LOOP_PAUSES, OUTCOME_LIMIT, PREEMPTION, holds_thread
+from checker.model.preemption import LOOP_PAUSES, OUTCOME_LIMIT, PREEMPTION, is_extra_outcome
 from checker.model.state_space import StateSpace
 from checker.model.step_runner import (
     DETERMINISTIC_STEP,
@@ -100,8 +100,11 @@ class CheckedNodes(LiveNodes):
         return dict(zip(self._names, self._space.initial().states, strict=True))
 
     def step(self, run: int, actor: ActorId, state: State, event: Event, chooser: Chooser) -> Step | None:
-        """Return one outcome of `System.step`. Those that hold a thread are computed only if one may be taken."""
-        with PREEMPTION.only_if(not isinstance(chooser, str) or holds_thread(chooser)), OUTCOME_LIMIT.keeping(chooser):
+        """Return one outcome of `System.step`. The extra ones are computed only if one may be taken."""
+        with (
+            PREEMPTION.only_if(not isinstance(chooser, str) or is_extra_outcome(chooser)),
+            OUTCOME_LIMIT.keeping(chooser),
+        ):
             return self._step(actor, state, event, chooser)
 
     def _step(self, name: ActorId, state: State, event: Event, chooser: Chooser) -> Step | None:
@@ -129,7 +132,7 @@ class CheckedNodes(LiveNodes):
         if len(self._recorded) < RECORDED_STEPS and self._sorts[alike] < RECORDED_ALIKE and given not in self._recorded:
             self._sorts[alike] += 1
             # Each preemption would cost the other process a replay, and runs only a part of the same code.
-            steps = tuple(outcome.step for outcome in outcomes if not holds_thread(outcome.step.choice))
+            steps = tuple(outcome.step for outcome in outcomes if not is_extra_outcome(outcome.step.choice))
             self._recorded[given] = (*given, as_result(steps))
 
     def take_recorded(self) -> list[RecordedStep]:
@@ -193,7 +196,7 @@ class SavedNodes(LiveNodes):
 
     def step(self, run: int, actor: ActorId, state: State, event: Event, chooser: Chooser) -> Step | None:
         """Return the outcome that *chooser* selects. Only a named one holds a thread."""
-        may_hold = isinstance(chooser, str) and holds_thread(chooser)
+        may_hold = isinstance(chooser, str) and is_extra_outcome(chooser)
         with OUTCOME_LIMIT.keeping(chooser):
             return _choose(self.outcomes(actor, state, event, may_hold=may_hold), chooser)
 

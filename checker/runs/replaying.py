@@ -12,7 +12,7 @@ from typing import Final
 
 from checker.model.channels import place_of
 from checker.model.describing.message_text import describe_message
-from checker.model.preemption import CONTINUES, LOOP_TURN, holds_thread
+from checker.model.preemption import CONTINUES, LOOP_TURN, is_extra_outcome
 from checker.model.state_space import Action, Delivery, Disconnect, Drop, LocalEvent
 from checker.model.step_runner import MAX_OUTCOMES
 from checker.model.system import Event, Local, Step
@@ -66,7 +66,7 @@ def similar_choices(run: Run, actor: int, event: Event, saved: str, *, takes_any
     """Return the outcomes of *event* that the *saved* choice can mean, best first. With *takes_any*, return all."""
     if not saved:
         return []
-    choices = [outcome.step.choice for outcome in run.peek(actor, event, may_hold=holds_thread(saved))]
+    choices = [outcome.step.choice for outcome in run.peek(actor, event, may_hold=is_extra_outcome(saved))]
     return choices if takes_any else rank_choices(saved, choices)
 
 
@@ -78,7 +78,7 @@ def split_choice(run: Run, actor: int, event: Event, saved: str) -> list[str]:
     """
 
     def parts(taken: Event, rest: str, after: Step | None) -> list[str]:
-        for step, _, _ in run.peek(actor, taken, may_hold=holds_thread(rest), after=after):
+        for step, _, _ in run.peek(actor, taken, may_hold=is_extra_outcome(rest), after=after):
             chosen = step.choice if after is None else step.choice.partition(f"{CONTINUES}, ")[2]
             if chosen == rest:
                 return [step.choice]
@@ -88,7 +88,7 @@ def split_choice(run: Run, actor: int, event: Event, saved: str) -> list[str]:
 
     if LOOP_TURN not in run.rules.kinds or ", " not in saved:
         return []
-    is_outcome = any(step.choice == saved for step, _, _ in run.peek(actor, event, may_hold=holds_thread(saved)))
+    is_outcome = any(step.choice == saved for step, _, _ in run.peek(actor, event, may_hold=is_extra_outcome(saved)))
     return [] if is_outcome else parts(event, saved, None)
 
 

@@ -14,7 +14,7 @@ from checker.errors import USER_ERRORS, CheckerError
 from checker.model.describing.tracebacks import condition_of, failure_kind, with_condition
 from checker.model.forward import FORWARD
 from checker.model.late_threads import restarts_for_threads
-from checker.model.preemption import PREEMPTION, holds_thread
+from checker.model.preemption import PREEMPTION, is_extra_outcome
 from checker.model.properties import AnyProperty, Invariant, Monitor, Property, StepRule, as_property, as_tuple
 from checker.model.state_space import (
     FAULTS,
@@ -233,7 +233,7 @@ def replay_in_space(
             break
         # An exception in any outcome fails the whole step and names no choice, so the last step needs all outcomes.
         needs_all = not FORWARD.is_on or (may_raise and number == len(events))
-        with PREEMPTION.only_if(needs_all or holds_thread(getattr(event, "choice", None))):
+        with PREEMPTION.only_if(needs_all or is_extra_outcome(getattr(event, "choice", None))):
             transition = space.apply(state, event)
         if transition is None:
             if tolerant:

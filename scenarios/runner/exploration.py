@@ -21,6 +21,7 @@ from checker.errors import UsageError
 from checker.explore import Counterexample as Violated
 from checker.explore import Limits, Report, check
 from checker.model.describing.tracebacks import condition_of
+from checker.model.preemption import LOOP_TURN, PREEMPT
 from checker.model.properties import ExactProperties, Invariant, Monitor, Predicate, Property, whole_state
 from checker.model.state_space import EventFilter, GlobalState, make_state
 from checker.model.system import ActorId, Bounds, State, expect_events
@@ -193,6 +194,7 @@ class Plan:
         """Return the system and the arguments of `check` that define the space and its properties."""
         setup, actors = self.run.setup, self.run.setup.actors
         local = [(kind, actors[name]) for kind, name in sorted(self.local)]
+        local += [(PREEMPT.name, actor) for kind, actor in local if kind == LOOP_TURN]  # `check` gives it a budget
         system, properties = setup.system, [*self.properties, *self.temporal]
         if self.restarting():  # the conditions of the block know `Down` themselves
             system = WithCrashed(system, is_reliable=setup.network_rules.has_connections)

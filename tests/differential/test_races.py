@@ -56,7 +56,7 @@ def test_a_search_has_the_endings_of_all_schedules(name):
 
 @pytest.mark.parametrize("name", [name for name in FAULTS if getattr(classic_faults, name).BETWEEN_LINES])
 def test_a_pass_that_misses_a_race_between_lines_names_the_option_that_finds_it(name):
-    report = check(system_of(name, "awaits"), bounds=Bounds({"go": 1}), strategy=Full())
+    report = check(system_of(name, "awaits"), bounds=Bounds({"go": 1, "preemptions": 0}), strategy=Full())
 
     assert report.verdict == "pass"
     assert 'interleave="lines"' in report.not_explored

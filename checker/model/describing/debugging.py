@@ -17,7 +17,7 @@ from checker.errors import USER_ERRORS, CheckerError
 from checker.model.describing.source_lines import LineTracer
 from checker.model.exclusive import MutedStream, without_logs
 from checker.model.forward import EXACT_TIMES, FORWARD
-from checker.model.preemption import OUTCOME_LIMIT, PREEMPTION, holds_thread
+from checker.model.preemption import OUTCOME_LIMIT, PREEMPTION, is_extra_outcome
 from checker.model.system import ActorId, Deliver, Event, State, Step, System
 
 MOST_LINES: Final = 200  # of the output of one step
@@ -92,7 +92,7 @@ class Debugging:
         keeping = OUTCOME_LIMIT.keeping(getattr(result, "choice", ""))
         try:
             # Each hold is a replay, and so is each test of a known step's determinism.
-            with PREEMPTION.only_if(isinstance(result, str) or holds_thread(result.choice)), FORWARD, keeping:
+            with PREEMPTION.only_if(isinstance(result, str) or is_extra_outcome(result.choice)), FORWARD, keeping:
                 system.step(actor, before, event)
         except USER_ERRORS:  # the last call has it
             calls = calls if isinstance(result, str) else []

@@ -28,7 +28,7 @@ from checker.model.describing.step_differences import describe_result
 from checker.model.exclusive import are_logs_muted, without_logs
 from checker.model.identity import is_same
 from checker.model.late_threads import grants
-from checker.model.preemption import PREEMPTION, holds_thread
+from checker.model.preemption import PREEMPTION, is_extra_outcome
 from checker.model.step_runner import NOT_USER_CODE, describe_error
 from checker.model.support.child_process import ChildProcess, parent_pipes
 from checker.model.system import ActorId, Disconnected, Event, Local, State, Step, Steps, System, as_result, as_steps
@@ -195,7 +195,7 @@ def repeat_steps(
     found = []
     for place, (system, (actor, state, event, expected)) in enumerate(steps):
         outcomes = () if isinstance(expected, str) else as_steps(expected)
-        with PREEMPTION.only_if(any(holds_thread(step.choice) for step in outcomes)):  # as the step was taken
+        with PREEMPTION.only_if(any(is_extra_outcome(step.choice) for step in outcomes)):  # as the step was taken
             there = _run_step(system, actor, state, event)
         if not _is_same(there, expected):
             packed = dumps([(system, (actor, state, event, there))])

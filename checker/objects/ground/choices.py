@@ -16,7 +16,7 @@ from checker.errors import UsageError
 from checker.model.caveats import untried
 from checker.model.describing.description import describe, shorten
 from checker.model.live import Chooser
-from checker.model.preemption import LOOP_PAUSES, PREEMPTION, holds_thread
+from checker.model.preemption import DRAW, LOOP_PAUSES, PREEMPTION, holds_thread
 from checker.model.step_runner import MAX_OUTCOMES
 from checker.model.system import Event
 
@@ -26,6 +26,8 @@ MAX_POINTS: Final = 16  # at which one step can hold a thread; the step that con
 MAX_ARMED_POINTS: Final = 64  # the same after the event `preempt`
 ARMED_SCALE: Final = 8  # half of those steps hold a thread within so many points
 HOLD_RATE: Final = 1 / 8  # of a live node, at each point
+MAX_DRAWS: Final = 16  # random numbers of one step that vary
+MAX_DRAW_COMBINATIONS: Final = 32  # beyond these, a number varies only if those before it in its step have not
 LEFT_OUT_GAP: Final = untried(
     f"a step had more than {MAX_OUTCOMES} outcomes, and only those with the fewest faults and holds were tried: "
     "random simulation can take the others"
@@ -42,6 +44,10 @@ class _Count(IntEnum):
 
 class _OwnCount(int):
     """The number of options of a choice that the user's code makes."""
+
+
+class _DrawCount(int):
+    """The number of values of a random draw. Like that of a hold, it is negative: scenarios take only the first."""
 
 
 @frozen
@@ -96,7 +102,8 @@ def _wanted(count: int) -> int:
     """Return how many options of a choice in `Taken` the caller of the step wants now."""
     if count is _Count.PAUSE_OR_GO and not LOOP_PAUSES.is_on:
         return 1
-    return abs(count) if PREEMPTION.is_on else count
+    is_on = PREEMPTION.varies_draws if type(count) is _DrawCount else PREEMPTION.is_on
+    return abs(count) if is_on else count
 
 
 def own_options(taken: Taken) -> tuple[int, ...]:
@@ -169,6 +176,32 @@ class Choices:
         self.taken += ((number, kind(len(texts))),)
         self.texts += (texts[number],)
         return number
+
+    def vary(self, usual: T, others: Sequence[T]) -> T:
+        """Return the *usual* result of a random draw, and each of the *others* in an extra outcome of the step."""
+        number, chooser, place = 0, self._named or self.chooser, len(self.taken)
+        if isinstance(chooser, random.Random):
+            number = int(_draw(chooser) * (len(others) + 1)) if PREEMPTION.varies_draws else 0
+        elif chooser is None and place < len(self._planned):
+            number = min(self._planned[place], len(others))
+        if number or (isinstance(chooser, str) and DRAW in chooser):
+            # The others are numbered in the order of their texts, since they may come from a set.
+            named = sorted(zip(option_texts(others), itertools.count()))
+            texts = [f"{DRAW}{len(self._draws) + 1} gives {text}" for text, _ in named]
+            if number := number or self._select((None, *texts)):
+                self.texts, usual = (*self.texts, texts[number - 1]), others[named[number - 1][1]]
+        self.taken += ((number, _DrawCount(-1 - len(others))),)
+        return usual
+
+    @property
+    def _draws(self) -> list[tuple[int, int]]:
+        return [(number, -count) for number, count in self.taken if type(count) is _DrawCount]
+
+    def may_vary(self, values: int) -> bool:
+        """Check whether the step has room for a further draw with so many *values*."""
+        draws = self._draws
+        has_room = values * math.prod(count for _, count in draws) <= MAX_DRAW_COMBINATIONS
+        return len(draws) < MAX_DRAWS and (has_room or not any(number for number, _ in draws))
 
     @property
     def can_hold(self) -> bool:

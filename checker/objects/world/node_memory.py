@@ -15,7 +15,7 @@ _OF_THE_PROCESS: Final = (
     *("open", "databases", "folder", "random", "context", "unsent", "is_new", "maps", "umask", "process", "streams"),
     *("armed_fault", "restart_fault", "has_failed_write", "has_failed_sync", "refuses_connect", "task_names"),
     *("has_main_exited", "can_repeat_start", "on_sigterm", "exit_hooks", "is_stopping", "has_kept_channels"),
-    *("used_ids", "stopping_s"),
+    *("used_ids", "stopping_s", "withheld"),
 )
 
 
@@ -35,6 +35,7 @@ class NodeMemory:
     ignored = IgnoredChanges(())  # the same for those that `ignore` names
     context: tuple[tuple[Any, Any], ...] = ()  # context variables with their values
     unsent: Sequence[Send] = ()  # what `make` has sent; it goes out with the first event
+    withheld: tuple[Sequence[Any], ...] = ()  # the sends and the replies of a step whose next turn is held back
     is_new = False  # it has had no event, and its threads could have started in another order
     folder: str | None = None  # the working directory, once it has changed
     databases: Any = None  # what the connections of sqlite3 share

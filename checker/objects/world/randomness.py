@@ -2,8 +2,12 @@
 
 * Bytes, UUIDs and numbers from a huge range serve as names. They differ between all draws and all nodes.
 * A generator that a step has seeded is part of the node's state, and gives its true sequence.
-* All other numbers are the same in every step, so that a random timeout does not make every state a new one. With
-  `explore_random`, the search chooses them. After the event `random seed`, each step gets new ones from that seed.
+* All other numbers are the same in the plain outcome of every step, so that a random timeout does not make every state
+  a new one. Extra outcomes have a few other values. With `explore_random`, each value is an ordinary choice. After the
+  event `random seed`, each step gets new numbers from that seed.
+
+A Raft's adapter fires timers at any time, and measures their lengths beforehand. So there, only the draws that decide
+something vary.
 """
 
 from __future__ import annotations
@@ -14,27 +18,29 @@ import itertools
 import os
 import random
 import uuid
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from functools import partial
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
-from checker.model.caveats import Caveat, Remedy, untried
+from checker.model.caveats import Remedy, untried
 from checker.objects.ground.redirects import RUNNING, Function, original, redirect, redirect_method
 from checker.objects.memory.foreign import SEEDED
+from checker.objects.world.random_calls import is_worth_varying
 
 HUGE: Final = 10**9  # a range of this size is for names, not for timeouts
 LARGEST: Final = 1 - 2**-53  # that random() returns
 MAX_EXPLORED_BITS: Final = 8
+MAX_VARIED: Final = 10  # values of one draw; of more, only the first and the last are tried beside the usual one
+_EXTREMES: Final = (1e-6, 1 - 1e-6)  # of random(); correct code may divide by it, or take its logarithm
 FIXED_GAP: Final = untried(
-    "random numbers were the same in every step, so not every outcome was tried: the argument "
-    "explore_random=True tries them"
+    "some random numbers took only a few of their values: the argument explore_random=True tries more of them"
 )
 _MAKE_GAP: Final = untried(
     "random numbers that a node generates at startup were not explored: generate them in an event, or check each value",
     Remedy.OWN_TEST,
 )
-_START_GAP: Final = Caveat(
-    "random numbers were the same at every first start: to vary them, draw them in an event", remedy=Remedy.OWN_TEST
+_START_GAP: Final = untried(
+    "random numbers were the same at every first start: to vary them, draw them in an event", Remedy.OWN_TEST
 )
 START_GAPS: Final = (_MAKE_GAP, _START_GAP)
 _EXTREMES_GAP: Final = (
@@ -49,6 +55,8 @@ _BYTES_GAP: Final = untried(
 _GREGORIAN_TICKS: Final = 0x01B21DD213814000  # of 100 ns, from 1582 to 1970
 _FIRST: Final = random.Random(0).random()
 _SHARED: Final[random.Random] = random._inst  # behind the functions of the module
+
+T = TypeVar("T")
 
 
 class FixedNumbers:
@@ -136,24 +144,38 @@ def _own(generator: random.Random) -> random.Random | None:
 
 
 def _is_explored() -> bool:
-    """Check whether the search chooses the next number. Otherwise note that it does not."""
+    """Check whether each value of the next number is an ordinary choice."""
     node = RUNNING.node
+    return node.explores_random and node.choices.is_open and node.memory.stream is None
+
+
+def _varied(values: Sequence[T], usual: int, *, is_sample: bool = False) -> T:
+    """Return values[usual], or another of the *values* in an extra outcome. Note it if some are never tried."""
+    node, count, value = RUNNING.node, len(values), values[usual]
     if node.memory.stream is not None:
-        return False
-    if node.explores_random and node.choices.is_open:
-        return True
-    if node.choices.is_open:
-        node._note_run_gap(FIXED_GAP)
-    else:
+        return value
+    if not node.choices.is_open:
         node.gaps.add(_MAKE_GAP if node.explores_random else _START_GAP)
-    return False
+        return value
+    others = [place for place in (range(count) if count <= MAX_VARIED else (0, count - 1)) if place != usual]
+    is_wanted = bool(others) and is_worth_varying(value, only_decisions=node.keeps_writes_whole)
+    is_varied = is_wanted and node.choices.may_vary(len(others) + 1)
+    if is_sample or count > 1 + is_varied * len(others):
+        node.gaps.add(FIXED_GAP)
+    return node.choices.vary(value, [values[place] for place in others]) if is_varied else value
+
+
+def _fixed_below(count: int) -> int:
+    while (number := FIXED.getrandbits(count.bit_length())) >= count > 0:
+        pass
+    return number
 
 
 def _random_float(generator: random.Random) -> float:
     if (own := _own(generator)) is not None:
         return _random.Random.random(own)
     if not _is_explored():
-        return FIXED.random()
+        return _varied((FIXED.random(), *_EXTREMES), 0, is_sample=True)
     RUNNING.node.gaps.add(untried(_EXTREMES_GAP.format("random()")))
     return float(RUNNING.node.choose((0.0, LARGEST)))
 
@@ -164,7 +186,7 @@ def _getrandbits(generator: random.Random, bits: int) -> int:
     if 1 << bits >= HUGE:
         return _unique_below(1 << bits)
     if not _is_explored():
-        return FIXED.getrandbits(bits)
+        return _varied(range(1 << bits), FIXED.getrandbits(bits))
     if bits <= MAX_EXPLORED_BITS:
         return int(RUNNING.node.choose(range(1 << bits)))
     RUNNING.node.gaps.add(untried(_EXTREMES_GAP.format(f"getrandbits({bits})")))
@@ -176,9 +198,7 @@ def _randbelow(generator: random.Random, count: int) -> int:
         if count >= HUGE:
             return _unique_below(count)
         if not _is_explored():
-            while (number := FIXED.getrandbits(count.bit_length())) >= count > 0:
-                pass
-            return number
+            return _varied(range(count), _fixed_below(count))
         return int(RUNNING.node.choose(range(count)))
     return int(_real("_randbelow")(generator, count))
 
@@ -192,8 +212,8 @@ def _randbytes(generator: random.Random, size: int) -> bytes:
 
 
 def _choice(generator: random.Random, seq: Sequence[Any]) -> Any:
-    if len(seq) and _own(generator) is None and _is_explored():
-        return RUNNING.node.choose(seq)
+    if 0 < len(seq) < HUGE and _own(generator) is None:
+        return RUNNING.node.choose(seq) if _is_explored() else _varied(seq, _fixed_below(len(seq)))
     return _real("choice")(generator, seq)
 
 
@@ -201,11 +221,22 @@ def _choices(generator: Any, population: Any, weights: Any = None, *, cum_weight
     if _own(generator) is None:
         if weights is None and cum_weights is None and len(population) ** min(k, 30) >= HUGE:
             return [population[_unique_below(len(population))] for _ in range(k)]
-        if _is_explored():
-            sums = list(cum_weights or itertools.accumulate(weights or [1] * len(population)))
-            possible = [one for one, low, high in zip(population, [0, *sums], sums, strict=False) if high > low]
-            return [_choice(generator, possible) for _ in range(k)]
+        if RUNNING.node.memory.stream is None:
+            weights = [*weights] if isinstance(weights, Iterator) else weights
+            usual = _real("choices")(FIXED, range(len(population)), weights, cum_weights=cum_weights, k=k)
+            places = _possible_places(len(population), weights, cum_weights)
+            values = population if len(places) == len(population) else [population[place] for place in places]
+            is_explored = _is_explored()
+            return [RUNNING.node.choose(values) if is_explored else _varied(values, places.index(at)) for at in usual]
     return _real("choices")(generator, population, weights, cum_weights=cum_weights, k=k)
+
+
+def _possible_places(count: int, weights: Any, cum_weights: Any) -> Sequence[int]:
+    """Return the places of a population that `random.choices` can select."""
+    if weights is None and cum_weights is None:
+        return range(count)
+    sums = itertools.accumulate(weights) if cum_weights is None else cum_weights
+    return [place for place, (low, high) in enumerate(itertools.pairwise([0, *sums])) if high > low]
 
 
 def _gauss(generator: random.Random, *given: Any, **named: Any) -> Any:

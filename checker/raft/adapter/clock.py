@@ -52,7 +52,7 @@ class ServerClock:
     def tick(self, system: System, actor: ActorId, state: State) -> Steps:
         """Return the outcomes of one tick. The timers that are due within it fire, up to the first that sends."""
         length_s = 0.0 if self.length_s is None else self.length_s()
-        with PREEMPTION.only_if(False):
+        with PREEMPTION.only_if(False, keeps_draws=True):
             if not length_s:
                 return as_steps(system.step(actor, state, Local(self.kind)))
             tick = TimedEvent(self.kind, shift_s=length_s, due_within_s=length_s)

@@ -147,7 +147,7 @@ def fire_timers(
     attempts, seen, last_change = [Attempt(done, event)], {done.state}, 0
     visible = abilities_of(system).visible or _visible  # live nodes have states of another kind
     wants_shortest = type(event) is Local
-    with PREEMPTION.only_if(type(event) is PreemptibleTimer):
+    with PREEMPTION.only_if(type(event) is PreemptibleTimer, keeps_draws=True):
         while any(one.is_open for one in attempts):
             earlier, attempts = attempts, []
             for one in earlier:

@@ -165,7 +165,7 @@ def bounds_and_limits(options: CheckOptions, subject: Subject) -> tuple[Bounds, 
         if name not in own:
             raise UsageError(f"--with {name}: no event has this budget; {event_hint(name) or did_you_mean(name, own)}")
         budgets[name] = NO_BOUND
-    # An exhaustive search spends only the budgets that it names. Its threads for jobs are the exception.
+    # An exhaustive search spends only the budgets that it names. Preemptions are the exception.
     unwanted = {*options.ruled_out, *subject.ruled_out, *options.without}
     zero = spent if _kind_of(options, subject) is SearchKind.SAMPLED else {*spent} & {PREEMPTIONS}
     budgets = {name: 0 for name in zero if name in budgets_of(unwanted)} | budgets

@@ -25,7 +25,7 @@ from attrs import frozen
 
 from checker.model.describing.tracebacks import failure_kind
 from checker.model.network import avoids_reset, segment_kind
-from checker.model.preemption import LOOP_TURN, OUTCOME_LIMIT, holds_thread
+from checker.model.preemption import LOOP_TURN, OUTCOME_LIMIT, is_extra_outcome
 from checker.model.properties import Property
 from checker.model.state_space import initial_state
 from checker.model.step_runner import Outcomes, StepOutcome, StepViolation, describe_event, marks_of_errors
@@ -252,9 +252,9 @@ class Cluster:
     def outcomes_for(self, name: str, event: Event, choice: str | None) -> Outcomes:
         """Return the steps among which *choice* selects. Only a line that asks for it gets more than `outcomes`."""
         with OUTCOME_LIMIT.keeping(choice):
-            if not choice or not (holds_thread(choice) or MESSAGES_ARRIVE in choice or avoids_reset(choice)):
+            if not choice or not (is_extra_outcome(choice) or MESSAGES_ARRIVE in choice or avoids_reset(choice)):
                 return self.outcomes(name, event)
-            return self.run.peek(self.indexes[name], event, may_hold=holds_thread(choice))
+            return self.run.peek(self.indexes[name], event, may_hold=is_extra_outcome(choice))
 
     def outcomes_to_choose(self, name: str, event: Event) -> Outcomes:
         """Return the outcomes of which a line must select one. A cluster whose steps have only one returns none."""
@@ -584,7 +584,7 @@ class Cluster:
         if not outcomes:
             raise NothingToActOn(f"{describe_event(event)} is impossible at {name} now")
         if self.write_fault is not None and self.write_fault.server == name:
-            every = self.run.peek(self.indexes[name], event, may_hold=holds_thread(choice))
+            every = self.run.peek(self.indexes[name], event, may_hold=is_extra_outcome(choice))
             choice = self.write_fault.choice_among(every, choice)
             outcomes = self.outcomes_for(name, event, choice)
         if choice is None:

@@ -22,6 +22,7 @@ from checker.errors import is_refusal
 from checker.model.caveats import untried
 from checker.model.describing.logged_errors import IGNORED_GAP, LOGGED_ERRORS, mark_as_logged
 from checker.model.exclusive import without_logs
+from checker.model.preemption import HELD_TURN
 from checker.model.support.own_code import package_of, top_level
 from checker.objects.ground.choices import Unfinished, option_texts
 from checker.objects.ground.clock import NEVER_S, Instant
@@ -126,6 +127,7 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
     """Runs the tasks of one node, and keeps its timers, the next one first."""
 
     _outer: VirtualLoop | None = None  # of an inner loop
+    is_interrupted = False  # its next turn is held back, so no invariant may read what a callback has begun
 
     def __init__(self, node: Node, sockets: Sockets) -> None:
         self.node, self.sockets = node, sockets
@@ -162,7 +164,7 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
             self.node.gaps.add(SPLIT_GAP)
         elif STEP.delay_place is not None:
             later = self.node.choices.taken[STEP.delay_place + 1 :]
-            if all(count == 1 for _, count in later):  # else another outcome may read in another way
+            if all(count <= 1 for _, count in later):  # else another outcome may read in another way
                 self.node.choices.retract(STEP.delay_place)
         STEP.begin()
         if self._errors:
@@ -180,6 +182,8 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
         result = act()
         if result is False and was_paused:
             return result
+        if self.is_interrupted:
+            del self.is_interrupted
         STEP.is_intruder = was_paused and not STEP.is_continued
         overtakes = STEP.is_intruder and (asyncio.iscoroutine(result) or self.node.interleave != "all")
         for _ in held if overtakes else ():
@@ -196,9 +200,8 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
         return result
 
     def _runs_through(self) -> bool:
-        """Check whether a live node takes its plain outcome, and the report already says that pauses are left out."""
-        node = self.node
-        return node.choices.chooser == "" and node.interleave == "awaits" and TURN_GAP in node.gaps
+        """Check whether a live node takes its plain outcome, so that no pause has to be looked for."""
+        return self.node.choices.chooser == "" and self.node.interleave == "awaits"
 
     def _run_turns(self, *, may_pause: bool, made: Any) -> None:
         """Run turns until nothing is ready, or until the loop pauses.
@@ -206,6 +209,7 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
         One chance to pause is enough for a step: the `loop_turn` after that pause has the next one.
         """
         choices, is_watched = self.node.choices, may_pause and STEP.follows_tasks
+        may_hold = self.node.interleave != "none" and not STEP.is_intruder
         for count in itertools.count():
             if not self._ready and not self._due:
                 self._forget_finished_tasks()
@@ -217,18 +221,43 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
                 self.node.gaps.add(AWAIT_GAP)
                 is_offered = is_watched = False
             is_long = count >= MAX_TURNS and (self._is_made or not asyncio.isfuture(made) or made.done())
-            if is_long or (is_offered and choices.decide(PAUSED, self._is_pause_sure, is_pause=True)):
+            offers_hold = may_hold and is_watched and was_before and not is_offered and self._can_share_turn(count)
+            is_paused = is_long or (is_offered and choices.decide(PAUSED, self._is_pause_sure, is_pause=True))
+            if is_paused or (offers_hold and self._holds_turn()):
                 self._forget([task for task in self.tasks if task.done() and not task._log_traceback])
                 return
             STEP.has_run_service = False
             self._run_turn()
             if is_offered and (STEP.has_run_service or self.node.interleave == "all"):
                 is_watched = False
-            elif is_offered:
+            elif offers_hold and STEP.has_run_service:
+                may_hold = False
+            elif is_offered or offers_hold:
                 choices.retract(place)
-            elif is_watched and was_before and STEP.has_run_service:
+            elif is_watched and was_before and STEP.has_run_service and (STEP.is_intruder or may_hold):
                 self.node.gaps.add(TURN_GAP)
             STEP.has_run_service |= was_before
+
+    def _can_share_turn(self, count: int) -> bool:
+        """Check whether the callback of another event could have run in the turn that has just ended."""
+        node, sockets = self.node, self.sockets
+        if STEP.has_read_datagram and not count and len(sockets.endpoints) == 1 and not sockets.connections:
+            return False  # a turn reads one datagram from a socket
+        # A crash would lose the withheld messages but keep later writes. A Raft's rules read the step of each message.
+        return not (node.sends or node.replies) or not (node.writes or node.keeps_writes_whole)
+
+    def _holds_turn(self) -> bool:
+        """Let the search decide whether the next turn waits for another callback.
+
+        The messages of the step wait too, because no answer to one can arrive within the same turn.
+        """
+        node = self.node
+        if not node.choices.decide(HELD_TURN, self._is_pause_sure):
+            return False
+        self.is_interrupted = True
+        if node.sends or node.replies:
+            node.memory.withheld, node.sends, node.replies = (node.sends, node.replies), [], []
+        return True
 
     def _is_pause_worthwhile(self, count: int) -> bool:
         """Check whether code of the service has run in this step, and waits for something."""

@@ -111,7 +111,7 @@ class Endpoint(TransportBase, asyncio.DatagramTransport):
 
     def receive(self, source: ActorId, datagram: Datagram) -> None:
         """Hand *datagram* to the protocol. An endpoint with a remote address hears only that one."""
-        STEP.has_run_service = is_service_module(type(self.protocol).__module__)
+        STEP.has_run_service, STEP.has_read_datagram = is_service_module(type(self.protocol).__module__), True
         if self.remote is None or (self.sockets.node_at(self.remote), self.remote[1]) == (source, datagram.source[1]):
             _call_in(self._loop, self._feed, datagram)
 

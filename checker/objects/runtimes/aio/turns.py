@@ -61,6 +61,7 @@ class StepNotes:
         """Forget the step before."""
         self.has_run_service = True  # since the step began; an event of the user counts
         self.has_read_unframed = False  # a reader has taken whatever bytes its stream had
+        self.has_read_datagram = False
         self.is_over = False  # the tasks are closed, because the search continues elsewhere
         self.thread_futures: list[Any] = []  # of the calls that the step has handed to threads
         self.follows_tasks = True  # it is worth finding out whether each one runs code of the service

@@ -177,7 +177,6 @@ def shuffled(_node: Node) -> Any:
 )
 def test_random_numbers_are_explored_on_request(act: Callable[[Node], Any], count: int) -> None:
     assert len(results(chooser(act, explore_random=True))) == count
-    assert len(results(chooser(act))) == 1
 
 
 class Forgetful(Toy):
@@ -244,11 +243,11 @@ def test_random_numbers_of_an_object_are_the_same_in_every_step() -> None:
 
 def test_a_warning_says_that_random_numbers_were_not_explored() -> None:
     def draw(_node: Node) -> str:
-        return random.choice("ab")
+        return random.choice("abcdefghijkl")
 
     fixed, explored = chooser(draw), chooser(draw, explore_random=True)
 
-    assert "warning: random numbers were the same in every step" in str(check(fixed, bounds=Bounds({"go": 1})))
+    assert "warning: some random numbers took only a few of their values" in str(check(fixed, bounds=Bounds({"go": 1})))
     assert check(explored, bounds=Bounds({"go": 1})).not_explored is None
     assert check(chooser(lambda node: node.name), bounds=Bounds({"go": 1})).not_explored is None
 

@@ -65,7 +65,7 @@ counters = counter_system()
 def after(system, *kinds):
     state = system.initial("it")
     for kind in kinds:
-        state = getattr(system.step("it", state, Local(kind)), "state", state)
+        state = next((step.state for step in as_steps(system.step("it", state, Local(kind)))), state)
     return state
 
 
@@ -84,7 +84,7 @@ def test_an_impossible_event_and_a_reading_leave_no_trace_in_a_parked_node():
 
     system.read(state, Counter.spoil)
 
-    assert system.step("it", state, Local("add")).state.count == 12
+    assert system.step("it", state, Local("add"))[0].state.count == 12
     assert state.count == 11
 
 

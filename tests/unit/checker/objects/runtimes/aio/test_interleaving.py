@@ -70,15 +70,21 @@ class Starter:
         self.workers += 1
 
 
-def test_a_turn_that_is_left_out_is_named_and_the_advice_finds_the_race():
-    def one_worker(nodes):
-        return nodes["it"].workers <= 1
+def test_two_callbacks_can_run_in_one_turn():
+    report = search(Starter, lambda nodes: nodes["it"].workers <= 1)
 
-    report = search(Starter, one_worker)
+    assert report.violations[0].trace.schedule[0] == "go it (the next turn is held back)"
+
+
+def test_a_turn_that_is_left_out_is_named_and_the_advice_finds_the_race():
+    def two_workers(nodes):
+        return nodes["it"].workers <= 2
+
+    report = search(Starter, two_workers, 3)
 
     assert report.verdict == "pass"
     assert 'interleave="all"' in str(report)
-    assert search(Starter, one_worker, interleave="all").verdict == "fail"
+    assert search(Starter, two_workers, 3, interleave="all").verdict == "fail"
 
 
 class Writer:

@@ -37,7 +37,7 @@ def _in_empty_folder(tmp_path, monkeypatch):
 def test_a_listener_on_a_unix_socket_stays_idle(kind):
     write(IMPORTS + LISTENERS[kind])
 
-    report = check(programs(names="a"), bounds=Bounds({"restarts": 1}))
+    report = check(programs(names="a"), bounds=Bounds({"restarts": 1, "preemptions": 0}))
 
     assert report.verdict == "pass" and report.states <= 3
     assert "listened on a Unix socket" in report.not_explored

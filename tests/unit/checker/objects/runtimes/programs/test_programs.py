@@ -279,7 +279,10 @@ def test_a_pass_warns_of_a_program_that_ends_at_once():
 def test_states_merge_although_each_replay_defines_new_classes(ignore, count):
     system = stores(ignore=ignore)
 
-    assert check(system, test_every_step=True, limits=Limits(states=100)).verdict == "pass"
+    assert (
+        check(system, bounds=Bounds({"preemptions": 0}), test_every_step=True, limits=Limits(states=100)).verdict
+        == "pass"
+    )
     assert len(system.states("a")) == count
 
 

@@ -186,8 +186,9 @@ def test_a_library_may_use_blocking_sockets():
 def test_the_search_has_the_states_of_one_that_began_with_threads():
     app = app_of(hall())
     twin = app.ObjectSystem(["hall"], lambda *_: app.Hall(), events={"request": app.Hall.request}, interleave="locks")
+    bounds = Bounds({**TWO.budgets, "preemptions": 0})
 
-    late, early = (check(system, bounds=TWO, strategy=Full()) for system in (app.system, twin))
+    late, early = (check(system, bounds=bounds, strategy=Full()) for system in (app.system, twin))
 
     assert (late.states, late.transitions) == (early.states, early.transitions)
 

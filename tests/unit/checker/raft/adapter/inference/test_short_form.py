@@ -208,7 +208,7 @@ def test_the_advice_about_random_numbers_can_be_followed(run):
     advised, followed = run(edits=edits), run(edits=edits, explore_random="True")
 
     assert "explore_random=True" in advised[1] and "ObjectSystem" not in advised[1]
-    assert followed[0] == 0 and "the same in every step" not in followed[1], followed[1]
+    assert followed[0] == 0 and "only a few of their values" not in followed[1], followed[1]
 
 
 def test_the_warning_for_an_unknown_address_fits_a_command_line(run):

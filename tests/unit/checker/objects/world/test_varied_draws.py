@@ -1,0 +1,97 @@
+"""Searches vary the numbers of `random` without a switch, and scenarios keep one outcome."""
+
+from __future__ import annotations
+
+import math
+import random
+import secrets
+
+import pytest
+
+from checker import Bounds, Local, ObjectSystem, check
+from checker.model.preemption import PREEMPTION
+from checker.model.system import as_steps
+
+
+def system_of(draw):
+    return ObjectSystem(["it"], lambda *_: [], events={"go": lambda found: found.append(draw())})
+
+
+def results(system):
+    steps = as_steps(system.step("it", system.initial("it"), Local("go")))
+    return [system.read(step.state, lambda found: found[0]) for step in steps]
+
+
+def shuffled():
+    random.shuffle(letters := [*"abc"])
+    return "".join(letters)
+
+
+def other_than_a():
+    while (peer := random.choice("abc")) == "a":
+        pass
+    return peer
+
+
+@pytest.mark.parametrize(
+    ("draw", "expected"),
+    [
+        (lambda: random.choice("abc"), {*"abc"}),
+        (lambda: secrets.choice("abc"), {*"abc"}),
+        (lambda: random.Random().randint(1, 6), {1, 2, 3, 4, 5, 6}),
+        (lambda: random.choices("abc", [1, 0, 1])[0], {*"ac"}),
+        (lambda: "".join(random.sample("ab", 2)), {"ab", "ba"}),
+        (lambda: random.getrandbits(1), {0, 1}),
+        (lambda: random.random() < 0.001, {False, True}),
+        (lambda: math.log(random.random()) < 0, {True}),
+        (lambda: random.randint(150, 3000) in (150, 3000), {False, True}),
+        (lambda: random.Random(1).choice("abc"), {random.Random(1).choice("abc")}),
+        (shuffled, {"abc", "acb", "bac", "bca", "cab", "cba"}),
+        (other_than_a, {*"bc"}),
+    ],
+)
+def test_a_step_has_an_outcome_for_each_result(draw, expected):
+    assert {*results(system_of(draw))} == expected
+
+
+def test_a_scenario_has_only_the_numbers_of_the_seed_0():
+    fixed = random.Random(0)
+
+    with PREEMPTION.only_if(False):
+        found = results(system_of(lambda: (random.choice("abc"), random.choices("abcdefg", k=2), random.random())))
+
+    assert found == [(fixed.choice("abc"), fixed.choices("abcdefg", k=2), fixed.random())]
+
+
+def test_many_draws_of_one_step_vary_one_at_a_time():
+    found = results(system_of(lambda: [random.choice("abcd") for _ in range(12)]))
+
+    assert len(found) < 64 and {letters[-1] for letters in found} == {*"abcd"}
+
+
+@pytest.mark.parametrize(("draw", "warns"), [(lambda: random.choice("abc"), False), (lambda: random.random(), True)])
+def test_a_pass_warns_only_if_values_were_left_out(draw, warns):
+    report = check(system_of(draw), bounds=Bounds({"go": 1}))
+
+    assert ("explore_random=True" in (report.not_explored or "")) == warns
+
+
+@pytest.mark.parametrize(
+    ("draw", "varies"),
+    [
+        (lambda: random.choice("abc"), True),
+        (lambda: "abc"[random.randrange(3)], True),
+        (lambda: random.random() < math.e, True),
+        (lambda: 1 if random.getrandbits(1) else 2, True),
+        (shuffled, True),
+        (lambda: random.uniform(0.15, 0.3), False),
+        (lambda: 0.15 + random.random() * 0.15, False),
+        (lambda: random.choice([0.1, 0.2]), False),
+        (lambda: math.pi > random.randint(2, 4), False),
+    ],
+)
+def test_under_an_adapter_decisions_vary_and_timeouts_do_not(draw, varies):
+    system = system_of(draw)
+    system.keep_whole(len)
+
+    assert (len(results(system)) > 1) == varies
