@@ -216,6 +216,15 @@ def _name_systems(item: pytest.Item) -> None:
             item.user_properties += zip(SYSTEM_PROPERTIES, info, strict=True)
 
 
+def pytest_sessionfinish(session: pytest.Session) -> None:
+    """Exit as if no test had been collected, if there are only scenarios and all of them are skipped."""
+    stats = getattr(session.config.pluginmanager.get_plugin("terminalreporter"), "stats", {})
+    calls = [report for group in stats.values() for report in group if getattr(report, "when", None) == "call"]
+    skips = (one.skipped and not hasattr(one, "wasxfail") and one.location[0].endswith(".scenario") for one in calls)
+    if calls and all(skips) and not session.exitstatus:
+        session.exitstatus = 5
+
+
 def pytest_terminal_summary(terminalreporter: Any) -> None:  # Any: pytest 8.0 does not export its class
     """Name the systems that tests ran on. The reports carry them, also from the workers of pytest-xdist."""
     for line in (*_skip_reasons(terminalreporter), *dict.fromkeys(_name_clashes(terminalreporter))):

@@ -55,8 +55,8 @@ def check_schedule(
     line still applies. Without it, an exhaustive search follows an impossible step too, with the events that are left.
     If that search has no result within a minute, the warning says so.
 
-    With the *signature* of the saved failure, only the property *violates* is checked, and its other bugs only cause
-    a warning. The search near the schedule then stays within *bounds*, which do not limit a budget that
+    With the *signature* of the saved failure, the test reports that bug if it finds it, and otherwise any other that it
+    meets. The search near the schedule then stays within *bounds*, which do not limit a budget that
     they leave out. `bounds="saved"` allows only the links and the local events of *schedule*.
 
     Otherwise, *bounds* and *fairness* are for temporal properties. Below a line `repeat forever`, *schedule* has the
@@ -83,13 +83,18 @@ def check_schedule(
         return
     for one in temporal:
         _check_endless_run(one, parsed, network, budgets, fairness)
-    if temporal and not checked:
-        return
     with DEBUGGING.session_of_pytest() as stops:
         run = replay_schedule(
-            system, parsed, properties=checked, network=network, violates=violates, signature=signature
+            system,
+            parsed,
+            properties=properties_for(system, plain, adds_own=True),
+            network=network,
+            violates=violates,
+            signature=signature,
         )
         _judge_replay(run, stops=stops)
+    if temporal and not checked:
+        return
     nearby, note = search_near(
         parsed,
         run,
@@ -195,7 +200,7 @@ def search_near(
             warnings.warn(str(search.effort), stacklevel=4)
         return run, f"{divergence or 'the violation no longer follows the last step'}; {search.effort}"
     if found.actions is None:
-        return run, f"{divergence}; {found}" if divergence else found.other and str(found)
+        return run, f"{divergence}; {found}" if divergence else ""
     again = replay_in_space(found.space, checked.only(names), found.actions, signature=signature)
     if again.violation is None:
         raise NondeterminismError("a run near the saved one has failed, but its replay passes")

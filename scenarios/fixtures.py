@@ -32,7 +32,6 @@ class _WatchedRun:
 
     failures: Callable[[], list[str]]
     trace: Callable[[], Trace]
-    unmet_premise: Callable[[], object] = lambda: None
 
 
 _RUNS: Final = pytest.StashKey[list[_WatchedRun]]()
@@ -55,9 +54,6 @@ class _FailsWithItsClusters:
             raise
         if failures := _failures_of(runs):
             raise _attach_traces(pytest.fail.Exception("\n".join(failures), pytrace=False), runs)
-        for run in runs:
-            if unmet := run.unmet_premise():
-                pytest.skip(str(unmet))
         return result
 
 
@@ -69,6 +65,8 @@ def _problems_in(result: InstanceResult) -> list[str]:
     """Return why a scenario with *result* would fail under pytest."""
     from scenarios.pytest_plugin import ScenarioFailure, conclude
 
+    if result.unmet_premise is not None:
+        return [result.reason]
     try:
         if result.verdict not in ("known-bug", "skip"):
             conclude(result)
@@ -86,14 +84,14 @@ def _problems_on_threads(cluster: WatchedCluster, checks_history: bool) -> list[
     problems = [f"{one.property}: {one.reason}" for one in cluster.violations]
     if problems or not checks_history:
         return problems
-    history = cluster.history()
+    if (history := cluster.history()) is None:
+        gap = "linearizable is not checked: the calls of `submit` are not all that the servers got"
+        warnings.warn(f"raftframe: this pass says little: {gap}", EmptyPassWarning, stacklevel=1)
+        return []
     try:
-        if history is None:
-            raise Undecided("linearizable is not checked: the calls of `submit` are not all that the servers got")
         problem = problem_in(history, cluster.states.app)
     except Undecided as error:
-        warnings.warn(f"raftframe: this pass says little: {error}", EmptyPassWarning, stacklevel=1)
-        return []
+        return [f"unknown: {error}"]
     return [] if problem is None else [f"linearizable: {problem}"]
 
 
@@ -137,7 +135,6 @@ def simulated_cluster(request: pytest.FixtureRequest) -> Callable[..., ScenarioS
             _WatchedRun(
                 lambda: _problems_in(result()),
                 lambda: result().trace or session.trace(),
-                lambda: result().unmet_premise,
             )
         )
         return session

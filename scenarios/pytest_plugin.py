@@ -2,8 +2,8 @@
 
 The hooks are in `raftframe_entry`, which imports this module when it finds a scenario file. A failed scenario shows its
 diagnostics instead of a traceback. A known bug, or a failure in the project's baseline, is an expected failure (x). A
-scenario that needs a missing feature is skipped. A search that a limit stopped fails, because `unknown` is not `pass`.
-`-k` selects tags.
+scenario that needs a missing feature is skipped. A cut search or a false premise fails, because `unknown` is not
+`pass`. `-k` selects tags.
 """
 
 from __future__ import annotations
@@ -156,6 +156,8 @@ def conclude(result: InstanceResult, *, is_verbose: bool = False) -> None:
     if result.verdict == "known-bug":
         pytest.xfail(result.reason)
     if result.verdict == "unknown":
+        if result.unmet_premise is not None:
+            raise ScenarioFailure(f"unknown: {result.reason}", result.unmet_premise.line)
         raise ScenarioFailure(f"unknown: {result.reason}; raise the limit, or make the space smaller")
     if result.ok:
         from checker.errors import EmptyPassWarning

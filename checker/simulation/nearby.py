@@ -155,19 +155,15 @@ class NearbyEffort:
 
 @frozen
 class NearbyResult:
-    """The `actions` of the run that was found in `space`, or None, and the number of `steps` of all runs.
-
-    `other` tells of another failure of the same property, if a run had one.
-    """
+    """The `actions` of the run that was found in `space`, or None, and the number of `steps` of all runs."""
 
     actions: tuple[Action, ...] | None
     steps: int
     space: StateSpace
-    other: str = ""
 
     def __str__(self) -> str:
         if self.actions is None:
-            return f"a search of {self.steps:,} steps near the saved run has not found the violation{self.other}"
+            return f"a search of {self.steps:,} steps near the saved run has not found the violation"
         return "a run near the saved one still fails"
 
 
@@ -207,9 +203,9 @@ class NearbySearch:
     ) -> NearbyResult:
         """Search for a violation of a property in *names* that has the saved *signature*, if the file has one.
 
-        An exception must have the type in the saved *reason*.
+        For an exception, that is one with the type in the saved *reason*. If there is none, return another violation.
         """
-        muted, other = self._checked() - {*names}, ""
+        muted, others = self._checked() - {*names}, list[tuple[tuple[Action, ...], StateSpace]]()
         excused = set[tuple[str, str]]()  # Later runs continue past these failures, which could hide the saved one.
 
         def follow(run: Run) -> None:
@@ -236,18 +232,16 @@ class NearbySearch:
             strategy.take_phases(run.random.choice(SIMULATED_PHASES))
 
         def violates(choose: _Strategy, run: Run) -> bool:
-            nonlocal other
             run.checks.excused = excused
             try:
                 choose(run)
             except Found as found:
-                if not is_other_bug(found.reason, signature):
-                    return found.name != NO_HANDLER_ERROR or exception_type(reason) in (
-                        "",
-                        exception_type(found.reason),
-                    )
-                excused.add((found.name, kind := failure_kind(found.reason)))
-                other = f", only {found.name} [{kind}]; if that is the same bug, put it into the file's signature"
+                types = "", exception_type(found.reason)
+                is_same_type = found.name != NO_HANDLER_ERROR or exception_type(reason) in types
+                if is_same_type and not is_other_bug(found.reason, signature):
+                    return True
+                excused.add((found.name, failure_kind(found.reason)))
+                others.extend([] if others else [(tuple(run.actions()), space)])
             self.effort.runs += 1
             return False
 
@@ -265,7 +259,8 @@ class NearbySearch:
             attempts = (partial(violates, choose) for choose in strategies)
             if (actions := self._sample(space, attempts, budget, muted, cost)) is not None:
                 break
-        return NearbyResult(actions, self.effort.counts.moves, space, other)
+        actions, space = others[0] if actions is None and others else (actions, space)
+        return NearbyResult(actions, self.effort.counts.moves, space)
 
     def find_whole_run(self) -> NearbyResult:
         """Search for a run in which every saved step applies, for a check that only the caller can make.

@@ -183,6 +183,8 @@ def replay_schedule(
     )
     actions = actions_of(space, schedule)
     run = replay_in_space(space, checked, actions, signature=signature)
+    if run.violation is None and signature:  # another bug may have been passed on the way
+        return replay_in_space(space, checked, actions)
     if violates is None or run.violation is None or run.violation.property == violates:
         return run
     own = replay_in_space(space, checked.only([violates]), actions, signature=signature)

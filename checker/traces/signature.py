@@ -29,7 +29,6 @@ SHARED_SIGNATURE: Final = (
     "a known failure can hide another bug that fails the same statement of a property; "
     "give each condition its own property"
 )
-OTHER_BUG: Final = "the saved steps show another bug than this file's"
 _AND: Final = " and "
 
 

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from checker.engine.watchdog import SearchProgress
 
 NO_ESTIMATE = 10**12  # states: early estimates can have a hundred digits, and are not shown
-EXIT_CODES = {"pass": 0, "known-bug": 0, "skip": 0, "fail": 1, "unknown": 3}
+EXIT_CODES = {"pass": 0, "known-bug": 0, "skip": 3, "fail": 1, "unknown": 3}
 
 NETWORK = click.Choice(["unordered", "fifo", "ever-sent", "tcp"])
 PATH = click.Path(path_type=Path)

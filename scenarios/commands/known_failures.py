@@ -175,8 +175,10 @@ class KnownFailures:
     def _judge_unexercised(self, name: str, result: InstanceResult) -> InstanceResult:
         listed, premise = self._baseline.not_exercised, result.unmet_premise
         self._is_outdated |= listed is None
-        if listed is None or name in listed or premise is None:
+        if listed is None or premise is None:
             return result
+        if name in listed:
+            return evolve(result, verdict=Verdict.SKIP)
         if is_newer_than(self._baseline, result.id) and not self._entries_of(name):
             return result
         span = Span(split_instance_id(result.id)[0], premise.line, 1, 1)
@@ -210,7 +212,7 @@ class KnownFailures:
 
 
 def _is_unexercised(result: InstanceResult) -> bool:
-    return result.verdict is Verdict.SKIP and result.unmet_premise is not None
+    return result.unmet_premise is not None
 
 
 def _name_in_project(instance_id: str) -> str:

@@ -393,7 +393,7 @@ def _check_recovery(
     except Inconclusive:
         return "unknown", "the cluster never settles after the saved faults: search again", None
     if found is None:
-        reason = "; ".join(check.other_bugs.values()) or "the cluster recovers from the saved faults"
+        reason = "the cluster recovers from the saved faults"
         return "pass", f"{reason}; {effort}" if effort.cut_by else reason, None
     return "fail", _stated(found), found.trace
 

@@ -63,7 +63,7 @@ from scenarios.language.parameters import (
     instance_id,
     read_factor,
 )
-from scenarios.language.project import LIBRARY, NO_SCENARIO, is_scenario
+from scenarios.language.project import NO_SCENARIO, is_scenario, is_shipped
 from scenarios.language.reader import LineContext
 from scenarios.language.settings import unused_settings, with_settings
 from scenarios.language.terms import Span
@@ -173,7 +173,7 @@ def load_if_fit(
     may_be_typo = system == STANDARD_SYSTEM and mode == "sim" and written is None  # an adapter may have any field
     if loaded.ok or not own.ok or may_be_typo:
         return loaded
-    if (words := NAMED_SYSTEMS.get(written or "")) and LIBRARY in Path(path).resolve().parents:
+    if (words := NAMED_SYSTEMS.get(written or "")) and is_shipped(str(path)):
         portable = load(path, vocabulary_of=lambda _path, _header: imported(words))
         if not portable.ok:
             return portable
@@ -237,7 +237,7 @@ class _Loader:
         found = self._found.sorted()
         header = instances[0].header if instances else self._quiet_header(layout)
         wrong = any(diagnostic.is_error for diagnostic in found)
-        is_own = header.texts.get("system") not in NAMED_SYSTEMS and LIBRARY not in Path(self._path).resolve().parents
+        is_own = header.texts.get("system") not in NAMED_SYSTEMS and not is_shipped(self._path)
         if wrong and is_own:  # other files may just not fit this system
             words = (word for one in found if one.is_error for word in re.findall(r"\w+", one.source.partition("#")[0]))
             self._last_vocabulary.on_refused_words(words)

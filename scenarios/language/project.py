@@ -39,6 +39,11 @@ def is_of_another_tool(path: Path) -> bool:
     )
 
 
+def is_shipped(path: str) -> bool:
+    """Check whether the scenario *path* belongs to raftframe's library, which has the conformance suite."""
+    return LIBRARY in Path(path).resolve().parents
+
+
 def split_instance_id(text: str) -> tuple[str, str | None]:
     """Return the file and the binding of `file.scenario[N=3]`, or None without one. A folder may have brackets too."""
     at = text.find(f"{SUFFIX}[") + len(SUFFIX) if f"{SUFFIX}[" in text else text.rfind("[")

@@ -67,7 +67,7 @@ GROUPS: Mapping[str, tuple[Verb, ...]] = {
             "advance 500ms",
             tree.Advance,
             "advance 500ms",
-            "run the scheduler for this time; to test the timeouts of a plain system or a service, use `elapse for`",
+            "run the scheduler for this time",
         ),
         Verb(
             "elapse for 2s|k ticks",

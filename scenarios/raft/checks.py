@@ -35,12 +35,12 @@ def _operations(entries: Iterable[AssembledStatement]) -> set[str]:
 
 
 def check_operations(entries: Sequence[AssembledStatement], _header: Header) -> None:
-    """Report names of operations that no `client` statement defines, and warn of outcomes that nothing checks."""
+    """Report names of operations that no `client` statement defines, and outcomes that nothing checks."""
     known = _operations(entries)
     for entry in entries:
         words = entry.statement.words if isinstance(entry.statement, Client) else ()
         if _ARROW_AND_OUTCOME.search("".join(word.value for word in words if isinstance(word, Text))):
-            entry.reader.warn("`->` is part of this command", entry.statement.span, "to check the outcome, write `=>`")
+            entry.reader.error("`->` is part of this command", entry.statement.span, "to check the outcome, write `=>`")
         for node in entry.nodes:
             names = [node.operation] if isinstance(node, OutcomeIs | Await) else []
             for name in node.operations if isinstance(node, Has) else names:

@@ -54,7 +54,7 @@ def _failure_of(run: AnyRun, statement: raft.Recovers, plan: Plan, check: Recove
         return None
     run.measured |= recheck.measured
     run.recovery_moves += recheck.move_count
-    for warning in (*recheck.warnings.values(), *check.other_bugs.values()):
+    for warning in recheck.warnings.values():
         run.warn(warning, statement)
     if found is None and not check.skipped:
         run.record_pass()

@@ -244,7 +244,7 @@ def begin(run: RaftRun, statement: raft.Client, *, follows: bool) -> Operation:
         command = run.cluster.setup.named(parse(run, text), statement.name)
         operation = clients.begin(statement.client, command, written_command(text), statement.name, follows)
     if statement.outcome is None and statement.name is None and (problem := _problem_with(run, operation.operation)):
-        run.warn(f"the application refuses this command: {problem}", statement)  # no line can notice that
+        run.note_untested(f"the application refuses this command: {problem}", statement)  # no line can notice that
     return operation
 
 

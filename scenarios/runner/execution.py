@@ -27,16 +27,26 @@ from checker.traces.trace import Trace
 from scenarios.dialects import STORED_HINTS, imported
 from scenarios.language.diagnostics import Diagnostic, Severity
 from scenarios.language.loaded import FORMAT, Instance, KnownBug
+from scenarios.language.project import is_shipped
 from scenarios.language.tree import walk_all
 from scenarios.runner.cluster.trace_recorder import TraceRecorder
-from scenarios.runner.counterexamples.saved_steps import ignored_by_header, saved_lines, with_matcher
+from scenarios.runner.counterexamples.saved_steps import left_out_invariants, saved_lines, with_matcher
 from scenarios.runner.dialect import Dialect, Handlers, Overrides
 from scenarios.runner.errors import SetupError, explanation_of
 from scenarios.runner.failure_report import find_origins
-from scenarios.runner.ignored_attributes import warn_of_ignored_attributes
+from scenarios.runner.ignored_attributes import note_ignored_attributes
 from scenarios.runner.importing import Folders, importing_from
 from scenarios.runner.reporting import Reporter, Sources
-from scenarios.runner.results import EXPECTATIONS, Failure, InstanceResult, RunInterrupt, Verdict, cause_of, in_order
+from scenarios.runner.results import (
+    EXPECTATIONS,
+    Failure,
+    InstanceResult,
+    RunInterrupt,
+    UnmetPremise,
+    Verdict,
+    cause_of,
+    in_order,
+)
 from scenarios.runner.run import AnyRun, ScenarioRun
 from scenarios.runner.setting_up import (
     NO_OVERRIDES,
@@ -50,6 +60,7 @@ from scenarios.runner.sweep_points import PointNames, SweepPoints
 from scenarios.runner.typos import typos_in
 from scenarios.runner.vacuity import warn_of_vacuous_checks
 
+MOST_LOSS_RUNS: Final = 2_000  # the losses of several power failures multiply
 _CHECKS_OF_LINES: Final = ("action", "expect", "eventually", "hold")  # a violated property is a bug in any run
 _SWEEP_VERDICTS: Final = (Verdict.UNKNOWN, Verdict.KNOWN_BUG, Verdict.FAIL, Verdict.PASS, Verdict.SKIP)
 """A known bug need show at only one point. The other points are FAIL, because they pass."""
@@ -123,7 +134,8 @@ def begin_run(
     options = tuple(word for flag, value in given.items() if value is not None for word in (flag, str(value)))
     options += tuple(word for pair in header.replaced_settings for word in ("--setting", "=".join(pair)))
     options += tuple(word for name in instance.ignored for word in ("--ignore", name))
-    instance = evolve(instance, ignored=(*instance.ignored, *ignored_by_header(instance)))
+    left_out = left_out_invariants(instance)
+    instance = evolve(instance, ignored=(*instance.ignored, *instance.header.ignored, *left_out))
     # An exception that asyncio does not log leaves no state to continue from, so it still fails.
     cluster.ignored |= {name: 0 for name in instance.ignored if name != NO_HANDLER_ERROR}
     cluster.violations[:] = [found for found in cluster.violations if found.property not in cluster.ignored]
@@ -131,7 +143,7 @@ def begin_run(
     reporter = Reporter(sources, cluster, instance.binding, dialect.name_in_commands(instance.id), options)
     handlers = with_matcher(instance, {**handlers, **dialect.handlers})
     run = ScenarioRun(instance, dialect, cluster, reporter, handlers, to_line=to_line, keep_going=overrides.keep_going)
-    run.runs_to_end = overrides.runs_to_end
+    run.runs_to_end, run.left_out_invariants = overrides.runs_to_end, left_out
     dialect.begin(run)
     record_for_pytest(_system_info(run))
     return run
@@ -140,7 +152,7 @@ def begin_run(
 def _execute_sweeps(
     instance: Instance, sources: Sources, handlers: Handlers, overrides: Overrides, to_line: int | None
 ) -> tuple[InstanceResult, AnyRun | None]:
-    """Run *instance* at each point of its sweeps. Return the first run that fails, or else the most telling one."""
+    """Run *instance* with each sweep point and each loss. Return the first run that fails, or the most telling one."""
     points: SweepPoints | None = SweepPoints()
     runs, warnings = [], []
     names = PointNames()
@@ -152,6 +164,11 @@ def _execute_sweeps(
         goes_on = result.verdict is Verdict.KNOWN_BUG or (overrides.keep_going and result.is_bug)
         if run is None or (run.failures and not goes_on):
             runs = runs if any(each.is_bug for each, _ in runs) and overrides.keep_going else runs[-1:]
+            break
+        if run.losses and len(runs) == MOST_LOSS_RUNS:
+            way_out = "name what some of them lose, as in `power_failure a (loses writes to FILE)`"
+            reason = f"its power failures can end in more than {MOST_LOSS_RUNS:,} ways; {way_out}"
+            runs.append((evolve(result, verdict=Verdict.UNKNOWN, reason=reason, unmet_premise=None), run))
             break
         has_missed = any(sweep.point is None and not fault.write for sweep, fault in run.sweep_faults)
         points = points.following(has_missed=has_missed)
@@ -241,18 +258,48 @@ def end_run(run: AnyRun, folders: Folders) -> InstanceResult:
             if all(warning != earlier.message for earlier in run.warnings):  # a search may have given it
                 run.warn(warning, run.current)
         run.system_warnings += run.warnings[known:]
-    outdated = list(walk_all(saved_lines(run.instance))) if run.divergence else []  # their words are no typos
-    for typo in typos_in(run.instance, run.cluster, run.misfits, folders) if run.to_line is None else ():
-        if typo.statement not in outdated:
-            run.report_typo(typo)
     if run.to_line is None:
+        note_ignored_attributes(run, system)
+        _judge_untested(run, folders)
+        _report_unchecked_invariants(run)
         warn_of_vacuous_checks(run)
-        warn_of_ignored_attributes(run, system)
     if run.has_stopped and run.instance.header.known_bug and run.current and run.to_line is None:
         last = max(one.span.line for one in walk_all(run.instance.statements) if one.span.path == run.instance.path)
         if run.failures and run.failures[-1].line < last:
             run.warn("the run ends here, so the lines after this one check nothing", run.current)
     return _result_of(run, folders, *_verdict(run))
+
+
+def _judge_untested(run: AnyRun, folders: Folders) -> None:
+    """Let the first line of *run* that has tested nothing count as a false premise. Warn of the others.
+
+    A fix may leave the lines of a saved counterexample with nothing to test, and a shipped file is about any Raft.
+    """
+    saved = [*walk_all(saved_lines(run.instance))]
+    others, run.untested = run.untested, []
+    for typo in typos_in(run.instance, run.cluster, run.misfits, folders):
+        if not (run.divergence and typo.statement in saved):  # else its words are only outdated
+            run.report_typo(typo)
+    # A typo comes first, since it explains why its line was never checked.
+    counted = [pair for pair in run.untested if pair[0] not in saved] + ([] if saved else others)
+    reported = None
+    if counted and not (run.failures or run.unmet_premise or _why_undecided(run) or is_shipped(run.instance.path)):
+        reported, message = counted[0]
+        run.unmet_premise = UnmetPremise(reported.span.line, message)
+    for statement, message in (*others, *run.untested):
+        if statement is not reported:
+            run.warn(message, statement)
+
+
+def _report_unchecked_invariants(run: AnyRun) -> None:
+    """Fail a saved search for liveness or determinism that passes, if the steps before it violate an invariant."""
+    if run.failures or run.current is None:
+        return
+    for name, found in run.cluster.ignored_found.items():
+        if name in run.left_out_invariants:
+            del run.cluster.ignored[name]
+            headline = f"invariant {name} after step {found.step}"
+            run.fail(name, found.reason, run.current, headline=headline, step=found.step)
 
 
 def _system_info(run: AnyRun) -> SystemInfo:

@@ -386,14 +386,17 @@ def note_search(
         )
     )
     for line, reason in plan.left_out:
-        run.warn(f"the search in line {statement.span.line} does not check this: {reason}", line)
+        note = run.warn if isinstance(statement, tree.Reach) else run.note_untested  # the run takes the found path
+        note(f"the search in line {statement.span.line} does not check this: {reason}", line)
     for checked, (watcher, place) in plan.lines.items():
         watcher.over |= any(violated.property == checked for violated in report.violations)
         if checked in plan.meaningful:
             watcher.meaningful.add(place)
         elif watcher not in run.watchers and not report.violations:  # the others are reported at the end of the run
             text = run.text_of(watcher.statement.conditions[place])
-            run.warn(f"`{text}` was never checked: it was undefined in every state of the search", watcher.statement)
+            run.note_untested(
+                f"`{text}` was never checked: it was undefined in every state of the search", watcher.statement
+            )
 
 
 def fail_with(run: AnyRun, statement: tree.Statement, plan: Plan, violated: Violated, *advice: str) -> None:

@@ -19,7 +19,6 @@ from checker.model.support.programs import programs_of
 from checker.model.write_faults import LATE_WRITE
 from checker.traces.files import write_file
 from checker.traces.recorder import print_output_of, stop_before_blamed_step
-from checker.traces.signature import OTHER_BUG
 from checker.traces.trace import Trace
 from scenarios.language.diagnostics import render_all
 from scenarios.language.editing import renumber
@@ -27,6 +26,7 @@ from scenarios.language.files import read_text
 from scenarios.language.layout import split_lines
 from scenarios.language.loaded import Instance, LoadedFile
 from scenarios.language.loader import load
+from scenarios.language.project import is_shipped
 from scenarios.language.vocabulary import MODES
 from scenarios.runner.counterexamples.saved_steps import needs_search
 from scenarios.runner.dialect import Handlers, Overrides, Progress
@@ -173,7 +173,10 @@ def execute_guarded(
     *,
     to_line: int | None = None,
 ) -> tuple[InstanceResult, AnyRun | None]:
-    """Do `execute_instance`. If a saved counterexample no longer fails, search the runs near it too."""
+    """Do `execute_instance`. If a saved counterexample no longer fails, search the runs near it too.
+
+    A false premise skips a file of the library. The user's own file is about the user's system, so it has no verdict.
+    """
     if NO_HANDLER_ERROR in instance.header.ignored and not LOGGED_ERRORS.are_ignored:
         with LOGGED_ERRORS.ignored_if(True):  # A report repeats steps, so its parts must be made in here too.
             result, run = execute_guarded(instance, sources, handlers, overrides, to_line=to_line)
@@ -181,6 +184,8 @@ def execute_guarded(
     result, run = execute_instance(instance, sources, handlers, overrides, to_line=to_line)
     if result.verdict is Verdict.FAIL and instance.header.signature:
         _ = result.trace  # It repeats steps. Like the search that has saved the file, they may request a library.
+    if result.unmet_premise is not None and not is_shipped(instance.path):
+        return evolve(result, verdict=Verdict.UNKNOWN), run
     if run is None or to_line is not None or result.verdict is Verdict.SKIP:
         return result, run
     if result.verdict is Verdict.PASS and overrides.seed is None and (seeds := run.setup.nearby_seeds(run)):
@@ -254,7 +259,7 @@ def check_scenario(text: str, *, beside: str | Path) -> None:
         if result.verdict not in (Verdict.PASS, Verdict.KNOWN_BUG):
             raise AssertionError(result.report() or f"{result.verdict}: {result.reason}")
         for warning in result.warnings:
-            if warning.message.startswith((LATE_WRITE, OTHER_BUG)):
+            if warning.message.startswith(LATE_WRITE):
                 warn(warning.message, stacklevel=2)
 
 

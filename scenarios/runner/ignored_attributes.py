@@ -1,4 +1,4 @@
-"""Warns if a scenario reads an attribute that `ObjectSystem(ignore=...)` names.
+"""Finds the checks of a scenario that read an attribute that `ObjectSystem(ignore=...)` names.
 
 States that differ only in such attributes are one state, which keeps the values that it was first reached with.
 """
@@ -15,27 +15,27 @@ from scenarios.language import terms, tree
 from scenarios.runner.run import AnyRun
 from scenarios.runner.typos import own_nodes
 
-_WARNING: Final = "{} reads `{}`, which ignore= names, so the value may be stale: take it out of ignore="
+_STALE: Final = "{} reads `{}`, which ignore= names, so the value may be stale: take it out of ignore="
 
 
-def warn_of_ignored_attributes(run: AnyRun, system: object) -> None:
-    """Warn of each line of a finished *run* that names an ignored attribute, and of invariants that have read one."""
+def note_ignored_attributes(run: AnyRun, system: object) -> None:
+    """Note each line of a finished *run* that names an ignored attribute, and the invariants that have read one."""
     if run.current is None or not abilities_of(system).ignored:
         return
     from checker.objects.system import ObjectSystem  # it is slow to import
 
     if not isinstance(system, ObjectSystem):
         return
-    warned = set()
+    noted = set()
     for statement in tree.walk_all(run.instance.statements):
         if isinstance(statement, tree.Statement):
             for name in _ignored_in(run, statement, system.ignored):
-                run.warn(_WARNING.format("this line", name), statement)
-                warned.add(name)
+                run.note_untested(_STALE.format("this line", name), statement)
+                noted.add(name)
     if run.instance.header.invariants:
         for name in sorted(_ignored_behind(map(system.initial, system.actors), system.read_names, system.ignored)):
-            if name not in warned:
-                run.warn(_WARNING.format("a check of this system", name), run.current)
+            if name not in noted:
+                run.note_untested(_STALE.format("a check of this system", name), run.current)
 
 
 def _ignored_in(run: AnyRun, statement: tree.Statement, ignored: Collection[str]) -> Iterator[str]:

@@ -15,7 +15,7 @@ from attrs import evolve, frozen
 from checker.model.state_space import FAULTS
 from checker.model.step_runner import StepOutcome
 from checker.model.system import Event, Step
-from checker.model.write_faults import MEDIA_FAULTS
+from checker.model.write_faults import MEDIA_FAULTS, POWER_FAILURE
 from checker.traces.departures import result_of
 from checker.traces.lines import contrast
 from checker.traces.recording import with_change
@@ -128,7 +128,8 @@ def _local_events(cluster: Cluster, name: str, kind: str, effect_of: _EffectOf) 
         line = cluster.setup.choosing_line(kind, name)
     for outcome in outcomes:
         effect = effect_of(name, event, outcome)
-        yield NextEvent(verb, name, f"{line}{choice_in_line(outcome.step.choice)}", effect)
+        choice = choice_in_line(outcome.step.choice) or ' ("")' * (kind == POWER_FAILURE and len(outcomes) > 1)
+        yield NextEvent(verb, name, line + choice, effect)
 
 
 def _links(cluster: Cluster, name: str) -> Iterator[NextEvent]:

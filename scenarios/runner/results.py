@@ -118,7 +118,7 @@ class InstanceResult:
     id: str
     verdict: Verdict
     reason: str = ""  # of a skip, an unknown, a known bug
-    unmet_premise: UnmetPremise | None = None  # of a skip that means "not exercised"
+    unmet_premise: UnmetPremise | None = None  # of a skip or an unknown that means "not exercised"
     system: str = ""  # the name of the system, or empty if nothing ran
     fault_model: str = ""
     failures: tuple[Failure, ...] = ()
@@ -293,11 +293,11 @@ class FileResult:
 
     @property
     def exit_code(self) -> int:
-        """The exit code: 0 pass, 1 fail, 2 errors in the file, 3 unknown."""
+        """The exit code: 0 pass, 1 fail, 2 errors in the file, 3 unknown or only skips."""
         if self.errors:
             return 2
         verdicts = {instance.verdict for instance in self.instances}
-        return 1 if Verdict.FAIL in verdicts else 3 if Verdict.UNKNOWN in verdicts else 0
+        return 1 if Verdict.FAIL in verdicts else 3 if Verdict.UNKNOWN in verdicts or verdicts == {Verdict.SKIP} else 0
 
     def as_json(self) -> _Json:
         """Return plain values for JSON."""

@@ -16,7 +16,7 @@ from attrs import define, evolve, field, frozen
 from checker.errors import USER_ERRORS, is_refusal
 from checker.model.describing.tracebacks import details_of
 from checker.model.properties import PropertyMistake
-from checker.model.step_runner import NO_HANDLER_ERROR, describe_error
+from checker.model.step_runner import NO_HANDLER_ERROR, Outcomes, describe_error
 from checker.traces.trace import StepKind
 from scenarios.language import tree
 from scenarios.language.diagnostics import Diagnostic, Via
@@ -24,12 +24,13 @@ from scenarios.language.loaded import Instance
 from scenarios.language.terms import Condition, InvariantHolds, Node, Selector, Span, walk
 from scenarios.runner.cluster.controlled import Cluster
 from scenarios.runner.cluster.messages import Envelope
+from scenarios.runner.cluster.trace_recorder import choices_of
 from scenarios.runner.cluster.values import Plain
 from scenarios.runner.cluster.write_faults import WriteFault, follow_step
 from scenarios.runner.cluster_state import ClusterState, capture_state
 from scenarios.runner.conditions import ConditionContext, Conditions, FailedCondition, ServerLabel
 from scenarios.runner.dialect import Dialect, Handlers
-from scenarios.runner.errors import ActionError, NotReached, Undecided, Unresolved, explanation_of
+from scenarios.runner.errors import ActionError, NotReached, OpenChoice, Undecided, Unresolved, explanation_of
 from scenarios.runner.reporting import Reporter
 from scenarios.runner.resolving import Resolver, Variables
 from scenarios.runner.results import EXPECTATIONS, Exploration, ExploredRun, Failure, UnmetPremise
@@ -98,6 +99,7 @@ class ScenarioRun(Generic[ClusterT]):
     to_line: int | None = None
     keep_going: bool = False  # searches go on after a violation
     runs_to_end: bool = False  # a known violation must not hide a later one
+    left_out_invariants: Sequence[str] = ()  # of a saved search; they count only if nothing else fails
     ends_early: bool = False  # any violated property decides the verdict
     skips_cycles: bool = False  # the instance has all lines that will run
     variables: dict[str, Plain] = field(factory=dict)
@@ -114,6 +116,10 @@ class ScenarioRun(Generic[ClusterT]):
     misfits: Misfits = field(factory=dict)
     undecided: str = ""
     unmet_premise: UnmetPremise | None = None  # the first one
+    untested: list[tuple[tree.Statement | tree.VaryItem, str]] = field(
+        factory=list
+    )  # the lines that have tested nothing, and why
+    losses: list[str] = field(factory=list)  # a note for each power failure whose loss this run has picked
     handled_at_premise: int | None = None  # the number of handled messages at the latest `premise`
     checks: list[tree.Statement] = field(factory=list)  # each `expect`, `eventually`, `always` and `never` that ran
     started_at: dict[Span, set[str]] = field(factory=dict)  # the operations that had started at each of these
@@ -139,6 +145,7 @@ class ScenarioRun(Generic[ClusterT]):
         self.baseline = capture_state(self.cluster)
         self.cluster.observers.append(self._watch)
         self.cluster.follow_step = follow_step
+        self.cluster.pick_loss = self._pick_loss
 
     # Statements
 
@@ -208,6 +215,14 @@ class ScenarioRun(Generic[ClusterT]):
             return [f"{selector.name} (= {' '.join(self.resolver().select(selector))})"]
         except ActionError:
             return []
+
+    def _pick_loss(self, name: str, outcomes: Outcomes) -> str:
+        """Return the loss of a power failure in this run. `execution.py` repeats the scenario for the others."""
+        if self.sweep_points is None:
+            raise OpenChoice(f"a session cannot try each loss of this power failure at {name}: {choices_of(outcomes)}")
+        choice = outcomes[self.sweep_points.take(len(outcomes)) - 1].step.choice
+        self.losses.append(f"power failure at {name} in this run: {choice or 'it loses nothing'}")
+        return choice
 
     def outermost_line(self, statement: tree.Statement) -> int:
         """Return the line of *statement*, or that of the outermost `call` that has led to it."""
@@ -302,7 +317,7 @@ class ScenarioRun(Generic[ClusterT]):
             return  # `--ignore` also covers a line that only checks this property; a search leaves it out by itself
         self.on_failure()
         broken = self.cluster.step_count if step is None else step
-        details = (*self._sweep_notes(), *details_of(label), *extra)
+        details = (*self._sweep_notes(), *self.losses, *details_of(label), *extra)
         diagnostic = self.reporter.failed(
             headline or self._clipped(statement),
             statement.span,
@@ -363,6 +378,10 @@ class ScenarioRun(Generic[ClusterT]):
         """Add a warning about *statement*."""
         warning = self.reporter.warning(message, statement.span)
         self.warnings += [warning] if warning not in self.warnings else []
+
+    def note_untested(self, message: str, statement: tree.Statement | tree.VaryItem) -> None:
+        """Record that *statement* has not tested what it says. That counts as a false premise."""
+        self.untested.append((statement, message))
 
     def _clipped(self, statement: tree.Statement) -> str:
         text = self.text_of(statement) or type(statement).__name__.lower()
@@ -488,7 +507,7 @@ class ScenarioRun(Generic[ClusterT]):
         if typo.is_certain and not own:
             self.fail("vacuous", typo.message, typo.statement, is_mistake=True)
         else:
-            self.warn(typo.message, typo.statement)
+            self.note_untested(typo.message, typo.statement)
 
     def _report_unreached_premise(self) -> None:
         premises = (node for node in tree.walk_all(self.instance.statements) if isinstance(node, tree.Premise))
@@ -506,13 +525,14 @@ class ScenarioRun(Generic[ClusterT]):
             if not hold.caught:
                 self._fail_at("hold", f"held nothing: no message was {hold.matcher.text}", hold.line)
         for watcher in self.watchers:
-            if not watcher.meaningful:
-                why = "its `until` held at once" if watcher.over else "it was undefined in every step after this line"
-                self.warn(f"this was never checked: {why}", watcher.statement)
+            if not watcher.meaningful and watcher.over:
+                self.warn("this was never checked: its `until` held at once", watcher.statement)
+            elif not watcher.meaningful:
+                self.note_untested("this was never checked: no later step gives it a meaning", watcher.statement)
             for place, condition in enumerate(watcher.statement.conditions if watcher.meaningful else ()):
                 if place not in watcher.meaningful:
                     text = self.text_of(condition)
-                    self.warn(f"`{text}` was never checked: it was undefined in every step", watcher.statement)
+                    self.note_untested(f"`{text}` was never checked: it was undefined in every step", watcher.statement)
 
     def _report_ignored(self) -> None:
         for name, line in self.cluster.ignored.items():

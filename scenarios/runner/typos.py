@@ -6,7 +6,9 @@ pass for ever. Two signs give it away at the end of a run:
 * **The kind of the field.** Each value that was compared was an enumeration without this member, or a number.
 * **The code.** The word is neither in the user's Python code, nor in a step of the run, nor in a command.
 
-A field may change its kind, and code may compute a word. So one sign alone is a warning, except for an enumeration.
+A field may change its kind, and code may compute a word. So one sign alone only says that the line was not
+exercised, except for an enumeration. The code of another program is unknown, so there a word must nearly equal one of
+the run.
 """
 
 from __future__ import annotations
@@ -19,6 +21,7 @@ from collections.abc import Collection, Iterator, Mapping
 from enum import Enum, Flag
 from functools import cached_property, lru_cache
 from pathlib import Path
+from types import FunctionType, ModuleType
 from typing import Final, TypeAlias
 
 from attrs import frozen
@@ -35,6 +38,7 @@ from scenarios.runner.importing import Folders
 Misfits: TypeAlias = dict[terms.Span, set[str | type[Enum] | None]]
 """The results of `misfit` for each comparison, by the place of its right side."""
 
+_OUR_PACKAGES: Final = {"checker", "scenarios", "raftframe"}
 _LETTERS: Final = re.compile(r"[^\W\d_]+")
 
 
@@ -78,10 +82,14 @@ def typos_in(instance: Instance, cluster: Cluster, misfits: Misfits, folders: Fo
                     continue
             for word, is_name in words:
                 close = difflib.get_close_matches(word, known.in_code(is_name), n=1, cutoff=0.75)
-                message = f"`{word}` can never match: it is nowhere in your code, nor in this run"
-                yield Typo(
-                    statement, message + "".join(f"; did you mean `{one}`?" for one in close), False, bool(close)
+                close = close or known.misspelt_in_run(word)
+                way_out = (
+                    f"did you mean `{close[0]}`?"
+                    if close
+                    else "if it is right, put it as a string into your system's file"
                 )
+                message = f"`{word}` can never match: it is nowhere in your code, nor in this run; {way_out}"
+                yield Typo(statement, message, False, bool(close))
 
 
 def _of_another_kind(
@@ -139,7 +147,14 @@ class _KnownWords:
         if word in self._cluster.setup.type_aliases or not self._code:
             return False
         parts = {*_LETTERS.findall(word)} - _parts(self.in_code(is_name))
-        return bool(parts and parts - self._in_run) and not self._runs_other_programs
+        if not parts or not (parts := parts - self._in_run):
+            return False
+        return bool(self.misspelt_in_run(word) if self._runs_other_programs else parts - self._in_libraries)
+
+    def misspelt_in_run(self, word: str) -> list[str]:
+        """Return the word of the run from which *word* differs by about one letter, in a list."""
+        alike = sorted(one for one in self._in_run if abs(len(one) - len(word)) < 2)
+        return difflib.get_close_matches(word, alike, n=1, cutoff=0.8)
 
     def in_code(self, is_name: bool) -> frozenset[str]:
         """Return the texts in the user's code, with the names of its classes, or with all names."""
@@ -147,13 +162,35 @@ class _KnownWords:
 
     @cached_property
     def _code(self) -> Mapping[bool, frozenset[str]]:
-        places = tuple(f"{folder}/" for folder in self._folders)
-        files = [getattr(module, "__dict__", {}).get("__file__") for module in list(sys.modules.values())]
-        own = [one for one in files if isinstance(one, str) and one.startswith(places) and one.endswith(".py")]
-        own += abilities_of(innermost_system(self._cluster.system))._program_files()
+        own = [*self._own_modules, *abilities_of(innermost_system(self._cluster.system))._program_files()]
         paths = [Path(one) for one in own if not one.startswith(NOT_USER_CODE) and Path(one).is_file()]
         found = [_words_in(path, path.stat().st_mtime_ns) for path in paths]
         return {is_name: frozenset().union(*(one[is_name] for one in found)) for is_name in (False, True) if found}
+
+    @cached_property
+    def _own_modules(self) -> Mapping[str, object]:
+        places = tuple(f"{folder}/" for folder in self._folders)
+        return {file: module for file, module in _python_modules() if file.startswith(places)}
+
+    @cached_property
+    def _in_libraries(self) -> frozenset[str]:
+        """The values in the installed packages that the user's modules import."""
+        values = [
+            one
+            for file, module in self._own_modules.items()
+            if not file.startswith(NOT_USER_CODE)
+            for one in vars(module).values()
+        ]
+        names = [
+            one.__name__ if isinstance(one, ModuleType) else one.__module__
+            for one in values
+            if isinstance(one, ModuleType | type | FunctionType)
+        ]
+        packages = {str(name).partition(".")[0] for name in names} - sys.stdlib_module_names - _OUR_PACKAGES
+        paths = [
+            Path(file) for file, module in _python_modules() if vars(module)["__name__"].partition(".")[0] in packages
+        ]
+        return _parts(frozenset().union(*(_words_in(path, 0)[False] for path in paths if path.is_file())))
 
     @cached_property
     def _in_run(self) -> frozenset[str]:
@@ -173,6 +210,14 @@ class _KnownWords:
 
         system = self._cluster.system
         return isinstance(inner_system(system), PipeSystem)  # an adapter has its system
+
+
+def _python_modules() -> Iterator[tuple[str, object]]:
+    """Yield each imported module that has a source file, after that file."""
+    for module in list(sys.modules.values()):
+        file = getattr(module, "__dict__", {}).get("__file__")
+        if isinstance(file, str) and file.endswith(".py"):
+            yield file, module
 
 
 @lru_cache(maxsize=16)

@@ -31,7 +31,9 @@ def atoms_of(node: terms.Node, *, must_hold: bool = True) -> Iterator[tuple[term
 
 def warn_of_vacuous_checks(run: AnyRun) -> None:
     """Warn of each check of a finished *run* that only says what has not happened, if it had no chance to happen."""
-    if run.handled_at_premise is not None or run.failures or run.explorations or saved_lines(run.instance):
+    if run.handled_at_premise is not None or run.unmet_premise or run.failures:
+        return
+    if run.explorations or saved_lines(run.instance):
         return
     for check in run.checks:
         atoms = list(atoms_of(check))

@@ -44,7 +44,8 @@ class ServiceCluster(Cluster):
         if via or not request.live or self.messages.is_held(request) or self.obstacle(request) is not None:
             return
         is_latest, count = self.recorder.last_worded() == place, len(self.run.moves)
-        self.deliver(request, choice="" if choice is None else choice)
+        choice = self.next_loss(node, self.event_of(request)) if choice is None else choice
+        self.deliver(request, choice=choice or "")
         moves = self.run.moves[count:]
         if is_latest and moves and moves[0].is_step:  # one line stands for both steps
             self.recorder.reword(place, detail="", text=handled, choice=moves[0].choice)

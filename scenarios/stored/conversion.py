@@ -34,11 +34,12 @@ RENAMED: Final = {  # marks, and then mutants
 _IDLE_OPTIONS: Final = ("fair", "strategy", "symmetry")  # of a search; these and the next had no effect
 _IDLE_LIMITS: Final = ("memory", "messages", "partitions")
 _OLD_WORD: Final = re.compile(
-    "|".join([*RENAMED, *_IDLE_OPTIONS, *_IDLE_LIMITS, "opt_out", "short elapse", "CountingS"])
+    "|".join([*RENAMED, *_IDLE_OPTIONS, *_IDLE_LIMITS, "opt_out", "short elapse", "CountingS", "power_f"])
 )
 _NAME: Final = re.compile(rf"{STRING}|(?<![:.])\b(?:{'|'.join(RENAMED)})\b")
 _OPT_OUT: Final = re.compile(r'\bopt_out(?= *= *"?(?:backpressure|stream_ends|silent_peers|late_writes)\b)')
 _TICK: Final = re.compile(r'^(try +)?(?:event +)?"?(short )?elapse"? +(?:at +)?(?=s\d+ *(?:\(|$))')
+_POWER_FAILURE: Final = re.compile(rf'(try +)?(event +)?"?power_failure"? +({STRING}|[^\s(]+) *')
 _TARGET: Final = r"(?:s\d+|\$\w+|leader|followers?|candidates?|learners?|others|m(?:aj|in)ority)"
 _REQUEST: Final = re.compile(
     rf"((?:try +)?client +(?:(?:c\d+|\$\w+) +)?)(.+?)( +(?:to|via|at) +{_TARGET})?( +as +[\w$-]+)?( *)"
@@ -131,9 +132,9 @@ class Conversion:
             code = _OPT_OUT.sub("without", line.code) if line.key == "settings" else line.code
             code = _renamed(code) if line.key in ("state_map", "param") and "system" not in headers else code
             yield line, code.replace("scenarios.raft.store:CountingStore", "scenarios.stored.apps:CountingStore")
+        is_older = _is_saved(headers) and "release" not in headers  # than 1.0
         # Only a run with the long tick as its `elapse` was saved with `short elapse`.
-        swaps_ticks = _is_saved(headers) and "release" not in headers
-        swaps_ticks = swaps_ticks and any((tick := _TICK.match(one.code)) and tick[2] for one in layout.lines)
+        swaps_ticks = is_older and any((tick := _TICK.match(one.code)) and tick[2] for one in layout.lines)
         limits = (
             *(_IDLE_LIMITS if "system" not in headers else ()),
             *(("terms", "log") if ADAPTER in self.subjects else ()),
@@ -147,6 +148,8 @@ class Conversion:
             if swaps_ticks and (tick := _TICK.match(code)):
                 short = "event elapse" if "(" in code else "elapse"
                 code = f"{tick[1] or ''}{short if tick[2] else 'long elapse at'} {code[tick.end() :]}"
+            if is_older and _POWER_FAILURE.fullmatch(code):  # the saved step has lost nothing
+                code = f'{code.rstrip()} ("")'
             if is_option and block.verb in _IDLE_OPTIONS and "system" not in headers:
                 code = f"\n{code}"
             elif is_option and block.verb == "limit":

@@ -30,7 +30,7 @@ from checker.simulation.variants import Mode, SimulationConfig, Variant, Variati
 from checker.stored.traces import gone_server
 from checker.traces.matching import SavedStep, StepMatcher
 from checker.traces.replay import Properties
-from checker.traces.signature import OTHER_BUG, is_other_bug
+from checker.traces.signature import is_other_bug
 from checker.traces.trace import Trace
 
 RECOVERY_CHECK: Final = "recovery check"  # in `Trace.about`
@@ -47,8 +47,8 @@ class RecoveryCheck:
     reads_at_followers: followers must answer reads. Otherwise they must only after one has.
     is_strict: a warning counts as a failure.
     skipped: the conditions of failures that are reported already. No line has these.
-    signature: that of a saved counterexample. A failure with another one does not count.
-    other_bugs: a warning for each such failure, by its condition. All copies of a check share this dictionary.
+    signature: that of a saved counterexample. A failure with another one counts only if no attempt has this one.
+    other_bugs: the conditions of those other failures. All copies of a check share this list.
     """
 
     gone: str | None = None
@@ -59,7 +59,7 @@ class RecoveryCheck:
     seed: int = 0
     skipped: tuple[str, ...] = ()
     signature: str = ""
-    other_bugs: dict[str, str] = field(factory=dict)
+    other_bugs: list[str] = field(factory=list)
 
     @classmethod
     def of(cls, trace: Trace) -> RecoveryCheck:
@@ -94,6 +94,12 @@ class RecoveryCheck:
             known = -1
             while known < (known := len(self.other_bugs)):
                 yield evolve(self, seed=self.seed + offset)
+        if self.other_bugs:
+            yield from self.for_any_bug().attempts()
+
+    def for_any_bug(self) -> RecoveryCheck:
+        """Return this check without its signature."""
+        return evolve(self, signature="", other_bugs=[])
 
     def failure_after(self, run: Run) -> FailedRun | None:
         """Continue *run*, and return how it is stuck, or None if it recovers. Raise Inconclusive or Found."""
@@ -113,7 +119,7 @@ class RecoveryCheck:
             return None
         condition = condition_of(stuck.reason) or f"waits for {stuck.demand}"  # as a signature has it
         if is_other_bug(with_condition(stuck.reason, condition), self.signature):
-            self.other_bugs[condition] = f"{OTHER_BUG}: {RECOVERS} [{condition}]"
+            self.other_bugs.extend({condition} - {*self.other_bugs})
             return None
         return FailedRun(run, stuck.reason, length, evolve(stuck, is_excused=stuck.is_excused and not self.is_strict))
 
@@ -159,6 +165,8 @@ def stuck_after(
     saved = ((next(search.closest_runs(1))[0], attempt) for attempt in check.attempts())
     if finding := first_failure(saved) or effort.limited(lambda: first_failure(nearby())):
         return counterexample_of(config, finding)
+    if check.other_bugs:
+        return stuck_after(steps, check.for_any_bug(), config, NearbyEffort())
     if not has_result:
         raise Inconclusive
     return None

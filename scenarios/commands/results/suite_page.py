@@ -110,7 +110,7 @@ def _is_pass(counts: Counter[str]) -> bool:
 
 
 def _result_of(one: InstanceResult) -> str:
-    if one.verdict == "skip" and one.unmet_premise:
+    if one.unmet_premise:
         return "not exercised"
     return _VERDICTS.get(one.verdict, "failed")
 

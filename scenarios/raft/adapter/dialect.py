@@ -217,7 +217,7 @@ class AdaptedRaft(RaftDialect):
         cluster.control.watch_connects(ends_them=is_conformance)
 
     def finish(self, run: Any) -> None:
-        """Warn of each line that expects a property which cannot fail on this Raft."""
+        """Note each line that expects a property which cannot fail on this Raft."""
         super().finish(run)
         statements = [
             one for one in tree.walk_all(run.instance.statements) if isinstance(one, tree.Expect | tree.Always)
@@ -229,7 +229,7 @@ class AdaptedRaft(RaftDialect):
         reasons = {one.disables: one.flag for one in features}
         for statement, name in named:
             if name in reasons:
-                run.warn(f"{name} {reasons[name]}", statement)
+                run.note_untested(f"{name} {reasons[name]}", statement)
 
     def reason_to_skip(self, run: Any) -> str:
         """A file of the suite may need what only its run shows to be missing."""

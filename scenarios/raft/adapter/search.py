@@ -40,7 +40,7 @@ class AdaptedPlan(RaftPlan):
                 _, first = self.requests.setdefault((kind, name), (item.client, text))
                 if first != text:
                     why = "a search cannot tell them apart on an adapted Raft; give each its own server or search"
-                    run.warn(f"`{first}` is sent in place of `{text}`, because {why}", item)
+                    run.note_untested(f"`{first}` is sent in place of `{text}`, because {why}", item)
         self.kinds.add(kind)
         return super().kinds_of(tree.VaryItem(kind, span=item.span))
 
@@ -87,7 +87,7 @@ class AdaptedPlan(RaftPlan):
         for option in options:
             items = option.items if isinstance(option, tree.Vary) else ()
             if any(isinstance(item, VaryRequest) and item.repeats for item in items):
-                self.run.warn(VARIED_REPETITION, option)
+                self.run.note_untested(VARIED_REPETITION, option)
         if self.write_count:
             self._refuse_application_state()
         free = cast(RaftAdapter, self.run.setup.system).background_kinds

@@ -40,7 +40,7 @@ from checker.model.system import (
     State,
     Step,
 )
-from checker.model.write_faults import MESSAGES_ARRIVE, has_final_sends
+from checker.model.write_faults import CRASHED_IN_WRITE, MESSAGES_ARRIVE, POWER_FAILURE, has_final_sends
 from checker.runs.nodes import SavedNodes
 from checker.runs.replaying import split_choice
 from checker.runs.rules import RunRules
@@ -92,7 +92,7 @@ class Cluster:
     exact. Each method raises ActionError if it fails.
     """
 
-    elapsed_ms = 0  # by the lines `elapse for`
+    elapsed_ms = 0  # on the clocks of the nodes
 
     mode = "sim"
     is_generic: ClassVar[bool] = True
@@ -124,11 +124,13 @@ class Cluster:
         self.pauses = Pauses()
         self.marks: dict[str, set[str]] = {name: set() for name in self.servers}
         self.ignored: dict[str, int] = {}  # properties that are not reported: line of their `ignore`, 0 for the flag
-        self.ignored_found: set[str] = set()  # those of them that were violated
+        self.ignored_found: dict[str, ObservedViolation] = {}  # the first violation of each of them
         self.violations: list[ObservedViolation] = []
         self.recorder = self.recorder_class(setup, title, self.run)
         self.write_fault: Any = None  # a `WriteFault`, within the block of a `sweep`
         self.follow_step: Callable[[Cluster, str, StepCause, Sequence[str]], None] | None = None  # it may take steps
+        self.pick_loss: Callable[[str, Outcomes], str] | None = None  # for a power failure that names no loss
+        self.armed: set[str] = set()  # the servers at which a line has announced such a power failure for a write
         self.observers: list[Callable[[], None]] = []
         self._redeliveries: dict[Envelope, Wording | None] = {}  # the line of each copy that `deliver` has made
         self._seeded: dict[str, str] = {}  # by server: its last outcome that was not plain, if the seed has chosen it
@@ -267,12 +269,13 @@ class Cluster:
     # The scheduler
 
     def next_own_event(self) -> Scheduled | None:
-        """Return the next event without a message that the fair scheduler takes, or None.
+        """Return the next event without a message that the fair scheduler takes, or None."""
+        return self.next_turn()
 
-        As in a search, these are the local events without a budget. They take turns, one in each tick.
-        """
+    def next_turn(self, skipped: Collection[str] = ()) -> Scheduled | None:
+        """Return the next local event without a budget, unless its kind is *skipped*. One happens in each tick."""
         free = [kind.name for kind in self.setup.kinds.values() if kind.budget is None and kind.name not in OWN_KINDS]
-        events = [(name, kind) for kind in free for name in self.names]
+        events = [(name, kind) for kind in free if kind not in skipped for name in self.names]
         when, first = self._turn
         for number in range(first, first + len(events)):
             name, kind = events[number % len(events)]
@@ -356,8 +359,10 @@ class Cluster:
         """Let a local event of *kind* happen at *name*. Raise NothingToActOn if it is impossible."""
         event = self.local_event(kind) if number is None else Local(kind, number)
         chosen = self.choose(name, event, choice).step.choice
-        line_of = self.setup.choosing_line if chosen or self._has_several(name, event) else self.setup.event_line
-        self.take(name, StepCause(event, kind, choice=chosen, wording=Wording("event", kind, text=line_of(kind, name))))
+        has_several = self._has_several(name, event)
+        line = (self.setup.choosing_line if chosen or has_several else self.setup.event_line)(kind, name)
+        wording = Wording("event", kind, text=line, names_plain=has_several and kind == POWER_FAILURE)
+        self.take(name, StepCause(event, kind, choice=chosen, wording=wording))
 
     def command(self, name: str, command: ClientCommand, choice: str | None = None) -> None:
         """Give *name* the *command* of a client. Raise NothingToActOn if it does not take it."""
@@ -587,8 +592,9 @@ class Cluster:
             every = self.run.peek(self.indexes[name], event, may_hold=is_extra_outcome(choice))
             choice = self.write_fault.choice_among(every, choice)
             outcomes = self.outcomes_for(name, event, choice)
-        if choice is None:
-            if number := self.clock.choose(len(outcomes)):
+        number = self.clock.choose(len(outcomes)) if choice is None else 0  # a loss must not shift the later draws
+        if choice is None and (choice := self.next_loss(name, event)) is None:
+            if number:
                 self._seeded[name] = outcomes[number].step.choice
             return outcomes[number]
         if choice and choice != self._seeded.get(name):
@@ -602,6 +608,18 @@ class Cluster:
             raise NothingToActOn(f"this has no outcome ({choice}) now; {choices_of(outcomes)}")
         first, self._later_turns = self.choose(name, event, parts[0]), parts[1:]
         return first
+
+    def next_loss(self, name: str, event: Event) -> str | None:
+        """Return the outcome of this run if the power of *name* fails in *event* in one of several ways, or None."""
+        is_sudden = type(event) is Local and event.kind == POWER_FAILURE
+        if self.pick_loss is None or not (is_sudden or name in self.armed):
+            return None
+        outcomes = self.outcomes_to_choose(name, event)
+        if not is_sudden:
+            if not any(CRASHED_IN_WRITE in outcome.step.marks for outcome in outcomes):
+                return None
+            self.armed.remove(name)
+        return self.pick_loss(name, outcomes) if len(outcomes) > 1 else None
 
     def _has_several(self, name: str, event: Event) -> bool:
         return len(self.outcomes(name, event)) > 1
@@ -749,12 +767,13 @@ class Cluster:
 
     def _record_violations(self, violations: Iterable[StepViolation]) -> None:
         for violation in violations:
+            observed = ObservedViolation(violation.property, violation.reason, self.step_count)
             if violation.property in self.ignored:
-                self.ignored_found.add(violation.property)
+                self.ignored_found.setdefault(violation.property, observed)
                 continue
             reported = {(known.property, failure_kind(known.reason)) for known in self.violations}
             if (violation.property, failure_kind(violation.reason)) not in reported:
-                self.violations.append(ObservedViolation(violation.property, violation.reason, self.step_count))
+                self.violations.append(observed)
 
     def _wording_of(self, verb: str, envelope: Envelope) -> Wording | None:
         """Return the wording of the move that is about to do *verb* to *envelope*."""

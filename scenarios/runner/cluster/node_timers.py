@@ -38,12 +38,14 @@ class ClusterTimers(NodeTimers):
         cluster, name = self._cluster, self._cluster.names[node]
         outcomes = cluster.outcomes(name, cluster.local_event(kind)) if cluster.is_running(name) else ()
         if outcomes:
+            choice = choice or cluster.next_loss(name, cluster.local_event(kind)) or ""
             cluster.local(name, kind, choose(tuple(outcome.step for outcome in outcomes), choice).choice)
         return bool(outcomes) and not outcomes[0].violations
 
     def settle(self, _until: Condition = bool) -> None:
         """Deliver all messages, and do the background work."""
-        events = [(node, kind) for kind in self._background for node in self.run.rules.nodes]
-        scheduler.settle(
-            self._cluster, self._cluster.names, lambda: sum(self.try_event(*event) for event in events) > 0
-        )
+        scheduler.settle(self._cluster, self._cluster.names, self.work)
+
+    def work(self) -> bool:
+        """Try each background event at each node. Return whether any has happened."""
+        return sum(self.try_event(node, kind) for kind in self._background for node in self.run.rules.nodes) > 0

@@ -21,7 +21,6 @@ from checker.simulation import RECOVERS
 from checker.simulation.nearby import NearbyEffort, NearbyResult, NearbySearch
 from checker.traces.matching import EVENT, SavedStep
 from checker.traces.replay import Properties
-from checker.traces.signature import OTHER_BUG
 from scenarios.language import tree
 from scenarios.language.loaded import Instance
 from scenarios.runner.counterexamples.replay import ScenarioMatcher
@@ -29,7 +28,6 @@ from scenarios.runner.counterexamples.saved_steps import (
     expected_property,
     is_about_recovery,
     is_watched,
-    other_bugs,
     saved_lines,
     saved_step,
     with_matcher,
@@ -67,10 +65,6 @@ def search_seeds(result: InstanceResult, run: AnyRun, seeds: Sequence[int], over
 def search_nearby(result: InstanceResult, run: AnyRun, overrides: Overrides) -> InstanceResult:
     """Return the result of a saved counterexample whose *run* `needs_search`."""
     lines, effort, begun = saved_lines(run.instance), NearbyEffort(), time.perf_counter()
-    if others := other_bugs(run):
-        warning = run.reporter.warning(f"{OTHER_BUG}: {result.signature_of(others[0])}", others[0].diagnostic.span)
-        result = evolve(result, verdict=Verdict.PASS, failures=(), warnings=(*result.warnings, warning))
-        run.failures = []
     line, why = run.divergence or (lines[-1], "the violation no longer follows this step")
     judged = effort.limited(partial(_judge_nearby, result, run, line, effort, overrides))
     seconds = result.seconds + time.perf_counter() - begun
@@ -111,8 +105,6 @@ def _judge_nearby(
     has_run = found is not None and found.actions is not None
     if found is not None and fails:
         result, outcome = again, str(found)
-    elif found is not None and found.other and not has_run:
-        outcome = str(found)
     elif run.failures or (run.divergence is None and not search.has_broken_off and not has_run):
         outcome = ""
     elif found is None or (has_run and search.name is not None):
@@ -168,7 +160,7 @@ class _ScenarioSearch:
         if second is not None and not second.has_stopped:
             self.effort.runs += 1
             self.effort.counts.moves += second.recovery_moves
-        return again, again.failures if second is None else () if other_bugs(second) else second.failures
+        return again, again.failures if second is None else second.failures
 
     def execute(self, run: AnyRun, statement: tree.Statement) -> None:
         """Search, and let the cluster take the run that is found. Raise StopRun if there is none."""

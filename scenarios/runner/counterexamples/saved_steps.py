@@ -17,14 +17,12 @@ from attrs import evolve
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT
 from checker.simulation import RECOVERS
 from checker.traces.matching import DELIVER, DISCONNECT, DROP, DUPLICATE, EVENT, SavedStep
-from checker.traces.signature import is_other_bug
 from scenarios.language import tree
 from scenarios.language.header import property_name
 from scenarios.language.loaded import Instance
 from scenarios.language.terms import InvariantHolds, Pattern, Selector
 from scenarios.runner.dialect import Handlers
 from scenarios.runner.errors import NothingToActOn, OpenChoice
-from scenarios.runner.results import Failure
 from scenarios.runner.run import AnyRun
 
 _VERBS: Final = {tree.Deliver: DELIVER, tree.Drop: DROP, tree.Duplicate: DUPLICATE}
@@ -74,12 +72,14 @@ def _is_about_liveness(instance: Instance) -> bool:
     return False
 
 
-def ignored_by_header(instance: Instance) -> Sequence[str]:
-    """Return the properties in `ignore:`. A saved search for liveness or determinism ignores every invariant too."""
+def left_out_invariants(instance: Instance) -> Sequence[str]:
+    """Return the invariants that must not end a saved search for liveness or determinism. Other files have none."""
     header = instance.header
-    if header.signature in (DETERMINISTIC_STEP, UNCHANGED_INPUT, *map(property_name, header.temporal)):
-        return sorted(instance.vocabulary.ignorable - {NO_HANDLER_ERROR, header.signature})
-    return header.ignored
+    if header.signature not in (DETERMINISTIC_STEP, UNCHANGED_INPUT, *map(property_name, header.temporal)):
+        return ()
+    return sorted(
+        instance.vocabulary.ignorable - {NO_HANDLER_ERROR, header.signature, *header.ignored, *instance.ignored}
+    )
 
 
 def needs_search(run: AnyRun) -> bool:
@@ -90,27 +90,9 @@ def needs_search(run: AnyRun) -> bool:
     name = next(map(expected_property, run.instance.statements[len(lines) :]), None)
     if name is None:
         has_check = _is_about_liveness(run.instance) or is_watched(lines) or is_about_recovery(run.instance)
-        return (run.divergence is not None or has_check) and run.failures == other_bugs(run)
+        return (run.divergence is not None or has_check) and not run.failures
     # A baseline may excuse the failures of other properties.
-    return bool(other_bugs(run)) or all(failure.check != name for failure in run.failures)
-
-
-def other_bugs(run: AnyRun) -> list[Failure]:
-    """Return the failures of a saved counterexample with a `signature:`, if all are other bugs than the saved one.
-
-    An exception is never among them: its step has not happened, so the run says nothing about the saved bug. Neither is
-    a failure of the saved property in the last step, because an edit of the property may have changed the signature.
-    Once the replay has diverged from the saved lines, the saved bug may show earlier. So a failure of the saved
-    property then counts in any step.
-    """
-    header, named = run.instance.header, {NO_HANDLER_ERROR, *map(expected_property, run.instance.statements)}
-    for found in run.cluster.violations:
-        is_early = run.divergence is None and found.step < run.cluster.step_count and found.property != NO_HANDLER_ERROR
-        if found.property in named and not (is_early and is_other_bug(found.reason, header.signature)):
-            return []
-    violated = {found.property for found in run.cluster.violations}
-    are_others = all(failure.check in violated and not failure.is_mistake for failure in run.failures)
-    return run.failures if header.signature and not header.known_bug and are_others else []
+    return all(failure.check != name for failure in run.failures)
 
 
 def _is_added(run: AnyRun, statement: tree.Statement, steps: Iterable[tree.Statement]) -> bool:

@@ -11,9 +11,12 @@ from scenarios.language import tree
 from scenarios.language.terms import Amount, Selectors
 from scenarios.language.vocabulary import NETWORK_BUDGETS
 from scenarios.runner.cluster.clock import TICK_MS
+from scenarios.runner.cluster.scheduler import FOREVER_MS
 from scenarios.runner.cluster.trace_recorder import choices_of
 from scenarios.runner.errors import ActionError, NothingToActOn, OpenChoice
+from scenarios.runner.node_clocks import NodeClocks, has_clocks
 from scenarios.runner.run import AnyRun
+from scenarios.runner.waiting import wait_until
 
 Objection = Callable[[str], str | None]
 
@@ -72,6 +75,16 @@ def limits_of(run: AnyRun, within: Amount | None, default_ms: int) -> dict[str, 
     return {"milliseconds": number}
 
 
+def wait_within(
+    run: AnyRun, within: Amount | None, condition: Callable[[], bool], is_timing: Callable[[], bool] | None = None
+) -> bool:
+    """Do `wait_until` for a line with the limit *within*. A duration passes on the clocks of the nodes."""
+    if within is None or within.unit == "steps" or not has_clocks(run):
+        return wait_until(run, condition, is_timing, **limits_of(run, within, FOREVER_MS))
+    clocks, run.has_waited = NodeClocks(run, takes_turns=True), True
+    return clocks.wait(clocks.milliseconds_of(within), condition, is_timing)
+
+
 def expect_fault(run: AnyRun, verb: str) -> None:
     """Raise ActionError if the network of the run does not have the fault *verb*. `ever-sent` has them for free."""
     network = run.setup.network
@@ -82,7 +95,7 @@ def expect_fault(run: AnyRun, verb: str) -> None:
 
 def chosen_outcome(run: AnyRun, name: str, event: Event, choice: str | None) -> str | None:
     """Return the outcome that a line selects. Raise ActionError if it names none, and *event* has several."""
-    if choice is not None:
+    if choice is not None or (choice := run.cluster.next_loss(name, event)) is not None:
         return choice
     outcomes = run.cluster.outcomes_to_choose(name, event)
     if run.cluster.write_fault is not None and len(outcomes) > 1:  # a sweep adds the losses of its fault by itself

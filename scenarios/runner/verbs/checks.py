@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final
 
 from scenarios.language import terms, tree
-from scenarios.runner.cluster import scheduler
+from scenarios.runner.cluster.scheduler import LASTING_MS
 from scenarios.runner.cluster_state import capture_state
 from scenarios.runner.conditions import FailedCondition
 from scenarios.runner.dialect import Handlers
@@ -14,11 +13,7 @@ from scenarios.runner.endless import check_loop
 from scenarios.runner.errors import NotReached
 from scenarios.runner.results import UnmetPremise
 from scenarios.runner.run import AnyRun, Recording, Watcher
-from scenarios.runner.verbs.acting import limits_of
-from scenarios.runner.waiting import wait_until
-
-LASTING_MS: Final = 1_000
-"""How long the condition of `eventually always` must hold: that is several timeouts of most protocols."""
+from scenarios.runner.verbs.acting import wait_within
 
 
 def premise(run: AnyRun, statement: tree.Premise) -> None:
@@ -50,10 +45,9 @@ def eventually(run: AnyRun, statement: tree.Eventually) -> None:
     if run.loop is not None:
         check_loop(run, run.loop, statement)
         return
-    limits = limits_of(run, statement.within, scheduler.FOREVER_MS)
     test = run.test(statement.condition)
     condition, is_timing = (_lasting(run, test), test) if statement.lasting else (test, None)
-    lasts = wait_until(run, condition, is_timing, **limits)
+    lasts = wait_within(run, statement.within, condition, is_timing)
     if statement.lasting and not lasts and test():
         label = f"it holds now, and did not hold for {LASTING_MS} ms without a break"
         run.fail("eventually", label, statement, part=statement.condition, because=statement.because)

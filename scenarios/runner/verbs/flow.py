@@ -2,30 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from itertools import product, starmap
 from typing import Final
 
 from checker.errors import did_you_mean
-from checker.model.abilities import abilities_of
-from checker.model.environment import elapse_kind
 from checker.model.system import ClientCommand
 from checker.model.without import event_hint
 from checker.model.write_faults import POWER_FAILURE, armed_by, arming_kind
-from checker.runs.clock import PERIOD_MS, VirtualClock
 from scenarios.language import tree
 from scenarios.language.terms import Pattern, Selector
 from scenarios.runner.cluster import scheduler
-from scenarios.runner.cluster.node_timers import ClusterTimers
 from scenarios.runner.cluster.pauses import ScenarioPausePoint
-from scenarios.runner.cluster.trace_recorder import choices_of
 from scenarios.runner.cluster.write_faults import ArmedFault
+from scenarios.runner.counterexamples.saved_steps import saved_lines
 from scenarios.runner.dialect import Handlers
 from scenarios.runner.errors import ActionError, NothingToActOn, NotReached, Unresolved
+from scenarios.runner.node_clocks import NodeClocks, has_clocks
 from scenarios.runner.resolving import pattern_text
 from scenarios.runner.run import AnyRun
-from scenarios.runner.verbs.acting import acting, chosen_outcome, limits_of, not_running
-from scenarios.runner.waiting import wait_until
+from scenarios.runner.verbs.acting import acting, chosen_outcome, not_running, wait_within
 
 _ALL: Final = (Selector("all", "group"),)
 
@@ -47,8 +41,8 @@ def event(run: AnyRun, statement: tree.Event) -> None:
 
     for name in acting(run, statement, statement.servers, objection):
         choice = chosen_outcome(run, name, cluster.local_event(kind), statement.choice)
-        if kind == POWER_FAILURE and statement.choice is None:
-            _warn_of_kept_writes(run, statement, name)
+        if fault and fault[0] == POWER_FAILURE and run.sweep_points is not None and not saved_lines(run.instance):
+            cluster.armed.add(name)  # a saved step names its loss, if it has one
         if kind in ("crash", "restart"):
             (cluster.crash if kind == "crash" else cluster.start)(name, choice=choice)
         else:
@@ -69,55 +63,18 @@ def command(run: AnyRun, statement: tree.Command) -> None:
         run.cluster.command(name, sent, chosen_outcome(run, name, sent, statement.choice))
 
 
-def _warn_of_kept_writes(run: AnyRun, statement: tree.Event, name: str) -> None:
-    """Warn if the power failure could lose data. Without a choice it keeps everything, which few authors expect."""
-    header = run.instance.header
-    if header.minimised or header.generated:
-        return
-    outcomes = run.cluster.outcomes_to_choose(name, run.cluster.local_event(POWER_FAILURE))
-    if len(outcomes) > 1:
-        run.warn(
-            f"this power failure keeps the unsynced writes of {name}; to lose them, {choices_of(outcomes)}", statement
-        )
-
-
 def advance(run: AnyRun, statement: tree.Advance) -> None:
-    """Let time pass for all servers. Warn if the scheduler, which ignores when timers are due, fires one early."""
-    cluster, duration_ms = run.cluster, statement.duration.milliseconds
-    before, clock_s = [*cluster.run.states], abilities_of(run.setup.system)._clock_s
-    cluster.advance(duration_ms)
-    if clock_s is not None and any(
-        round(1000 * (clock_s(cluster.run.states[node]) - clock_s(before[node]))) > duration_ms
-        for node in cluster.run.rules.nodes
-    ):
-        run.warn(f"this has fired a timer that was not due yet; write `elapse for {duration_ms}ms`", statement)
+    """Let time pass for all servers."""
+    if has_clocks(run):
+        NodeClocks(run, takes_turns=True).wait(statement.duration.milliseconds)
+    else:
+        run.cluster.advance(statement.duration.milliseconds)
 
 
 def elapse(run: AnyRun, statement: tree.ElapseFor) -> None:
-    """Run all nodes on the virtual clock. Without a `Service`, the ticks are the system's event `elapse` or `tick`."""
-    from checker.simulation.guide import guide_of  # slow to import
-
-    cluster, guide, amount = run.cluster, guide_of(run.setup.system), statement.amount
-    ticks = guide.ticks or dict.fromkeys([kind for kind in ("elapse", "tick") if kind in run.setup.kinds][:1], 1)
-    if not ticks and run.setup.kind(elapse_kind(1)) is None:
-        raise ActionError("this system has no clock; give it an event `tick`, or name the `timers` of a Service")
-    timers = ClusterTimers(cluster, guide.deadline_kinds, guide.prompt_kinds(cluster.run.rules))
-
-    period_ms = guide.tick_period_ms or PERIOD_MS
-    earlier_ticks, passed_ms = divmod(cluster.elapsed_ms, period_ms)
-
-    def tick(number: int) -> Iterator[bool]:
-        due = [kind for kind, gap in ticks.items() if (earlier_ticks + number) % gap < 1]
-        return starmap(timers.try_event, product(cluster.run.rules.nodes, due))
-
-    timers.vary_random_numbers()
-    clock = VirtualClock(timers.settle, timers=timers, tick=tick)
-    if ticks:
-        clock.tick_after(period_ms, repeats=True, passed_ms=passed_ms)
-    duration_ms = run.resolver().number(amount.value) * (period_ms if amount.unit == "ticks" else 1)
-    cluster.elapsed_ms += duration_ms
-    if clock.advance(duration_ms, lambda: clock.ticks + timers.fired.total() > scheduler.MOST_STEPS):
-        raise ActionError(f"more than {scheduler.MOST_STEPS:,} timers have fired; let less time elapse")
+    """Let time pass on the clocks of the nodes, without any event that is no timer, tick or background work."""
+    clocks = NodeClocks(run, takes_turns=False)
+    clocks.wait(clocks.milliseconds_of(statement.amount))
 
 
 def step(run: AnyRun, statement: tree.Step) -> None:
@@ -129,8 +86,7 @@ def step(run: AnyRun, statement: tree.Step) -> None:
 
 def run_until(run: AnyRun, statement: tree.RunUntil) -> None:
     """Run the fair scheduler until the condition holds."""
-    limits = limits_of(run, statement.within, scheduler.FOREVER_MS)
-    if not wait_until(run, run.test(statement.condition), **limits):
+    if not wait_within(run, statement.within, run.test(statement.condition)):
         failed = run.failed_part(statement.condition)
         raise NotReached(f"the condition was not reached: {failed.label if failed is not None else ''}")
 

@@ -229,7 +229,7 @@ def test_a_file_for_any_raft_runs_on_the_built_in_one_without_an_adapter(run):
 
 @pytest.mark.parametrize(("line", "is_error"), [("expect s2.first > 1", True), ("restart s1", False)])
 def test_a_fault_in_a_file_of_the_suite_is_no_skip(tmp_path, monkeypatch, line, is_error):
-    monkeypatch.setattr("scenarios.language.loader.LIBRARY", tmp_path)
+    monkeypatch.setattr("scenarios.language.project.LIBRARY", tmp_path)
     (path := tmp_path / "a.scenario").write_text(f"scenario: a\nsystem: raft\n\n{line}\n")
 
     def without_persistence(_path, header):

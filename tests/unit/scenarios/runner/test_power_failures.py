@@ -12,6 +12,7 @@ from checker.raft.adapter.builtin import adapt
 from examples import small_raft
 from scenarios.cli import raftframe
 from scenarios.runner import run_file
+from scenarios.session import LineError, ScenarioSession
 from tests.unit.checker.raft.adapter import deployed_rafts
 from tests.unit.scenarios.runner.journals import PendingJournal
 
@@ -160,3 +161,62 @@ def test_an_adapter_needs_both_faults_to_lose_power_at_a_write(restart, without)
     adapter = deployed_rafts.adapt(small_raft.Server, without=without, events={"restart": restart})
 
     assert ({*adapter.local_kinds} >= POWER_FAILURE_KINDS) == (restart == "power_failure" and not without)
+
+
+class Diary:
+    def __init__(self, _name, _node):
+        self.found = Path("/srv/data").read_text()
+
+    def save(self):
+        with Path("/srv/data").open("a") as file:
+            file.write(" new")
+
+
+diary = system_of(Diary)
+OUTAGE = 'save ann\n{}\nexpect ann.found == "old new"'
+
+
+@pytest.mark.parametrize(
+    ("header", "line", "verdict"),
+    [
+        ("", "power_failure ann", "fail"),
+        ("", "power_failure all", "fail"),
+        ("", 'power_failure ann ("")', "pass"),
+        ("generated: raftframe check\n", "try power_failure ann  # 2", "pass"),
+        ("generated: raftframe check\nformat: 3\n", "event power_failure ann", "pass"),
+        ("generated: raftframe check\nformat: 3\nrelease: 1.0.0\n", "power_failure ann", "fail"),
+    ],
+)
+def test_a_bare_power_failure_tries_each_loss_unless_an_earlier_release_has_saved_it(run, header, line, verdict):
+    result = run(header + OUTAGE.format(line), "diary")
+
+    assert result.verdict == verdict
+    assert ("in this run: loses writes to /srv/data" in result.report()) == (verdict == "fail")
+
+
+@pytest.mark.parametrize(("system", "verdict"), [("hasty", "fail"), ("careful", "pass")])
+def test_a_power_failure_at_a_write_tries_each_loss(run, system, verdict):
+    assert run('power_failure after write 3 at ann\nsave ann\nexpect ann.found != ""', system).verdict == verdict
+
+
+def test_a_recorded_power_failure_says_that_it_has_lost_nothing(run):
+    result = run(OUTAGE.format('power_failure ann ("")'), "diary")
+
+    assert [*map(str, result.replayable_events)] == ["save ann", 'power_failure ann ("")']
+
+
+def test_too_many_combinations_of_losses_have_no_verdict(run, monkeypatch):
+    monkeypatch.setattr("scenarios.runner.execution.MOST_LOSS_RUNS", 3)
+
+    result = run("repeat 3\n  save ann\n  power_failure ann", "diary")
+
+    assert result.verdict == "unknown" and "more than 3 ways" in result.reason
+
+
+def test_a_session_offers_each_loss_and_takes_no_bare_line():
+    session = ScenarioSession.of_system(f"{__name__}:diary")
+    session.execute("save ann")
+
+    with pytest.raises(LineError, match="cannot try each loss"):
+        session.execute("power_failure ann")
+    session.execute(next(event.line for event in session.events() if event.line.startswith("power_failure ann")))

@@ -1,6 +1,8 @@
 """A false `premise` makes a scenario "not exercised", in every output, and hides no violated property."""
 
 import json
+import subprocess
+import sys
 from contextlib import chdir
 
 import pytest
@@ -12,7 +14,7 @@ from examples import small_raft
 from scenarios import LineError, ScenarioSession
 from scenarios.cli import raftframe
 from scenarios.editor.worker import run_text
-from scenarios.pytest_plugin import conclude
+from scenarios.pytest_plugin import ScenarioFailure, conclude
 from scenarios.runner import run_file
 
 UNMET = "elect s1\npremise s2 is leader\n"
@@ -54,10 +56,10 @@ def result_of(path):
         ("elect s1\npremise received(RequestVote to s2 nth 2)", "was not received"),
     ],
 )
-def test_an_unmet_premise_skips_with_its_line_and_reason(result_of, text, reason):
+def test_an_unmet_premise_is_unknown_with_its_line_and_reason(result_of, text, reason):
     result = result_of(text)
 
-    assert (result.verdict, result.failures, str(result.unmet_premise)) == ("skip", (), result.reason)
+    assert (result.verdict, result.failures, str(result.unmet_premise)) == ("unknown", (), result.reason)
     assert result.reason.endswith(reason)
 
 
@@ -105,7 +107,7 @@ def test_a_discarded_message_is_not_received(result_of, sender, reason):
 
     result = result_of(text, system=f"{__name__}:discarding")
 
-    assert (result.ok, result.reason) == (True, reason)
+    assert (result.ok, result.reason) == (not reason, reason)
 
 
 @pytest.mark.parametrize(
@@ -173,7 +175,7 @@ def test_a_negative_check_warns_if_its_subject_never_started(result_of, text, re
 @pytest.mark.parametrize(
     ("form", "text"),
     [
-        ("text", "1 skipped (1 not exercised)"),
+        ("text", "1 unknown (1 not exercised)"),
         ("github", "line=3,col=1,title=raftframe%3A not-exercised"),
         ("sarif", '"not-exercised"'),
     ],
@@ -183,20 +185,20 @@ def test_each_format_reports_an_unmet_premise(path, form, text):
 
     done = CliRunner().invoke(raftframe, ["run", path.name, "--format", form])
 
-    assert (done.exit_code, REASON in done.stdout, text in done.stdout) == (0, True, True)
+    assert (done.exit_code, REASON in done.stdout, text in done.stdout) == (3, True, True)
 
 
-def test_json_counts_an_unmet_premise_as_skipped(path):
+def test_json_counts_an_unmet_premise_as_unknown(path):
     path.write_text(f"scenario: a test\n{UNMET}")
 
     report = json.loads(CliRunner().invoke(raftframe, ["run", path.name, "--json"]).stdout)
 
-    assert (report["passed"], report["skipped"], report["not_exercised"]) == (0, 1, 1)
+    assert (report["passed"], report["unknown"], report["not_exercised"]) == (0, 1, 1)
     assert report["results"][0]["instances"][0]["not_exercised"] == {"line": 3, "reason": "s2 is follower, not leader"}
 
 
-def test_pytest_skips_a_scenario_that_is_not_exercised(result_of):
-    with pytest.raises(pytest.skip.Exception, match=REASON):
+def test_pytest_fails_a_scenario_that_is_not_exercised(result_of):
+    with pytest.raises(ScenarioFailure, match=REASON):
         conclude(result_of(UNMET))
 
 
@@ -223,7 +225,7 @@ def test_fmt_keeps_the_bracket_of_received(path):
     assert path.read_text().endswith("\npremise received(any s1 -> s2)\n")
 
 
-@pytest.mark.parametrize(("term", "verdict"), [(7, "pass"), (8, "skip")])
+@pytest.mark.parametrize(("term", "verdict"), [(7, "pass"), (8, "unknown")])
 def test_a_file_for_each_setting_is_exercised_if_one_setting_meets_its_premise(result_of, term, verdict):
     result = result_of(f"settings: each\npremise s1.term == {term}", system=f"{__name__}:with_first_terms")
 
@@ -253,5 +255,26 @@ def test_only_a_systems_own_programs_count_as_its_code(result_of, tmp_path):
     with chdir(tmp_path / "other"):
         later = result_of(f"{DISPATCHER}expect count(Job) == 0")
 
-    assert "did you mean `dark`?" in own.warnings[0].message
+    assert "did you mean `dark`?" in own.reason
     assert ["took no step" in warning.message for warning in later.warnings] == [True]
+
+
+@pytest.mark.parametrize(("other", "codes"), [(None, (3, 5)), ("timeout s1", (0, 0))])
+def test_a_run_of_only_skips_does_not_pass(path, other, codes):
+    path.write_text("scenario: a test\nmodes: threads\n\ntimeout s1\n")
+    if other:
+        path.with_name("other.scenario").write_text(f"scenario: another test\n\n{other}\n")
+
+    done = subprocess.run([sys.executable, "-m", "pytest", "-q"], capture_output=True, check=False)
+
+    assert (CliRunner().invoke(raftframe, ["run", "."]).exit_code, done.returncode) == codes
+    assert CliRunner().invoke(raftframe, ["replay", path.name]).exit_code == 3
+
+
+def test_a_baseline_accepts_a_file_that_is_not_exercised(path):
+    path.write_text(f"scenario: a test\n{UNMET}")
+    path.with_name("other.scenario").write_text("scenario: another test\n\ntimeout s1\n")
+
+    flags = [], ["--record-failures=known.json"], ["--known-failures=known.json"]
+
+    assert [CliRunner().invoke(raftframe, ["run", ".", *flag]).exit_code for flag in flags] == [3, 0, 0]

@@ -1,6 +1,5 @@
 """A check that cannot do its work says so: in searches, with a misspelt word, and behind `known-bug:`."""
 
-import json
 from pathlib import Path
 
 import pytest
@@ -12,7 +11,8 @@ from scenarios.runner import run_file, run_loaded
 from scenarios.runner.exploration import plan_of
 from scenarios.session import LineError, ScenarioSession
 
-from .support import fails, passes
+from .support import fails
+from .support import run as run_lines
 
 JOBS = """
 from dataclasses import dataclass, replace
@@ -76,6 +76,12 @@ def warnings_of(result):
     return "\n".join(warning.message for warning in result.warnings)
 
 
+def untested(result):
+    """Return why *result* is not exercised."""
+    assert result.verdict == "unknown" and result.unmet_premise, result
+    return result.reason
+
+
 SEARCHES = [
     "explore\n  vary start, deliver",
     "explore\n  limit runs 20",
@@ -111,17 +117,17 @@ def test_a_check_of_an_ignored_invariant_is_named(run):
 
 
 @pytest.mark.parametrize("word", ['"Leader"', "probe", "learner"])
-def test_a_role_that_no_server_of_raft_has_gets_a_warning(word):
-    assert "`role` is one of leader" in warnings_of(
-        passes(f"never s1.role == {word}\nelect s1", header="requires: learners\n")
+def test_a_role_that_no_server_of_raft_has_is_not_exercised(word):
+    assert "`role` is one of leader" in untested(
+        run_lines(f"never s1.role == {word}\nelect s1", header="requires: learners\n")
     )
 
 
-def test_a_line_that_expects_a_property_which_cannot_fail_gets_a_warning():
+def test_a_line_that_expects_a_property_which_cannot_fail_is_not_exercised():
     text = "scenario: a\nsystem: checker.raft.adapter.builtin:raft\nservers: 1\n\nelect s1\n"
     (result,) = run_loaded(load(text=f"{text}expect election_safety and monotonic_term\n")).instances
 
-    assert warnings_of(result).startswith("election_safety cannot fail without") and len(result.warnings) == 1
+    assert "election_safety cannot fail without" in untested(result) and not result.warnings
 
 
 @pytest.mark.parametrize(
@@ -133,11 +139,10 @@ def test_a_line_that_expects_a_property_which_cannot_fail_gets_a_warning():
         ("app: shop.py:Shop", "client c1 move a -> b", None),
     ],
 )
-def test_a_command_that_looks_like_a_check_gets_a_warning(header, line, label):
+def test_a_command_that_looks_like_a_check_is_an_error(header, line, label):
     loaded = load(text=f"scenario: a\n{header}\n\n{line}\n")
 
-    advice = {warning.label or warning.message.rpartition("; ")[2] for warning in loaded.warnings}
-    assert advice == {label} - {None}
+    assert {error.label for error in loaded.errors} == {label} - {None} and not loaded.warnings
 
 
 def test_a_never_that_only_a_search_checks_counts_as_checked(run):
@@ -164,15 +169,14 @@ def test_a_never_whose_until_has_held_is_not_checked_in_a_search(run):
 def test_a_line_that_a_search_cannot_check_is_named(run, line, reason):
     result = run(f"{line}\nexplore\n  vary start, deliver")
 
-    assert result.verdict == "pass" and "the search in line 6 does not check this" in warnings_of(result)
-    assert reason in warnings_of(result)
+    assert "the search in line 6 does not check this" in untested(result) and reason in untested(result)
 
 
 @pytest.mark.parametrize(
     "lines", ["never a.sent == 5, a.done[3] == 1\nstart a", "explore\n  vary start\n  never a.done[3] == 1"]
 )
 def test_a_condition_that_never_had_a_meaning_is_named(run, lines):
-    assert "`a.done[3] == 1` was never checked" in warnings_of(run(lines))
+    assert "`a.done[3] == 1` was never checked" in untested(run(lines))
 
 
 @pytest.mark.parametrize("search", ["reach a.sent == 1\n  vary start", "explore\n  limit runs 5"])
@@ -218,10 +222,10 @@ def test_a_comparison_that_cannot_match_fails(run, condition, message, form):
         ("mark took_jbo", "did you mean `took_job`?"),
     ],
 )
-def test_a_word_that_the_system_does_not_have_gets_a_warning(run, condition, message):
+def test_a_word_that_the_system_does_not_have_is_not_exercised(run, condition, message):
     result = run(f"never {condition}\nstart a\nsettle")
 
-    assert result.verdict == "pass" and message in warnings_of(result)
+    assert message in untested(result)
 
 
 @pytest.mark.parametrize(
@@ -299,31 +303,23 @@ def test_a_search_without_vary_says_how_to_leave_out_the_events_of_its_failure()
     fails(RACE, "never (line 5.1)", "`limit timeouts 0`", header="")
 
 
-SLEEPER = """
-import asyncio
-from checker import ObjectSystem
-from checker.workloads import AtomicCounter, Service
+def test_a_word_that_the_code_computes_can_be_listed_in_it(run):
+    assert "put it as a string into your system's file" in untested(run("never a.phase == vetoed\nstart a"))
+    Path("more_jobs.py").write_text('from jobs import jobs\nPHASES = ["vetoed"]\n')
+    Path("a.scenario").write_text(Path("a.scenario").read_text().replace("jobs.py", "more_jobs.py"))
 
-class Sleeper:
-    def __init__(self, name, node):
-        self.is_awake = False
-
-    async def nap(self):
-        await asyncio.sleep(1)
-        self.is_awake = True
-
-system = ObjectSystem(["a"], Sleeper, events={"nap": Sleeper.nap})
-service = Service(system, AtomicCounter(), start=lambda _, request: request.unknown())
-"""
+    assert run_file("a.scenario").exit_code == 0
 
 
-@pytest.mark.parametrize("system", ["system", "service"])
-@pytest.mark.parametrize(("duration", "count"), [("999ms", 1), ("1s", 0)])
-def test_advance_warns_if_it_ends_a_longer_sleep(call, system, duration, count):
-    Path("sleeper.py").write_text(SLEEPER)
-    lines = f"nap a\nadvance {duration}\nexpect a.is_awake == true\n"
-    Path("a.scenario").write_text(f"scenario: a nap\nformat: 3\nsystem: sleeper.py:{system}\n\n{lines}")
+def test_a_word_of_an_imported_package_is_no_typo(run):
+    Path("jobs.py").write_text(f"from click import Abort\n{JOBS}")
 
-    (result,) = json.loads(call("run", "a.scenario", "--json")[1])["results"][0]["instances"]
+    assert run("never a.phase == bright_red\nstart a").verdict == "pass"
 
-    assert (result["verdict"], len(result["warnings"])) == ("pass", count)
+
+def test_a_word_that_nearly_equals_one_of_another_program_is_not_exercised(run, monkeypatch):
+    monkeypatch.setattr("scenarios.runner.typos._KnownWords._runs_other_programs", True)
+    Path("jobs.py").write_text(JOBS.replace('"committed"', '"dettimmoc"[::-1]'))
+
+    assert "did you mean `committed`?" in untested(run("never b.phase == comitted\nstart a\nsettle"))
+    assert run("never b.phase == uncommitted\nstart a\nsettle").verdict == "pass"

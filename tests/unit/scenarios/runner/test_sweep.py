@@ -109,7 +109,7 @@ def test_a_failure_names_its_crash_point(run, system, found):
     assert sweeps_of(result) == [f"sweep: ann crashes after write {len(found)}"]
 
 
-@pytest.mark.parametrize(("point", "verdict"), [(1, "pass"), (2, "fail"), (3, "pass"), (4, "skip")])
+@pytest.mark.parametrize(("point", "verdict"), [(1, "pass"), (2, "fail"), (3, "pass"), (4, "unknown")])
 def test_at_selects_one_point(run, point, verdict):
     text = f'sweep crash ann at {point}\n  write ann\nrestart ann\nexpect ann.found != "ab"'
 

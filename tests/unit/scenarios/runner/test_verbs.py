@@ -7,7 +7,7 @@ import pytest
 from scenarios.language import tree
 from scenarios.runner.verbs import HANDLERS
 
-from .support import fails, passes
+from .support import fails, passes, run
 
 FIVE = "servers: 5\n"
 QUIET = "servers: 3\noptions: noop=off\n"
@@ -206,8 +206,8 @@ def test_watchers() -> None:
     fails("never s1 is candidate\ntimeout s1", "never", "the forbidden condition is true after step 1: s1 is candidate")
     passes("timeout s1\nnever s1.term == 9\nsettle")
     passes("always s1.term == 0 until s2.term == 1\ntimeout s2\ntimeout s1")
-    unused = passes("always s1.term == 0")
-    assert "never checked" in str(unused.warnings[0])
+    unused = run("always s1.term == 0")
+    assert unused.verdict == "unknown" and "never checked" in unused.reason
 
 
 def test_variables_hold_numbers() -> None:

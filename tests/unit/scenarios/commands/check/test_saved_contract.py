@@ -2,6 +2,7 @@
 
 import itertools
 import random
+import re
 import sys
 from pathlib import Path
 
@@ -73,14 +74,13 @@ def test_the_search_spends_a_budget_up_to_its_bound(call, form, first, fails):
 
 
 @pytest.mark.parametrize("form", FORMS)
-def test_another_bug_near_the_saved_run_is_a_warning(call, form):
+def test_another_bug_near_the_saved_run_fails(call, form):
     save(call, shop(first=2), "--bound=sales=9", FORMS[form])
     shop(second=3)
 
     fails, output = outcome(call, form)
 
-    assert not fails
-    assert "only sound [assert sold['a'] != SECOND" in output
+    assert fails and "points" in output
 
 
 @pytest.mark.parametrize("form", FORMS)
@@ -88,7 +88,9 @@ def test_another_bug_does_not_hide_the_saved_one(call, form):
     save(call, shop(first=2), "--bound=sales=9", FORMS[form])
     shop("sold + 1)", "sold + 0.5)", first=2, second=1.5)
 
-    assert outcome(call, form)[0]
+    fails, output = outcome(call, form)
+
+    assert fails and "stock" in output
 
 
 @pytest.mark.parametrize("form", FORMS)
@@ -100,13 +102,28 @@ def test_the_saved_steps_fail_after_an_edit_of_the_assertion(call, form):
 
 
 @pytest.mark.parametrize("form", FORMS)
-def test_the_saved_steps_may_pass_through_another_bug(call, form):
+def test_another_bug_in_the_saved_steps_fails(call, form):
     save(call, shop(second=3), "--bound=sales=3", FORMS[form])
     shop(first=1, second=3)
     assert outcome(call, form)[0]
     shop(first=1)
 
-    assert not outcome(call, form)[0]
+    fails, output = outcome(call, form)
+
+    assert fails and "stock" in output
+
+
+def test_a_baseline_accepts_another_bug_in_the_saved_steps_but_not_the_saved_one(call):
+    save(call, shop(second=3), "--bound=sales=3", FORMS["scenario"])
+    shop(first=1)
+    call("run", "saved.scenario", "--record-failures=known.json")
+    assert call("run", "saved.scenario", "--known-failures=known.json")[0] == 0
+    name = shop(first=1, second=3)
+    Path("known.json").write_text(re.sub(r"contract_shop_\d+", name, Path("known.json").read_text()))
+
+    code, output, _ = call("run", "saved.scenario", "--known-failures=known.json")
+
+    assert code == 1 and "not in known.json: sound [assert sold['a'] != SECOND" in " ".join(output.split())
 
 
 def test_a_file_has_none_of_the_other_invariants(call):

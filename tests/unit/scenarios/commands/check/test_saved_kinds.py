@@ -83,7 +83,7 @@ def save(call, name, *flags):
 
 @pytest.mark.parametrize("form", FORMS)
 @pytest.mark.parametrize(("saved", "other"), [("put", "get"), ("get", "put")])
-def test_a_hang_fails_its_file_and_another_hang_only_warns(call, form, saved, other):
+def test_a_hang_fails_its_file_and_so_does_another_hang(call, form, saved, other):
     save(call, program(STORE, saved), "--runs=5", FORMS[form])
     program(STORE, saved, other)
     fails, output = outcome(call, form)
@@ -92,8 +92,7 @@ def test_a_hang_fails_its_file_and_another_hang_only_warns(call, form, saved, ot
 
     fails, output = outcome(call, form)
 
-    assert not fails, output
-    assert f"recovers [waits for {other}]" in output
+    assert fails and f"`{other}" in output
 
 
 @pytest.mark.parametrize("form", FORMS)
@@ -113,6 +112,19 @@ def test_a_liveness_file_checks_no_invariant(call, form):
     program(LAMP, "heat")
 
     assert not outcome(call, form)[0]
+
+
+def test_the_steps_of_a_liveness_file_must_keep_its_invariants(call):
+    name = program(LAMP + "is_cool = Lamp.properties[0]", "dark")
+    save(call, name, f"--eventually={name}.py:lit", *LIVENESS, FORMS["scenario"])
+    file = Path("saved.scenario")
+    file.write_text(file.read_text().replace("\nsignature:", f"\ninvariant: {name}.py:is_cool\nsignature:"))
+    file.write_text(file.read_text().replace("# press a", "press a\nrepair a"))
+    program(LAMP + "is_cool = Lamp.properties[0]", "heat")
+
+    fails, output = outcome(call, "scenario")
+
+    assert fails and "invariant is_cool after step 1" in output
 
 
 @pytest.mark.parametrize("form", FORMS)

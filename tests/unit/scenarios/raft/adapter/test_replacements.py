@@ -32,12 +32,12 @@ def test_a_line_that_an_adapter_would_replace_is_an_error(call, command, lines, 
 
 
 @pytest.mark.parametrize("command", ["run", "lint", "replay"])
-def test_a_search_that_cannot_repeat_a_command_runs_with_a_warning(call, command):
+def test_a_search_that_cannot_repeat_a_command_is_not_exercised(call, command):
     write_scenario("explore\n  vary client again x", header="")
 
     code, output, _ = call(command, "a.scenario", "--system", ADAPTER)
 
-    assert code == (command == "lint") and "this sends a new write" in " ".join(output.split()), output
+    assert code == (1 if command == "lint" else 3) and "this sends a new write" in " ".join(output.split()), output
 
 
 @pytest.mark.parametrize("command", ["run", "lint"])
