@@ -23,7 +23,6 @@ class CaveatKind(Enum):
     INCONCLUSIVE = auto()  # The runs may differ from real ones in a way that hides a bug. A pass becomes `unknown`.
     MISSED_FILE = auto()  # A node looked for a file that only the real disk has.
     WEAKER_SEARCH = auto()  # The usual search was impossible. No other warning may take this one's place in a report.
-    SURVIVED_ERROR = auto()  # A thread or task raised an exception, and its process went on.
 
     @property
     def is_untried(self) -> bool:

@@ -20,7 +20,7 @@ from checker.model.network import (
     PEERS_HEAR_NOTHING,
     STREAMS_END,
 )
-from checker.model.preemption import JOB_THREADS, PREEMPTIONS, holds_thread
+from checker.model.preemption import HELD_DATA, JOB_THREADS, PREEMPTIONS, holds_thread
 from checker.model.system import kinds_by_name
 from checker.model.without import DEMANDS, FAULTS, budgets_of, fault_of_budget, left_out, line_without
 from checker.model.write_faults import (
@@ -69,8 +69,7 @@ def needed_faults(found: Counterexample, *, is_sampled: bool) -> Iterator[str]:
     has_loss = "power_failures" in names or "silent_peers" in names
     if not trace.logs or "power_failures" in left_out(system):  # Elsewhere, a power failure has its own event.
         names = [name for name in names if name != "power_failures"]
-    if [*abilities_of(system).settings.get(JOB_THREADS, ())] == [True]:
-        names.append(PREEMPTIONS)
+    names += _faults_of_system(found, steps)
     if is_sampled:
         names = [*(name for step in steps for name in _events_of(step, budgets)), *names]
         if abilities_of(system).counts_writes and not has_loss:  # Only the choices of Python nodes show each loss.
@@ -90,6 +89,18 @@ def needed_faults(found: Counterexample, *, is_sampled: bool) -> Iterator[str]:
         yield f"{verb} {texts[name]}; if you need not survive that: {line_without(system, name, *harsher)}"
     for name in dict.fromkeys(_demands_of(found, steps, budgets, has_faults=bool(faults))):
         yield f"demands that {DEMANDS[name].text}; if you do not promise that: {line_without(system, name)}"
+
+
+def _faults_of_system(found: Counterexample, steps: Sequence[TraceStep]) -> Iterator[str]:
+    """Yield the faults that a setting of the run has turned on, and those that only some kinds of systems have."""
+    system = found.space.system
+    settings, given = abilities_of(system).settings, abilities_of(found.original or system).settings
+    if [*settings.get(JOB_THREADS, ())] == [True]:
+        yield PREEMPTIONS
+    if [*settings.get("slow_apply", ())] == [True] and False in given.get("slow_apply", ()):
+        yield "slow_apply"
+    if found.trace.logs and "late_requests" not in left_out(system) and any(HELD_DATA in step.name for step in steps):
+        yield "late_requests"
 
 
 def _demands_of(

@@ -1,4 +1,4 @@
-"""Warns of methods that were probably meant to override a rule, and do not.
+"""Refuses methods that were probably meant to override a rule, and do not.
 
 Python accepts any name in a subclass. A planted bug with a misspelled name is never called, so its test would pass.
 This check runs when a state map is built, and never in a step.
@@ -7,7 +7,6 @@ This check runs when a state map is built, and never in a step.
 from __future__ import annotations
 
 import difflib
-import warnings
 from collections.abc import Iterator, Sequence
 from functools import lru_cache
 from types import CodeType
@@ -16,14 +15,10 @@ from typing import Final
 _SIMILARITY: Final = 0.8
 
 
-class MisspelledRuleWarning(UserWarning):
-    """A method of a state map, a state class or a mixin overrides nothing, and its name is close to a rule's."""
-
-
-def warn_of_misspelled_rules(state_map: type, state_classes: Sequence[type], mixin: type | None) -> None:
-    """Issue a `MisspelledRuleWarning` for each suspicious name in the classes of one state map."""
+def refuse_misspelled_rules(state_map: type, state_classes: Sequence[type], mixin: type | None) -> None:
+    """Raise TypeError if a method in the classes of a state map overrides nothing, and has nearly a rule's name."""
     for message in _suspicions(state_map, tuple(state_classes), mixin):
-        warnings.warn(message, MisspelledRuleWarning, stacklevel=3)
+        raise TypeError(f"{message} If it is no rule, begin its name with an underscore.")
 
 
 @lru_cache(maxsize=256)

@@ -20,7 +20,7 @@ To change a rule for one role, subclass its state class. To change it for every 
 
     states = StandardStateMap(app, mixin=Generous)
 
-A method that overrides nothing gets a warning if its name is close to a rule's (`misspelled_rules`).
+A method that overrides nothing is refused if its name is close to a rule's (`misspelled_rules`).
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ from raftframe.states.base_state import BaseState
 from raftframe.states.candidate import CandidateState
 from raftframe.states.follower import FollowerState
 from raftframe.states.leader import LeaderState
-from raftframe.states.misspelled_rules import warn_of_misspelled_rules
+from raftframe.states.misspelled_rules import refuse_misspelled_rules
 from raftframe.states.pending_step import PendingStep
 from raftframe.states.pre_candidate import PreCandidateState
 from raftframe.states.rules.base import Guard
@@ -111,7 +111,7 @@ class StandardStateMap:
 
     def __init__(self, app: AppAPI, options: Options | None = None, *, mixin: type | None = None) -> None:
         classes = (self.follower_state, self.pre_candidate_state, self.candidate_state, self.leader_state)
-        warn_of_misspelled_rules(type(self), classes, mixin)
+        refuse_misspelled_rules(type(self), classes, mixin)
         self.app = app
         self.options = options if options is not None else Options()
         self.max_applied_per_step: int | None = None  # the most entries in one step; None: all

@@ -319,8 +319,14 @@ class CheckOptions:
             invariants=self.invariants,
         )
         if settings is not None and settings.system and (wants_ours or given.app):
-            flags = "--app, --mutant, --state-map, --option and --command"
-            print_warning(f"{flags} select the built-in Raft, so {settings.system} is not checked")
+            if not (given.app or self.state_map):
+                raise UsageError(
+                    f"--option and --command are for the built-in Raft, but this project tests {settings.system}: "
+                    "remove them, or add --system builtin"
+                )
+            print_warning(
+                f"--app, --mutant and --state-map select the built-in Raft, so {settings.system} is not checked"
+            )
         if settings is None or not settings.is_about(given, here) or (settings.system and wants_ours):
             return evolve(self, ruled_out=settings.without_for_any) if settings else self
         header = with_settings(given, here / "check")

@@ -9,9 +9,12 @@ import pytest
 
 from checker import Bounds, EventKind, ObjectSystem, RaftAdapter, Send, Step, Unbounded, check
 from checker.model.system import Deliver
+from checker.raft.simulation import portfolio
+from checker.raft.simulation.plans.plan import conformance_plans
 from checker.workloads import KeyValue, Service, UniqueIds
 from examples import small_raft
 from tests.unit.checker.fragile import Expiring, InMemory, Racing, Repeating, Truncating, Unsynced, ids, store
+from tests.unit.checker.raft.adapter.late_rafts import on_streams
 from tests.unit.checker.raft.adapter.slow_rafts import keeps_clients_waiting
 from tests.unit.checker.workloads.test_open_calls import Forgetful, service
 from tests.unit.checker.workloads.test_recovery_time import CountedLease, Flickers, service_of
@@ -165,3 +168,30 @@ def test_a_system_that_takes_no_argument_gets_the_flag_and_the_bounds():
     line = "needs a duplicated message; if you need not survive that: --without duplicates (in Python, Unbounded with "
     assert line + 'Bounds({"duplicates": 0}))' in text_of(search(Greeting(), **once))
     assert search(Greeting(), bounds=Bounds({"duplicates": 0}), **once).verdict == "pass"
+
+
+def lagging(without=()):
+    return RaftAdapter(
+        lambda names, slow_apply: small_raft.cluster(names, QuorumOfOne if slow_apply else small_raft.Server),
+        server=small_raft.server,
+        servers=3,
+        settings={"slow_apply": [False, True]},
+        without=without,
+    )
+
+
+class QuorumOfOne(small_raft.Server):
+    def is_majority(self, count):
+        return count >= 2 or self.role == "leader"
+
+
+def test_a_failure_that_needs_the_setting_slow_apply_names_that_fault():
+    assert "slow_apply" in named_by(search(lagging(), runs=60))
+    assert lagging(["slow_apply"]).settings["slow_apply"] == (False,)
+
+
+def test_a_failure_that_needs_a_late_request_names_that_fault(monkeypatch):
+    plans = [plan for plan in conformance_plans() if plan.name == "calls/request_is_read_after_its_retry"]
+    monkeypatch.setattr(portfolio, "core_plans", lambda _: plans)
+
+    assert "late_requests" in named_by(search(on_streams[1], runs=3))

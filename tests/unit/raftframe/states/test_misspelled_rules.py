@@ -1,13 +1,10 @@
-"""A method that looks like a rule and overrides none gets a warning."""
-
-import warnings
+"""A method that looks like a rule and overrides none is refused."""
 
 import pytest
 
 from bank_app.app import BankingApp
 from raftframe import StandardStateMap
 from raftframe.states import FollowerState
-from raftframe.states.misspelled_rules import MisspelledRuleWarning
 
 
 def method(self, *arguments):
@@ -44,10 +41,8 @@ def as_map(members):
     ],
 )
 def test_a_near_miss_names_the_rule(build, name, hint):
-    with pytest.warns(MisspelledRuleWarning, match=f"Mine.{name} overrides no rule.*did you mean {hint}\\?") as caught:
+    with pytest.raises(TypeError, match=f"Mine.{name} overrides no rule.*did you mean {hint}\\?"):
         build({name: method})
-
-    assert len(caught) == 1
 
 
 def test_a_call_of_super_does_not_make_a_misspelled_rule_a_helper():
@@ -55,19 +50,15 @@ def test_a_call_of_super_does_not_make_a_misspelled_rule_a_helper():
         def may_vote_fro(self, state, candidate):
             return super().may_vote_fro(state, candidate)
 
-    with pytest.warns(MisspelledRuleWarning, match="may_vote_for"):
+    with pytest.raises(TypeError, match="may_vote_for"):
         StandardStateMap(BankingApp(), mixin=Mine)
 
 
-def test_rules_helpers_and_unlike_names_get_no_warning():
+def test_rules_helpers_and_unlike_names_are_accepted():
     class Mine:
         def may_vote_for(self, state, candidate):
             return any(self.may_vote_for_all(one) for one in (candidate,))
 
         may_vote_for_all = on_elected = describe_colours = method
 
-    with warnings.catch_warnings(record=True) as caught:
-        warnings.simplefilter("always")
-        StandardStateMap(BankingApp(), mixin=Mine)
-
-    assert caught == []
+    assert StandardStateMap(BankingApp(), mixin=Mine).app is not None

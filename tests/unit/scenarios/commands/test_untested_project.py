@@ -94,6 +94,12 @@ def test_each_command_refuses_the_file(call, command):
     assert code == 2 and BUILT_IN in output + errors
 
 
+def test_check_refuses_an_option_of_the_built_in_raft(call):
+    code, _, errors = call("check", "--option", "prevote=on", "--bound", "timeouts=1")
+
+    assert (code, "--system builtin" in errors) == (2, True)
+
+
 def test_check_warns_of_an_application(call):
     assert f"{OWN} is not checked" in call("check", "--app", "bank", "--bound", "timeouts=0")[2]
 
