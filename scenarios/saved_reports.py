@@ -23,9 +23,9 @@ def write_report(path: Path, text: str) -> None:
 
 def is_saved_report(path: Path) -> bool:
     """Check whether *path* is still as and where `write_report` has left it."""
-    if path.parent.name != REPORTS.name or path.is_symlink() or not path.is_file():
-        return False
     try:
+        if path.parent.name != REPORTS.name or path.is_symlink() or not path.is_file():
+            return False
         *lines, last = path.read_bytes().splitlines(keepends=True) or [b""]
     except OSError:
         return False

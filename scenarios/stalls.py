@@ -12,6 +12,7 @@ import os
 import sys
 import threading
 import time
+from contextlib import suppress
 from traceback import walk_stack
 from types import FrameType
 from typing import Final, NamedTuple
@@ -50,7 +51,8 @@ def _watch(thread: int) -> None:
         call, looks = wait.call, looks + 1 if wait.call is call else 1
         if looks > LOOKS * wait.limit_s / CALL_S:
             message = f"error: {wait.not_happened} for {wait.limit_s:g} s, which is the limit: {wait.advice}\n"
-            os.write(2, message.encode(errors="replace"))
+            with suppress(OSError):  # the reader has ended
+                os.write(2, message.encode(errors="replace"))
             os._exit(2)
 
 

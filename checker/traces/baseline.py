@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final, TypeGuard
 
 from attrs import asdict, define, field, frozen
 
 from checker.errors import UsageError, did_you_mean
+from checker.model.support.decoding import decode_text
 from checker.model.support.input_files import read_limited
 from checker.stored.baselines import (
     current_baseline,
@@ -17,7 +20,7 @@ from checker.stored.baselines import (
     first_suite,
     implied_additions,
 )
-from checker.traces.files import write_file
+from checker.traces.files import folder_lock, write_file
 from raftframe.release import RELEASE
 
 FORMAT: Final = 5
@@ -74,6 +77,18 @@ class Baseline:
             raise UsageError(f'{path}: write `suite_additions` as ["portable/TOPIC/NAME"]')
         return cls(path, failures, not_exercised, findings, _read_systems(path, content), additions)
 
+    @classmethod
+    @contextmanager
+    def editing(cls, path: Path) -> Iterator[Baseline]:
+        """Yield the baseline that *path* has now, and write it after the block. Raise UsageError.
+
+        A person or another command may have changed the file since this command read it. Other commands wait here.
+        """
+        with folder_lock(path):
+            baseline = cls.read(path, missing_ok=True)
+            yield baseline
+            baseline.write()
+
     def covers(self, name: str) -> bool:
         """Check whether a recording could have run the conformance scenario *name*. Those that pass are not listed."""
         return name in first_suite() or name in self.suite_additions
@@ -104,7 +119,7 @@ def outdated_hint(path: Path | str) -> str:
 
 def _read_json(path: Path) -> dict[str, Any]:
     try:
-        content = json.loads(read_limited(path, MOST_BYTES, "a baseline"))
+        content = json.loads(decode_text(read_limited(path, MOST_BYTES, "a baseline"), path))
     except UsageError:
         raise
     except FileNotFoundError:

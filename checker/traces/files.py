@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import os
 import secrets
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 from checker.errors import UsageError
@@ -25,6 +26,37 @@ def write_file(path: Path | str, content: str | bytes) -> None:
             _replace(Path(os.path.realpath(place)), data)
     except OSError as error:
         raise UsageError(f"{path} cannot be written: {error.strerror}") from error
+
+
+def write_new_file(path: Path, content: bytes) -> None:
+    """Write *content* to *path*, which must not exist. Raise OSError, and leave no file then."""
+    path.touch(exist_ok=False)
+    try:
+        _replace(path, content)
+    except BaseException:
+        path.unlink()
+        raise
+
+
+@contextmanager
+def folder_lock(path: Path) -> Iterator[None]:
+    """Hold an exclusive lock on the folder of the file *path*. Raise UsageError if the system refuses.
+
+    A lock on the file itself would not do, because `write_file` replaces the file.
+    """
+    folder = Path(os.path.realpath(path)).parent
+    with ExitStack() as held:
+        try:
+            folder.mkdir(parents=True, exist_ok=True)
+            if os.name == "posix":
+                import fcntl
+
+                descriptor = os.open(folder, os.O_RDONLY)
+                held.callback(os.close, descriptor)
+                fcntl.flock(descriptor, fcntl.LOCK_EX)
+        except OSError as error:
+            raise UsageError(f"{path} cannot be written: {error.strerror}") from error
+        yield
 
 
 def _replace(file: Path, data: bytes) -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import codecs
 import re
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -10,6 +9,7 @@ from typing import TYPE_CHECKING
 import click
 
 from checker.errors import UsageError
+from checker.model.support.decoding import encoding_of
 from checker.traces.files import write_file
 from scenarios.commands.common import PATH, json_option, print_json
 from scenarios.commands.lint import skip_others_option
@@ -60,9 +60,12 @@ def command(paths: tuple[Path, ...], only_check: bool, upgrade: bool, skip_other
             stored = path.read_bytes()
             content = _encoded_like(stored, formatted.text) if upgrade else formatted.text.encode()
             if not formatted.diagnostics and content != stored:
-                changed.append(str(path))
-                if not only_check:
-                    write_file(path, content)
+                try:
+                    if not only_check:
+                        write_file(path, content)
+                    changed.append(str(path))
+                except UsageError as error:
+                    errors.append(f"error: {error}")
     except KeyboardInterrupt:
         _print_changes(changed, errors, notes, only_check, as_json)
         raise
@@ -97,11 +100,9 @@ def _upgraded(path: Path, text: str) -> tuple[Formatted, list[str]]:
 
 def _encoded_like(stored: bytes, text: str) -> bytes:
     """Return *text* with the byte order mark, the encoding and the line breaks of *stored*."""
-    marks = {codecs.BOM_UTF8: "utf-8", codecs.BOM_UTF16_LE: "utf-16-le", codecs.BOM_UTF16_BE: "utf-16-be"}
-    mark = next((mark for mark in marks if stored.startswith(mark)), b"")
-    encoding = marks.get(mark, "utf-8")
+    encoding = encoding_of(stored)
     line_break = re.search(r"\r\n?|\n|\Z", stored.decode(encoding))
-    return mark + text.replace("\n", (line_break and line_break[0]) or "\n").encode(encoding)
+    return text.replace("\n", (line_break and line_break[0]) or "\n").encode(encoding)
 
 
 def _files(paths: tuple[Path, ...]) -> list[Path]:

@@ -18,6 +18,7 @@ from click.core import ParameterSource
 from checker.errors import UsageError
 from checker.model.support.project import FILES, read_table
 from checker.pipes.build import missing_tool
+from checker.traces.files import write_new_file
 from scenarios.commands.common import json_option, print_json, print_warning
 from scenarios.commands.projects import cargo, go_module
 from scenarios.commands.projects.installation import source_url, wheel, wheel_name
@@ -317,6 +318,5 @@ def _write(path: Path, content: bytes) -> bool:
     path.parent.mkdir(parents=True, exist_ok=True)
     if path.exists() or path.is_symlink():
         return False
-    with path.open("xb") as file:
-        file.write(content)
+    write_new_file(path, content)
     return True

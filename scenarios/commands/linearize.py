@@ -17,6 +17,7 @@ from checker.traces.files import write_file
 from checker.traces.fitting import counted
 from scenarios.commands.common import EXIT_CODES, PATH, json_option, pairs, print_json
 from scenarios.commands.output import printable
+from scenarios.commands.write_errors import deferring_write_errors
 
 if TYPE_CHECKING:
     from checker.linearizability.calls import ClientCall, RecordedHistory
@@ -98,8 +99,9 @@ def command(
     if page is not None:
         from checker.linearizability.history_page import render_history
 
-        write_file(page, render_history(history, contradiction, judgement.verdict))
-        click.echo(f"wrote {page}", err=True)
+        with deferring_write_errors():
+            write_file(page, render_history(history, contradiction, judgement.verdict))
+            click.echo(f"wrote {page}", err=True)
     if as_json:
         print_json(_as_json(history, specification, judgement, contradiction))
     else:

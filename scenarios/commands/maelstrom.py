@@ -12,6 +12,7 @@ from typing import Any, Final
 import click
 
 from checker.errors import UsageError
+from checker.model.support.decoding import decode_text
 from checker.traces.files import write_file
 from scenarios.commands import check
 from scenarios.commands.common import PATH
@@ -72,7 +73,7 @@ def _fraction(availability: str) -> float:
 @click.option(
     "-n", "--node", "--nodes", "nodes", multiple=True, metavar="NAMES", help="Their names (default n1 to n5)."
 )
-@click.option("--nodes-file", type=click.File(), hidden=True)
+@click.option("--nodes-file", type=click.File("rb"), hidden=True)
 @click.option("--concurrency", metavar="N", help="Number of clients; 2n means two for each node.")
 @click.option("--rate", type=float, metavar="N", help="Requests per simulated second (default 5).")
 @click.option(
@@ -127,7 +128,8 @@ def command(action: str, program: Path | None, as_json: bool, **flags: Any) -> N
 def _arguments_of(flags: dict[str, Any]) -> dict[str, Any]:
     """Return the arguments of `MaelstromTest` for the *flags* that were given."""
     file, nemesis = flags.pop("nodes_file"), flags.pop("nemesis")
-    names = " ".join([*(file or ()), *flags.pop("nodes")]).replace(",", " ").split()
+    listed = "" if file is None else decode_text(file.read(), file.name)
+    names = " ".join([listed, *flags.pop("nodes")]).replace(",", " ").split()
     if (node_count := flags["node_count"]) is None:
         flags["nodes"] = names or [f"n{number}" for number in range(1, 6)]
     if (clients := flags["concurrency"]) is not None:

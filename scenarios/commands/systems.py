@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Hashable
+from importlib.util import decode_source
 from pathlib import Path
 from typing import TypeVar
 
@@ -29,7 +30,7 @@ def definition_of(reference: str) -> Span | None:
     if file is None:
         return None
     definition = re.compile(rf"(?:(?:async )?def |class )?{re.escape(name)}\s*[=:(]")
-    lines = Path(file).read_text(encoding="utf-8").splitlines()
+    lines = decode_source(Path(file).read_bytes()).split("\n")
     return next((Span(file, number, 1, 0) for number, line in enumerate(lines, 1) if definition.match(line)), None)
 
 

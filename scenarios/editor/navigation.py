@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from contextlib import suppress
+from importlib.util import decode_source
 from pathlib import Path
 from typing import Final
 
@@ -104,8 +105,8 @@ def place_in_python(scenario: Path, module: str, name: str) -> Span | None:
     names = [module] if module.endswith(".py") else [f"{base}.py", f"{base}/__init__.py"]
     defining = re.compile(rf"(?:(?:async +)?def +|class +)?({name})\s*[=:(]")
     for file in (folder / one for folder in (scenario.parent, project_of(scenario)) for one in names):
-        with suppress(OSError, ValueError):
-            lines = file.read_text(encoding="utf-8-sig").split("\n") if file.is_file() else []
+        with suppress(OSError, ValueError, SyntaxError):
+            lines = decode_source(file.read_bytes()).split("\n") if file.is_file() else []
             for number, line in enumerate(lines, 1):
                 if found := defining.match(line):
                     return Span(str(file), number, found.start(1) + 1, len(name))

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 from attrs import asdict, define, field
 
 from checker.errors import USER_ERRORS, UsageError
+from checker.traces.files import write_new_file
 from scenarios.explorer.position import ActorView, Json, SavedFile, SearchRequest, SearchSummary
 from scenarios.explorer.scenario_position import ScenarioPosition
 from scenarios.explorer.tree import RunLine, RunTree
@@ -168,8 +169,7 @@ class Explorer:
         """Write the run as a new file."""
         path, saved = self._file_to_save(request)
         try:
-            with path.open("x", encoding="utf-8") as file:
-                file.write(saved.text)
+            write_new_file(path, saved.text.encode(errors="backslashreplace"))
         except OSError as error:
             raise UsageError(f"{path.name} cannot be written: {error.strerror}") from error
         return {"path": str(path), "outcome": saved.outcome}

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import codecs
 import errno
 import stat
 from pathlib import Path
 
+from checker.model.support.decoding import encoding_of
 from scenarios.language.bounds import MOST_FILE_CHARACTERS
 
 
@@ -18,8 +18,8 @@ def read_text(path: Path) -> str:
     if not stat.S_ISREG(path.stat().st_mode):
         raise OSError(errno.EINVAL, "it is not a regular file")
     with path.open("rb") as start:
-        is_wide = start.read(2) in (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)  # as PowerShell writes files
-    with path.open(encoding="utf-16" if is_wide else "utf-8-sig") as file:
+        encoding = encoding_of(start.read(4))
+    with path.open(encoding=encoding) as file:
         text = file.read(MOST_FILE_CHARACTERS + 1)
     if len(text) > MOST_FILE_CHARACTERS:
         raise OSError(errno.EFBIG, f"it has more than {MOST_FILE_CHARACTERS:,} characters")

@@ -69,7 +69,10 @@ class Script:
         header = self.header.replace("\n", "\n" + "".join(f"{key}: {text}\n" for key, text in VERSIONS.items()), 1)
         text = header + "".join(f"{line}\n" for line in fewest)
         path = self.path.with_stem(f"{self.path.stem}_{hashlib.sha256(text.encode()).hexdigest()[:6]}")
-        write_file(path, text)
+        try:
+            write_file(path, text)
+        except UsageError as error:
+            raise AssertionError(f"this scenario fails with {check}, but {error}\n\n{text}") from None
         return path, run_file(path).instances[0]
 
     def _failing(self, lines: Sequence[str], check: str) -> tuple[str, ...] | None:

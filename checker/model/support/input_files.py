@@ -26,6 +26,7 @@ from attrs import frozen
 
 from checker.errors import UsageError
 from checker.model.support.activity import ACTIVITY
+from checker.model.support.decoding import encoding_of, not_text, preview_of
 
 MOST_BYTES: Final = 1 << 30  # of a file, after decompression
 DEEPEST: Final = 100  # brackets inside each other; values are compared and printed by recursion
@@ -38,12 +39,6 @@ _DECOMPRESSORS: Final[Mapping[bytes, Callable[[IO[bytes]], Any]]] = {
     b"\xfd7zXZ\x00": lzma.open,
 }
 _ARCHIVES: Final = {b"PK\x03\x04": "a zip archive", b"\x28\xb5\x2f\xfd": "compressed with zstd"}
-_BYTE_ORDER_MARKS: Final = {  # the mark of UTF-32 begins like that of UTF-16, so it comes first
-    codecs.BOM_UTF32_LE: "utf-32",
-    codecs.BOM_UTF32_BE: "utf-32",
-    codecs.BOM_UTF16_LE: "utf-16",
-    codecs.BOM_UTF16_BE: "utf-16",
-}
 
 
 @frozen
@@ -68,11 +63,11 @@ def open_recording(
     with ExitStack() as stack:
         try:
             stream = _decompressed(path, _seekable(path, stack))
-            encoding = _encoding_of(path, stream)
+            encoding = encoding_of(_first_bytes(stream))
             is_mixed = (
-                encoding == "utf-8-sig"
+                encoding.startswith("utf-8")
                 and has_other_lines
-                and has_other_lines(_first_bytes(stream, _BLOCK).decode(encoding, "replace"))
+                and has_other_lines(preview_of(_first_bytes(stream, _BLOCK)))
             )
             errors = "surrogateescape" if is_mixed else "strict"
             _scan(path, stream, codecs.getincrementaldecoder(encoding)(errors), limit)
@@ -125,16 +120,6 @@ def _decompressed(path: Path, stream: IO[bytes]) -> IO[bytes]:
     return next((decompress(stream) for magic, decompress in _DECOMPRESSORS.items() if first.startswith(magic)), stream)
 
 
-def _encoding_of(path: Path, stream: IO[bytes]) -> str:
-    first = _first_bytes(stream)
-    for mark, encoding in _BYTE_ORDER_MARKS.items():
-        if first.startswith(mark):
-            return encoding
-    if b"\x00" in first[:4]:
-        raise UsageError(f"{path} is binary, or UTF-16 without a byte order mark: save it as UTF-8 text")
-    return "utf-8-sig"
-
-
 def _scan(path: Path, stream: IO[bytes], decoder: codecs.IncrementalDecoder, limit: CountLimit | None) -> None:
     """Read all of *stream* to check its encoding and its limits, and go back to its beginning."""
     size, line, count = 0, 1, 0
@@ -145,12 +130,7 @@ def _scan(path: Path, stream: IO[bytes], decoder: codecs.IncrementalDecoder, lim
         try:
             text = decoder.decode(block, final=not block)
         except UnicodeDecodeError as error:
-            line += error.object[: error.start].count(b"\n")
-            name = error.encoding.upper().removesuffix("-LE").removesuffix("-BE")
-            raise UsageError(
-                f"{path} is not {name} text: line {line} has the byte {error.object[error.start]:#04x}; "
-                "save the file as UTF-8"
-            ) from error
+            raise not_text(path, error, line) from error
         line += text.count("\n")
         if limit is not None:
             count += sum(map(text.count, limit.words))

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from checker.errors import UsageError, did_you_mean
+from checker.model.support.decoding import decode_text, preview_of
 
 MOST_BYTES: Final = 16 << 20
 FILES: Final = ("raftframe.toml", "pyproject.toml")
@@ -60,13 +61,13 @@ def read_table(file: Path) -> dict[str, Any] | None:
 def _parsed(file: Path, data: bytes) -> dict[str, Any] | None:
     import tomllib  # slow to import
 
-    is_wide = data.startswith((b"\xff\xfe", b"\xfe\xff"))
-    text = data.decode("utf-16" if is_wide else "utf-8-sig", errors="replace")
     try:
-        document = tomllib.loads(text)
-    except (tomllib.TOMLDecodeError, RecursionError) as error:
-        if "tool.raftframe" not in text:  # the mistake is no concern of ours
+        document = tomllib.loads(decode_text(data, file))
+    except (UsageError, tomllib.TOMLDecodeError, RecursionError) as error:
+        if "tool.raftframe" not in preview_of(data):  # the mistake is no concern of ours
             return None
+        if isinstance(error, UsageError):
+            raise
         raise UsageError(f"{file} is not valid TOML: {error}") from error
     tools = document["tool"] if isinstance(document.get("tool"), dict) else {}
     table = tools.get("raftframe")

@@ -23,6 +23,7 @@ from scenarios.commands.check.flags import FLAGS, CheckOptions, with_flags
 from scenarios.commands.common import EXIT_CODES, GroupedCommand, print_json, search_progress
 from scenarios.commands.processes.signals import ended_by_ctrl_c, ended_when, interrupted_at
 from scenarios.commands.results.formats import OutputFormat, format_option
+from scenarios.commands.write_errors import deferring_write_errors
 
 if TYPE_CHECKING:
     from checker.search.report import Report
@@ -108,8 +109,9 @@ def _check(options: CheckOptions, form: OutputFormat, stop: Callable[[], bool], 
                 options, report = search(options, subject, so_far, stop, clock)
     except ForcedStop:
         return last_words()
-    except Exception:  # such as a stale probe, which may have caused the failure
-        so_far.withdraw()
+    except Exception as error:  # a stale probe may have caused the failure, but a full disk has not
+        if not isinstance(error.__cause__ or error, OSError):
+            so_far.withdraw()
         raise
     so_far.end_announcing()
     if REQUESTS:  # the search begins again
@@ -133,11 +135,14 @@ def _result_of(
     stop: Callable[[], bool],
 ) -> BaselineResult:
     """Compare *report* with the *baseline*, after recording its findings there if that is asked for."""
+    from checker.traces.fitting import counted
     from scenarios.commands.check.known_findings import compare, record_findings
     from scenarios.commands.check.unreached import with_unreached
 
     if baseline is not None and options.record_failures:
-        click.echo(record_findings(baseline, report), err=not form.is_text)
+        with deferring_write_errors():  # the findings then stay new, so they are printed and saved
+            baseline = record_findings(baseline.path, report)
+            click.echo(f"{baseline.path} has {counted(len(baseline.findings), 'finding')}", err=not form.is_text)
     return compare(baseline, with_unreached(report, options, subject), options, is_interrupted=stop())
 
 
@@ -165,7 +170,7 @@ def _print_runs_and_write(
                     [render_brief(found.trace) for found in (*report.violations, *report.departures)]
         except KeyboardInterrupt:
             _print_bare_runs(report, options, form)
-    finally:  # A closed pipe must not cost the files.
+    finally:  # A report that fails must not cost the files.
         with redirect_stdout(printed):
             saves_reports = form.is_text and names_no_file(options)
             files = write_files(options, subject, result, drafts.path_of, saves_reports=saves_reports)

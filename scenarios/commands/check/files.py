@@ -5,7 +5,8 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+from contextlib import nullcontext, suppress
+from enum import Enum, auto
 from functools import cache, partial
 from itertools import chain, count
 from pathlib import Path
@@ -34,6 +35,7 @@ from scenarios.commands.check.known_findings import BaselineResult
 from scenarios.commands.check.subject import Subject
 from scenarios.commands.check.unreached import write_coverage
 from scenarios.commands.processes.signals import interrupted_at
+from scenarios.commands.write_errors import deferring_write_errors
 from scenarios.language.loaded import WITHOUT_INFERENCE
 from scenarios.runner.importing import folders_of
 from scenarios.runner.own_code import check_reference
@@ -42,7 +44,13 @@ from scenarios.saved_reports import REPORTS, is_saved_report, write_report
 
 MOST_STEPS_WITH_OUTPUT: Final = 200  # of a script, whose idle timers no shrinking removes
 _FILES_OF_A_FINDING: Final = ("scenario_file", "html_file", "trace_file")
-_INTERRUPTED: Final = ""  # in place of a path
+
+
+class _Missing(Enum):
+    """In place of a path: why a file was not written, although nothing is wrong with its failure."""
+
+    NO_TIME = auto()
+    ERROR = auto()
 
 
 def validate_files(options: CheckOptions) -> None:
@@ -88,7 +96,7 @@ def write_files(
     """Write the first finding to the files that *options* name. With `--keep-going`, write the others beside them.
 
     If it *saves_reports*, each violation gets a scenario and a page in `REPORTS`. Without a violation, each warning
-    does. If there is no time for a scenario, the one that *draft_of* returns stands for it.
+    does. If there is no time or no room for a scenario, the one that *draft_of* returns stands for it.
     """
     report, info = result.report, result.report.system_info.labelled()
     violations = [found for found in report.violations if found.is_confirmed]
@@ -101,11 +109,11 @@ def write_files(
             paths: dict[str, Any] = {key: beside(options, getattr(options, key), name) for key in _FILES_OF_A_FINDING}
             own = evolve(own, **paths)
         if saves_reports and (len(written) < len(violations) or not violations):
-            written.append(_save_report(own, subject, failure, name if options.keep_going or written else ""))
+            saved = _save_report(own, subject, failure, name if options.keep_going or written else "")
         else:
-            written.append(_write_failure(own, subject, failure))
-        draft = draft_of(found) if len(written) <= len(violations) else None
-        written[-1] = _with_draft(written[-1], scenario_kind(own), draft)
+            saved = _write_failure(own, subject, failure)
+        draft = draft_of(found) if len(written) < len(violations) else None
+        written.append(_with_draft(saved, scenario_kind(own), draft))
     named = dict(written[0]) if written else {}
     for place, found in enumerate(report.violations):
         if not found.is_confirmed:
@@ -113,29 +121,31 @@ def write_files(
     if (index := beside(options, options.html_file, "index")) and (findings or report.known):
         about = {"command": options.command_line(), **info}
         links = ({kind: os.path.relpath(path, index.parent) for kind, path in files.items()} for files in written)
-        write_file(index, render_index(index_entries(report, links), about))
-        named["index"] = str(index)
+        with deferring_write_errors():
+            write_file(index, render_index(index_entries(report, links), about))
+            named["index"] = str(index)
     if options.coverage_file is not None:
-        named |= write_coverage(options.coverage_file, report)
+        with deferring_write_errors():
+            named |= write_coverage(options.coverage_file, report)
     if options.graph_file is not None and report.graph is not None:  # last, since it may be too large
         try:
-            with interrupted_at(TimeShare.FILES_WRITTEN):
+            with deferring_write_errors(), interrupted_at(TimeShare.FILES_WRITTEN):
                 report.graph.write(options.graph_file, mark=next(iter(findings), None))
-            named["graph"] = str(options.graph_file)
+                named["graph"] = str(options.graph_file)
         except KeyboardInterrupt:
             click.echo("  no graph was written: interrupted", err=True)
     return WrittenFiles(named, written)
 
 
-def _with_draft(files: dict[str, str], kind: str, draft: Path | None) -> dict[str, str]:
-    """Return the *files* that were written, with the *draft* if there was no time for its *kind*. Name the others."""
+def _with_draft(files: dict[str, str | _Missing], kind: str, draft: Path | None) -> dict[str, str]:
+    """Return the *files* that were written, with the *draft* in place of an missing one of its *kind*."""
     if draft is not None and kind not in files:
         click.echo(f"  withdrawn: {draft}, which has not repeated the failure in its test", err=True)
-    elif draft is not None and files[kind] == _INTERRUPTED:
+    elif draft is not None and isinstance(files[kind], _Missing):
         files = {**files, kind: str(draft)}
-    for missing in (name for name, path in files.items() if path == _INTERRUPTED):
+    for missing in (name for name, path in files.items() if path is _Missing.NO_TIME):
         click.echo(f"  no {missing} was written: interrupted", err=True)
-    return {name: path for name, path in files.items() if path != _INTERRUPTED}
+    return {name: path for name, path in files.items() if isinstance(path, str)}
 
 
 def names_no_file(options: CheckOptions) -> bool:
@@ -151,19 +161,24 @@ def report_paths(found: Counterexample, name: str) -> tuple[Path, Path]:
     return next(pair for pair in pairs if all(map(_is_free, pair)))
 
 
-def _save_report(options: CheckOptions, subject: Subject, failure: Counterexample, name: str) -> dict[str, str]:
+def _save_report(
+    options: CheckOptions, subject: Subject, failure: Counterexample, name: str
+) -> dict[str, str | _Missing]:
     """Write the scenario and the page of *failure*. Nobody has asked for them, so no problem here is an error."""
+    scenario, page = report_paths(failure, name)
+    files = {"scenario": evolve(options, scenario_file=scenario), "html": evolve(options, html_file=page)}
     try:
-        scenario, page = report_paths(failure, name)
-        options = evolve(options, scenario_file=scenario, html_file=page)
+        validate_files(files["scenario"])
+    except UsageError:  # no scenario there could import the invariants
+        del files["scenario"]
+    written: dict[str, str | _Missing] = {}
+    for kind, own in files.items():
         try:
-            validate_files(options)
-        except UsageError:  # no scenario there could import the invariants
-            options = evolve(options, scenario_file=None)
-        return _write_failure(options, subject, failure, is_report=True)
-    except Exception as error:
-        click.echo(f"  the counterexample was not saved in {REPORTS}/: {error}", err=True)
-        return {}
+            written |= _write_failure(own, subject, failure, is_report=True)
+        except Exception as error:
+            click.echo(f"  no {kind} was saved in {REPORTS}/: {error}", err=True)
+            written[kind] = _Missing.ERROR
+    return written
 
 
 def _is_free(path: Path) -> bool:
@@ -179,7 +194,7 @@ def beside(options: CheckOptions, path: Path | None, name: str) -> Path | None:
 
 def _write_failure(
     options: CheckOptions, subject: Subject, failure: Counterexample, *, is_report: bool = False
-) -> dict[str, str]:
+) -> dict[str, str | _Missing]:
     from checker.traces.json_format import to_json
     from checker.views import render_html
 
@@ -189,7 +204,7 @@ def _write_failure(
         labelled = evolve(failure.trace, about=about)
         return _with_output(labelled, failure) if options.reference or options.app else labelled
 
-    written = {}
+    written: dict[str, str | _Missing] = {}
     texts: dict[str, tuple[Path | None, Callable[[Path], str]]] = {
         scenario_kind(options): (options.scenario_file, partial(scenario_text, options, subject, failure)),
         "html": (options.html_file, lambda _path: render_html(trace())),
@@ -202,14 +217,16 @@ def _write_failure(
             with interrupted_at(TimeShare.SCENARIO_TESTED if kind in ("test", "scenario") else TimeShare.FILES_WRITTEN):
                 text = render(path)
         except KeyboardInterrupt:
-            written[kind] = _INTERRUPTED
+            written[kind] = _Missing.NO_TIME
             continue
         except ValueError as error:
             if not is_report:
                 click.echo(f"  no {kind} was written: {error}; use --html or --trace", err=True)
             continue
-        (write_report if is_report else write_file)(path, text)
-        written[kind] = str(path)
+        written[kind] = _Missing.ERROR
+        with nullcontext() if is_report else deferring_write_errors():
+            (write_report if is_report else write_file)(path, text)
+            written[kind] = str(path)
     return written
 
 

@@ -48,11 +48,15 @@ def _covers(baseline: Baseline, name: str, system: str) -> bool:
     return is_same_system(name, system, baseline.path.parent) and settings_in(name) in ("", settings_in(system))
 
 
-def record_findings(baseline: Baseline, report: Report) -> str:
-    """Add the findings of *report* to the file, and return a line about it. Another search may need its other ones.
+def record_findings(path: Path, report: Report) -> Baseline:
+    """Add the findings of *report* to the baseline *path*, and return it. Another search may need its other ones."""
+    with Baseline.editing(path) as baseline:
+        _add_findings(baseline, report)
+    return baseline
 
-    They replace the entries of format 2 that have accepted them, and keep their reasons.
-    """
+
+def _add_findings(baseline: Baseline, report: Report) -> None:
+    """The findings replace the entries of format 2 that have accepted them, and keep their reasons."""
     findings, systems = baseline.findings, baseline.systems
     outdated = {signature: why for signature, why in findings.items() if signature not in systems}
     for violation in filter(may_be_known, report.violations):
@@ -63,8 +67,6 @@ def record_findings(baseline: Baseline, report: Report) -> str:
         names = systems.setdefault(signature, [])
         if not any(_covers(baseline, name, report.system) for name in names):
             names.append(name_in(baseline, report.system) + settings_in(report.system))
-    baseline.write()
-    return f"{baseline.path} has {counted(len(baseline.findings), 'finding')}"
 
 
 def compare(

@@ -133,7 +133,7 @@ class _Countdown:
         if self.exit_code is not None:
             return  # `watch_exit` runs already
         if (self.has_failure or self.parts[-1].shares[:1] != (0.0,)) and not (self._is_worker or is_silent):
-            os.write(2, ENDING)  # not click.echo: the signal may have interrupted one
+            _print_error(ENDING)  # not click.echo: the signal may have interrupted one
         _thread.start_new_thread(self._count, ())
 
     def _count(self) -> None:
@@ -156,7 +156,7 @@ class _Countdown:
         if part.last_words is not None:
             _exit(part.last_words())
         if self.number == signal.SIGINT or self._is_worker:
-            os.write(2, b"interrupted\n" * (not self._is_worker))
+            _print_error(b"interrupted\n" * (not self._is_worker))
             _exit(INTERRUPTED)
         self._is_tick = False
         os.kill(self._owner, signal.SIGTERM)  # only the main thread can let the signal end the process
@@ -177,7 +177,7 @@ class _Countdown:
             names = [one.name for one in threading.enumerate() if not one.daemon and one is not main]
             if names and time.monotonic() > begin_s + THREADS_S:
                 way_out = "start threads in make=, or with daemon=True"
-                os.write(2, f"warning: {', '.join(names)} has not ended for {THREADS_S:g} s; {way_out}\n".encode())
+                _print_error(f"warning: {', '.join(names)} has not ended for {THREADS_S:g} s; {way_out}\n".encode())
                 atexit._run_exitfuncs()
                 _exit(code)
 
@@ -353,6 +353,11 @@ def _send(thread: int, number: int) -> None:
         _thread.interrupt_main(signal.Signals(number))
     else:
         signal.pthread_kill(thread, number)  # this also ends a wait
+
+
+def _print_error(text: bytes) -> None:
+    with suppress(OSError):  # Ctrl-C ends the reader of a pipe too, and the command must still save its failures
+        os.write(2, text)
 
 
 def _flush() -> None:

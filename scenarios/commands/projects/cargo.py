@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from checker.errors import UsageError
+from checker.model.support.decoding import decode_text
 from scenarios.commands.projects.scaffold import LIBRARY
 
 MANIFEST: Final = "Cargo.toml"
@@ -47,6 +48,6 @@ def read_manifest(folder: Path) -> dict[str, Any]:
     """Return the manifest in *folder*, which is empty if there is none. Raise UsageError if it is damaged."""
     file = folder / MANIFEST
     try:
-        return tomllib.loads(file.read_text(encoding="utf-8-sig")) if file.is_file() else {}
+        return tomllib.loads(decode_text(file.read_bytes(), file)) if file.is_file() else {}
     except (OSError, ValueError) as error:
         raise UsageError(f"{file} cannot be read ({error}); fix it, and run this again") from error

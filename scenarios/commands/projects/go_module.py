@@ -19,6 +19,7 @@ from attrs import Factory, define, frozen
 
 from checker.errors import UsageError
 from checker.pipes.build import missing_tool, run_tool
+from checker.traces.files import write_file
 from scenarios.commands.projects.installation import source_url, wheel, wheel_name
 from scenarios.commands.projects.scaffold import (
     COPIES,
@@ -124,7 +125,7 @@ class _Setup:
         finally:
             if self._folder.is_dir():
                 lock = {"format": LOCK_FORMAT, "files": self._digests, "replace": self._replaced}
-                (self._folder / _LOCK).write_text(f"{json.dumps(lock, indent=1, sort_keys=True)}\n", encoding="utf-8")
+                write_file(self._folder / _LOCK, f"{json.dumps(lock, indent=1, sort_keys=True)}\n")
         self._warn_of_links(own.get("Go") or "1.16")
         self._tidy()
         for tested in _read_go_file(self._folder / "go.mod").get("Require") or ():

@@ -213,7 +213,7 @@ class SuitePrinter:
             click.echo(f"\r\x1b[K{text}", nl=False, err=True, color=True)
 
     def write_index(self, place: Path, headline: str) -> None:
-        """Write the index page of the results so far."""
+        """Write the index page of the results so far. Raise UsageError."""
         from scenarios.commands.results.suite_page import SuitePage  # slow to import
 
         groups = groups_of(self._results)

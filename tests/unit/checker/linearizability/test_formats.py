@@ -31,6 +31,7 @@ SAVED = {
     "crlf": lambda text: text.replace("\n", "\r\n").encode(),
     "cr": lambda text: text.replace("\n", "\r").encode(),
     "utf-16": lambda text: text.encode("utf-16"),
+    "utf-16 without a mark": lambda text: text.encode("utf-16-le"),
     "utf-32": lambda text: text.encode("utf-32"),
     "gzip": lambda text: gzip.compress(text.encode()),
     "bzip2": lambda text: bz2.compress(text.encode()),
@@ -140,7 +141,7 @@ def test_files_are_read_however_they_were_saved(tmp_path: Path, form: str, saved
     [
         (f"\n{WRITES['log']}".encode("latin-1"), "line 2: the event is not UTF-8 text: it has the byte 0xe9"),
         (f"\n{WRITES['edn']}".encode("latin-1"), "not UTF-8 text: line 2 has the byte 0xe9"),
-        (WRITES["log"].encode("utf-16-le"), "UTF-16 without a byte order mark"),
+        (WRITES["log"].encode("utf-16") + b"\x00\xd8x\x00", "is not UTF-16 text"),
         (gzip.compress(WRITES["log"].encode(), mtime=0)[:-9], "is damaged"),
         (b"PK\x03\x04", "a zip archive"),
     ],

@@ -299,7 +299,7 @@ def test_a_finding_survives_a_file_that_cannot_be_written(call: Call) -> None:
         "check", "--bound", "timeouts=2", "--mutant", "votes_for_everybody", "--html", "wall/x.html"
     )
 
-    assert code == 2
+    assert code == 1
     assert "one_vote_per_term violated" in out and "cannot be written" in errors
 
 

@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+import json
 import os
 import resource
 import subprocess
 import sys
+import threading
+import time
 from pathlib import Path
 
 import pytest
 
 from checker.errors import UsageError
-from checker.traces.files import write_file
+from checker.traces.baseline import Baseline
+from checker.traces.files import write_file, write_new_file
 from scenarios.runner.results import report_name
 
 from .calling import Call
@@ -114,8 +118,9 @@ def test_a_folder_is_no_file(tmp_path: Path) -> None:
         (("run", "a.scenario", "b.scenario"), {"a.scenario", "b.scenario", "reports/a.html", "reports/b.html"}),
     ],
 )
+@pytest.mark.parametrize("closes_both", [False, True])
 def test_files_are_written_although_nobody_reads_the_output(
-    tmp_path: Path, words: tuple[str, ...], files: set[str]
+    tmp_path: Path, words: tuple[str, ...], files: set[str], closes_both: bool
 ) -> None:
     """As with `| head`; the exit code is that of the verdict, and nothing is complained about."""
     for name in ("a.scenario", "b.scenario") if words[0] == "run" else ():
@@ -123,11 +128,89 @@ def test_files_are_written_although_nobody_reads_the_output(
     reader, writer = os.pipe()
     os.close(reader)
 
-    done = subprocess.run([RAFTFRAME, *words], cwd=tmp_path, stdout=writer, stderr=subprocess.PIPE, check=False)
+    errors = writer if closes_both else subprocess.PIPE
+    done = subprocess.run([RAFTFRAME, *words], cwd=tmp_path, stdout=writer, stderr=errors, check=False)
 
     os.close(writer)
-    assert (done.returncode, done.stderr) == (1, b"")
+    assert (done.returncode, done.stderr or b"") == (1, b"")
     assert {str(path.relative_to(tmp_path)) for path in tmp_path.rglob("*") if path.is_file()} == files
+
+
+FAILS = ("check", "--bound", "timeouts=2", "--mutant", "votes_for_everybody")
+
+
+@pytest.mark.parametrize(("term", "code"), [(1, 2), (5, 1)])
+def test_a_full_standard_output_is_no_pass_and_hides_no_failure(tmp_path: Path, term: int, code: int) -> None:
+    (tmp_path / "a.scenario").write_text(WRONG.replace("5", str(term)), encoding="utf-8")
+
+    with Path("/dev/full").open("wb") as full:
+        command = [RAFTFRAME, "run", "a.scenario"]
+        done = subprocess.run(command, cwd=tmp_path, stdout=full, stderr=subprocess.PIPE, text=True, check=False)
+
+    assert done.returncode == code
+    assert done.stderr == "error: the standard output cannot be written: No space left on device\n"
+
+
+def test_a_scenario_stays_if_its_page_has_no_room(tmp_path: Path) -> None:
+    done = _on_a_full_disk(tmp_path, *FAILS)
+
+    assert done.returncode == 1
+    assert [path.suffix for path in (tmp_path / "reports").iterdir()] == [".scenario"]
+    assert "raftframe replay reports/" in done.stdout and "no html was saved" in done.stderr
+
+
+@pytest.mark.parametrize("flag", ["--write", "--html", "--record-failures"])
+def test_a_file_that_cannot_be_written_costs_neither_the_verdict_nor_the_next_file(call: Call, flag: str) -> None:
+    Path("wall").touch()
+
+    code, out, errors = call(*FAILS, flag, "wall/x.scenario", "--trace", "t.json", "--json")
+
+    assert (code, json.loads(out)["verdict"]) == (1, "fail")
+    assert Path("t.json").exists() and "wall/x.scenario cannot be written" in errors
+
+
+def test_fmt_goes_on_after_a_file_that_has_no_room(tmp_path: Path) -> None:
+    for name, count in (("a.scenario", 400), ("b.scenario", 1)):
+        (tmp_path / name).write_text("scenario: x\n\n" + "expect s1.term<5\n" * count, encoding="utf-8")
+
+    done = _on_a_full_disk(tmp_path, "fmt", ".")
+
+    assert (done.returncode, done.stdout) == (2, "changed b.scenario\n")
+
+
+def test_a_new_file_is_whole_or_missing_and_replaces_none(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    write_new_file(tmp_path / "old", b"old")
+    monkeypatch.setattr(os, "fsync", lambda _: os.close(-1))
+
+    for name in ("old", "new"):
+        with pytest.raises(OSError, match=r"File exists|Bad file"):
+            write_new_file(tmp_path / name, b"new")
+
+    assert {path.name: path.read_bytes() for path in tmp_path.iterdir()} == {"old": b"old"}
+
+
+def test_recordings_at_the_same_time_keep_the_entries_of_each_other(tmp_path: Path) -> None:
+    def record(name: str) -> None:
+        with Baseline.editing(tmp_path / "known.json") as baseline:
+            time.sleep(0.02)
+            baseline.findings[name] = "why"
+
+    threads = [threading.Thread(target=record, args=(name,)) for name in "abc"]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
+
+    assert Baseline.read(tmp_path / "known.json").findings.keys() == {*"abc"}
+    assert [path.name for path in tmp_path.iterdir()] == ["known.json"]
+
+
+def test_settings_in_another_encoding_are_refused_with_their_line(call: Call) -> None:
+    Path("raftframe.toml").write_text('[tool.raftframe]\ncommands = ["café"]\n', encoding="cp1252")
+
+    code, _out, errors = call(*FAILS)
+
+    assert code == 2 and "raftframe.toml is not UTF-8 text: line 2 has the byte 0xe9" in errors
 
 
 def test_reports_of_files_with_one_name_are_kept_apart(call: Call, tmp_path: Path) -> None:
