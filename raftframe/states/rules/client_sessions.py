@@ -156,8 +156,10 @@ class ClientSessions(Rules):
         session, used = sessions.of(command.client), unapplied.used.get(command.client)
         if (session is not None or used is None) and self.has_expired(sessions, command):
             return Expired()
-        used, most = used or (session and session.used), self.states.options.most_sessions
-        if not used or unapplied.last_index - used < most:
+        if used is None and session is not None:
+            used = session.used
+        most = self.states.options.most_sessions
+        if used is None or unapplied.last_index - used < most:
             return None
         # If the session closes first, the command opens a new one, which lacks the client's earlier serials.
         newer = {other.client for other in sessions.table if other.used > used}

@@ -143,7 +143,7 @@ class BuiltInCluster(RaftCluster):
 
     def _is_applied_once(self, command: Command) -> bool:
         states = self.parts.states
-        return states.options.sessions and isinstance(states.event_for(command), ev.ClientRequest)
+        return bool(states.options.sessions) and isinstance(states.event_for(command), ev.ClientRequest)
 
     def knows_leader(self, name: str) -> bool:
         """Return whether *name* is a follower that knows its leader, or sticks to an unknown one after a restart."""
