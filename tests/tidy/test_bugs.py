@@ -64,7 +64,7 @@ def test_each_bug_has_a_test_in_the_linked_file(section: str) -> None:
 def test_each_bug_has_its_conditions_its_search_result_and_its_upstream_state(library: str) -> None:
     for row in _rows(library):
         assert row["conditions"], row
-        assert row["search"].partition(",")[0] in {"yes", "no", "warns"}
+        assert row["search"].partition(",")[0] in {"yes", "no", "rule", "warns"}
         assert row["upstream"] == "unknown" or "](https://" in row["upstream"]
 
 
