@@ -48,14 +48,14 @@ class ScenarioFile(pytest.File):
 
     def collect(self) -> Iterator[ScenarioItem]:
         """Yield one item for each instance. Raise BadScenario if the file has errors."""
+        from checker.model.support.decoding import preview_of
         from scenarios.language.diagnostics import render_all
         from scenarios.language.loader import load_if_fit
         from scenarios.language.project import is_scenario
         from scenarios.runner.setting_up import vocabulary_by_import
 
         with self.path.open("rb") as file:
-            data = file.read(MOST_HEADER_BYTES)
-        start = data.decode("utf-16" if data[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8", errors="replace")
+            start = preview_of(file.read(MOST_HEADER_BYTES))
         if not start.strip() or not is_scenario(start):
             pytest.skip("not a scenario of raftframe: it has no line `scenario: TITLE`", allow_module_level=True)
         path = relative_if_inside(self.path, self.config.invocation_params.dir)

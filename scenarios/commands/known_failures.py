@@ -41,11 +41,12 @@ class KnownFailures:
     """
 
     def __init__(self, baseline: Baseline, *, records: bool = False, system: str | None = None) -> None:
-        self._baseline, self._records = baseline, records
+        self._baseline, self._records, self._system = baseline, records, system
         settings = settings_of(Path.cwd()) if system else None
         is_default = settings is not None and settings.names(settings.system or "", system or "", Path.cwd())
         self._by_flag = system is not None and not is_default
         self._notes: list[str] = []
+        self._recorded: list[InstanceResult] = []
         self._is_outdated = self._may_share = False
         if records and baseline.not_exercised is None:
             baseline.not_exercised = {}
@@ -116,6 +117,11 @@ class KnownFailures:
 
     def judge_instance(self, result: InstanceResult) -> InstanceResult:
         """Return *result* with the verdict that the baseline gives it."""
+        if self._records:
+            self._recorded.append(result)
+        return self._judge(result)
+
+    def _judge(self, result: InstanceResult) -> InstanceResult:
         name, failures = _name_in_project(result.id), self._baseline.failures
         typed = short_name(result.id)  # an entry without signatures has the path that the command line had
         if name not in failures and typed in failures and failures[typed].signatures is None:
@@ -136,12 +142,15 @@ class KnownFailures:
 
     def finish(self) -> Iterator[str]:
         """Write the file if this run records, and yield the lines to print. Scenarios that did not run stay in it."""
-        baseline, path = self._baseline, self._baseline.path
+        path = self._baseline.path
         yield from self._notes
         if self._records:
             if self._may_share:
                 yield f"note: {SHARED_SIGNATURE}"
-            baseline.write()
+            with Baseline.editing(path) as baseline:  # it may have changed while the scenarios ran
+                again = KnownFailures(baseline, records=True, system=self._system)
+                for result in self._recorded:
+                    again.judge_instance(result)
             counts = counted(len(baseline.failures), "failure")
             counts += f" and {len(baseline.not_exercised)} not exercised" if baseline.not_exercised else ""
             yield f"{path} has {counts}; run with --known-failures {path} to accept them"

@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+from checker.model.support.decoding import preview_of
 from checker.model.support.own_code import ROOT
 
 SUFFIX = ".scenario"
@@ -34,9 +35,7 @@ def is_of_another_tool(path: Path) -> bool:
             start = file.read(_MOST_HEADER_BYTES)
     except OSError:
         return False
-    return not is_scenario(
-        start.decode("utf-16" if start[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig", "replace")
-    )
+    return not is_scenario(preview_of(start))
 
 
 def is_shipped(path: str) -> bool:

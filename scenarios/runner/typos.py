@@ -20,6 +20,7 @@ import sys
 from collections.abc import Collection, Iterator, Mapping
 from enum import Enum, Flag
 from functools import cached_property, lru_cache
+from importlib.util import decode_source
 from pathlib import Path
 from types import FunctionType, ModuleType
 from typing import Final, TypeAlias
@@ -246,4 +247,4 @@ def _words_in(source: Path, _changed_at: int) -> tuple[frozenset[str], frozenset
         elif isinstance(node, ast.keyword):  # as in dict(owner=...)
             values.append(node.arg or "")
     words = frozenset(re.findall(r"\w+", " ".join(values)))
-    return words, words | {*re.findall(r"\w+", source.read_text(encoding="utf-8", errors="replace"))}
+    return words, words | {*re.findall(r"\w+", decode_source(source.read_bytes()))}

@@ -169,6 +169,17 @@ def test_a_file_that_cannot_be_written_costs_neither_the_verdict_nor_the_next_fi
     assert Path("t.json").exists() and "wall/x.scenario cannot be written" in errors
 
 
+@pytest.mark.parametrize(("flag", "code"), [("--html", 1), ("--record-failures", 2)])
+def test_run_prints_its_results_although_a_file_cannot_be_written(call: Call, flag: str, code: int) -> None:
+    Path("wall").touch()
+    Path("a.scenario").write_text(WRONG, encoding="utf-8")
+
+    found, out, errors = call("run", "a.scenario", flag, "wall/x", "--json")
+
+    assert (found, json.loads(out)["instances"]) == (code, 1)
+    assert "wall/x cannot be written" in errors
+
+
 def test_fmt_goes_on_after_a_file_that_has_no_room(tmp_path: Path) -> None:
     for name, count in (("a.scenario", 400), ("b.scenario", 1)):
         (tmp_path / name).write_text("scenario: x\n\n" + "expect s1.term<5\n" * count, encoding="utf-8")

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
+from scenarios.commands.known_failures import KnownFailures
 from scenarios.commands.results.suite import groups_of
 from scenarios.commands.run import command
 from scenarios.runner.files import run_file
@@ -40,6 +41,28 @@ def test_a_recorded_failure_has_its_reason_and_is_accepted():
     assert "leader_completeness [after election_restriction]" in recorded()[FAILING]["signatures"]
     assert "older log" in recorded()[FAILING]["why"]
     assert "1 passed, 1 known bug" in second.output and "in this way" not in second.output
+
+
+def test_a_recording_keeps_what_another_has_recorded_meanwhile_for_another_system(monkeypatch):
+    finish = KnownFailures.finish
+
+    def after_another_recording(known):
+        monkeypatch.setattr(KnownFailures, "finish", finish)
+        Path("other.py").write_text("from examples.small_raft import careless as raft")
+        run(FAILING, RECORD, system="other.py:raft")
+        return finish(known)
+
+    monkeypatch.setattr(KnownFailures, "finish", after_another_recording)
+
+    assert run(FAILING, RECORD).exit_code == 0
+
+    assert [*recorded()] == [FAILING, f"{FAILING} on examples.small_raft:careless"]
+
+
+def test_a_saved_conformance_failure_names_no_path_of_the_installation():
+    run(FAILING, "--write=out")
+
+    assert f"\nfrom: {FAILING}:" in next(Path("out").rglob("*.scenario")).read_text()
 
 
 RAISING_TIMER = """
