@@ -12,8 +12,9 @@ FILE_MODE: Final = 0o600
 
 
 def make_private_folder(path: Path) -> None:
-    """Create the folder *path* if it is missing. An existing folder keeps its mode, because others may share it."""
-    path.mkdir(0o700, parents=True, exist_ok=True)
+    """Create the missing folders of *path*. An existing folder keeps its mode, because others may share it."""
+    for folder in (*reversed(path.parents), path):
+        folder.mkdir(0o700, exist_ok=True)
 
 
 def make_private(path: Path) -> None:

@@ -22,7 +22,7 @@ def open_to_others(folder):
 
 
 def test_a_server_creates_private_files_and_folders(tmp_path):
-    places = {"data": tmp_path / "data", "event_logs": tmp_path / "events"}
+    places = {"data": tmp_path / "bank" / "data", "event_logs": tmp_path / "events"}
     addresses = loopback_addresses(("s1", "s2"))
     HistoryFile(tmp_path / "history").close()
 
