@@ -72,10 +72,11 @@ class LockClient:
             self.writer.write(b"acquire\n")
             async with asyncio.timeout(5):
                 self.holding = await self.reader.readline() == b"granted\n"
-        except TimeoutError:
-            self.give_up()
-        except ConnectionError:
-            self.reader = None
+        except OSError as error:
+            if error.errno:  # The connection has failed. The timeout of asyncio has no number.
+                self.reader = None
+            else:
+                self.give_up()
         self.is_waiting = False
         return self.holding
 

@@ -18,6 +18,7 @@ from checker.model.abilities import abilities_of
 from checker.model.network import FAULT_EVENTS, SHORT_READ, SIGTERM
 from checker.model.preemption import PREEMPT
 from checker.model.properties import as_tuple
+from checker.model.socket_faults import REFUSED_DATAGRAMS, SOCKET_FAULTS, TIME_WAIT, UNREACHABLE_HOSTS
 from checker.model.support.advice import phrase
 from checker.model.system import System
 from checker.model.write_faults import DISK_MODES, MEDIA_FAULTS, REPEAT_START, SEARCHED_FAULTS
@@ -67,6 +68,9 @@ FAULTS: Final[Mapping[str, Part]] = {
     "silent_peers": Part("a power failure that leaves connections half-open", _STREAMS),
     "short_reads": Part("a read from a stream that returns a part of a write", _STREAMS),
     "backpressure": Part("a writer that waits for a peer which does not read", _STREAMS),
+    UNREACHABLE_HOSTS: Part("a peer that does not answer, so that a socket gets ETIMEDOUT or EHOSTUNREACH", _STREAMS),
+    REFUSED_DATAGRAMS: Part("a refused datagram, as while its receiver restarts", "Python nodes with UDP sockets"),
+    TIME_WAIT: Part("a port that stays in use for a minute after its connection", "a Python port without SO_REUSEADDR"),
     "late_requests": Part("a request that is read after its retry", _STREAMS, RAFT),
 }
 DEMANDS: Final[Mapping[str, Part]] = {
@@ -177,7 +181,7 @@ def fault_of_budget(budget: str | None) -> str | None:
 def event_hint(text: str) -> str:
     """Return what a system needs for the budget *text*, or for the event with which it begins, or ""."""
     armed = (kind for kinds in SEARCHED_FAULTS.values() for kind in kinds)
-    for kind in (*armed, *DISK_MODES, REPEAT_START, *MEDIA_FAULTS, SIGTERM, SHORT_READ, PREEMPT):
+    for kind in (*armed, *DISK_MODES, REPEAT_START, *MEDIA_FAULTS, SIGTERM, SHORT_READ, PREEMPT, *SOCKET_FAULTS):
         if text == kind.budget or f"{text} ".startswith(f"{kind.name} "):
             if (name := fault_of_budget(kind.budget)) is None:
                 return f"it needs {_FILES}, and an adapted Raft has no wiped_disks"

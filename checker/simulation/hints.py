@@ -8,6 +8,7 @@ from random import Random
 from checker.history import PossibleOrders
 from checker.model.abilities import abilities_of
 from checker.model.preemption import PREEMPT
+from checker.model.socket_faults import REPAIR_NETWORK
 from checker.model.system import EventKind, State, Step, System
 from checker.model.write_faults import DISK_MODES, FINISH_WRITE, REPAIR_DISK, REPEAT_START
 from checker.objects.runtimes.base import LOOP_TURN, TIMER
@@ -46,7 +47,7 @@ class Hints(RunGuide):
                 continue
             if kind.budget == REPEAT_START.budget:
                 self.start_faults += [kind.name] * (kind.name != REPEAT_START.name)
-            elif kind not in (REPAIR_DISK, *DISK_MODES):
+            elif kind not in (REPAIR_DISK, REPAIR_NETWORK, *DISK_MODES):
                 self.budgets.setdefault(kind.budget or kind.name, []).append(kind)
             if kind.name == FINISH_WRITE and kind.budget is None:
                 self.background = self.write_kinds = (FINISH_WRITE,)

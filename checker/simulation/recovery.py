@@ -15,6 +15,7 @@ from typing import Final, NamedTuple, TypeAlias
 from attrs import evolve
 
 from checker.model.environment import seed_kind
+from checker.model.socket_faults import REPAIR_NETWORK
 from checker.model.write_faults import REPAIR_DISK
 from checker.runs.run import Run
 from checker.runs.run_random import RunRandom
@@ -108,6 +109,7 @@ class Recovery(ABC):
         run.set_environment(seed_kind(self._ending.seed))
         for node in self._servers:
             run.fire(node, REPAIR_DISK.name)
+            run.fire(node, REPAIR_NETWORK.name)
             self.restart(node)
         run.schedule(run.flight)
 

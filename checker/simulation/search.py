@@ -20,6 +20,7 @@ from checker.model.determinism.second_process import SWITCH, SWITCHED_OFF, Canno
 from checker.model.live import TimeIsUp
 from checker.model.preemption import ADAPTER_GAP, JOB_THREADS, LOCK_GAP, PREEMPT
 from checker.model.properties import StepRule
+from checker.model.socket_faults import FOLLOWED_BUDGETS
 from checker.model.state_space import FAULTS, validate_system
 from checker.model.step_runner import DETERMINISTIC_STEP
 from checker.model.support.activity import ACTIVITY, CommandPhase
@@ -76,7 +77,11 @@ def without_bounds(system: System, network: str, bounds: Bounds | None, *, has_t
     own = (kind.budget for kind in system.local_kinds if kind.budget is not None and kind not in MEDIA_FAULTS)
     unwanted = CLOCK_BUDGETS | budgets_of(left_out(system))
     names = (name for name in (*own, *FAULTS.get(network, ())) if name not in unwanted)
-    return Bounds({**dict.fromkeys(names, NO_BOUND), **(bounds or Bounds()).budgets})
+    free, given = dict.fromkeys(names, NO_BOUND), (bounds or Bounds()).budgets
+    for name, plainer in FOLLOWED_BUDGETS.items():
+        if not given.get(plainer, free.get(plainer)):
+            free.pop(name, None)
+    return Bounds({**free, **given})
 
 
 def report_if_too_slow(

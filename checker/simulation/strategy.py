@@ -18,6 +18,7 @@ from checker.model.environment import elapse_kind
 from checker.model.network import PEERS_HEAR_NOTHING, SHORT_READ, SIGTERM, STREAMS_END
 from checker.model.preemption import BEFORE_LINE, HELD, LOOP_TURN, PREEMPT, holds_thread
 from checker.model.searched_events import is_searched
+from checker.model.socket_faults import SOCKET_BUDGETS, SOCKET_EVENTS
 from checker.model.state_space import DISCONNECTS, DUPLICATES
 from checker.model.system import EventKind
 from checker.model.without import left_out
@@ -65,7 +66,8 @@ ONE_SOURCE_RATE: Final = 0.5  # old messages have the same sender
 EARLIER_LIFE_FACTOR: Final = 0.5  # of `old_rate`, for the messages from before a restart
 HANG_RATE: Final = 0.15  # a background event hangs between two recovery checks
 QUEUE_LOSS_RATE: Final = 0.5  # the messages ahead of one in its queue are lost
-PROCESS_FAULT_RATE: Final = 1 / 3  # a run has short reads, or graceful stops, or only crashes without a reset
+PROCESS_FAULT_RATE: Final = 1 / 3  # a run has short reads, graceful stops, a fault of sockets, or no resets in crashes
+SOCKET_FAULT_RATES: Final = (0.2, 0.7)  # in a run with a fault of sockets, a phase or request announces it at a node
 FAULTY_STOP_RATE: Final = 0.75  # in a run with graceful stops, the phases end with a disk fault in one
 PROMPT_HANDSHAKES_RATE: Final = 0.75  # a run opens and closes each connection in one go
 
@@ -107,11 +109,12 @@ class RandomStrategy:
         if self._left_out:
             self.budgets["tears"] = [kind for kind in self.budgets["tears"] if kind.name not in self._left_out]
         self.names = [name for name, kinds in self.budgets.items() if run.may_spend(kinds[0].budget if kinds else name)]
-        for name in SHORT_READ.budget, SIGTERM.budget:
+        for name in SHORT_READ.budget, SIGTERM.budget, *SOCKET_BUDGETS:
             if name in self.names and not self.chance(PROCESS_FAULT_RATE):
                 self.names.remove(name)
         # Only nodes with streams have that event.
         self._avoids_resets = SHORT_READ.name in run.rules.kinds and self.chance(PROCESS_FAULT_RATE)
+        self._socket_fault_rates = {name: choice(SOCKET_FAULT_RATES) for name in SOCKET_BUDGETS if name in self.names}
         self.weights = list(accumulate(self._draw_weights()))
         self.old_rate = choice((0.05, 0.2, 0.4))
         self.complete_rate = choice((0.3, 0.7, 0.95))
@@ -192,6 +195,7 @@ class RandomStrategy:
                 self.write_faults.aim_anywhere()
             if SHORT_READ.budget in self.names:
                 self.run.fire(self.random.choice(self.actors), SHORT_READ.name)
+            self._announce_socket_faults(after=LOOP_TURN)
             self.phase()
             self._deliver_from_before_restart()
             idle = 0 if len(moves) > before else idle + 1
@@ -201,6 +205,15 @@ class RandomStrategy:
             any(map(self._stop_with_fault, self.shuffled(self.actors)))  # A later restart could hide the damage.
         if self._avoids_resets:  # Any later fault could end a half-open connection.
             self.run.fire_outcome(self.random.choice(self.actors), "power_failure", PEERS_HEAR_NOTHING)
+
+    def _announce_socket_faults(self, after: str = "") -> None:
+        """Aim new faults at sockets. The event *after* lets the last ones take effect, before a crash hides them."""
+        for name, rate in self._socket_fault_rates.items():
+            for actor in self.actors:
+                if self.chance(rate):
+                    if after:
+                        self.run.fire(actor, after)
+                    self.run.fire(actor, self.random.choice(self.budgets[name]).name)
 
     def adjust_ending(self, ending: Any) -> Any:
         """Return the guide's random *ending* of the faults, or one that suits this run better."""
@@ -242,7 +255,7 @@ class RandomStrategy:
         """Take any move that is possible. Return False if there is none."""
         run, shuffled = self.run, self.shuffled
         self.closed = ()
-        names = [name for name in run.rules.kinds if name not in self._left_out]
+        names = [name for name in run.rules.kinds if name not in self._left_out and name not in SOCKET_EVENTS]
         return any(map(run.deliver_in_turn, shuffled(run.flight))) or any(
             run.fire(actor, name) for name in shuffled(names) for actor in shuffled(self.actors)
         )
@@ -277,7 +290,9 @@ class RandomStrategy:
 
     def request(self, timers: Collection[str]) -> bool:
         """Let a local event happen that is none of *timers*, for another strategy. Return False if none was found."""
-        return any(self._begin_anywhere(kind) for kind in self.kinds_to_try() if kind and kind.name not in timers)
+        self._announce_socket_faults()
+        kinds = (kind for kind in self.kinds_to_try() if kind and kind.name not in SOCKET_EVENTS)
+        return any(self._begin_anywhere(kind) for kind in kinds if kind.name not in timers)
 
     def places_for(self, kind: EventKind) -> Sequence[int]:
         """Return the actors at which to try an event of *kind*, in this order."""

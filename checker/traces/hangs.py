@@ -15,6 +15,7 @@ from attrs import evolve
 
 from checker.model.describing.message_text import kind_of
 from checker.model.describing.source_lines import SURVIVED_ERROR, PythonLine
+from checker.model.socket_faults import GAVE_UP
 from checker.model.support.grouping import grouped
 from checker.traces.lines import event_line, message_line, messages_of, one_line
 from checker.traces.quotes import is_hang, quoted_steps
@@ -37,7 +38,12 @@ EventText: TypeAlias = Callable[[TraceStep, Mapping[int, SentMessage]], str]
 
 def is_fault(step: TraceStep) -> bool:
     """Check whether *step* is a fault of a node or of the network."""
-    return step.kind in _FAULT_KINDS or bool(step.lost) or _FAULT_NAME.match(step.name) is not None
+    return (
+        step.kind in _FAULT_KINDS
+        or bool(step.lost)
+        or GAVE_UP in step.marks
+        or _FAULT_NAME.match(step.name) is not None
+    )
 
 
 def looping_steps(trace: Trace) -> range:

@@ -14,6 +14,7 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
+from checker.model.socket_faults import GAVE_UP
 from checker.model.system import ActorId, Disconnected
 from checker.model.write_faults import CRASHED_IN_WRITE, REPAIR_DISK, WRITE_FAILED, armed_by
 from checker.objects.steps.waiters import stack_with
@@ -87,6 +88,8 @@ def _may_wait(workload: Workload, calls: Sequence[Any], operation: Operation) ->
 
 def _has_fault(service: Service, run: Run, moves: Sequence[Move]) -> bool:
     """Check whether *moves* have a fault of a node, or lose a connection or one of their messages to a node."""
+    if GAVE_UP in run.marks:  # The moves of live nodes keep no marks.
+        return True
     rules, numbers = run.rules, {move.number for move in moves}
     delivered = {(move.cause, move.position) for move in moves if move.is_step and move.result}
     for move in moves:

@@ -4,6 +4,7 @@ import os
 import socket
 import subprocess
 import sys
+from contextlib import nullcontext
 from pathlib import Path
 
 import pytest
@@ -65,9 +66,9 @@ OPTIONS = {
     "modelled": "SO_SNDBUF SO_RCVBUF SO_LINGER SO_KEEPALIVE SO_ERROR SO_TYPE SO_DOMAIN SO_PROTOCOL SO_ACCEPTCONN",
     "without effect": "SO_REUSEADDR SO_REUSEPORT SO_BROADCAST SO_OOBINLINE SO_PRIORITY TCP_NODELAY TCP_CORK "
     "TCP_QUICKACK TCP_MAXSEG TCP_KEEPIDLE TCP_KEEPINTVL TCP_KEEPCNT TCP_SYNCNT TCP_LINGER2 TCP_FASTOPEN IP_TOS IP_TTL "
-    "IP_MULTICAST_TTL IP_MULTICAST_LOOP IP_MULTICAST_IF IPV6_V6ONLY IPV6_TCLASS IPV6_UNICAST_HOPS",
+    "IP_MULTICAST_TTL IP_MULTICAST_LOOP IP_MULTICAST_IF IPV6_V6ONLY IPV6_TCLASS IPV6_UNICAST_HOPS TCP_USER_TIMEOUT",
     "refused": "SO_RCVTIMEO SO_SNDTIMEO SO_RCVLOWAT SO_SNDLOWAT SO_BINDTODEVICE SO_MARK SO_PEERCRED SO_DONTROUTE "
-    "TCP_USER_TIMEOUT TCP_DEFER_ACCEPT TCP_WINDOW_CLAMP TCP_INFO TCP_CONGESTION IP_ADD_MEMBERSHIP "
+    "TCP_DEFER_ACCEPT TCP_WINDOW_CLAMP TCP_INFO TCP_CONGESTION IP_ADD_MEMBERSHIP "
     "IP_TRANSPARENT IPV6_JOIN_GROUP",
 }
 
@@ -176,8 +177,9 @@ def test_each_option_accepts_and_returns_the_values_that_linux_does(name):
     kinds = kinds[: {"IP_MULTICAST_IF": 1, "SO_REUSEPORT": 2}.get(name)]  # The others depend on the machine.
     level, number = option_named(name)
     is_read = "value != -1" if name not in (*ADJUSTED, "SO_SNDBUF", "SO_RCVBUF") else "False"
+    without = ["socket_options"] * (name == "SO_PRIORITY")
 
-    assert simulated_lines(alone(VALUES.format(**locals()))) == real_lines()
+    assert simulated_lines(alone(VALUES.format(**locals()), without=without)) == real_lines()
 
 
 def warnings_of(text):
@@ -186,10 +188,11 @@ def warnings_of(text):
 
 
 @pytest.mark.parametrize("name", [*ADJUSTED[1:-1], "TCP_NODELAY"])
-def test_reading_a_value_that_linux_adjusts_causes_a_warning(name):
+def test_reading_a_value_that_linux_adjusts_is_refused(name):
     text = f"one = socket.socket(socket.AF_INET6); {setting(name, 100)}; one.getsockopt{option_named(name)}"
 
-    assert (name in warnings_of(text)) == (name in ADJUSTED)
+    with pytest.raises(UsageError, match=name) if name in ADJUSTED else nullcontext():
+        simulated_lines(alone(text))
 
 
 REBIND = """
@@ -255,6 +258,8 @@ UNMODELLED = {
     "to None": "socket.socket().setsockopt(S, socket.SO_REUSEADDR, None, 4)",
     "port twice": f"ends = socket.socket(), socket.socket()\nfor one in ends: {setting('SO_REUSEPORT')}; "
     "see(one.bind, ('127.0.0.1', 7000))",
+    "needs privileges": f"one = socket.socket(); {setting('SO_PRIORITY', 7)}",
+    "with TCP_USER_TIMEOUT": f"one, other = pair(SMALL); {setting('TCP_USER_TIMEOUT', 100)}; one.sendall(bytes(LARGE))",
     "time in SO_LINGER": "one, other = pair(); one.setsockopt(S, socket.SO_LINGER, struct.pack('ii', 1, 5))\n"
     "one.sendall(bytes(LARGE)); one.close()",
 }
@@ -268,37 +273,9 @@ def test_any_other_option_is_refused(words):
     assert words in str(caught.value) and "not modelled" in str(caught.value)
 
 
-@pytest.mark.parametrize(
-    ("text", "without", "words"),
-    [
-        (UNMODELLED["SO_SNDTIMEO"], ["socket_options"], "SO_SNDTIMEO"),
-        (
-            "one, other = pair(); other.send(b'x'); one.sendall(bytes(LARGE)); time.sleep(1); one.close()",
-            [],
-            "was reset",
-        ),
-    ],
-    ids=["option that is left out", "reset"],
-)
-def test_a_difference_from_linux_causes_a_warning(text, without, words):
-    system = alone(f"{text}; time.sleep(1)", without=without)
+def test_an_option_that_is_left_out_causes_a_warning():
+    system = alone(UNMODELLED["SO_SNDTIMEO"], without=["socket_options"])
 
     simulated_lines(system)
 
-    assert any(words in warning for warning in system.take_warnings())
-
-
-BACKLOG = """
-listener = socket.socket(); listener.bind(("127.0.0.1", 0)); listener.listen(1)
-see(lambda: len([socket.create_connection(listener.getsockname(), 0.2) for _ in range({clients})]))
-"""
-
-
-@pytest.mark.parametrize("clients", [2, 3])
-def test_a_connection_beyond_the_backlog_causes_a_warning(clients):
-    system = alone(BACKLOG.format(clients=clients))
-
-    is_equal = simulated_lines(system) == real_lines()
-
-    assert is_equal == (clients == 2)
-    assert ("backlog" in (system.not_explored() or "")) != is_equal
+    assert any("SO_SNDTIMEO" in warning for warning in system.take_warnings())

@@ -306,8 +306,8 @@ def dup2(fd: int, fd2: int, inheritable: bool = True) -> int:
 
 
 def socket_of(number: int) -> Any:
-    """Return the kernel's side of the blocking socket that has a descriptor, or None."""
-    return getattr(RUNNING.node.memory.sockets, "__dict__", {}).get("files", {}).get(number)
+    """Return the kernel's side of the socket that has a descriptor, or None."""
+    return RUNNING.node.memory.sockets and RUNNING.node.memory.sockets.file_at(number)
 
 
 def get_inheritable(fd: int) -> bool:
@@ -323,15 +323,17 @@ def set_inheritable(fd: int, inheritable: bool) -> None:
 
 
 def get_blocking(fd: int) -> bool:
-    """Check whether a descriptor lacks O_NONBLOCK, which only pipes obey."""
-    if socket_of(fd):
-        refuse("calls os.get_blocking on a socket: use its method getblocking")
+    """Check whether a descriptor lacks O_NONBLOCK, which only pipes and sockets obey."""
+    if sock := socket_of(fd):
+        return bool(sock.is_blocking)
     return fd in STANDARD_STREAMS or not opened(fd).flags & os.O_NONBLOCK
 
 
 def set_blocking(fd: int, blocking: bool) -> None:
     """Set or clear that flag."""
-    if fd not in STANDARD_STREAMS:
+    if sock := socket_of(fd):
+        disk.set_or_forget(sock, "is_blocking", bool(blocking))
+    elif fd not in STANDARD_STREAMS:
         opened(fd).flags = opened(fd).flags & ~os.O_NONBLOCK | (0 if blocking else os.O_NONBLOCK)
 
 

@@ -94,7 +94,12 @@ def control(fd: Any, command: int, argument: Any = 0, /) -> Any:
         file_calls.set_inheritable(number, not argument & fcntl.FD_CLOEXEC)
         return 0
     if file_calls.socket_of(number):
-        refuse(f"calls fcntl.fcntl with the command {command} on a socket: use its methods, such as setblocking")
+        if command == fcntl.F_SETFL and not argument & os.O_ASYNC:
+            file_calls.set_blocking(number, not argument & os.O_NONBLOCK)
+            return 0
+        if command != fcntl.F_GETFL:
+            refuse(f"calls fcntl.fcntl with the command {command} on a socket, which is not modelled: {REPLACE}")
+        return os.O_RDWR | (0 if file_calls.get_blocking(number) else os.O_NONBLOCK)
     target, changeable = disk.opened(number), os.O_APPEND | os.O_NONBLOCK
     if command == fcntl.F_GETFL:
         return target.flags & ~(os.O_CREAT | os.O_EXCL | os.O_TRUNC | os.O_CLOEXEC)

@@ -57,7 +57,7 @@ class Server:
             threading.Thread(target=self.serve, args=(connection,), daemon=True).start()
 
     def serve(self, connection):
-        with contextlib.suppress(ConnectionError), connection, connection.makefile("rb") as lines:
+        with contextlib.suppress(OSError), connection, connection.makefile("rb") as lines:
             line = lines.readline()
             if line.endswith(b"\n"):
                 name, *arguments = json.loads(line)

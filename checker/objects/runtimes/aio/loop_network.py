@@ -9,12 +9,15 @@ from functools import partial
 from typing import Any, Final
 
 from checker.errors import UsageError
+from checker.model.caveats import Remedy, untried
 from checker.objects.runtimes.aio.transports import Endpoint, StreamConnection, StreamServer
 from checker.objects.runtimes.aio.turns import is_awaited_by_service, pause
 from checker.objects.world.network.raw_sockets import VirtualSocket
 from checker.objects.world.network.sockets import Sockets
 
-TLS_GAP: Final = "connections with TLS carried plain data: no handshake and no certificate was checked"
+TLS_GAP: Final = untried(
+    "connections with TLS carried plain data: no handshake and no certificate was checked", Remedy.OWN_TEST
+)
 
 
 class LoopNetwork:
@@ -45,10 +48,10 @@ class LoopNetwork:
         sock = named.get("sock")
         if named.get("reuse_port"):
             self.sockets.may_share_ports = True
-        server = self._new_server(protocol_factory, sock, (host, port))
         if sock is None:
             reuses_address = named.get("reuse_address") is not False or bool(named.get("reuse_port"))
             self.sockets.note_bind(int(port or 0), reuses_address=reuses_address)
+        server = self._new_server(protocol_factory, sock, (host, port))
         server.extra = self._tls_info(named.get("ssl"))
         if named.get("start_serving", True):
             server.start()
@@ -123,8 +126,8 @@ class LoopNetwork:
         return accepted, accepted.remote
 
     async def sock_sendall(self, sock: Any, data: Any) -> None:
-        """Return when the kernel has got all of *data*. Raise BrokenPipeError if the connection is no more."""
-        _reader_of(sock)
+        """Return when the kernel has got all of *data*. Raise OSError if the connection is no more."""
+        reader = _reader_of(sock)
         sock.connection.write(data)
         if sock.connection.get_write_buffer_size():
             sock.connection.set_write_buffer_limits(0)
@@ -133,14 +136,18 @@ class LoopNetwork:
             finally:
                 sock.connection.drop_unsent()
         if sock.connection.was_closed:
-            raise BrokenPipeError(f"the {sock.connection!r} is closed")
+            raise _take_error(reader) or BrokenPipeError(errno.EPIPE, f"the {sock.connection!r} is closed")
 
     async def sock_recv(self, sock: Any, nbytes: int) -> bytes:
         """Return up to *nbytes* bytes, or none at the end of the data."""
         reader: Any = _reader_of(sock)
         if reader._waiter is not None:  # a call that was cancelled leaves the reader in the next turn
             await asyncio.sleep(0)
-        return bytes(await reader.read(nbytes))
+        try:
+            return bytes(await reader.read(nbytes))
+        except OSError:
+            _take_error(reader)
+            raise
 
     async def sock_recv_into(self, sock: Any, buf: Any) -> int:
         """Read into *buf*, and return the number of bytes."""
@@ -183,6 +190,15 @@ def _connection_of(sock: Any) -> StreamConnection:
     if connection is None:
         raise OSError("the socket is not connected")
     return connection
+
+
+def _take_error(reader: Any) -> OSError | None:
+    """Return the error of a connection. A socket reports it once, and is at the end of its data afterwards."""
+    error: OSError | None = reader._exception
+    if error is not None:
+        reader._exception = None
+        reader.feed_eof()
+    return error
 
 
 def _reader_of(sock: Any) -> asyncio.StreamReader:

@@ -109,11 +109,18 @@ class Endpoint(TransportBase, asyncio.DatagramTransport):
         else:
             self.sockets.send(data, self.address, target)
 
-    def receive(self, source: ActorId, datagram: Datagram) -> None:
-        """Hand *datagram* to the protocol. An endpoint with a remote address hears only that one."""
+    def receive(self, datagram: Datagram) -> None:
+        """Hand *datagram* to the protocol."""
         STEP.has_run_service, STEP.has_read_datagram = is_service_module(type(self.protocol).__module__), True
-        if self.remote is None or (self.sockets.node_at(self.remote), self.remote[1]) == (source, datagram.source[1]):
-            _call_in(self._loop, self._feed, datagram)
+        _call_in(self._loop, self._feed, datagram)
+
+    def tell_refusal(self) -> None:
+        """Call `error_received` in the next turn, in which asyncio would read from the socket."""
+        self._loop.call_soon(self._feed_refusal)
+
+    def _feed_refusal(self) -> None:
+        if not self.is_closing():
+            self.protocol.error_received(os_error(errno.ECONNREFUSED))
 
     def _feed(self, datagram: Datagram) -> None:
         try:
@@ -264,7 +271,8 @@ class StreamConnection(StreamEnd, TransportBase):
     @property
     def can_read(self) -> bool:
         """Check whether a segment of the backlog can be read now."""
-        return bool(self.backlog) and self.protocol is not None and self.is_reading() and not self._is_read_due
+        is_kept_back = self._is_read_due or self.final_error
+        return bool(self.backlog) and self.protocol is not None and self.is_reading() and not is_kept_back
 
     def receive(self, segment: Segment) -> None:
         """Also fail a pending write at a reset, even if the protocol does not read."""
@@ -389,6 +397,10 @@ class StreamServer(asyncio.AbstractServer):
         """Check whether new connections are accepted."""
         return self._is_started and not self._is_closed()
 
+    def is_full(self) -> bool:
+        """Check whether the connections that wait for `sock_accept` fill the queue."""
+        return len(self.accepted) > self.socket.most_waiting
+
     def new_connection(self, source: ActorId, segment: Segment) -> StreamConnection:
         """Return this side of the connection that *segment* asks for."""
         return StreamConnection(self._sockets, source, segment.number, self.address, segment.source, self)
@@ -404,6 +416,8 @@ class StreamServer(asyncio.AbstractServer):
     def take_over(self, sock: VirtualSocket | None) -> None:
         """Adopt the options of *sock*, and serve the connections that have reached it since its `listen`."""
         self.socket.add_options({} if sock is None else inherited(sock.options))
+        if sock is not None:
+            self.socket.listen(sock.most_waiting)
         while sock is not None and sock.queued:
             old = sock.queued.pop(0)
             if not old.was_closed:
@@ -434,12 +448,14 @@ class StreamServer(asyncio.AbstractServer):
         self.start()
         try:
             await self.wait_until(self._is_closed)
-        finally:
+            raise asyncio.CancelledError
+        except asyncio.CancelledError:
             self.close()
             # Python added this in patch releases, so the version number would not tell.
             if "close_clients" in asyncio.Server.serve_forever.__code__.co_names:
                 self.close_clients()
-        raise asyncio.CancelledError
+            await self.wait_closed()
+            raise
 
     def close(self) -> None:
         """Accept no more connections. Those that exist stay."""

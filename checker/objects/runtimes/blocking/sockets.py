@@ -17,6 +17,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, Final, NoReturn
 
+from checker.model.caveats import untried
 from checker.objects.ground.redirects import StandIn
 from checker.objects.memory.awaitables import read_only_attributes
 from checker.objects.runtimes.blocking.waiting import bad_descriptor, is_in_own_step, need_scheduler, wait
@@ -24,6 +25,7 @@ from checker.objects.runtimes.threads.idle_waits import CALL, RECEIVE
 from checker.objects.runtimes.threads.thread import always
 from checker.objects.world import file_calls
 from checker.objects.world.callers import is_called_by_service
+from checker.objects.world.disk import set_or_forget
 from checker.objects.world.guard import refuse
 from checker.objects.world.network.buffers import (
     Buffer,
@@ -48,8 +50,8 @@ _PLAIN_OPTIONS: Final = {  # any other one may ask for ancillary data
 }
 _KERNEL_TIMEOUTS: Final = {(socket.SOL_SOCKET, socket.SO_RCVTIMEO)}
 _NO_UNIX: Final = "calls a Unix socket or opens a raw one, which is not modelled: use TCP or UDP during the test"
-_SHORT_SEND_GAP: Final = "a send took only 64 KiB, as on a new link, but loopback takes more: SO_SNDBUF sets the size"
-_CLOSE_GAP: Final = "close() woke the thread that waited for the socket, which Linux does not do: call shutdown() first"
+_SHORT_SEND_GAP: Final = untried("each send took at most 64 KiB, as on a new link: SO_SNDBUF sets a larger size")
+_CONNECT_ERRORS: Final = (errno.ECONNREFUSED, errno.ETIMEDOUT, errno.EHOSTUNREACH)
 
 
 def numeric_host(host: str) -> str:
@@ -136,6 +138,8 @@ class BlockingSocket(StandIn, VirtualSocket):
             buffer = Mailbox(sockets) if self.type == socket.SOCK_DGRAM else Buffer()
             number = OpenSocket(buffer, self.family).add_to(sockets)
         self._number, self._file = number, sockets.files[number]
+        if self.timeout is not None:
+            self.settimeout(self.timeout)
         self._note_addresses()
 
     def __hash__(self) -> int:
@@ -190,19 +194,30 @@ class BlockingSocket(StandIn, VirtualSocket):
 
     # --- waiting ------------------------------------------------------------------------------------------------------
 
+    @property
+    def _timeout_s(self) -> float | None:
+        """Return how long a call waits. `fcntl` can set O_NONBLOCK, and `gettimeout` does not show that."""
+        return self.timeout or (None if self._file is None or self._file.is_blocking else 0.0)
+
     def _wait(self, is_ready: Callable[[], Any], name: str, flags: int = 0) -> None:
         """Wait until is_ready(). Raise what a real socket raises when its time is over."""
         if flags & ~_FLAGS:
             refuse(f"gives a socket the flags {flags:#x}, which are not modelled: leave them out during the test")
-        buffer, timeout = self._buffer, 0.0 if flags & socket.MSG_DONTWAIT else self.timeout
-        if timeout and isinstance(buffer, TcpConnection) and (buffer.is_client or _has_no_timers()):
-            is_in_time = self._wait_for_answer(is_ready, name, buffer.peer, timeout)
-        else:
-            is_in_time = wait(is_ready, timeout, self._kind_of_wait(name))
+        buffer, file, timeout = self._buffer, self._file, 0.0 if flags & socket.MSG_DONTWAIT else self._timeout_s
+        assert file is not None, "`_buffer` has raised"
+        file.waits += 1
+        try:
+            if timeout and isinstance(buffer, TcpConnection) and (buffer.is_client or _has_no_timers()):
+                is_in_time = self._wait_for_answer(is_ready, name, buffer.peer, timeout)
+            else:
+                is_in_time = wait(is_ready, timeout, self._kind_of_wait(name))
+        finally:
+            set_or_forget(file, "waits", file.waits - 1)
+            if self._file is None and is_in_own_step(self._sockets):
+                self._release_unused(file)
         if not is_in_time:
             raise TimeoutError("timed out") if timeout else os_error(errno.EAGAIN)
         if self._file is None:  # another thread has closed it
-            self._sockets.node._note_run_gap(_CLOSE_GAP)
             raise bad_descriptor()
 
     def is_readable(self) -> bool:
@@ -249,13 +264,14 @@ class BlockingSocket(StandIn, VirtualSocket):
         if isinstance(buffer, Mailbox):
             port = buffer.bind((host, port))[1]
         else:
+            self._note_bind((host, port))
             buffer = Port(self._sockets, host, port)
             self._become(buffer)
             port = buffer.address[1]
-        super().bind((numeric_host(host), port))
+        self.local = numeric_host(host), port
 
     def listen(self, backlog: int = 128, /) -> None:
-        """Accept connections from now on. More than *backlog* can wait, with a warning."""
+        """Accept connections from now on. The clients beyond *backlog* wait for their answer."""
         io_point(BEFORE_IO)
         if type(self._buffer) is Buffer:
             self.bind(("", 0))
@@ -307,9 +323,9 @@ class BlockingSocket(StandIn, VirtualSocket):
         current = need_scheduler().current
         if self._sockets.node.memory.is_in_make and current is not None and current.thread is None:
             connection.is_hasty = True
-        if self.timeout == 0:
+        if self._timeout_s == 0:
             raise os_error(errno.EINPROGRESS)
-        if self.timeout is not None or connection.has_answer():
+        if self.timeout or connection.has_answer():
             self._wait(connection.has_answer, "connect")
         elif not self._wait_for_call(
             SocketWait(f"connect to {connection.peer}", None, connection.has_answer), self._kind_of_wait("connect")
@@ -317,15 +333,15 @@ class BlockingSocket(StandIn, VirtualSocket):
             connection.release()  # a real `connect` always ends, even if the peer is down or cut off
             connection.error = errno.ECONNREFUSED
         self._expect_open()
-        if connection.error == errno.ECONNREFUSED:
+        if connection.error in _CONNECT_ERRORS:
             self._connect_again(connection)
 
     def _connect_again(self, buffer: Buffer) -> NoReturn:
-        """Raise the error of a socket that has tried to connect. After a refusal, it can try again."""
-        if isinstance(buffer, TcpConnection) and buffer.error == errno.ECONNREFUSED:
+        """Raise the error of a socket that has tried to connect. After a failure, it can try again."""
+        if isinstance(buffer, TcpConnection) and buffer.error in _CONNECT_ERRORS:
             self._become(Buffer())
             self.local = self.remote = None
-            raise buffer.refusal("Connection refused")
+            raise buffer.refusal("Connection refused") if buffer.error == errno.ECONNREFUSED else os_error(buffer.error)
         raise os_error(errno.EALREADY if isinstance(buffer, TcpConnection) and buffer.is_pending else errno.EISCONN)
 
     def connect_ex(self, address: Any) -> int:
@@ -358,6 +374,7 @@ class BlockingSocket(StandIn, VirtualSocket):
             raise ValueError("negative buffersize in recv")
         if isinstance(buffer, Mailbox):
             self._wait(buffer.can_receive, "recv", flags)
+            buffer.raise_error()
             datagram = buffer.datagrams[0] if peeks else buffer.datagrams.pop(0)
             io_point(AFTER_IO)
             return datagram.data[:size], datagram.source
@@ -365,7 +382,7 @@ class BlockingSocket(StandIn, VirtualSocket):
             raise os_error(errno.ENOTCONN)
         if size > 1 and isinstance(buffer, TcpConnection) and not buffer.is_framed and not flags & socket.MSG_WAITALL:
             self._sockets.node.gaps.add(SPLIT_GAP)
-        waits_for_all = flags & socket.MSG_WAITALL and self.timeout is None
+        waits_for_all = flags & socket.MSG_WAITALL and self._timeout_s is None
         if waits_for_all and size > HIGH_WATER and self._sockets.has_flow_control and not peeks:
             return self._receive_all(size, flags), None
         self._wait(partial(_has_bytes, buffer, size if waits_for_all else min(size, 1)), "recv", flags)
@@ -473,7 +490,7 @@ class BlockingSocket(StandIn, VirtualSocket):
         except on the loopback interface.
         """
         can_wait, sent = not self._sockets.node.memory.is_in_make, 0
-        sends_all = self.timeout is None and not flags & socket.MSG_DONTWAIT
+        sends_all = self._timeout_s is None and not flags & socket.MSG_DONTWAIT
         while True:
             while can_wait and not stream.can_send():
                 self._wait(stream.can_send, "send", flags)
@@ -498,6 +515,12 @@ class BlockingSocket(StandIn, VirtualSocket):
         """Set the seconds that a call waits at most."""
         self._expect_open()
         self.timeout = checked_timeout(timeout)
+        if self._file is not None:
+            set_or_forget(self._file, "is_blocking", timeout is None)
+
+    def setblocking(self, flag: bool) -> None:
+        """Set the timeout to None or 0."""
+        self.settimeout(None if flag else 0.0)
 
     def setsockopt(self, level: int, option: int, value: Any, _length: int = 0) -> None:
         """Set an option, unless it needs a timer of the kernel."""
@@ -510,7 +533,7 @@ class BlockingSocket(StandIn, VirtualSocket):
         """Return an option, or the pending error."""
         self._expect_open()
         buffer = self._file and self._file.buffer
-        if (level, option) == (socket.SOL_SOCKET, socket.SO_ERROR) and isinstance(buffer, StreamBuffer):
+        if (level, option) == (socket.SOL_SOCKET, socket.SO_ERROR) and buffer is not None:
             return buffer.take_error()
         if (level, option) == (socket.SOL_SOCKET, socket.SO_ACCEPTCONN) and isinstance(buffer, Port):
             return int(buffer.is_listening)
@@ -537,7 +560,8 @@ class BlockingSocket(StandIn, VirtualSocket):
         if file is None:
             raise bad_descriptor()
         twin = BlockingSocket(self._sockets, self.family, self.type, self.proto, file.add_to(self._sockets))
-        twin.timeout, twin.local, twin.options = self.timeout, self.local, self.options
+        twin.local, twin.options = self.local, self.options
+        twin.settimeout(self.timeout)
         return twin
 
     def detach(self) -> int:
@@ -584,8 +608,12 @@ class BlockingSocket(StandIn, VirtualSocket):
     def _release(self) -> None:
         if self._file is not None and self._is_current():
             file, self._file = self._sockets.files.pop(self._number), None
-            if file not in self._sockets.files.values():
-                file.buffer.release(resets=self.resets_at_close)
+            self._release_unused(file)
+
+    def _release_unused(self, file: OpenSocket) -> None:
+        """Close the kernel's side. As on Linux, a call that waits keeps it open, so `close` alone wakes no thread."""
+        if not file.waits and file not in self._sockets.files.values():
+            file.buffer.release(resets=self.resets_at_close)
 
     def hand_over(self) -> None:
         """Leave the socket to an event loop, which takes its port anew."""
@@ -594,8 +622,10 @@ class BlockingSocket(StandIn, VirtualSocket):
                 "hands a connected blocking socket to an event loop, which is not modelled: let the loop connect or "
                 "accept, or wake it with call_soon_threadsafe"
             )
-        if self._file is not None and isinstance(port := self._file.buffer, Port) and port.accepted:
-            self.queued, port.accepted = port.accepted, []
+        if self._file is not None and isinstance(port := self._file.buffer, Port):
+            set_or_forget(self, "most_waiting", port.most_waiting)
+            if port.accepted:
+                self.queued, port.accepted = port.accepted, []
         self._release()
 
 
@@ -614,7 +644,7 @@ def new_socket(sockets: Sockets, family: int, type: int, proto: int, number: int
         refuse(_NO_UNIX)
     made = BlockingSocket(sockets, family, type, proto, number)
     if type != -1 and type & getattr(socket, "SOCK_NONBLOCK", 0):
-        made.timeout = 0.0
+        made.setblocking(False)
     return made
 
 

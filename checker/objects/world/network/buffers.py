@@ -6,12 +6,10 @@ Nothing here waits. Each class says with `events` what `poll` would report, and 
 from __future__ import annotations
 
 import errno
-import os
 from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Any, Final
 
-from checker.model.caveats import Remedy, untried
 from checker.model.preemption import HELD_DATA
 from checker.model.system import ActorId
 from checker.objects.world.guard import refuse
@@ -19,23 +17,14 @@ from checker.objects.world.network.addresses import Address
 from checker.objects.world.network.options import Option, inherited
 from checker.objects.world.network.packets import Datagram, Segment
 from checker.objects.world.network.sockets import Sockets, StreamEnd
+from checker.objects.world.network.sockets import os_error as os_error
 
 READABLE, WRITABLE, FAILED, HUNG_UP = 0x1, 0x4, 0x8, 0x10  # POLLIN, POLLOUT, POLLERR and POLLHUP
 _FIRST_NUMBER: Final = 1_000_001  # no real file has it
 _MOST_UNREAD: Final = 1 << 24  # bytes; the buffers of Linux grow to 10 MiB for both sides together
-_BACKLOG_GAP: Final = untried(
-    "more connections waited than the backlog of listen() allows, and none was delayed or timed out as on Linux: "
-    "raise the backlog, or accept sooner",
-    Remedy.CODE,
-)
 _NO_FLOW_CONTROL: Final = (
     "gets more data while 16 MiB are unread, and a sender that waits for a full buffer is not modelled: send less"
 )
-
-
-def os_error(number: int) -> OSError:
-    """Return the exception for an `errno`, as the system words it."""
-    return OSError(number, os.strerror(number))
 
 
 def is_socket_number(number: int) -> bool:
@@ -45,6 +34,14 @@ def is_socket_number(number: int) -> bool:
 
 class Buffer:
     """The kernel's side of a stream socket that is neither bound nor connected, and the base class of the others."""
+
+    error = 0
+
+    def take_error(self) -> int:
+        """Return the pending error or 0, and forget it."""
+        error = self.error
+        vars(self).pop("error", None)
+        return error
 
     def events(self) -> int:
         """Return the mask that `poll` would report."""
@@ -61,7 +58,9 @@ class Buffer:
 class OpenSocket:
     """An entry of `Sockets.files`. Several numbers have the same one after `dup`."""
 
-    LATER_FIELDS = "family"
+    LATER_FIELDS = "family is_blocking waits"
+    is_blocking = True  # it lacks O_NONBLOCK
+    waits = 0  # of threads; the kernel keeps a closed socket until they end
     inheritable: tuple[int, ...] = ()  # those of its numbers
 
     def __init__(self, buffer: Buffer, family: int) -> None:
@@ -79,7 +78,6 @@ class OpenSocket:
 class StreamBuffer(Buffer):
     """A connected socket. `data` has arrived and was not read. `error` is reported once, behind that data."""
 
-    error = 0
     has_ended = False  # no further data comes
     is_shut = False  # for writing
     is_dead = False  # in both directions
@@ -93,12 +91,6 @@ class StreamBuffer(Buffer):
         has_hung_up = self.is_dead or (self.has_ended and self.is_shut)
         is_readable = bool(self.data) or self.has_ended or self.is_dead
         return READABLE * is_readable | WRITABLE | FAILED * bool(self.error) | HUNG_UP * has_hung_up
-
-    def take_error(self) -> int:
-        """Return the pending error or 0, and forget it."""
-        error = self.error
-        vars(self).pop("error", None)
-        return error
 
     def take(self, size: int, *, peeks: bool) -> bytes:
         """Return up to *size* bytes, or none at the end. Raise the pending error if there are none."""
@@ -195,6 +187,13 @@ class TcpConnection(StreamBuffer, StreamEnd):
         self.offer_room()
         return data
 
+    def drop_excess(self) -> None:
+        """Also lose the excess that has left the backlog."""
+        super().drop_excess()
+        if len(self.data) > self.receive_size:
+            del self.data[self.receive_size :]
+            self.has_got_end = self.has_ended = False
+
     def _transmit(self, data: bytes) -> None:
         self.send(data)
 
@@ -216,7 +215,7 @@ class TcpConnection(StreamBuffer, StreamEnd):
     @property
     def can_read(self) -> bool:
         """Check whether the backlog has a segment."""
-        return bool(self.backlog) and not self.was_closed
+        return bool(self.backlog) and not (self.was_closed or self.final_error)
 
     def read_or_delay(self, *, may_delay: bool) -> None:
         """Let the search decide whether the segment that has just arrived reaches the buffer in this step."""
@@ -244,7 +243,7 @@ class TcpConnection(StreamBuffer, StreamEnd):
     def tell_answer(self, error: OSError | None) -> bool:
         """Note the answer to `connect`. Return False if the socket was closed in the meantime."""
         if error is not None:
-            self.error = errno.ECONNREFUSED
+            self.error = error.errno or errno.ECONNREFUSED
             if self.is_hasty:  # its data is refused too
                 self.sockets.retire(self)
         return not self.is_abandoned
@@ -282,6 +281,10 @@ class Port(Buffer):
         """Check whether new connections are accepted."""
         return self.is_listening
 
+    def is_full(self) -> bool:
+        """Check whether the queue is full. Linux has room for one more connection than it is asked for."""
+        return len(self.accepted) > self.most_waiting
+
     def new_connection(self, source: ActorId, segment: Segment) -> TcpConnection:
         """Return this side of the connection that *segment* asks for."""
         return TcpConnection(self.sockets, source, segment.number, self.address, segment.source, is_client=False)
@@ -289,8 +292,6 @@ class Port(Buffer):
     def take(self, connection: TcpConnection) -> None:
         """Keep a connection for `accept`."""
         connection.configure(self.options)
-        if len(self.accepted) > self.most_waiting:  # Linux has room for one more than it is asked for
-            self.sockets.node.gaps.add(_BACKLOG_GAP)
         self.accepted.append(connection)
 
     def stop(self) -> None:
@@ -319,7 +320,7 @@ class Mailbox(Buffer):
 
     def events(self) -> int:
         """Return the mask that `poll` would report."""
-        return READABLE * bool(self.datagrams) | WRITABLE
+        return READABLE * bool(self.datagrams) | WRITABLE | FAILED * bool(self.error)
 
     def bind(self, local: Any) -> Address:
         """Take a port, and return the address. Without *local*, any port will do."""
@@ -328,18 +329,27 @@ class Mailbox(Buffer):
         return self.address
 
     def send(self, data: bytes, target: Any) -> None:
-        """Send one datagram."""
+        """Send one datagram, or raise the pending error instead."""
+        self.raise_error()
         self.sockets.peer_at(target, is_datagram=True)
         self.sockets.send(data, self.address or self.bind(None), target)
         if self.is_own_port:
             self.unanswered = min(self.unanswered + 1, 2)
 
-    def receive(self, source: ActorId, datagram: Datagram) -> None:
+    def receive(self, datagram: Datagram) -> None:
         """Keep a datagram."""
-        if self.remote is None or (self.sockets.node_at(self.remote), self.remote[1]) == (source, datagram.source[1]):
-            self.datagrams.append(datagram)
-            if self.unanswered == 1:
-                self.unanswered = 0
+        self.datagrams.append(datagram)
+        if self.unanswered == 1:
+            self.unanswered = 0
+
+    def tell_refusal(self) -> None:
+        """Let the next call fail."""
+        self.error = errno.ECONNREFUSED
+
+    def raise_error(self) -> None:
+        """Raise the pending error, if there is one. It comes before the datagrams that have arrived."""
+        if self.error:
+            raise os_error(self.take_error())
 
     def release(self, *, resets: bool = False) -> None:
         """Free the port. The next socket does not get it if an answer may still come: a real one hardly would."""

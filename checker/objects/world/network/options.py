@@ -9,6 +9,7 @@ import sys
 from collections.abc import Mapping
 from typing import Any, Final, TypeAlias
 
+from checker.model.caveats import untried
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.world.disk import fail
 from checker.objects.world.guard import refuse
@@ -20,6 +21,8 @@ RECEIVE_BYTES: Final = 128 << 10
 SEND_BUFFER: Final = socket.SOL_SOCKET, socket.SO_SNDBUF
 RECEIVE_BUFFER: Final = socket.SOL_SOCKET, socket.SO_RCVBUF
 LINGER: Final = socket.SOL_SOCKET, socket.SO_LINGER
+KEEP_ALIVE: Final = socket.SOL_SOCKET, socket.SO_KEEPALIVE
+USER_TIMEOUT: Final = socket.IPPROTO_TCP, getattr(socket, "TCP_USER_TIMEOUT", -1)
 REUSE_ADDRESS: Final = socket.SOL_SOCKET, socket.SO_REUSEADDR
 REUSE_PORT: Final = socket.SOL_SOCKET, socket.SO_REUSEPORT
 _LEAST_BYTES: Final = {SEND_BUFFER: 4608, RECEIVE_BUFFER: 2304}
@@ -30,7 +33,7 @@ MODELLED: Final = "SO_SNDBUF SO_RCVBUF SO_LINGER SO_KEEPALIVE SO_ERROR SO_TYPE S
 WITHOUT_EFFECT: Final = (
     "SO_REUSEADDR SO_REUSEPORT SO_BROADCAST SO_OOBINLINE SO_PRIORITY TCP_NODELAY TCP_CORK TCP_QUICKACK TCP_MAXSEG "
     "TCP_KEEPIDLE TCP_KEEPINTVL TCP_KEEPCNT TCP_SYNCNT TCP_LINGER2 TCP_FASTOPEN IP_TOS IP_TTL IP_MULTICAST_TTL "
-    "IP_MULTICAST_LOOP IP_MULTICAST_IF IPV6_V6ONLY IPV6_TCLASS IPV6_UNICAST_HOPS"
+    "IP_MULTICAST_LOOP IP_MULTICAST_IF IPV6_V6ONLY IPV6_TCLASS IPV6_UNICAST_HOPS TCP_USER_TIMEOUT"
 )
 _DEFAULTS: Final = {
     **{"SO_SNDBUF": 16384, "SO_RCVBUF": RECEIVE_BYTES, "SO_LINGER": bytes(8), "TCP_QUICKACK": 1, "TCP_MAXSEG": 536},
@@ -43,11 +46,13 @@ _FLAGS: Final = (
     *("TCP_NODELAY", "TCP_CORK", "IP_MULTICAST_LOOP", "IPV6_V6ONLY"),
 )
 _ADJUSTED: Final = ("TCP_MAXSEG", "TCP_FASTOPEN", "IPV6_TCLASS")  # although they are in their range
+_CHANGED_BY_USE: Final = ("TCP_MAXSEG", "TCP_QUICKACK", "SO_REUSEADDR", "IPV6_V6ONLY")
+_SET_BY_ASYNCIO: Final = ("TCP_NODELAY", "SO_REUSEPORT", "SO_BROADCAST")
 _RANGES: Final = {
     **dict.fromkeys(("TCP_KEEPIDLE", "TCP_KEEPINTVL"), range(1, 1 << 15)),
     **dict.fromkeys(("TCP_KEEPCNT", "TCP_SYNCNT"), range(1, 128)),
     **dict.fromkeys(("IP_TTL", "IP_MULTICAST_TTL", "IPV6_TCLASS", "IPV6_UNICAST_HOPS"), range(-1, 256)),
-    "TCP_FASTOPEN": range(1 << 31),
+    **dict.fromkeys(("TCP_FASTOPEN", "TCP_USER_TIMEOUT"), range(1 << 31)),
     "TCP_MAXSEG": range(88, 1 << 15),  # or 0
 }
 
@@ -72,7 +77,7 @@ def refuse_option(use: str) -> None:
     """End the step for a *use* of an option that is not modelled. Without `socket_options`, it has no effect."""
     if "socket_options" not in RUNNING.node.without:
         refuse(f'{use}, which is not modelled: leave that option out, or ignore it with without=["socket_options"]')
-    RUNNING.node._note_run_gap(f"a node {use}, which is not modelled, so that option had no effect")
+    RUNNING.node._note_run_gap(untried(f"a node {use}, which is not modelled, so that option had no effect"))
 
 
 def packed(value: Any) -> bytes:
@@ -93,20 +98,23 @@ def checked_value(name: str, data: bytes, *, is_stream: bool) -> Any:
     if is_zero_wrong or (name in _RANGES and number not in _RANGES[name] and (name, number) != ("TCP_MAXSEG", 0)):
         fail(errno.EINVAL)
     if name == "SO_PRIORITY" and number not in range(7):
-        RUNNING.node._note_run_gap(f"a node set SO_PRIORITY to {number}, which Linux allows only with privileges")
+        refuse_option(f"needs privileges to set SO_PRIORITY to {number}")
     if name == "SO_LINGER":
         return struct.pack("i", bool(number)) + data[4:8]
     return int(bool(number)) if name in _FLAGS else number
 
 
-def note_reading(name: str, value: Any, *, is_new: bool) -> None:
-    """Warn if Linux could return another value for the option *name*. *value* is None unless the program has set it.
+def require_exact(name: str, value: Any, *, is_new: bool, is_of_loop: bool) -> None:
+    """Refuse to read the option *name* if Linux could return another value. *value* is None unless it was set.
 
     The kernel adjusts some values, and asyncio sets others on its sockets.
     """
-    is_kept = name in _FLAGS or (name in _RANGES and name not in _ADJUSTED and value != -1)
-    if name not in MODELLED.split() and not (is_new if value is None else is_kept):
-        RUNNING.node._note_run_gap(f"a node read the socket option {name}, whose value may differ on Linux")
+    if value is None:
+        is_exact = is_new or not (name in _CHANGED_BY_USE or (is_of_loop and name in _SET_BY_ASYNCIO))
+    else:
+        is_exact = name in _FLAGS or (name in _RANGES and name not in _ADJUSTED and value != -1)
+    if not is_exact and name not in MODELLED.split():
+        refuse_option(f"reads the value that Linux gives to the socket option {name}")
 
 
 def value_of(options: Mapping[Option, Any], option: Option) -> Any:

@@ -16,11 +16,12 @@ Metadata: TypeAlias = tuple[tuple[str, str | bytes], ...]
 
 @frozen(repr=False)
 class Datagram:
-    """A datagram in flight."""
+    """A datagram in flight. Only a socket that `is_connected` hears that the port was closed."""
 
     data: bytes
     port: int
     source: Address
+    is_connected: bool = False
 
     def __repr__(self) -> str:
         return repr(self.data)
@@ -30,7 +31,8 @@ class Datagram:
 class Segment:
     """A part of a connection in flight. `port` and `source` matter for `connect`.
 
-    In `stalled` and `room`, `port` is a number of bytes: see `sockets.py`.
+    In `stalled` and `room`, `port` is a number of bytes: see `sockets.py`. `unreachable` answers a datagram to the
+    closed `port`, and its `number` is the port of the sender.
     """
 
     IS_SEGMENT = True
@@ -45,6 +47,8 @@ class Segment:
     def __repr__(self) -> str:
         if self.kind == "connect":
             return f"connect to port {self.port}"
+        if self.kind == "unreachable":
+            return f"unreachable port {self.port}"
         return repr(self.data) if self.kind == "data" else self.kind
 
 

@@ -20,9 +20,9 @@ from checker.objects.world.network.options import (
     as_number,
     checked_value,
     known_name,
-    note_reading,
     packed,
     refuse_option,
+    require_exact,
     value_of,
 )
 
@@ -36,7 +36,8 @@ _BLOCKING: Final = frozenset(
 class VirtualSocket:
     """A socket without a file. `connection` is its transport if it is connected, and `server` if it listens."""
 
-    LATER_FIELDS = "is_listening"
+    LATER_FIELDS = "is_listening most_waiting"
+    most_waiting = 128  # the argument of `listen`
     connection: Any = None
     server: Any = None
     endpoint: Any = None  # the transport of its datagrams
@@ -98,14 +99,17 @@ class VirtualSocket:
 
     def bind(self, address: Any) -> None:
         """Set the local address. The port is taken when the event loop gets the socket."""
+        self._note_bind(address)
         self.local = address
+
+    def _note_bind(self, address: Any) -> None:
         if self.type == socket.SOCK_STREAM and not self.is_unix and (sockets := RUNNING.node.memory.sockets):
             reuses_address = self.options.get(REUSE_ADDRESS) or self.options.get(REUSE_PORT)
-            sockets.note_bind(self.chosen_port, reuses_address=bool(reuses_address))
+            sockets.note_bind(0 if address[1] in OWN_PORTS else int(address[1]), reuses_address=bool(reuses_address))
 
-    def listen(self, _backlog: int = 0) -> None:
+    def listen(self, backlog: int = 128, /) -> None:
         """Only note the call: connections are accepted when the event loop gets the socket."""
-        self.is_listening = True
+        self.is_listening, self.most_waiting = True, max(backlog, 0)
 
     def getsockname(self) -> Any:
         """Return the local address."""
@@ -156,7 +160,8 @@ class VirtualSocket:
         """Return an option as a number, or as up to *length* bytes."""
         if name := known_name((level, option)):
             self._require_level(level, errno.EOPNOTSUPP)
-            note_reading(name, self.options.get((level, option)), is_new=self.local is None)
+            is_of_loop = self.fileno() == FILE_NUMBER
+            require_exact(name, self.options.get((level, option)), is_new=self.local is None, is_of_loop=is_of_loop)
         own = {
             **{"SO_TYPE": self.type, "SO_DOMAIN": self.family, "SO_ACCEPTCONN": self.is_listening},
             "SO_PROTOCOL": socket.IPPROTO_UDP if self.type == socket.SOCK_DGRAM else socket.IPPROTO_TCP,
