@@ -8,7 +8,7 @@ from itertools import pairwise
 from random import Random
 from typing import Any, Final
 
-from checker.model.caveats import Remedy, split_caveats, untried
+from checker.model.caveats import Caveat, CaveatKind, split_caveats
 from checker.model.properties import Property
 from checker.model.state_space import DUPLICATES, StateSpace
 from checker.model.system import EventKind
@@ -127,7 +127,7 @@ class ServiceGuide(Guide):
         text = (
             f"{', '.join(calls[:3])} never succeeded, even directly after another call did; other arguments hide that"
         )
-        return [untried(f"{text} from the recovery check", Remedy.CODE)] if calls else []
+        return [Caveat(f"{text} from the recovery check", CaveatKind.INCONCLUSIVE)] if calls else []
 
     def operations_without_success(self, space: StateSpace, succeeded: Collection[str]) -> Collection[str]:
         """Return the operations that *space* lets a client call, but which have never *succeeded*."""

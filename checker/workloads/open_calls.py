@@ -79,9 +79,9 @@ def overdue_calls(service: Service, run: Run, history: CallHistory) -> Iterator[
 
 
 def _may_wait(workload: Workload, calls: Sequence[Any], operation: Operation) -> bool:
-    """Check whether the model may refuse *operation*. That is doubtful if such a call has succeeded with None."""
+    """Check whether the model may refuse *operation*."""
     may_wait = workload._may_be_impossible(calls, [operation])
-    if may_wait and any(one.operation[0] == operation[0] and one.returned and one.answer is None for one in calls):
+    if may_wait:
         workload._warn_if_vague(calls, [operation])
     return may_wait
 

@@ -15,7 +15,7 @@ from checker.linearizability.calls import ClientCall
 from checker.linearizability.judge import judge
 from checker.linearizability.models import SequentialModel, as_plain, model_of_class
 from checker.linearizability.search import NO_LIMITS, SearchLimits
-from checker.model.caveats import Remedy, join_caveats, split_caveats, untried
+from checker.model.caveats import Caveat, CaveatKind, Remedy, join_caveats, split_caveats, untried
 from checker.model.describing.description import show
 from checker.model.describing.tracebacks import with_condition
 from checker.model.properties import as_tuple
@@ -27,9 +27,14 @@ MOST_ACCOUNTS: Final = 200  # each pair has its own operations
 _CAS_ON_ABSENT_KEYS: Final = "cas_on_absent_keys"
 _CAS_NONE: Final = "cas-none"
 _UNEXPLAINED: Final = "no order of the calls explains that"
-_UNDECIDED: Final = (
+_UNDECIDED_REFUSAL: Final = untried(
+    "a history had too many open calls to decide whether the model refuses another, so its recovery was not demanded",
+    Remedy.NONE,
+)
+_UNDECIDED: Final = Caveat(
     "a history had too many calls without a result to decide whether it is linearizable, so a wrong result in it may "
-    "have passed: section 6 of `raftframe help limits` shows how to search with fewer calls"
+    "have passed: section 6 of `raftframe help limits` shows how to search with fewer calls",
+    CaveatKind.INCONCLUSIVE,
 )
 
 
@@ -94,13 +99,21 @@ class Workload:
         return False
 
     def _warn_if_vague(self, calls: Sequence[ClientCall], operations: Sequence[Operation]) -> None:
-        """Warn if only a result of None makes *operations* impossible, since that may as well be their success."""
+        """Rule out a pass if only a result of None excuses *operations*, although such a call has succeeded with it."""
+        name = operations[0][0]
         text = (
-            f"a hang was excused, because the model's `{operations[0][0]}` returns None and changes nothing, which "
+            f"a hang was excused, because the model's `{name}` returns None and changes nothing, which "
             "counts as a refusal: return True if the call succeeds, or False if it may wait"
         )
-        if text not in split_caveats(self._warning) and not self._may_be_impossible(calls, operations, [False]):
-            self._warning = join_caveats([self._warning, untried(text, Remedy.CODE)])
+        is_vague = any(
+            cast(Operation, one.operation)[0] == name and one.returned and one.answer is None for one in calls
+        )
+        is_new = is_vague and text not in split_caveats(self._warning)
+        if is_new and not self._may_be_impossible(calls, operations, [False]):
+            self._warn(Caveat(text, CaveatKind.INCONCLUSIVE))
+
+    def _warn(self, caveat: Caveat) -> None:
+        self._warning = join_caveats([self._warning, caveat])
 
     def check_operation(self, operation: Operation) -> None:
         """Raise UsageError unless a scenario may call *operation*."""
@@ -214,11 +227,11 @@ class _Sequential(Workload):
     ) -> bool:
         judged = judge(calls, lambda given: (list(given), model), self._limits)
         if judged.verdict == "unknown":  # Fifty calls that block can take effect in more orders than we may try.
-            self._warning = _UNDECIDED
+            self._warn(_UNDECIDED_REFUSAL if is_question else _UNDECIDED)
         # A typo in the model looks like a wrong result of the service, so the report must name the exception.
         if judged.failed and not is_question:
             for error in filter(None, map(judged.failed.table.error_of, calls)):
-                self._warning = f"the model raised {error!r}, which counts as a refusal of that call"
+                self._warning = Caveat(f"the model raised {error!r}, which counts as a refusal of that call")
         return not judged.failed
 
 

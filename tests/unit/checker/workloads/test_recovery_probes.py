@@ -297,10 +297,10 @@ def warnings_of(runs, **arguments):
 
 
 @pytest.mark.parametrize("answers", [1, 1_000])
-def test_a_hang_that_a_model_without_a_result_excuses_causes_a_warning(answers):
+def test_a_hang_that_a_model_without_a_result_excuses_gives_no_pass(answers):
     verdict, warnings = warnings_of(4, answers=answers, result=None)
 
-    assert (verdict, "`echo` returns None" in warnings) == ("pass", answers == 1)
+    assert (verdict, "`echo` returns None" in warnings) == ("unknown" if answers == 1 else "pass", answers == 1)
 
 
 @pytest.mark.parametrize("gap", [3, 1_000])
@@ -310,7 +310,8 @@ def test_a_call_that_never_succeeds_is_named_although_the_next_one_does(gap):
 
     report = check(service, strategy=Unbounded(runs=100, workers=1))
 
-    assert (report.verdict, "never succeeded" in (report.not_explored or "")) == ("pass", gap == 3)
+    assert report.verdict == ("unknown" if gap == 3 else "pass")
+    assert ("never succeeded" in (report.not_explored or "")) == (gap == 3)
 
 
 def test_the_count_of_refused_calls_skips_histories_with_many_open_calls(monkeypatch):

@@ -1,4 +1,4 @@
-"""A history that is too hard to judge is a warning, and no violation."""
+"""A history that is too hard to judge is neither a pass nor a violation."""
 
 import pytest
 
@@ -18,7 +18,7 @@ class Tally:
 
 
 @pytest.mark.parametrize("is_decided", [True, False])
-def test_a_correct_service_passes_with_a_warning_if_the_judge_reaches_its_limit(is_decided, monkeypatch):
+def test_the_verdict_is_unknown_if_the_judge_reaches_its_limit(is_decided, monkeypatch):
     if not is_decided:
         monkeypatch.setattr("checker.linearizability.judge.last_return_reached", lambda *_: None)
         monkeypatch.setattr(AtomicCounter, "_limits", SearchLimits(1, 1))
@@ -26,7 +26,7 @@ def test_a_correct_service_passes_with_a_warning_if_the_judge_reaches_its_limit(
 
     report = check(service, strategy=Unbounded(runs=3, workers=1))
 
-    assert report.verdict == "pass"
+    assert report.verdict == ("pass" if is_decided else "unknown")
     assert ("too many calls without a result" in str(report)) != is_decided
 
 

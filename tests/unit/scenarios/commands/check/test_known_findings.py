@@ -124,7 +124,7 @@ from checker import ObjectSystem
 from checker.workloads import KeyValue, Service
 class Store:
     def __init__(self, name, node): pass
-    def start(self, request): request.ok()
+    def start(self, request): request.ok(False if request.name == "cas" and request.args[1] else None)
 system = Service(ObjectSystem(["db"], Store), KeyValue(["get", "put", "cas-none"], ["y"]), start=Store.start, clients=1)
 """
 
