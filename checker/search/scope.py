@@ -8,6 +8,7 @@ import traceback
 import warnings
 from collections.abc import Iterable, Iterator, Set
 from functools import partial
+from typing import Final
 
 from attrs import evolve
 
@@ -26,6 +27,8 @@ from checker.search.facts import Gap, GapKind, Missed, Why
 from checker.search.problem import SearchProblem
 from checker.search.report import Counterexample, Report
 from checker.simulation.guide import guide_of
+
+_PLAIN_FAULTS: Final = ("crashes", "restarts", "time_jumps")  # the budgets that the table of faults lacks
 
 
 def with_scope(report: Report, problem: SearchProblem) -> Report:
@@ -86,11 +89,12 @@ def _nothing_happened(report: Report, space: StateSpace) -> Iterator[Gap]:
     if report.violations or report.reached or not (report.complete or (report.sampling and report.sampling.runs)):
         return
     kinds, is_empty = space.system.local_kinds, report.complete and not report.transitions
-    if is_empty and (unpaid := [kind for kind in kinds if not space.bounds.allow(kind)]):
+    faults = {kind.name for kind in kinds if kind.budget in _PLAIN_FAULTS or fault_of_budget(kind.budget)}
+    unpaid = [kind for kind in kinds if kind.is_expected and not space.bounds.allow(kind)]
+    own = {*allowed_kinds(space)} - faults
+    if is_empty and unpaid and not (own and faults >= {kind.name for kind in unpaid}):
         yield Gap(GapKind.NOTHING_HAPPENED, detail=str(unpaid[0].budget), names=tuple(kind.name for kind in unpaid))
         return
-    faults = {kind.name for kind in kinds if kind.budget in ("crashes", "restarts") or fault_of_budget(kind.budget)}
-    own = {*allowed_kinds(space)} - faults
     # After a scenario, the messages in flight may be all that the search is about.
     if is_empty or (own and space.start is None and own <= {*report.never_enabled}):
         yield Gap(GapKind.NO_OWN_EVENT)

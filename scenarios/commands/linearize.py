@@ -84,7 +84,7 @@ def command(
                 "the verdict depends on who may release the lock: add --model lock for its holder only, "
                 "or --model mutex for any process, as in Knossos"
             )
-        judgement = found
+        judgement = found if _has_answer(history) else Judgement("unknown", found.parts)
         contradiction = None if judgement.failed is None else judgement.failed.explain()
     except MemoryError:
         raise UsageError(f"the search of {file} does not fit in memory: allow more") from None
@@ -161,7 +161,8 @@ def _lines(history: RecordedHistory, judgement: Judgement, contradiction: Unexpl
     from checker.model.step_runner import describe_error
 
     if contradiction is None:
-        said = "linearizable" if judgement.verdict == "pass" else "unknown: the search has stopped at its limit"
+        why = "the search has stopped at its limit" if _has_answer(history) else "no call has an answer to check"
+        said = "linearizable" if judgement.verdict == "pass" else f"unknown: {why}"
         parts = f", in {counted(judgement.parts, 'independent part')}" if judgement.parts > 1 else ""
         yield f"{said} ({counted(len(history.calls), 'call')}{parts})"
         if unordered := _count_unordered(history):
@@ -202,13 +203,15 @@ def _remarks(
 
     if history.unread_keys:
         yield f"These keys were not read: {', '.join(map(describe_value, history.unread_keys))}."
-    if all(call.returned is None for call in history.calls):
-        yield "No call has an answer, so nothing was checked."
-    elif _is_register(model):
+    if _is_register(model) and _has_answer(history):
         yield f"The register begins with {describe_value(model.initial)}; --initial VALUE sets another first value."
         last = None if contradiction is None else contradiction.last
         if history.is_jepsen and last is not None and last.operation == ("read",) and last.answer is None:
             yield "A read of nil has found no value here. Knossos accepts it in any state."
+
+
+def _has_answer(history: RecordedHistory) -> bool:
+    return any(call.returned is not None for call in history.calls)
 
 
 def _count_unordered(history: RecordedHistory) -> int:

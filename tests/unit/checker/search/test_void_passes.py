@@ -90,6 +90,7 @@ def test_a_search_is_unknown_if_the_only_event_never_happens(search):
 
     assert report.verdict == "unknown"
     assert any("although allowed: ask" in text for text in report.warnings)
+    assert not any("no budget" in text for text in report.warnings)
 
 
 def test_a_search_that_prunes_its_first_state_is_unknown():

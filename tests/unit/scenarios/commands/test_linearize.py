@@ -36,7 +36,8 @@ def test_a_limit_gives_exit_code_3(tmp_path: Path) -> None:
     calls += "".join(f'{{"client": "c{n}", "return": {n // 2}}}\n' for n in range(20))
 
     assert run(tmp_path, calls, "--limit", "time=0") == (3, "unknown: the search has stopped at its limit (40 calls)")
-    assert run(tmp_path, '{"client": "a", "call": "read"}', "--limit", "time=1.5") == (0, "linearizable (1 call)")
+    answered = '{"client": "a", "call": "read"}\n{"client": "a", "return": null}'
+    assert run(tmp_path, answered, "--limit", "time=1.5") == (0, "linearizable (1 call)")
 
 
 @pytest.mark.parametrize(
@@ -85,6 +86,11 @@ def test_an_exception_of_the_class_is_shown(tmp_path: Path) -> None:
     assert "In some states, this call raises KeyError: 'pen' (shelf.py:2 in take)." in result.stdout
 
 
+def test_a_history_without_an_answer_is_unknown(tmp_path: Path) -> None:
+    """Any system could have that history."""
+    assert run(tmp_path, '{"client": "a", "call": "read"}') == (3, "unknown: no call has an answer to check (1 call)")
+
+
 def test_the_page_does_not_overwrite_the_history(tmp_path: Path) -> None:
     """The history cannot be recorded again."""
     with pytest.raises(UsageError, match="would overwrite the history"):
@@ -104,7 +110,7 @@ def test_a_clock_that_is_too_coarse_is_named(tmp_path: Path) -> None:
 
 def test_files_of_other_programs(tmp_path: Path) -> None:
     """Some begin with a byte order mark. Files that are not UTF-8 are refused."""
-    call = '{"client": "a", "call": ["write", "é"]}'
+    call = '{"client": "a", "call": ["write", "é"]}\n{"client": "a", "return": null}'
 
     assert run(tmp_path, f"\ufeff{call}") == (0, "linearizable (1 call)")
     file = tmp_path / "latin"

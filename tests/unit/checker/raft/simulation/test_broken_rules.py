@@ -1,11 +1,18 @@
 """A broken rule of figure 2 fails every kind of search, even if no safety property is violated."""
 
+from types import SimpleNamespace
+
 import pytest
+from attrs import evolve
 
 from checker import Bounds, RaftAdapter, Unbounded, check
 from checker.model.properties import ExactProperties
+from checker.raft.adapter.rules import RULES
+from checker.raft.view import APPEND, MessageView
 from checker.search.known import without_known
 from examples import small_raft
+from raftframe import Entry, Log
+from tests.unit.checker.raft.adapter import test_promises as promises
 from tests.unit.checker.raft.simulation.test_witnesses import RefusesAfterClearingItsVote
 
 ELECTION = Bounds({"timeouts": 1, "heartbeats": 1})
@@ -53,3 +60,22 @@ def test_a_baseline_accepts_the_rule_behind_a_known_violation(entry, verdict):
     report = check(adapted(), bounds=ELECTION, stop_at_first=False)
 
     assert without_known(report, {entry: ""}, has_goal=False, is_interrupted=False).verdict == verdict
+
+
+@pytest.mark.parametrize(("restarts", "violated"), [(0, []), (1, ["persistence"])])
+def test_a_vote_must_be_stored_only_if_servers_restart(restarts, violated):
+    raft = promises.adapted(promises.VoterStoresNoTerm, events={"restart": "restart"}, without=["promises"])
+
+    report = check(raft, properties=ExactProperties(), bounds=Bounds({"timeouts": 1, "restarts": restarts}))
+
+    assert [found.property for found in report.violations] == violated
+
+
+@pytest.mark.parametrize(("habits", "broken"), [([], True), (["remembers_matches"], False)])
+def test_a_follower_commits_beyond_the_request_only_with_the_deviation(habits, broken):
+    raft = adapted(small_raft.Server, habits=habits)
+    old = evolve(raft.initial("s2").view, term=2, log=Log([Entry(1, "x")]))
+    move = SimpleNamespace(stepper=raft.stepper, before=old, after=evolve(old, commit=1))
+    move.received = MessageView(APPEND, term=2, index=0, entries=0, commit=1)
+
+    assert (RULES["follower_commit"].check(move) is not None) == broken
