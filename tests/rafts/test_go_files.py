@@ -296,8 +296,7 @@ def test_a_run_leaves_no_descriptor_and_no_mapping(probe):
     ("event", "files", "warning"),
     [
         (do("write_mapped a new"), {"a": "new"}, "writes through a mapping are not seen"),
-        (do("write_by_process a new"), {"a": "oldnew"}, "has changed without a system call of Go"),
-        (do("write_by_process b new; create c"), {"a": "old", "b": "new"}, "has changed without a system call of Go"),
+        (do("write_raw a new"), {"a": "oldnew"}, "has changed without a system call of Go"),
         (do("create b; sync b"), {"a": "old", "b": ""}, "the new file b was synced, but not its folder"),
         (do("mkdir d; create d/b; sync d"), {"a": "old", "d/b": ""}, "the new folder d was used, but its parent"),
         (do("mkdir d7; create d7/b; sync d7/b"), {"a": "old", "d7/b": ""}, "the new folder d* was used"),

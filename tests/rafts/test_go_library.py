@@ -5,10 +5,11 @@ from __future__ import annotations
 import os
 import re
 import tempfile
+from pathlib import Path
 
 import pytest
 
-from checker import PipeSystem, build_program
+from checker import PipeSystem, UsageError, build_program
 from checker.model.system import Deliver, Local
 from checker.pipes import ProgramError
 from tests.rafts.tools import BIN, PROBE, run, steps
@@ -93,14 +94,20 @@ def test_the_packages_of_go_1_27_keep_nothing_from_an_earlier_run(event, probe):
     assert [results(probe, event, seed=seed) for seed in range(8)] == first
 
 
-def test_a_temporary_name_in_a_shared_folder_avoids_those_of_earlier_runs(probe):
-    nodes, names = probe.live(), set()
-    for _ in range(3):
-        nodes.begin(0)
-        names.add(take(nodes, 0, "a", "temporary_shared"))
+@pytest.mark.parametrize(
+    ("event", "words"),
+    [
+        *((event, "a change of a real file") for event in ("temporary_shared", "link", "escape")),
+        ("process", "a real process"),
+    ],
+)
+def test_a_change_of_the_real_machine_is_refused_at_its_line(event, words, probe):
+    line = SOURCE.read_text().partition(f'\t"{event}":')[0].count("\n") + 1
 
-    assert len(names) == 3
-    assert "a node changes a real file" in probe.not_explored()
+    with pytest.raises(UsageError, match=rf"{words}.*\(main.go:{line} in "):
+        steps(probe, event)
+
+    assert not any(Path(os.environ["SHARED"]).iterdir())
 
 
 # --- state of the process ---------------------------------------------------------------------------------------------
@@ -124,10 +131,7 @@ def test_the_library_works_in_each_node(events, expected, probe):
 @pytest.mark.parametrize(
     ("event", "words"),
     [
-        ("link", "changes a real file"),
-        ("escape", "changes a real file"),
         ("temporary_file", "a crash loses no unsynced write"),
-        ("process", "starts a real process"),
         ("pipe", "opens a real pipe"),
         ("environment", "changes the environment"),
         ("pid", "reads the process ID"),

@@ -47,13 +47,14 @@ REAL_CALLS = {  # a part of the line that a warning or a refusal must name
     "real_file": "WORLD_FILE",
     "real_socket": "127.0.0.1",
     "real_http": "WORLD_URL",
+    "real_process": "process::Command",
     "real_sleep": "thread::sleep",
     "real_thread": "thread::spawn",
     "blocking_task": "spawn_blocking",
 }
 SELL = Deliver("ann", freeze({"call": "0.1", "method": "sell", "args": 0}, lambda part: part))
 REAL_RESULTS = {  # in every other row, a search finds the bug
-    "real_file": {"python": "simulated", "go": "warning", "rust": "warning", "java": "refused"},
+    "real_file": {"python": "simulated", "go": "refused", "rust": "refused", "java": "refused"},
     "real_socket": {"python": "simulated", "go": "refused", "rust": "refused", "java": "refused"},
 }
 CELLS = [(name, row, REAL_RESULTS.get(row, {}).get(name, "found")) for name in ("python", *SOURCES) for row in FAULTS]
@@ -159,6 +160,7 @@ def line_of(name, row):
         ("java", "atomics", "found"),
         ("java", "identity_hashes", "found"),
         ("go", "real_http", "refused"),
+        ("rust", "real_process", "refused"),
         ("rust", "real_sleep", "warning"),
         ("rust", "real_thread", "warning"),
         ("rust", "blocking_task", "refused"),

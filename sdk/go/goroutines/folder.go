@@ -32,8 +32,6 @@ type realFolder struct {
 	isOwnWork bool // this package uses the file system, which gets no warning and no fault
 	isOver    bool // the run
 	hasWarned bool
-
-	hasStartedProcess bool
 }
 
 // Folder returns a real folder for code that needs package os, such as an embedded database. It is empty at the start
@@ -126,30 +124,34 @@ func (f *realFolder) remove() {
 	}
 }
 
-// realUses has the warning for each thing outside of a node that the overlay reports.
+// refusedUses has the way out for each thing by which a node would change the real machine.
+var refusedUses = map[string]string{
+	"socket":  "a real socket; use Node.Call",
+	"file":    "a change of a real file; use Node.WriteFile or Node.Folder",
+	"process": "a real process; replace it in the test",
+}
+
+// realUses has the warning for each other thing outside of a node that the overlay reports.
 var realUses = map[string]string{
-	"file":        "a node changes a real file, which all runs share and no crash affects; use Node.WriteFile or Node.Folder",
-	"process":     "a node starts a real process, which is not deterministic, and which no crash affects; replace it in the test",
 	"pipe":        "a node opens a real pipe, and a step cannot end while a goroutine waits for it; use io.Pipe",
 	"environment": "a node changes the environment or the working directory, which all nodes and runs share; do that before Main",
 	"pid":         "a node reads the process ID, which all nodes share and which varies between runs; use the node's name or Seed",
 	"seed":        "a node uses math/rand after rand.Seed, so all nodes and runs share one stream; set GODEBUG=randseednop=1",
 }
 
-// onRealUse refuses a socket, even if the service recovers, and warns of everything else.
+// onRealUse refuses a use before it has an effect, even if the service recovers, and warns of everything else.
 func (n *Node) onRealUse(kind, path string, calls []uintptr) {
 	switch {
-	case kind == "socket":
-		refusal := &shared.Panic{Value: shared.Unmodelled("a real socket; use Node.Call"), Stack: shared.Stack(calls)}
-		n.onPanic(refusal)
-		panic(refusal)
 	case kind == "exit":
 		n.onExit()
-	case n.folder.isOwnWork:
+	case kind != "socket" && n.folder.isOwnWork:
 	case kind == "file" && n.folder.has(path):
 		n.folder.warn(calls)
+	case refusedUses[kind] != "":
+		refusal := &shared.Panic{Value: shared.Unmodelled(refusedUses[kind]), Stack: shared.Stack(calls)}
+		n.onPanic(refusal)
+		panic(refusal)
 	default:
-		n.folder.hasStartedProcess = n.folder.hasStartedProcess || kind == "process"
 		warnOnce(calls, realUses[kind])
 	}
 }

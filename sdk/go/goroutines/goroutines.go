@@ -52,8 +52,8 @@
 // keeps the items of each life apart. No signal arrives, no finalizer of the service runs, and GOMAXPROCS and the
 // settings of the collector do not change.
 //
-// Reports warn of the line that changes another real file or the environment, starts a process, opens an os.Pipe, reads
-// the process ID, or draws from math/rand after an effective rand.Seed.
+// A socket, a process, and a change of another real file are refused. Reports warn of the line that changes the
+// environment, opens an os.Pipe, reads the process ID, or draws from math/rand after an effective rand.Seed.
 //
 // No goroutine is preempted, and no time passes while one runs. So a loop that spins on a variable, on a context's Err
 // or on the clock never ends. A time has no monotonic reading, and package synctest cannot be used.

@@ -438,7 +438,7 @@ func (c fileCall) runAndScan() (uintptr, syscall.Errno) {
 	if c.node.folder.isOver {
 		return c.Run()
 	}
-	if c.node.folder.hasStartedProcess || runtime.NumCgoCall() > initialCgoCalls { // a scan takes much of a run's time
+	if runtime.NumCgoCall() > initialCgoCalls { // a scan takes much of a run's time
 		c.scanForUnseen()
 	}
 	defer c.scanAfterCall()

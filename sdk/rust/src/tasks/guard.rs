@@ -1,4 +1,5 @@
-//! Notices a service that leaves the simulation. A socket is refused. Files, threads and blocking sleeps are warnings.
+//! Notices a service that leaves the simulation. Sockets, processes and changes of files are refused. Threads and
+//! blocking sleeps are warnings.
 //!
 //! On Linux with glibc, this module takes the place of the functions of the C library that `std` calls for these.
 
@@ -33,7 +34,8 @@ mod glibc {
     use super::{panics, refuse, WARNINGS};
     use crate::tasks::system::glibc::{hidden, is_simulated};
 
-    const FILE: &str = "a node changes a real file, which all runs share and no crash affects; use the Disk";
+    const FILE: &str = "a change of a real file; use the Disk";
+    const PROCESS: &str = "a real process; replace it in the test";
     const SLEEP: &str = "a node sleeps in real time, while its clock is frozen; use tokio::time::sleep";
     const THREAD: &str = "a node starts a real thread, whose order no run controls; use a task";
     /// A stack takes milliseconds, so only the first calls in a process are reported.
@@ -54,10 +56,10 @@ mod glibc {
     }
 
     macro_rules! warn_of {
-        ($name:ident $arguments:tt $(if $condition:expr)? => $text:expr) => {
+        ($name:ident $arguments:tt => $text:expr) => {
             intercept!($name $arguments {
                 static CALLS: AtomicU32 = AtomicU32::new(0);
-                if $($condition &&)? CALLS.fetch_add(1, Relaxed) < MOST_WARNINGS {
+                if CALLS.fetch_add(1, Relaxed) < MOST_WARNINGS {
                     let warning = json!({"error": $text, "stack": panics::current_stack(stringify!($name))});
                     let _ = WARNINGS.try_with(|all| all.borrow_mut().push(warning)); // the thread may be ending
                 }
@@ -65,19 +67,36 @@ mod glibc {
         };
     }
 
-    warn_of!(open64(path: *const c_char, flags: c_int, mode: mode_t) if flags & libc::O_ACCMODE != libc::O_RDONLY => FILE);
-    warn_of!(rename(old: *const c_char, new: *const c_char) => FILE);
-    warn_of!(unlink(path: *const c_char) => FILE);
-    warn_of!(mkdir(path: *const c_char, mode: mode_t) => FILE);
-    warn_of!(fsync(file: c_int) => FILE);
-    warn_of!(fdatasync(file: c_int) => FILE);
+    /// Defines a function that fails with `$failure` and ends the step, if the thread of a node calls it.
+    macro_rules! forbid {
+        ($name:ident $arguments:tt $(if $condition:expr)? => $reason:expr, $failure:expr) => {
+            intercept!($name $arguments {
+                if true $(&& $condition)? {
+                    refuse(stringify!($name), $reason);
+                    *libc::__errno_location() = libc::EACCES;
+                    return $failure;
+                }
+            });
+        };
+    }
+
     warn_of!(nanosleep(time: *const timespec, left: *mut timespec) => SLEEP);
     warn_of!(clock_nanosleep(clock: c_int, flags: c_int, time: *const timespec, left: *mut timespec) => SLEEP);
     warn_of!(pthread_create(thread: *mut c_void, options: *mut c_void, start: *mut c_void, data: *mut c_void) => THREAD);
 
-    intercept!(socket(domain: c_int, kind: c_int, protocol: c_int) {
-        refuse("socket", "a real socket; use Host::call or Host::send");
-        *libc::__errno_location() = libc::EACCES;
-        return -1;
-    });
+    type Address = *mut c_void;
+
+    forbid!(socket(domain: c_int, kind: c_int, protocol: c_int) => "a real socket; use Host::call or Host::send", -1);
+    forbid!(open64(path: *const c_char, flags: c_int, mode: mode_t)
+        if flags & libc::O_ACCMODE != libc::O_RDONLY && CStr::from_ptr(path).to_bytes() != b"/dev/null" => FILE, -1);
+    forbid!(rename(old: *const c_char, new: *const c_char) => FILE, -1);
+    forbid!(unlink(path: *const c_char) => FILE, -1);
+    forbid!(unlinkat(folder: c_int, path: *const c_char, flags: c_int) => FILE, -1);
+    forbid!(mkdir(path: *const c_char, mode: mode_t) => FILE, -1);
+    forbid!(rmdir(path: *const c_char) => FILE, -1);
+    forbid!(fsync(file: c_int) => FILE, -1);
+    forbid!(fdatasync(file: c_int) => FILE, -1);
+    forbid!(fork() => PROCESS, -1);
+    forbid!(posix_spawnp(id: Address, file: Address, actions: Address, options: Address, words: Address, variables: Address)
+        => PROCESS, libc::EACCES);
 }

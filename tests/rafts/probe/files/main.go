@@ -10,7 +10,6 @@ import (
 	"io/fs"
 	"log"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"raftframe"
 	"raftframe/goroutines"
@@ -136,8 +135,12 @@ func (p *probe) do(verb, name, argument string) (err error) {
 		p.mapping, err = syscall.Mmap(p.descriptor(name), 0, 4096, syscall.PROT_READ, syscall.MAP_SHARED)
 	case "write_mapped":
 		copy(must(syscall.Mmap(p.descriptor(name), 0, 4096, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED)), argument)
-	case "write_by_process":
-		return exec.Command("sh", "-c", `printf "$0" >> "$1"`, argument, p.path(name)).Run()
+	case "write_raw":
+		path, here := must(syscall.BytePtrFromString(p.path(name))), -100 // AT_FDCWD
+		flags := syscall.O_WRONLY | syscall.O_APPEND | syscall.O_CREAT
+		file, _, _ := syscall.RawSyscall6(syscall.SYS_OPENAT, uintptr(here), uintptr(unsafe.Pointer(path)), uintptr(flags), 0o600, 0, 0)
+		syscall.RawSyscall(syscall.SYS_WRITE, file, uintptr(unsafe.Pointer(unsafe.StringData(argument))), uintptr(len(argument)))
+		syscall.RawSyscall(syscall.SYS_CLOSE, file, 0, 0)
 	default:
 		panic("no such operation: " + verb)
 	}

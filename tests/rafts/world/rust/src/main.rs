@@ -112,6 +112,7 @@ impl Shop {
             }
             "real_file" => std::fs::write(env::var("WORLD_FILE").unwrap(), "")?,
             "real_socket" => drop(std::net::TcpListener::bind("127.0.0.1:0")),
+            "real_process" => drop(std::process::Command::new("true").status()),
             "real_sleep" => std::thread::sleep(Duration::from_nanos(1)),
             "real_thread" => std::thread::spawn(|| ()).join().unwrap(),
             "blocking_task" => drop(tokio::task::spawn_blocking(|| ())),
