@@ -36,6 +36,7 @@ from checker.model.describing.tracebacks import (
 )
 from checker.model.describing.unreadable import message_of
 from checker.model.real_types import with_real_types, without_real_types
+from checker.model.support.inherited import SECRETS
 from checker.model.system import ActorId, Event, State, Step
 
 MAX_SHOWN = 200  # characters of states in a reason
@@ -57,7 +58,7 @@ def as_reason(said: object, function: Callable[..., object], *arguments: object)
     if said is None:
         return None
     if isinstance(said, str) and said:
-        return said if isinstance(said, Detailed) else with_return(said, function, *arguments)
+        return said if isinstance(said, Detailed) else with_return(SECRETS.mask(said), function, *arguments)
     return PropertyMistake(f"returned {show(said)}; return None or a sentence")
 
 

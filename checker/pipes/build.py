@@ -25,6 +25,7 @@ from typing import BinaryIO, Final
 
 from checker.errors import ForcedStop, UsageError
 from checker.model.support.activity import ACTIVITY, CommandPhase
+from checker.model.support.inherited import environment_of_tools
 from checker.model.support.machine import lock_file, require_unix
 from checker.model.support.programs import Stopping
 from checker.pipes.rust_races import race_warnings
@@ -149,7 +150,7 @@ def run_tool(folder: Path, *command: str | Path, variables: Mapping[str, str] | 
             done = subprocess.run(
                 command,
                 cwd=folder,
-                env={**os.environ, **(variables or {})},
+                env={**environment_of_tools(), **(variables or {})},
                 stdin=subprocess.DEVNULL,
                 capture_output=True,
                 text=True,

@@ -19,6 +19,7 @@ from typing import Final
 from checker.errors import CannotCheckError, ProgramInterrupt
 from checker.model.describing.source_lines import PythonLine
 from checker.model.describing.tracebacks import MOST_FRAMES, with_details, with_exception
+from checker.model.support.inherited import environment_of_nodes
 from checker.model.support.machine import ProcessStopwatch, require_unix
 from checker.model.support.programs import Stopping
 from checker.pipes.stacks import exception_in, exception_in_log
@@ -72,7 +73,7 @@ class Program:
                 stderr=log,
                 bufsize=0,
                 start_new_session=True,
-                env={**os.environ, **(variables or {}), "RAFTFRAME_TMPDIR": folder},
+                env={**environment_of_nodes(), **(variables or {}), "RAFTFRAME_TMPDIR": folder},
             )
             stack.enter_context(process)
             stack.callback(_kill_group, process.pid)

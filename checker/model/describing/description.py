@@ -23,6 +23,7 @@ from attrs import define, field, frozen
 from checker.errors import USER_ERRORS
 from checker.model.describing.unreadable import UnreadableError, read_value
 from checker.model.live import StaleState
+from checker.model.support.inherited import SECRETS
 from checker.model.support.own_code import package_of, top_level
 from raftframe.values import fields_shown, has_generated_text
 
@@ -63,7 +64,7 @@ CARRIERS: Final = LIBRARIES | {"blinker", "flask", "google", "grpc", "jinja2", "
 def show(thing: object) -> str:
     """Return `repr(thing)`. It is user code and may raise; then the text says so."""
     try:
-        return read_value(repr, thing)
+        return SECRETS.mask(read_value(repr, thing))
     except UnreadableError:
         return f"<{type(thing).__name__}, which cannot be shown>"
     except USER_ERRORS as error:
@@ -165,7 +166,7 @@ def _parts_of(thing: Any, opens_objects: bool) -> Iterable[object]:
 def describe_as_message(thing: Any) -> str:
     """Return *thing* as one line with its type first: `ask at=1` for `{"type": "ask", "at": 1}`."""
     if isinstance(thing, str):
-        return shorten(thing) if _WORD.match(thing) else shorten(show(thing))
+        return shorten(SECRETS.mask(thing) if _WORD.match(thing) else show(thing))
     if isinstance(thing, Mapping):
         key = next((key for key in _TYPE_KEYS if _is_word(thing.get(key))), None)
         rest = {name: value for name, value in thing.items() if name != key}
@@ -278,7 +279,7 @@ def _text_of_atom(thing: Any) -> str:
     if isinstance(thing, Enum):
         return thing.value if isinstance(thing.value, str) else thing._name_ or str(thing._value_)
     if isinstance(thing, str):
-        return thing if _WORD.fullmatch(thing) and thing not in _NOT_WORDS else repr(thing)
+        return SECRETS.mask(thing if _WORD.fullmatch(thing) and thing not in _NOT_WORDS else repr(thing))
     if (wait_s := _wait_of(thing)) is not None:
         return f"now{wait_s:+g} s" if wait_s else "now"
     if type(thing).__module__ == "asyncio.streams":  # a reader or writer is known by its connection

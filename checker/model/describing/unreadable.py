@@ -7,6 +7,7 @@ from contextlib import AbstractContextManager, nullcontext
 from typing import Any, Final, TypeVar
 
 from checker.errors import USER_ERRORS
+from checker.model.support.inherited import SECRETS
 
 T = TypeVar("T")
 
@@ -65,6 +66,6 @@ def text_of_error(error: BaseException) -> str:
     """Return `str(error)`, or an empty string if that fails."""
     is_plain = type(error).__str__ is BaseException.__str__ and all(isinstance(one, str) for one in error.args)
     try:
-        return str(error) if is_plain else read_in_time(str, error)
+        return SECRETS.mask(str(error) if is_plain else read_in_time(str, error))
     except USER_ERRORS:
         return ""

@@ -14,6 +14,7 @@ import threading
 from contextlib import suppress
 from typing import IO, Any, cast
 
+from checker.model.support.inherited import PUBLIC, public_names
 from checker.model.support.machine import end_with_parent
 
 
@@ -28,6 +29,7 @@ class ChildProcess:
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             start_new_session=True,  # Ctrl-C is for this process.
+            env={**options.pop("env", os.environ), PUBLIC: public_names()},
             **options,
         )
         self._requests, self._answers = cast(tuple[IO[bytes], IO[bytes]], (self._process.stdin, self._process.stdout))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import sys
 from collections import deque
 from collections.abc import Callable, Iterator
@@ -48,6 +49,9 @@ def _variables_in(place: StatePlace, items: tuple[Any, ...]) -> Iterator[tuple[s
     if place.holder is None:
         for name, value in zip(items[::2], items[1::2], strict=True):
             yield _without_module(f"{path}.{name}"), first.get(name, ABSENT), value
+    elif place.thing is vars(os.environ)["_data"]:  # the inherited variables must not reach a report
+        inherited = dict(zip(first[::2], first[1::2], strict=False))
+        yield "environ", {}, {name: value for name, value in place.thing.items() if inherited.get(name) != value}
     elif isinstance(place.thing, dict) and not path.startswith("the cache of "):
         yield _without_module(path), dict(zip(first[::2], first[1::2], strict=False)), place.thing
     elif isinstance(place.thing, list | deque | set):

@@ -24,6 +24,7 @@ from typing import Any, Final
 
 from checker.errors import USER_ERRORS
 from checker.model.describing.debugging import DEBUGGING
+from checker.model.support.inherited import SECRETS
 from checker.objects.ground.process_ids import process_id
 from checker.objects.ground.raw_memory import require_known_layout
 from checker.objects.ground.redirects import (
@@ -101,6 +102,9 @@ def _install_process() -> None:
         redirect(os.register_at_fork, lambda **_hooks: None)
     for change in (os.putenv, os.unsetenv):
         redirect(change, _watch_environment)
+    if SECRETS.hidden:
+        redirect(type(os.environ).__getitem__, _read_variable)
+        redirect(type(os.environ).__repr__, lambda environ: f"environ({dict(environ)!r})")
     redirect(vars(runpy)["_run_module_code"], _run_module_code)
     redirect(ThreadPoolExecutor.submit, _submit)
     redirect(socket.setdefaulttimeout, _set_default_timeout)
@@ -117,6 +121,12 @@ def _parse_ip_address(parse: Function, *given: Any, **named: Any) -> Any:
         if sockets is not None and any(map(sockets.is_node, given)):
             error.args = (f"{error}; {_IP_ADVICE}",)
         raise
+
+
+def _read_variable(environ: Any, name: str | bytes) -> str | bytes:
+    value: str | bytes = original(type(environ).__getitem__)(environ, name)
+    decoy = SECRETS.hidden.get((os.fsdecode(name), os.fsdecode(value)))
+    return value if decoy is None else environ.decodevalue(os.fsencode(decoy))
 
 
 def _watch_environment(*_given: object) -> None:

@@ -14,6 +14,7 @@ from typing import Any, Final
 
 from checker.model.describing.debugging import DEBUGGING, first_lines
 from checker.model.introspection import module_of_frame
+from checker.model.support.inherited import SECRETS
 from checker.model.support.own_code import package_of
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.redirects import RUNNING, outside, redirect
@@ -39,7 +40,7 @@ class ShownStep:
     @property
     def lines(self) -> list[str]:
         """Return what the node has printed and logged."""
-        return first_lines(self._text.getvalue().splitlines())
+        return first_lines(SECRETS.mask(self._text.getvalue()).splitlines())
 
     def __enter__(self) -> None:
         logger: Any = logging.Logger
