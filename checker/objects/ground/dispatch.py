@@ -16,9 +16,10 @@ import platform
 import signal
 import sys
 import threading
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable
 from ctypes import c_int, c_long, c_void_p
 from functools import cache, partial
+from itertools import dropwhile, takewhile
 from typing import Any, Final
 
 # The handler makes a harmless call itself, because `malloc` and locks make those where no Python code may run. More
@@ -80,17 +81,25 @@ class SystemCall:
         self._context[_RESULT] = self.number
         self._context[_NEXT_INSTRUCTION] -= 2
 
-    def callers(self) -> Iterator[str]:
-        """Yield the file of each function in machine code that leads to this call, the innermost first."""
+    def callers(self) -> list[str]:
+        """Return the file of each C function between this call and the interpreter, the innermost first.
+
+        The stack is read in small portions, because unwinding past the base of a greenlet would crash.
+        """
+        python = _file_at(ctypes.cast(ctypes.pythonapi.Py_IncRef, c_void_p).value)
         frames, back = (c_void_p * _MOST_FRAMES)(), 3 if self.number in _CLONES else 0
         self._context[_NEXT_INSTRUCTION] -= back  # the unwinding tables of `clone` end just before its system call
-        addresses = frames[: _LIBC.backtrace(frames, _MOST_FRAMES)]
+        for depth in range(12, _MOST_FRAMES, 2):
+            addresses = frames[: _LIBC.backtrace(frames, depth)]
+            files = [*map(_file_at, dropwhile((_CODE[0] + _RESTORER).__ne__, addresses))][1:]
+            if python in files or len(addresses) < depth:
+                break
         self._context[_NEXT_INSTRUCTION] += back
-        return map(file_at, addresses[addresses.index(_CODE[0] + _RESTORER) + 1 :])
+        return [*takewhile(python.__ne__, files)]
 
 
 @cache
-def file_at(address: int) -> str:
+def _file_at(address: int) -> str:
     """Return the executable or the shared library that is loaded at *address*, or "" for generated code."""
     found = (ctypes.c_char_p * 4)()  # a `Dl_info`
     return os.fsdecode(found[0] or b"") if _LIBC.dladdr(c_void_p(address), found) else ""

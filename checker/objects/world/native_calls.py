@@ -6,7 +6,6 @@ harmless never runs. Imports and debuggers work `outside` of the step, where no 
 
 from __future__ import annotations
 
-import ctypes
 import itertools
 import os
 import re
@@ -131,8 +130,7 @@ def _action(call: SystemCall, name: str) -> str:
 
 def _libraries(call: SystemCall) -> list[str]:
     """Return the files of the C code between libc and the interpreter, the innermost first."""
-    python = dispatch.file_at(ctypes.cast(ctypes.pythonapi.Py_IncRef, ctypes.c_void_p).value)
-    return [*itertools.takewhile(python.__ne__, itertools.dropwhile(_LIBC.search, call.callers()))]
+    return [*itertools.dropwhile(_LIBC.search, call.callers())]
 
 
 def _culprit(call: SystemCall) -> str:

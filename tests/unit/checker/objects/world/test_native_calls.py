@@ -14,11 +14,13 @@ import sys
 import sysconfig
 import threading
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 
 import certifi
 import numpy as np
 import pytest
+from greenlet import greenlet
 
 from checker import Bounds, Local, ObjectSystem, UsageError, check
 from checker.model.determinism.second_process import SWITCH
@@ -201,3 +203,25 @@ def test_a_machine_without_dispatch_tries_the_step_in_an_empty_folder(call, monk
     report = search(lambda: call("mkdir", "new"))
 
     assert "writes a real file from C code" in str(report)
+
+
+def test_a_greenlet_may_print_to_the_real_output(capfd):
+    def print_at_each_turn():
+        while thread[0].parent.switch():
+            print("printed", file=sys.stderr)
+
+    def switch(depth, nest):
+        return nest(partial(switch, nest=nest), depth - 1) if depth else thread[0].switch(True)
+
+    def act():  # the stack on which the greenlet has begun is overwritten when it prints
+        for depth in range(12):
+            thread[:] = [greenlet(lambda _: print_at_each_turn())]
+            switch(depth, lambda inner, depth: [*map(inner, [depth])])
+            switch(30, lambda inner, depth: sorted([depth], key=inner))
+            switch(30, lambda inner, depth: inner(depth))
+            thread[0].switch(False)
+
+    thread = []
+    result_of(act)
+
+    assert "printed" in capfd.readouterr().err
