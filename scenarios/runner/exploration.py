@@ -7,7 +7,7 @@ events.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache, partial
 from itertools import count, permutations
@@ -321,8 +321,7 @@ def explore(run: AnyRun, statement: tree.Explore) -> None:
         run.warn(f"this search does not check {names}: {_ONLY_ENDINGS}", statement)
     if plan.prune and not report.pruned:
         run.warn("`prune` cut nothing: no state matched", statement)
-    for text in warnings_of(report):
-        run.warn(text, statement)
+    note_gaps(run, statement, report)
     if {*run.instance.vocabulary.limits} & plan.limits.keys():  # else runs end only where the block lets them
         for gap in report.not_covered:
             run.warn(gap, statement)
@@ -331,13 +330,17 @@ def explore(run: AnyRun, statement: tree.Explore) -> None:
             run.fail("vacuous", f"this never held in {report.states:,} states: {condition}", statement)
 
 
-def warnings_of(report: Report) -> Iterator[str]:
-    """Yield the warnings of a search, with and without bounds.
+def note_gaps(run: AnyRun, statement: tree.Explore, report: Report) -> None:
+    """Note what a search has left out, with and without bounds, and whether that rules out a pass.
 
-    Commands and options that it has not exercised are none: other lines of the scenario may do that.
+    Commands and options that it has not exercised do not count: other lines of the scenario may do that.
     """
-    if not report.violations:
-        yield from (*wording.never_happened(report), *report.vacuous, *(report.not_explored or "").splitlines())
+    if report.violations:
+        return
+    for text in (*wording.never_happened(report), *report.vacuous, *(report.not_explored or "").splitlines()):
+        run.warn(text, statement)
+    if (why := wording.why_void(report)) and not report.unmet_sometimes:  # That fails the scenario.
+        run.note_untested(f"this search proves nothing, since {why}", statement)
 
 
 def reach(run: AnyRun, statement: tree.Reach) -> None:

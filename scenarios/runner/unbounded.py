@@ -97,7 +97,6 @@ def explore(run: AnyRun, statement: tree.Explore) -> None:
     for violated in report.violations:
         advice = *_ways_to_leave_out(plan, violated), *wording.unfinished_shrink([violated])
         exploration.fail_with(run, statement, plan, violated, *advice)
-    for text in exploration.warnings_of(report):
-        run.warn(text, statement)
+    exploration.note_gaps(run, statement, report)
     for condition in report.unmet_sometimes if not has_stopped else ():
         run.fail("vacuous", f"this never held in {report.sampling.runs:,} random runs: {condition}", statement)

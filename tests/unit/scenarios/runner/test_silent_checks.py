@@ -323,3 +323,9 @@ def test_a_word_that_nearly_equals_one_of_another_program_is_not_exercised(run, 
 
     assert "did you mean `committed`?" in untested(run("never b.phase == comitted\nstart a\nsettle"))
     assert run("never b.phase == uncommitted\nstart a\nsettle").verdict == "pass"
+
+
+def test_a_search_whose_cause_never_holds_is_not_exercised(run):
+    result = run("explore\n  vary start, deliver\n  limit starts 1\n  whenever a.sent == 5 eventually b.has_job")
+
+    assert "a property was never at risk" in untested(result)

@@ -97,6 +97,7 @@ def test_a_property_that_reads_an_ignored_attribute_is_named():
     )
 
     assert "a property reads ticket, which ignore= names" in report.not_explored
+    assert report.verdict == "unknown"
 
 
 class Meter:
