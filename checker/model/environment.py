@@ -12,6 +12,7 @@ from checker.errors import UsageError
 
 ELAPSE_PREFIX, SEED_PREFIX = "elapse ", "random seed "
 ENVIRONMENT_EVENT: Final = re.compile(r"elapse [0-9]{1,12}ms|random seed [0-9]{1,20}")
+DRAWS_AT_START: Final = "draws at start"  # in `_named_environment`: the event `start` varies the numbers of `make`
 EXACT_CLOCK: Final = "elapse 0ms"
 """From this event on, a node's state includes its clock, even after timers without a budget."""
 

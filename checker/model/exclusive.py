@@ -9,8 +9,9 @@ from __future__ import annotations
 import io
 import logging
 import os
+import sys
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import cache
 from typing import Any, Final
@@ -19,6 +20,7 @@ _LOCK: Final[Any] = threading.RLock()
 acquire_process, release_process, owns_process = _LOCK.acquire, _LOCK.release, _LOCK._is_owned
 LOG_MUTE: Final = {"is_lifted": False}  # while a program runs: its logs reach nothing real
 _MUTES: Final[list[None]] = []  # an item for each open `without_logs`
+_WATCHERS: Final[list[Callable[[Any], None]]] = []
 
 
 @contextmanager
@@ -48,11 +50,22 @@ def are_logs_muted() -> bool:
     return bool(_MUTES and owns_process())
 
 
+def watch_logged_errors(watcher: Callable[[Any], None]) -> None:
+    """Call watcher(exc_info) whenever an error is logged with its traceback, even if the logger is off or muted."""
+    _install_mute()
+    _WATCHERS.append(watcher)
+
+
 @cache
 def _install_mute() -> None:
     is_enabled, mutes, owns = logging.Logger.isEnabledFor, _MUTES, owns_process  # Python's exit clears the globals
+    least = logging.ERROR
 
     def is_enabled_here(self: logging.Logger, level: int) -> bool:
+        if level >= least and owns():
+            info = sys._getframe(1).f_locals.get("kwargs", {}).get("exc_info")  # of `Logger.error` and the like
+            for watcher in _WATCHERS if info else ():
+                watcher(info)
         is_muted = mutes and owns() and not LOG_MUTE["is_lifted"]
         return not is_muted and is_enabled(self, level)
 

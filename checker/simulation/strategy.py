@@ -14,7 +14,7 @@ from itertools import accumulate, product
 from typing import Any, Final, TypeAlias, TypeVar
 
 from checker.model.abilities import abilities_of
-from checker.model.environment import elapse_kind
+from checker.model.environment import DRAWS_AT_START, elapse_kind
 from checker.model.network import PEERS_HEAR_NOTHING, SHORT_READ, SIGTERM, STREAMS_END
 from checker.model.preemption import BEFORE_LINE, HELD, LOOP_TURN, PREEMPT, holds_thread
 from checker.model.searched_events import is_searched
@@ -183,6 +183,8 @@ class RandomStrategy:
     def take_phases(self, count: int) -> None:
         """Continue the run by *count* phases, or until a test of recovery is due."""
         idle, moves = 0, self.run.moves
+        for actor in self.actors if DRAWS_AT_START in self.run.rules.named_environment else ():
+            self.run.fire(actor, "start")  # Any other event would keep the usual numbers.
         self.ailing = self._draw_ailing()
         self.hanging = self._draw_hanging()
         for _ in range(count):

@@ -1,4 +1,4 @@
-"""Decides whether an exception that asyncio only logs fails its step, for `--ignore no_handler_error`.
+"""Decides whether an exception that a real process survives fails its step, for `--ignore no_handler_error`.
 
 Nodes repeat their histories, also in other processes and for the report. So the choice holds for a whole command, or
 for a scenario with its report, and child processes inherit it. An `ObjectSystem` forgets its states when it changes.
@@ -11,14 +11,16 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
-IGNORED_GAP: Final = "a task or callback raised an exception, which was ignored (--ignore no_handler_error)"
-LOGGED_HINT: Final = "asyncio only logs this exception; to look for other bugs: --ignore no_handler_error"
+IGNORED_GAP: Final = (
+    "a task, a callback, a job or a handler raised an exception, which was ignored (--ignore no_handler_error)"
+)
+LOGGED_HINT: Final = "a real process would survive this exception; to look for other bugs: --ignore no_handler_error"
 _VARIABLE: Final = "_RAFTFRAME_IGNORES_LOGGED_ERRORS"
 _MARK: Final = "raftframe_is_only_logged"
 
 
 class LoggedErrors:
-    """While they `are_ignored`, a node continues after an exception in a callback or an unawaited task."""
+    """While they `are_ignored`, a node continues after an exception that a loop, a server or a pool swallows."""
 
     IS_ENVIRONMENT = True  # a snapshot leaves it as it is
 
@@ -43,7 +45,7 @@ LOGGED_ERRORS: Final = LoggedErrors()
 
 
 def mark_as_logged(error: BaseException) -> None:
-    """Record that a real event loop would log *error* and continue."""
+    """Record that a real process would at most log *error*, and continue."""
     vars(error)[_MARK] = True
 
 

@@ -146,6 +146,10 @@ class Snapshotter(ForeignObjects):
         self._known, self.changed, self.weak_targets = {}, None, []
         self._functions.clear()
 
+    def has_visited(self, thing: object) -> bool:
+        """Check whether the last walk has come to the mutable *thing*."""
+        return identity(thing) in self._numbers
+
     def take(self, root: Any, now: float = 0.0, before: ObjectSnapshot | None = None) -> ObjectSnapshot:
         """Return the snapshot of *root*. Instants are told by their distance from *now*.
 

@@ -43,7 +43,9 @@ def set_environment(node: Node, kind: str) -> None:
     """Advance the clocks of *node*, or seed its random numbers."""
     if (milliseconds := elapsed_ms(kind)) is None:
         node.memory.stream = int(kind.removeprefix(SEED_PREFIX)), 0
-    elif kind == EXACT_CLOCK:
+        return
+    vars(node.memory).pop("may_redraw", None)  # A new start would set the clock back.
+    if kind == EXACT_CLOCK:
         node.memory.has_exact_clock = True
     else:
         node.now = round(node.now + milliseconds / 1000 - min(_lead_of_readings_s(node), milliseconds / 2000), 6)

@@ -20,6 +20,7 @@ from __future__ import annotations
 import dis
 import errno
 import sys
+import traceback
 from collections.abc import Callable
 from typing import Any, Final, NoReturn, cast
 
@@ -135,10 +136,8 @@ def call_at_exit(function: Callable[[], object], title: str = "an atexit functio
     except CheckerError:
         raise
     except USER_ERRORS as error:
-        node = RUNNING.node
-        if not (node.crash_image or is_injected(node, error)):
-            node._note_run_gap(f"{title} raised {type(error).__name__} at exit, which Python only prints")
-        sys.stderr.write(f"Exception ignored in {title}: {error!r}\n")
+        sys.stderr.write(f"Exception ignored in {title}:\n")
+        traceback.print_exception(error)  # `swallowed.py` watches this, and fails the step
 
 
 def exit_at_once(call: str, *_given: Any, **_named: Any) -> NoReturn:

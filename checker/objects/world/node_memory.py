@@ -15,7 +15,7 @@ _OF_THE_PROCESS: Final = (
     *("open", "databases", "folder", "random", "context", "unsent", "is_new", "maps", "umask", "process", "streams"),
     *("armed_fault", "restart_fault", "has_failed_write", "has_failed_sync", "refuses_connect", "task_names"),
     *("has_main_exited", "can_repeat_start", "on_sigterm", "exit_hooks", "is_stopping", "has_kept_channels"),
-    *("used_ids", "stopping_s", "withheld"),
+    *("used_ids", "stopping_s", "withheld", "swallowed", "may_redraw"),
 )
 
 
@@ -36,6 +36,8 @@ class NodeMemory:
     context: tuple[tuple[Any, Any], ...] = ()  # context variables with their values
     unsent: Sequence[Send] = ()  # what `make` has sent; it goes out with the first event
     withheld: tuple[Sequence[Any], ...] = ()  # the sends and the replies of a step whose next turn is held back
+    swallowed: tuple[Any, ...] = ()  # exceptions that no code has read yet; see swallowed.py
+    may_redraw = False  # it has had no event but a seed, and its `make` has drawn random numbers
     is_new = False  # it has had no event, and its threads could have started in another order
     folder: str | None = None  # the working directory, once it has changed
     databases: Any = None  # what the connections of sqlite3 share
@@ -114,6 +116,12 @@ class NodeMemory:
         for field in ("armed_fault", "restart_fault"):
             self.__dict__.pop(field, None)
         return was_armed
+
+    def keep_swallowed(self, errors: Sequence[Any]) -> None:
+        """Replace `swallowed`."""
+        self.swallowed = tuple(errors)
+        if not errors:
+            del self.swallowed
 
     def has(self, field: str) -> bool:
         """Check whether *field* is stored. Reading a dict would store an empty one."""

@@ -154,11 +154,14 @@ def _varied(values: Sequence[T], usual: int, *, is_sample: bool = False) -> T:
     node, count, value = RUNNING.node, len(values), values[usual]
     if node.memory.stream is not None:
         return value
-    if not node.choices.is_open:
+    if not node.choices.is_open and (node.explores_random or node.keeps_writes_whole):
         node.gaps.add(_MAKE_GAP if node.explores_random else _START_GAP)
         return value
     others = [place for place in (range(count) if count <= MAX_VARIED else (0, count - 1)) if place != usual]
     is_wanted = bool(others) and is_worth_varying(value, only_decisions=node.keeps_writes_whole)
+    if is_wanted and not node.choices.is_open:
+        node.choices.has_missed_draw = True
+        return value
     is_varied = is_wanted and node.choices.may_vary(len(others) + 1)
     if is_sample or count > 1 + is_varied * len(others):
         node.gaps.add(FIXED_GAP)

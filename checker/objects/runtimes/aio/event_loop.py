@@ -48,6 +48,7 @@ from checker.objects.world.network.sockets import SPLIT_GAP, Sockets
 from checker.objects.world.node import Node
 from checker.objects.world.replacements import LoopTimer
 from checker.objects.world.signals import set_handler
+from checker.objects.world.swallowed import is_connection_failure, watching_failure
 
 _SAID_BY_GARBAGE: Final = ("was never retrieved", "was destroyed but it is pending!")  # when it is collected: any time
 PAUSED: Final = "the loop pauses"
@@ -64,6 +65,7 @@ class NumberedFuture(asyncio.Future[Any]):
 
     __slots__ = ("_number",)
     _result: Any  # private to asyncio
+    set_exception = watching_failure(asyncio.Future.set_exception)
 
     def __init__(self, loop: VirtualLoop) -> None:
         self._number = next(loop.node.numbers)
@@ -590,7 +592,13 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
             return
         if self._exception_handler is not None and isinstance(error, Exception | None):
             self._exception_handler(self, context)
-        elif not (isinstance(error, ConnectionError) and "client_connected_cb" in message):  # a client may go away
+        else:
+            self.default_exception_handler(context)
+
+    def default_exception_handler(self, context: dict[str, Any]) -> None:
+        """Let the step fail, unless the client of a connection has gone away."""
+        error, message = context.get("exception"), str(context.get("message"))
+        if not (is_connection_failure(error) and "client_connected_cb" in message):
             self.report(error or RuntimeError(message), is_main=type(context.get("task")) is HandlerTask)
 
     def report(self, error: BaseException, *, is_main: bool) -> None:
@@ -604,8 +612,6 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
                 return
             mark_as_logged(error)
         self._errors.append(error)
-
-    default_exception_handler = call_exception_handler
 
     def set_exception_handler(self, handler: Any) -> None:
         """Let *handler* decide about exceptions that nobody handles."""

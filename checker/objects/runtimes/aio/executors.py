@@ -18,6 +18,7 @@ from checker.objects.ground.choices import Unfinished
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.runtimes.aio.turns import STEP, name_of
 from checker.objects.world.node import Node
+from checker.objects.world.swallowed import note_swallowed
 
 AWAIT_GAP: Final = untried(
     "no other event was interleaved while a task waited for a thread, for another task or in `sleep(0)`: "
@@ -110,6 +111,7 @@ def _hand_over(call: ThreadCall) -> None:
     assert call.outcome is not None, "the call has run"
     result, error = call.outcome
     if call.future.done():  # it was cancelled, which stops no thread
+        note_swallowed(error)
         return
     if error is None:
         call.future.set_result(result)

@@ -28,6 +28,7 @@ from checker.objects.world.network.sockets import (
     Sockets,
     StreamEnd,
 )
+from checker.objects.world.swallowed import is_connection_failure
 
 _LONGEST_READ: Final = 256 * 1024  # as in asyncio
 # In later releases, asyncio passes the exception of a stream server's handler to `call_exception_handler`.
@@ -35,8 +36,8 @@ _LEAVES_HANDLERS_ALONE = sys.version_info < (3, 11, 7) or sys.version_info[:3] =
 
 
 def _forgive_lost_client(handler: asyncio.Task[Any]) -> None:
-    """Retrieve a ConnectionError of a stream server's *handler*, so that it is no violation: a client may go away."""
-    if isinstance(handler._exception, ConnectionError):
+    """Retrieve a network error of a stream server's *handler*, so that it is no violation: a client may go away."""
+    if is_connection_failure(handler._exception):
         handler.exception()
 
 

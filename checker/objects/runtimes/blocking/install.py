@@ -12,7 +12,6 @@ from functools import cache, partial
 from typing import Any, Final
 
 from checker.objects.ground.redirects import (
-    note_run_gap,
     original,
     outside,
     redirect_constructor,
@@ -33,6 +32,7 @@ from checker.objects.world.boundary import LIBRARY_HOOKS
 from checker.objects.world.disk import fail
 from checker.objects.world.guard import refuse
 from checker.objects.world.refusals import refusal
+from checker.objects.world.swallowed import note_swallowed
 
 _NO_TLS: Final = "uses TLS on a blocking socket, which is not modelled: let the nodes use plain connections, as http://"
 _PROTOCOLS: Final = {socket.SOCK_STREAM: socket.IPPROTO_TCP, socket.SOCK_DGRAM: socket.IPPROTO_UDP}
@@ -56,7 +56,7 @@ def install() -> None:
         (_socket.getdefaulttimeout, _get_default_timeout),
         (select.select, lambda _, *given: selecting.select(*given)),
         (socketserver.BaseServer.serve_forever, _serve_forever),
-        (socketserver.BaseServer.handle_error, lambda _, server, *_given: _note_error(type(server).__name__)),
+        (socketserver.BaseServer.handle_error, lambda *_given: note_swallowed(sys.exception())),
     ):
         in_threads(function, replacement)
     if hasattr(select, "poll"):
@@ -67,7 +67,6 @@ def install() -> None:
         )
     LIBRARY_HOOKS.add("ssl", lambda ssl: in_threads(ssl.SSLContext.wrap_socket, refusal(_NO_TLS)))
     LIBRARY_HOOKS.add("urllib.request", lambda module: in_threads(module.getproxies_environment, lambda _: {}))
-    LIBRARY_HOOKS.add("flask.app", lambda module: in_threads(module.Flask.log_exception, _log_exception))
     LIBRARY_HOOKS.add("werkzeug.serving", _install_werkzeug)
     rehash_tables()
 
@@ -131,18 +130,3 @@ def _serve_forever(scheduler: Scheduler, server: Any, poll_interval: float = 0.5
 
 def _has_work(server: Any) -> bool:
     return bool(server._BaseServer__shutdown_request or server.socket.is_readable())
-
-
-def _note_error(owner: str) -> None:
-    """Let the report say that a handler has raised, unless its client has just gone away."""
-    error = sys.exception()
-    if not isinstance(error, ConnectionError | TimeoutError):
-        note_run_gap(
-            f"a handler of {owner} raised {type(error).__name__}, which the server only logs: to see the run, let the "
-            f"client raise if it gets no good answer"
-        )
-
-
-def _log_exception(_scheduler: Scheduler, app: Any, exc_info: Any) -> None:
-    _note_error(f"the application {app.name}")
-    original(sys.modules["flask.app"].Flask.log_exception)(app, exc_info)

@@ -16,6 +16,7 @@ from checker.objects.world.network.calls import MAX_MESSAGE_BYTES, CallEnd, Inco
 from checker.objects.world.network.fields import fields_of, is_protobuf
 from checker.objects.world.network.packets import CallStatus, Metadata
 from checker.objects.world.network.sockets import Sockets
+from checker.objects.world.swallowed import note_swallowed
 
 NO_TLS: Final = "uses gRPC with TLS, which is not modelled: give the nodes insecure channels and ports"
 NO_METHOD: Final = CallStatus("UNIMPLEMENTED", "Method not found!")
@@ -378,9 +379,6 @@ class ContextBase:
         self.call.finish(CallStatus((self._code or code).name, text, checked(self._trailing)))
 
     def note_error(self, error: Exception) -> None:
-        """Let the report say that the handler has raised *error*: gRPC only logs that."""
-        if not isinstance(error, NotImplementedError | grpc.RpcError):
-            self.server.sockets.node._note_run_gap(
-                f"the handler of {self.call.path} raised {type(error).__name__}, which gRPC turns into a status for "
-                f"its client: to see the run, let the client raise for the code UNKNOWN"
-            )
+        """Fail the step for the *error* of the handler. A generated servicer raises for each method that it lacks."""
+        if not isinstance(error, NotImplementedError):
+            note_swallowed(error)

@@ -263,12 +263,6 @@ def test_a_program_that_dies_of_a_failed_write_runs_its_exit_functions_or_warns(
     assert (state.earlier, "atexit functions did not run" in system.not_explored()) == (log, not log)
 
 
-class Noisy(Cache):
-    def install(self):
-        super().install()
-        atexit.register(lambda: 1 / 0)
-
-
 class Tidy(Cache):
     """Saves in the `finally` block of a task, after a pause."""
 
@@ -285,7 +279,7 @@ class Tidy(Cache):
 
 
 @pytest.mark.parametrize("interleave", ["awaits", "locks"])
-@pytest.mark.parametrize("kind", [Noisy, Tidy, Draining])
+@pytest.mark.parametrize("kind", [Cache, Tidy, Draining])
 def test_an_exit_saves_the_count_and_restarts_the_node(kind, interleave):
     async def make(*_):
         return kind()
@@ -293,7 +287,7 @@ def test_an_exit_saves_the_count_and_restarts_the_node(kind, interleave):
     files = {"saved": "0", "truth": "0"}
     system = ObjectSystem(["a"], make, events={"add": kind.add}, files=files, interleave=interleave)
 
-    state = system.state_after("a", map(Local, ["add", "sigterm", *["timer"] * (kind is not Noisy)]))
+    state = system.state_after("a", map(Local, ["add", "sigterm", *["timer"] * (kind is not Cache)]))
 
     assert (state.count, system._has_exited(state)) == (1, False)
 

@@ -8,9 +8,10 @@ import secrets
 
 import pytest
 
-from checker import Bounds, Local, ObjectSystem, check
+from checker import Bounds, Local, ObjectSystem, Unbounded, check
 from checker.model.preemption import PREEMPTION
 from checker.model.system import as_steps
+from tests.unit.scenarios.runner.support import passes
 
 
 def system_of(draw):
@@ -52,6 +53,36 @@ def other_than_a():
 )
 def test_a_step_has_an_outcome_for_each_result(draw, expected):
     assert {*results(system_of(draw))} == expected
+
+
+class Follower:
+    def __init__(self, _name, _node):
+        self.leader, self.follows = random.choice("abc"), None
+
+    def follow(self):
+        self.follows = self.leader
+
+
+followers = ObjectSystem(["it"], Follower, events={"follow": Follower.follow})
+
+
+@pytest.mark.parametrize("leader", "abc")
+@pytest.mark.parametrize("search", [{"bounds": Bounds({"follow": 1})}, {"strategy": Unbounded(runs=200, workers=1)}])
+def test_the_draws_of_a_first_start_vary(leader, search):
+    search = {"bounds": Bounds({"restarts": 0, "power_failures": 0, "tears": 0}), **search}
+
+    assert check(followers, properties=[lambda nodes: nodes["it"].follows != leader], **search).verdict == "fail"
+
+
+@pytest.mark.parametrize(("line", "leader"), [("settle", "b"), ("start it (random draw 1 gives c)", "c")])
+def test_a_scenario_gets_other_numbers_only_if_a_line_names_them(line, leader):
+    passes(f'{line}\nfollow it\nexpect it.follows == "{leader}"', header=f"system: {__name__}:followers\n")
+
+
+def test_the_saved_test_of_an_exception_names_the_draw_that_raises():
+    report = check(system_of(lambda: "ab"[random.randint(0, 2)]), bounds=Bounds({"go": 1}))
+
+    assert report.violations[0].trace.schedule == ("go it (random draw 1 gives 2)",)
 
 
 def test_a_scenario_has_only_the_numbers_of_the_seed_0():

@@ -117,12 +117,12 @@ def test_an_idle_server_has_no_timer():
     assert "timer" not in report.happened
 
 
-def test_the_report_names_a_handler_that_raises():
+def test_a_handler_that_raises_is_a_violation():
     system = system_of(lambda: ask(line=b"\n"))
 
     report = check(system, properties=[lambda nodes: True], bounds=Bounds({"call": 1}), network="tcp")
 
-    assert "a handler of Server raised ZeroDivisionError" in str(report)
+    assert "raised ZeroDivisionError" in report.violations[0].reason
 
 
 def test_streams_need_a_network_that_keeps_their_order():

@@ -154,10 +154,10 @@ def test_a_future_that_nobody_keeps_is_cancelled():
         assert run.lines[-1] == "Pay code=CANCELLED call=0"
 
 
-def test_the_report_names_a_handler_that_raises():
+def test_a_handler_that_raises_is_a_violation():
     report = check(system_of(partial(pay, amount=0)), properties=[lambda nodes: True], bounds=Bounds({"call": 1}))
 
-    assert "the handler of /bank.Bank/Pay raised ZeroDivisionError" in str(report)
+    assert "raised ZeroDivisionError" in report.violations[0].reason
 
 
 def test_a_property_reads_a_message_that_a_node_keeps():

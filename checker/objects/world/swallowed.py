@@ -1,0 +1,178 @@
+"""Notices the exceptions of the user's code that a library catches. `steps/unread_errors.py` fails their steps.
+
+1. A server catches the exception of a handler, and logs or prints its traceback. It logs no deliberate HTTP error.
+2. A pool, or asyncio, puts the exception of a job into a future, which nobody may ever read.
+
+An exception that the user's own code catches is handled. So is one that a fault explains: a handler need not catch the
+error of a failed write, or that of a peer which has gone away.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import errno
+import itertools
+import struct
+import sys
+import traceback
+import types
+from collections.abc import Iterator
+from concurrent.futures import Future
+from functools import cache, partial
+from typing import Any, Final, NamedTuple
+
+from checker.model.describing.logged_errors import IGNORED_GAP, LOGGED_ERRORS
+from checker.model.exclusive import watch_logged_errors
+from checker.model.introspection import frames_from, module_of_frame
+from checker.model.support.own_code import top_level
+from checker.objects.ground.installation import is_user_file
+from checker.objects.ground.libraries import LIBRARIES, is_service_module
+from checker.objects.ground.redirects import RUNNING, Function, original, redirect, redirect_method
+from checker.objects.world.boundary import LIBRARY_HOOKS
+from checker.objects.world.lifecycle import _MOST_CAUSES, _has_raise_statement, is_injected
+from checker.objects.world.node import Node
+
+_UNREACHABLE: Final = (
+    errno.ETIMEDOUT,
+    errno.EHOSTUNREACH,
+    errno.ENETUNREACH,
+    errno.EHOSTDOWN,
+    errno.ENETDOWN,
+    errno.ENOTCONN,
+)
+# Their errors describe a peer or a connection, often without an OSError as their cause.
+_PROTOCOLS: Final = LIBRARIES | {"grpc", "http", "requests", "starlette", "urllib", "urllib3", "werkzeug", "xmlrpc"}
+_PARSE_ERRORS: Final = (ValueError, IndexError, EOFError, struct.error)
+_REPORTERS: Final = (__name__, "checker.objects.ground.redirects", "checker.model.exclusive", "logging", "traceback")
+
+
+class Swallowed(NamedTuple):
+    """An `error` that no code of the user has seen, and the `future` from which it can still be read, or None."""
+
+    error: Exception
+    future: Any = None
+
+
+def is_connection_failure(error: object) -> bool:
+    """Check whether *error* is one with which Linux ends or refuses a connection."""
+    return isinstance(error, ConnectionError) or (isinstance(error, OSError) and error.errno in _UNREACHABLE)
+
+
+def _is_network_error(error: BaseException) -> bool:
+    """Check whether a peer or the network has caused *error*, or one in whose place the code has raised it."""
+    if isinstance(error, BaseExceptionGroup):
+        return all(map(_is_network_error, error.exceptions))
+    return any(
+        is_connection_failure(one)
+        or isinstance(one, TimeoutError | asyncio.IncompleteReadError)
+        or any(top_level(kind.__module__) in _PROTOCOLS for kind in type(one).__mro__)
+        for one in itertools.islice(_replaced_errors(error), _MOST_CAUSES)
+    )
+
+
+def _replaced_errors(error: BaseException | None) -> Iterator[BaseException]:
+    """Yield *error*, and each one in whose place it was raised. A bug in an `except` block replaces nothing."""
+    while error is not None and not isinstance(error, AssertionError):
+        yield error
+        error = error.__cause__ or (error.__context__ if _has_raise_statement(error) else None)
+
+
+def _is_explained(node: Node, error: Exception) -> bool:
+    """Check whether a fault explains *error*. A parser fails on a request whose sender has died in its middle."""
+    connections = node.memory.sockets.connections.values() if node.memory.sockets else ()
+    is_cut_short = isinstance(error, _PARSE_ERRORS) and any(
+        one.has_got_end and not one.was_closed for one in connections
+    )
+    return is_cut_short or _is_network_error(error) or is_injected(node, error)
+
+
+def note_swallowed(error: object, future: Any = None) -> None:
+    """Record that a library has caught *error*, unless that is legal. The step goes on, as a real process does."""
+    node = RUNNING.node
+    if not isinstance(error, Exception) or node.crash_image or _is_explained(node, error):
+        return
+    if LOGGED_ERRORS.are_ignored:
+        node.gaps.add(IGNORED_GAP)
+    else:
+        node.memory.swallowed += (Swallowed(error, future),)
+
+
+def _owner_of(frame: types.FrameType) -> int:
+    """Return 2 for a frame of the user's files, 1 for another library of the service, and 0 for all others."""
+    is_service = is_service_module(module_of_frame(frame))
+    return is_service + (is_service and is_user_file(frame.f_code.co_filename))
+
+
+def _note_if_foreign(error: object, future: Any = None) -> None:
+    """Do what `note_swallowed` does, if a library has called, and *error* comes from the code that it serves."""
+    if isinstance(error, Exception):
+        frames = (one for one in frames_from(sys._getframe()) if one.f_code.co_filename != "<redirect>")
+        caller = next((_owner_of(one) for one in frames if module_of_frame(one) not in _REPORTERS), 0)
+        if any(_owner_of(frame) > caller for frame, _ in traceback.walk_tb(error.__traceback__)):
+            note_swallowed(error, future)
+
+
+def _note_read(future: Any) -> None:
+    memory = RUNNING.node.memory
+    if memory.swallowed and RUNNING.node.ids.is_open:  # else a property reads it
+        memory.keep_swallowed([one for one in memory.swallowed if one.future is not future])
+
+
+def _on_logged_error(info: Any) -> None:
+    if RUNNING.is_here:
+        error = info[1] if isinstance(info, tuple) else info if isinstance(info, BaseException) else sys.exception()
+        _note_if_foreign(error)
+
+
+def _print_exception(*given: Any, **named: Any) -> None:
+    for error in (*given[:2], named.get("value")):
+        _note_if_foreign(error)
+    original(traceback.print_exception)(*given, **named)
+
+
+def watching_failure(method: Function) -> Function:
+    """Return the *method* `set_exception` of a future, which also notes the exception of a job."""
+
+    def set_exception(future: Any, exception: Any) -> None:
+        if RUNNING.is_here:
+            _note_if_foreign(exception, future)
+        original(method)(future, exception)
+
+    return set_exception
+
+
+def _read(method: Function, future: Any, *given: Any, **named: Any) -> Any:
+    """Call a *method* that returns the exception of *future*, or raises it."""
+    try:
+        result = original(method)(future, *given, **named)
+    except Exception as error:
+        if any(error is one.error for one in RUNNING.node.memory.swallowed):
+            _note_read(future)
+        raise
+    _note_read(future)
+    return result
+
+
+@cache
+def install() -> None:
+    """Watch logs, printed tracebacks and futures."""
+    watch_logged_errors(_on_logged_error)
+    redirect(traceback.print_exception, _print_exception)
+    redirect(Future.set_exception, watching_failure(Future.set_exception))
+    for method in (Future.exception, vars(Future)["_Future__get_result"]):
+        redirect(method, partial(_read, method))
+    gathering = vars(asyncio.tasks)["_GatheringFuture"]
+    redirect_method(gathering, "set_exception", watching_failure(gathering.set_exception))
+    LIBRARY_HOOKS.add("multiprocessing.pool", _install_pool)
+
+
+def _install_pool(module: Any) -> None:
+    """Watch the results of `multiprocessing.pool.ThreadPool` too."""
+
+    def set_result(job: Any, index: int, outcome: tuple[bool, Any]) -> None:
+        if not outcome[0] and job._error_callback is None:
+            _note_if_foreign(outcome[1], job)
+        original(module.ApplyResult._set)(job, index, outcome)
+
+    redirect(module.ApplyResult._set, set_result)
+    redirect(module.ApplyResult.get, partial(_read, module.ApplyResult.get))

@@ -1,0 +1,252 @@
+"""An exception that a server, a pool or a future swallows fails the test, unless it is deliberate or a fault's."""
+
+from __future__ import annotations
+
+import asyncio
+import atexit
+import errno
+import http.server
+import json
+import logging
+import socket
+import socketserver
+import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor, wait
+from contextlib import closing, suppress
+from wsgiref.simple_server import make_server
+
+import flask
+import pytest
+import uvicorn
+from aiohttp import web
+from starlette import applications, exceptions, routing
+from werkzeug import serving
+
+from checker import Bounds, ObjectSystem, check
+from checker.model.describing.logged_errors import LOGGED_ERRORS
+from checker.objects.world.output import OUTPUT
+from checker.runs.run import Found, Run
+
+
+def bug():
+    return {}["key"]
+
+
+def unreachable():
+    try:
+        raise OSError(errno.EHOSTUNREACH, "No route to host")
+    except OSError as error:
+        raise RuntimeError("no replica") from error
+
+
+def bug_after_a_reset():
+    try:
+        raise ConnectionResetError
+    except OSError:
+        return bug()
+
+
+def error_of(make, *acts, **named):
+    """Return the reason of the violation in a run in which the first node takes *acts*, or an empty text."""
+    events = {f"act{number}": act for number, act in enumerate(acts)}
+    system = ObjectSystem(["it", "server"], make, events=events, **named)
+    try:
+        with OUTPUT.discarded(), closing((run := Run.of(system, network="tcp")).nodes):
+            for name in events:
+                run.fire(0, name)
+                while any(map(run.deliver_in_turn, [*run.flight])) or any(run.fire(at, "loop_turn") for at in (0, 1)):
+                    pass
+    except Found as found:
+        return str(found.reason)
+    return ""
+
+
+# --- servers ----------------------------------------------------------------------------------------------------------
+
+
+def in_thread(server):
+    threading.Thread(target=server.serve_forever).start()
+    return server
+
+
+def with_http_server(act):
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            act()
+            self.send_error(503)
+
+    return in_thread(http.server.ThreadingHTTPServer(("0.0.0.0", 80), Handler))
+
+
+def with_wsgiref(act):
+    return in_thread(make_server("0.0.0.0", 80, lambda _, start: [act() or (start("503 Busy", []) and b"")]))
+
+
+def with_flask(act):
+    app = flask.Flask("shop")
+    app.get("/")(lambda: act() or flask.abort(503))
+    return in_thread(serving.make_server("0.0.0.0", 80, app))
+
+
+async def with_aiohttp(act):
+    async def handle(_request):
+        act()
+        raise web.HTTPServiceUnavailable
+
+    await (runner := web.ServerRunner(web.Server(handle))).setup()
+    await web.TCPSite(runner, "0.0.0.0", 80).start()
+    return runner
+
+
+async def with_uvicorn(act):
+    async def handle(_request):
+        act()
+        raise exceptions.HTTPException(503)
+
+    app = applications.Starlette(routes=[routing.Route("/", handle)])
+    server = uvicorn.Server(uvicorn.Config(app, "0.0.0.0", 80, http="h11", log_config=None, lifespan="off"))
+    task = asyncio.create_task(server.serve())
+    while not server.started:
+        await asyncio.sleep(0)
+    return task
+
+
+def get(_client):
+    with socket.create_connection(("server", 80)) as connection:
+        connection.sendall(b"GET / HTTP/1.1\r\nHost: server\r\n\r\n")
+        connection.recv(99)
+
+
+async def get_in_loop(_client):
+    reader, writer = await asyncio.open_connection("server", 80)
+    writer.write(b"GET / HTTP/1.1\r\nHost: server\r\n\r\n")
+    await reader.readline()
+    writer.close()
+
+
+@pytest.mark.parametrize("serve", [with_http_server, with_wsgiref, with_flask, with_aiohttp, with_uvicorn])
+@pytest.mark.parametrize(("act", "fails"), [(bug, True), (bug_after_a_reset, True), (unreachable, False), (int, False)])
+def test_only_a_bug_in_a_handler_fails(serve, act, fails):
+    call = get_in_loop if asyncio.iscoroutinefunction(serve) else get
+
+    reason = error_of(lambda name, _: serve(act) if name == "server" else [], call)
+
+    assert "server raised KeyError" in reason if fails else not reason
+
+
+@pytest.mark.parametrize(("data", "fails"), [(b"{\n", True), (b"", False)])
+def test_a_parser_may_fail_only_if_its_client_has_gone(data, fails):
+    class Handler(socketserver.StreamRequestHandler):
+        def handle(self):
+            json.loads(self.rfile.readline())
+
+    def call(_client):
+        with socket.create_connection(("server", 80)) as connection:
+            connection.sendall(data)
+
+    def make(name, _node):
+        return in_thread(socketserver.TCPServer(("0.0.0.0", 80), Handler)) if name == "server" else []
+
+    assert ("JSONDecodeError" in error_of(make, call)) == fails
+
+
+def test_the_users_own_code_may_log_what_it_has_caught():
+    def act(_it):
+        try:
+            bug()
+        except KeyError:
+            logging.getLogger("shop").exception("no such key")
+
+    assert not error_of(lambda *_: [], act)
+
+
+# --- futures ----------------------------------------------------------------------------------------------------------
+
+
+class Jobs:
+    def __init__(self):
+        self.pool, self.futures = ThreadPoolExecutor(1), []
+
+    def forget(self):
+        self.pool.submit(bug)
+
+    def forget_a_fault(self):
+        self.pool.submit(unreachable)
+
+    def only_wait(self):
+        wait([self.pool.submit(bug)])
+
+    def keep(self):
+        self.futures.append(self.pool.submit(bug))
+
+    def read(self):
+        with suppress(KeyError):
+            self.futures.pop().result()
+
+    def ask(self):
+        self.futures.pop().exception()
+
+    def drop(self):
+        self.futures.clear()
+
+    def call_back(self):
+        self.pool.submit(int).add_done_callback(lambda _: bug())
+
+    async def forget_in_loop(self):
+        self.futures.append(asyncio.get_running_loop().run_in_executor(None, bug))
+
+    async def await_later(self):
+        future = asyncio.get_running_loop().run_in_executor(None, bug)
+        await asyncio.sleep(1)
+        with suppress(KeyError):
+            await future
+
+    async def forget_gather(self):
+        asyncio.gather(asyncio.to_thread(bug))
+
+    async def gather_results(self):
+        await asyncio.gather(asyncio.to_thread(bug), return_exceptions=True)
+
+
+@pytest.mark.parametrize("interleave", ["awaits", "locks"])
+@pytest.mark.parametrize(
+    ("acts", "fails"),
+    [
+        *(("forget", True), ("only_wait", True), ("keep", False), ("keep drop", True), ("call_back", True)),
+        *(("forget_a_fault", False), ("keep read", False), ("keep ask drop", False)),
+        *(("forget_in_loop", True), ("forget_gather", True), ("await_later", False), ("gather_results", False)),
+    ],
+)
+def test_the_exception_of_a_job_fails_once_nobody_can_read_it(acts, fails, interleave):
+    reason = error_of(lambda *_: Jobs(), *(getattr(Jobs, name) for name in acts.split()), interleave=interleave)
+
+    assert "it raised KeyError" in reason if fails else not reason
+
+
+def test_a_kept_future_fails_if_no_code_reads_futures():
+    assert "KeyError" in error_of(lambda *_: [], lambda kept: kept.append(ThreadPoolExecutor(1).submit(bug)))
+
+
+@pytest.mark.parametrize(("last", "verdict"), [(Jobs.read, "pass"), (Jobs.drop, "fail")])
+def test_an_exhaustive_search_knows_which_future_was_read(last, verdict):
+    events = {"go": lambda jobs: last(jobs) if jobs.futures else jobs.keep()}
+
+    assert check(ObjectSystem(["it"], lambda *_: Jobs(), events=events), bounds=Bounds({"go": 2})).verdict == verdict
+
+
+def test_a_bug_in_an_atexit_function_fails():
+    assert "KeyError" in error_of(lambda *_: [], lambda _: atexit.register(bug) and sys.exit())
+
+
+def test_the_user_can_ignore_a_swallowed_exception():
+    with LOGGED_ERRORS.ignored_if(True):
+        assert not error_of(lambda *_: Jobs(), Jobs.forget)
+
+
+def test_an_exception_handler_can_pass_the_exception_on_to_the_default_one():
+    async def act(_it):
+        asyncio.get_running_loop().set_exception_handler(lambda loop, context: loop.default_exception_handler(context))
+        asyncio.get_running_loop().call_soon(bug)
+
+    assert "KeyError" in error_of(lambda *_: [], act)
