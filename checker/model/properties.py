@@ -20,6 +20,7 @@ from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from functools import partial
 from itertools import islice
 from pathlib import Path
+from types import CoroutineType, GeneratorType
 from typing import Any, ClassVar, Self, TypeAlias, TypeVar
 
 from attrs import field, frozen
@@ -275,9 +276,10 @@ def _holds(function: Callable[..., Any], views: Mapping[ActorId, Any], _history:
     """Return whether the condition *function* holds.
 
     Raise TypeError if it returns None or a text. These are results of an invariant, where None means that it holds.
+    Also refuse a generator or a coroutine, which would always be true.
     """
     answer = function(views)
-    if answer is None or isinstance(answer, str):
+    if answer is None or isinstance(answer, str | GeneratorType | CoroutineType):
         raise TypeError(f"a condition returns True or False, not {answer!r}")
     return bool(answer)
 

@@ -13,6 +13,7 @@ from checker import (
     WhenQuiet,
     check,
 )
+from checker.errors import UsageError
 from checker.model.caveats import Caveat, CaveatKind
 
 
@@ -91,6 +92,14 @@ def test_a_search_is_unknown_if_the_only_event_never_happens(search):
     assert report.verdict == "unknown"
     assert any("although allowed: ask" in text for text in report.warnings)
     assert not any("no budget" in text for text in report.warnings)
+
+
+def test_a_condition_that_returns_a_generator_does_not_count_as_true():
+    def lacks_any(nodes):
+        return (node.state == "wating" for node in nodes.values())
+
+    with pytest.raises(UsageError, match="returns True or False, not <generator"):
+        check(jobs(), properties=[has_state], sometimes=[lacks_any], **ONCE)
 
 
 def test_a_search_that_prunes_its_first_state_is_unknown():

@@ -326,6 +326,6 @@ def test_a_word_that_nearly_equals_one_of_another_program_is_not_exercised(run, 
 
 
 def test_a_search_whose_cause_never_holds_is_not_exercised(run):
-    result = run("explore\n  vary start, deliver\n  limit starts 1\n  whenever a.sent == 5 eventually b.has_job")
+    result = run("explore\n  vary start, deliver\n  limit starts 1\n  whenever a.sent == 5 eventually b.sent == 1")
 
     assert "a property was never at risk" in untested(result)
