@@ -16,6 +16,7 @@ from contextlib import contextmanager
 from typing import Any, Final
 
 from checker.model.introspection import codes_in, names_used_by, read_cell
+from checker.model.named_objects import note_named_objects
 from checker.model.support.own_code import package_of
 
 _OWN_PACKAGES: Final = frozenset({"checker", "raftframe", "scenarios", *sys.stdlib_module_names})
@@ -67,9 +68,10 @@ class _WithRealTypes:
 
 
 def with_real_types(function: Any) -> Any:  # Any: mypy does not solve a type variable of a converter
-    """Return *function*, wrapped if it or one of its helpers calls `type`."""
+    """Return *function*, wrapped if it or one of its helpers calls `type`. Note the objects that it names."""
     if isinstance(function, _WithRealTypes):
         return function
+    note_named_objects(function)
     spaces = {id(one.__globals__): one.__globals__ for one in _functions_behind(function) if _calls_type(one.__code__)}
     return _WithRealTypes(function, list(spaces.values())) if spaces else function
 

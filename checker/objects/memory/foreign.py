@@ -51,7 +51,7 @@ def is_tool(kind: type) -> bool:
 
 
 @cache
-def _sentinels(_module_count: int) -> dict[int, Any]:
+def global_sentinels(_module_count: int) -> dict[int, Any]:
     """Return each `object()` that is a global variable of some module, by its identity."""
     spaces = [getattr(module, "__dict__", {}) for module in list(sys.modules.values())]
     spaces = [space for space in spaces if source_named(space.get("__name__")) is None]
@@ -122,7 +122,7 @@ class ForeignObjects:
 
     def _sentinel(self, thing: object) -> None:
         """Visit an `object()`. One that a step has made is told apart by what else refers to it."""
-        if identity(thing) not in self.statics and identity(thing) in _sentinels(len(sys.modules)):
+        if identity(thing) not in self.statics and identity(thing) in global_sentinels(len(sys.modules)):
             self._identity(thing)
         elif not self._is_known(thing):
             self._out.append(object)

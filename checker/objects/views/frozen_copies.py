@@ -12,6 +12,7 @@ from checker.objects.ground.sources import is_copy, public_class, public_constan
 from checker.objects.ground.values import ATOMS, FrozenDict, FrozenList, FrozenSet
 from checker.objects.memory.messages import is_constant
 from checker.objects.memory.paths import contents, is_value_class
+from checker.objects.views.singletons import singleton_for
 
 CONTAINERS: Final = (
     *(collections.OrderedDict, collections.Counter, collections.defaultdict, collections.deque),
@@ -135,7 +136,9 @@ def copy_data(thing: Any, other: Callable[[Any], Any]) -> Any:
     if kind in _DICT_VIEWS:
         items = dict(thing) if _DICT_VIEWS[kind] == "items" else dict.fromkeys(thing)
         return getattr(copy_as(dict, items, other), _DICT_VIEWS[kind])()
-    return public_constant(thing) if _is_unchanging(thing) else other(thing)
+    if _is_unchanging(thing):
+        return public_constant(thing)
+    return other(thing) if (singleton := singleton_for(thing)) is None else singleton
 
 
 def copy_as(base: type, thing: Any, other: Callable[[Any], Any]) -> Any:

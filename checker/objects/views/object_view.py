@@ -107,6 +107,8 @@ class ObjectView(_View):
     def __eq__(self, other: object) -> Any:
         if self._view_parts.reader.copying:  # two members of one set have the same hash
             return self is other
+        if type(other) is self._view_parts.kind and type(other).__eq__ is object.__eq__:  # a global that has changed
+            return self._view_parts.reader.peek(self, partial(operator.is_, other))
         return _operate(self, "__eq__", other)
 
     def __hash__(self) -> int:
