@@ -30,7 +30,7 @@ from random import Random
 from typing import Any, Final, NamedTuple
 
 from checker.errors import USER_ERRORS, UsageError
-from checker.model.describing.description import shorten, show
+from checker.model.describing.description import common_length, shorten, show
 from checker.model.determinism.second_process import SEEDS, SWITCH, TIMEOUT_S, CannotCompare, SecondProcess, pack
 from checker.model.properties import as_tuple
 from checker.model.step_runner import describe_error
@@ -334,7 +334,7 @@ def _parts_of(value: Any) -> Mapping[Any, object]:
 def _shown(*values: object) -> list[str]:
     """Return the texts of *values*. Long ones begin shortly before their first difference."""
     texts = [repr(value) if isinstance(value, str) else text_of(value) for value in values]
-    start = len(os.path.commonprefix(texts)) - MOST_SHOWN // 4  # noqa: RUF071  # They are no paths.
+    start = common_length(texts) - MOST_SHOWN // 4
     if start > 0 and max(map(len, texts)) > MOST_SHOWN:
         texts = [f"...{text[start:]}" for text in texts]
     return [shorten(text, MOST_SHOWN) for text in texts]

@@ -5,7 +5,6 @@ from __future__ import annotations
 import importlib.metadata
 import os
 import platform
-import sys
 from collections.abc import Iterator
 
 import click
@@ -48,8 +47,10 @@ def command(as_json: bool) -> None:
 
 
 def _python() -> Iterator[DoctorCheck]:
-    version = platform.python_version()
-    yield DoctorCheck("python", sys.version_info >= (3, 11), f"{version} (3.11 or later is needed)")
+    from checker.objects.ground.raw_memory import CAN_READ_FRAMES, MISMATCH, UNREADABLE_FRAMES
+
+    detail = platform.python_version() if CAN_READ_FRAMES else MISMATCH or UNREADABLE_FRAMES
+    yield DoctorCheck("python", CAN_READ_FRAMES, detail)
 
 
 def _packages() -> Iterator[DoctorCheck]:

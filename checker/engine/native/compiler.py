@@ -18,13 +18,17 @@ from unittest.mock import patch
 
 import llvmlite.binding as llvm
 import numpy as np
-from numba import njit
-from numba import types as numba_types
-from numba.core import cgutils
-from numba.core import codegen as numba_codegen
-from numba.core.compiler_lock import global_compiler_lock
-from numba.core.extending import intrinsic
-from numba.np import arrayobj as numba_arrays
+
+from checker.model.support.hidden_modules import hidden_module
+
+with hidden_module("coverage"):  # numba would import it, and fail on a version before 7.6.1
+    from numba import njit
+    from numba import types as numba_types
+    from numba.core import cgutils
+    from numba.core import codegen as numba_codegen
+    from numba.core.compiler_lock import global_compiler_lock
+    from numba.core.extending import intrinsic
+    from numba.np import arrayobj as numba_arrays
 
 from checker.engine.native.abi import (
     BOOLEAN,

@@ -12,9 +12,8 @@ from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from enum import Enum
-from itertools import chain, islice
+from itertools import chain, islice, takewhile
 from operator import attrgetter
-from os.path import commonprefix
 from types import FunctionType, MethodType
 from typing import Any, Final
 
@@ -265,8 +264,14 @@ def excerpts(texts: Sequence[str], longest: int) -> list[str]:
     return [rest if len(rest) <= longest else f"{rest[: longest - 1]}…" for rest in rests]
 
 
+def common_length(texts: Sequence[str]) -> int:
+    """Return the number of characters with which all *texts* begin."""
+    columns = zip(*texts, strict=False)
+    return sum(1 for _ in takewhile(lambda column: len(set(column)) == 1, columns))
+
+
 def _common_start(texts: Sequence[str]) -> int:
-    return max(0, len(commonprefix(texts)) - _CONTEXT)  # noqa: RUF071  # these are no paths
+    return max(0, common_length(texts) - _CONTEXT)
 
 
 def _is_word(thing: object) -> bool:

@@ -175,14 +175,18 @@ def _find_mismatch() -> str | None:
     if unknown := [name for name, probe in probes.items() if not probe()]:
         return (
             f"ObjectSystem cannot run on this build of Python {sys.version.split()[0]}, whose memory layout of "
-            f"{' and '.join(unknown)} is unknown: use a standard CPython 3.11 to 3.14, or upgrade raftframe"
+            f"{' and '.join(unknown)} is unknown: use a standard CPython 3.11 to 3.15, or upgrade raftframe"
         )
     return None
 
 
 MISMATCH: Final = _find_mismatch()
 # The slots in use follow from the bytecode, which changes with each version and which no probe can check.
-CAN_READ_FRAMES: Final = MISMATCH is None and sys.version_info < (3, 15) and _WORD == 8 and _probe_frames([], [])
+CAN_READ_FRAMES: Final = MISMATCH is None and sys.version_info < (3, 16) and _WORD == 8 and _probe_frames([], [])
+UNREADABLE_FRAMES: Final = (
+    f"the stacks of threads cannot be read on this build of Python {sys.version.split()[0]}, so an exhaustive search "
+    "of threads does not end: use a 64-bit CPython 3.11 to 3.15, or upgrade raftframe"
+)
 
 
 def require_known_layout() -> None:

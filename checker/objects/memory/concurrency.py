@@ -142,7 +142,7 @@ def _computes_a_name(code: types.CodeType) -> bool:
         for place in (place for place, step in enumerate(steps) if step.argval == "getattr"):
             arguments = itertools.dropwhile(lambda step: step.opname == "LOAD_ATTR", steps[place + 2 :])
             name, following, *_ = (*arguments, steps[-1], steps[-1])
-            if name.opname != "LOAD_CONST" or not following.opname.endswith(("CALL", "LOAD_CONST", "LOAD_SMALL_INT")):
+            if name.opname != "LOAD_CONST" or not following.opname.endswith(("CALL", "CONST", "CONSTANT", "SMALL_INT")):
                 return True
     return False
 

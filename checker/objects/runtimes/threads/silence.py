@@ -17,7 +17,7 @@ from checker.objects.runtimes.threads.usage import ThreadUsage
 START: Final = -1  # in place of the offset of an instruction
 _IDLE: Final = frozenset(
     {"RESUME", "NOP", "NOT_TAKEN", "EXTENDED_ARG", "COPY_FREE_VARS", "MAKE_CELL", "PUSH_NULL", "PRECALL", "KW_NAMES"}
-    | {"COPY", "SWAP", "BUILD_TUPLE", "LOAD_CONST", "LOAD_SMALL_INT", "LOAD_SPECIAL"}
+    | {"COPY", "SWAP", "BUILD_TUPLE", "LOAD_CONST", "LOAD_COMMON_CONSTANT", "LOAD_SMALL_INT", "LOAD_SPECIAL"}
 )
 _JUMPS: Final = ("JUMP_FORWARD", "JUMP_BACKWARD")
 

@@ -41,6 +41,7 @@ _OPERANDS: Final = {
     "STORE_SUBSCR": 3,
 }
 _PLAIN_ITERATORS: Final = (types.GeneratorType, enumerate, type(iter(int, 0)))
+_ITERATOR_SLOT: Final = -1 if sys.version_info < (3, 15) else -2  # from Python 3.15 on, an index follows the iterator
 _PLAIN_CALLERS: Final = (next, getattr, setattr, contextvars.Context.run, types.GeneratorType.send)
 _SUSPENDS: Final = inspect.CO_GENERATOR | inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR
 # The frames of these modules only pass a call on. The scheduler's own frames have nothing that its threads lack.
@@ -155,7 +156,8 @@ def _read_frame(frame: Any, code: types.CodeType, inner: Any, is_at_line: bool, 
     if kept is None or is_at_line:
         return is_at_line
     if position.name == "FOR_ITER":
-        return type(values[-1]) in _PLAIN_ITERATORS or _runs(getattr(type(values[-1]), "__next__", None), inner)
+        kind = type(values[_ITERATOR_SLOT])
+        return kind in _PLAIN_ITERATORS or _runs(getattr(kind, "__next__", None), inner)
     if position.name not in _CALLS or not slots.is_in_c_call(end):
         return True
     function = next(one for one in slots.values(end, end + 2, EMPTY) if one is not EMPTY)

@@ -233,6 +233,16 @@ def test_doctor_finds_everything_well(call: Call) -> None:
     assert code == 0 and json.loads(out)["ok"]
 
 
+def test_doctor_fails_on_a_python_that_cannot_be_simulated(call: Call, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A later version has other frames."""
+    monkeypatch.setattr("checker.objects.ground.raw_memory.CAN_READ_FRAMES", False)
+    monkeypatch.setattr("scenarios.commands.doctor._engine", tuple)
+
+    code, out, _ = call("doctor")
+
+    assert code == 1 and "FAIL python       the stacks of threads cannot be read" in out
+
+
 def test_two_names_of_one_file_share_its_classes(call: Call) -> None:
     """An invariant may ask `isinstance`: the system and the invariant come from one execution of the file."""
     Path("own.py").write_text(

@@ -4,7 +4,6 @@ import ctypes
 import gc
 import itertools
 import re
-import sys
 import weakref
 from pathlib import Path
 
@@ -22,7 +21,7 @@ ROOT = Path(__file__).parents[5]
 
 def test_this_python_passes_all_probes():
     assert raw_memory.MISMATCH is None
-    assert raw_memory.CAN_READ_FRAMES is (sys.version_info < (3, 15))
+    assert raw_memory.CAN_READ_FRAMES
     assert raw_memory._find_default_vfs() is not None
     assert find_mismatch() is None
 
