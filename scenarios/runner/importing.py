@@ -7,7 +7,8 @@ the second would get that of the first.
 Therefore `sys.modules` contains the modules of a folder only while a scenario of this folder is set up or run. For the
 same reason a process never runs scenarios on several threads.
 
-Modules of the standard library and of raftframe are never replaced. All folders share the installed packages.
+Modules of the standard library and of raftframe are never replaced, but the modules in a folder `scenarios` join
+our package of that name. All folders share the installed packages.
 """
 
 from __future__ import annotations
@@ -23,7 +24,8 @@ from typing import Final
 
 from attrs import define, field
 
-from checker.model.support.own_code import top_level
+import scenarios
+from checker.model.support.own_code import package_of, top_level
 
 Folders = tuple[Path, ...]
 
@@ -41,6 +43,7 @@ class _Surroundings:
     hidden: dict[str, ModuleType] = field(factory=dict)
     names_before: frozenset[str] = frozenset()
     path_before: list[str] = field(factory=list)
+    package_path_before: list[str] = field(factory=list)  # of our package `scenarios`
 
 
 _surroundings: dict[Folders, _Surroundings] = {}
@@ -89,13 +92,14 @@ def _switch(folders: Folders) -> None:
 
 
 def _enter(folders: Folders, surroundings: _Surroundings) -> None:
-    surroundings.path_before = list(sys.path)
+    surroundings.path_before, surroundings.package_path_before = list(sys.path), list(scenarios.__path__)
     names_in = {folder: _modules_in(folder) for folder in folders}
     top_names = {name for names in names_in.values() for name in names}
     same_names = OURS & top_names  # Here our packages are loaded, but the processes of servers must find them too.
     ours = [str(Path(__file__).parents[2])] if same_names else []
     first = [*filter(_is_standard, sys.path), *ours, *surroundings.added, *map(str, folders)]
     sys.path[:] = [*first, *(path for path in sys.path if path not in first)]
+    scenarios.__path__ += [str(folder / "scenarios") for folder in folders if "scenarios" in names_in[folder]]
     taken = (top_names & sys.modules.keys()) - NEVER_REPLACED
     others = {name for name in taken if _is_other(name, names_in)}
     hidden_tops = (others | {top_level(name) for name in surroundings.modules}) - NEVER_REPLACED
@@ -111,14 +115,18 @@ def _leave(folders: Folders, surroundings: _Surroundings) -> None:
     new = sys.modules.keys() - surroundings.names_before
     tops = new - NEVER_REPLACED
     imported_here = {top for top in tops if top == top_level(top) and _homes(sys.modules[top]).intersection(folders)}
-    surroundings.modules = {name: sys.modules[name] for name in new if top_level(name) in imported_here}
+    surroundings.modules = {
+        name: sys.modules[name] for name in new if top_level(name) in imported_here or not package_of(name)
+    }
     for name in surroundings.modules:
         del sys.modules[name]
+        if name.startswith("scenarios."):
+            vars(scenarios).pop(name.removeprefix("scenarios."), None)
     sys.modules.update(surroundings.hidden)
     surroundings.added = [
         path for path in sys.path if path not in surroundings.path_before and Path(path) not in folders
     ]
-    sys.path[:] = surroundings.path_before
+    sys.path[:], scenarios.__path__[:] = surroundings.path_before, surroundings.package_path_before
 
 
 def _modules_in(folder: Path) -> dict[str, bool]:

@@ -153,7 +153,7 @@ COMMAND = "-c", "import raftframe_entry; raftframe_entry.main()", "check", "--sy
     [
         ("checker.py", "from checker import ObjectSystem", ("-m", "pytest")),
         ("checker.py", "from checker import MINE", COMMAND),
-        ("scenarios/mine.py", "import scenarios.mine", COMMAND),
+        ("scenarios/__init__.py", "from scenarios import MINE", COMMAND),
     ],
 )
 def test_an_import_that_fails_for_a_shared_name_shows_the_way_out(python, tmp_path, file, line, words) -> None:

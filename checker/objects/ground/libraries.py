@@ -3,17 +3,25 @@
 from __future__ import annotations
 
 import sys
-from functools import cache
+from typing import Final
 
 from checker.model.describing.description import CARRIERS, LIBRARIES
 from checker.model.support.own_code import package_of
 
-
-@cache
-def is_service_module(name: str | None) -> bool:
-    """Check whether a module belongs neither to Python, nor to the checker, nor to one of the CARRIERS."""
-    package = package_of(name or "builtins")
-    return package not in CARRIERS and package != "checker" and package not in sys.stdlib_module_names
+SHARED_NAMES: Final = ("checker", "scenarios")  # of our packages; a program may have its own modules with these
 
 
-__all__ = ["CARRIERS", "LIBRARIES", "is_service_module"]
+class _ServiceModules(dict[str | None, bool]):
+    """Says for each module whether it belongs neither to Python, nor to the checker, nor to one of the CARRIERS."""
+
+    def __missing__(self, name: str | None) -> bool:
+        package = package_of(name or "builtins")
+        is_service = package not in CARRIERS and package != "checker" and package not in sys.stdlib_module_names
+        if package and name != "checker" and (package != "checker" or name in sys.modules):
+            self[name] = is_service  # any other answer depends on the program that is running
+        return is_service
+
+
+is_service_module: Final = _ServiceModules().__getitem__
+
+__all__ = ["CARRIERS", "LIBRARIES", "SHARED_NAMES", "is_service_module"]

@@ -20,9 +20,9 @@ from typing import Any, Final, NamedTuple
 
 from checker.errors import CannotCheckError
 from checker.model.caveats import Caveat, Remedy
-from checker.model.support.own_code import PACKAGES, top_level
+from checker.model.support.own_code import ROOT, top_level
 from checker.objects.ground.installation import is_user_file
-from checker.objects.ground.libraries import is_service_module
+from checker.objects.ground.libraries import SHARED_NAMES, is_service_module
 from checker.objects.ground.redirects import RUNNING, note_run_gap, outside
 from checker.objects.ground.sources import REAL_MODULES, SourceFile
 from checker.objects.memory.survey import HARMLESS_PACKAGES
@@ -84,6 +84,8 @@ class ProjectFiles:
     def locate(self, name: str, folders: Iterable[str] | None) -> ModuleLocation | None:
         """Return where the source of a module is, in the *folders* of its package or else on `sys.path`."""
         key = name, *(sys.path if folders is None else folders)
+        if name in SHARED_NAMES:  # or our package would hide a folder without `__init__.py`
+            key = tuple(part for part in key if part != str(ROOT))
         if key not in self._locations:
             path = [os.path.abspath(folder) for folder in key[1:] if isinstance(folder, str)]  # noqa: PTH100  # resolves `..`
             with outside():
@@ -166,7 +168,7 @@ class Importer:
         top = top_level(name)
         if self._process.modules.get(top) is not HIDDEN:
             return True
-        location = None if top in PACKAGES else self._files.locate(top, None)
+        location = self._files.locate(top, None)
         return location is not None and (
             top == self._package
             or is_user_file(location.path)
@@ -262,6 +264,9 @@ class Importer:
         if top not in self._process.modules and top in sys.modules:
             is_package, start = hasattr(sys.modules[top], "__path__"), f"{top}."
             inner = [name for name in list(sys.modules) if name.startswith(start)] if is_package else []
+            if top in SHARED_NAMES:  # the simulator needs its other modules
+                folders = getattr(self._files.locate(top, None), "folders", None) or ()
+                inner = [name for name in inner if self._files.locate(".".join(name.split(".")[:2]), folders)]
             for name in filterfalse(is_stub, (top, *inner)):
                 self._process.set_module(name, HIDDEN)
 

@@ -10,6 +10,7 @@ import pytest
 from checker.model.properties import Invariant, as_property
 from checker.runs.checks import Checklist, Checks
 from scenarios import cli
+from scenarios.runner.importing import importing_from
 from tests.unit.scenarios.commands.calling import Call
 
 OWN = """
@@ -381,3 +382,15 @@ def test_output_of_a_property_is_not_in_the_report(call: Call, tmp_path: Path) -
 
     assert code == 1 and out.startswith("holds violated")
     assert "checked" not in out and "checked" in errors
+
+
+def test_each_project_imports_from_its_own_folder_of_scenarios(tmp_path: Path) -> None:
+    """Such a folder joins our package of that name."""
+    for project in "ab":
+        (tmp_path / project / "scenarios").mkdir(parents=True)
+        (tmp_path / project / "scenarios" / "names.py").write_text(f"NAME = {project!r}", encoding="utf-8")
+
+        with importing_from((tmp_path / project,)):
+            from scenarios import names  # type: ignore[attr-defined]  # it was just written
+
+        assert project == names.NAME

@@ -68,3 +68,14 @@ def test_a_c_extension_loads_from_a_folder_of_the_project():
     assert [[*after(system, name=name).library.calls] for name in "ab"] == [["a"], ["b"]]
     assert "library._bisect" not in sys.modules
     assert "share the C extension library._bisect" in system.not_explored()
+
+
+@pytest.mark.parametrize("module", ["checker", "checker.errors", "scenarios", "scenarios.names"])
+def test_each_process_has_its_own_module_with_a_name_of_ours(module):
+    write("owners = []", f"{module.replace('.', '/')}.py")
+    write("", "checker/__init__.py" if module == "checker.errors" else "other.py")
+    write(f"import sys\nfrom {module} import owners\nowners.append(sys.argv[1]){WAIT}")
+    system, ours = programs(), sys.modules.get(module)
+
+    assert [list(after(system, "restart", name=name).owners) for name in "ab"] == [["a"], ["b"]]
+    assert sys.modules.get(module) is ours
