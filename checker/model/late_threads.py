@@ -11,6 +11,7 @@ A library may keep its thread in a global variable, which later runs would find 
 requested as `KEY:LIBRARY`, and gets the effect of `control`. So is one whose global variables a program changes.
 
 The event `sigterm` is requested in the same way, as `KEY+sigterm`, by a node that sets its handler after its start.
+The timestamps of files multiply states, so they are requested too, as `KEY+times`, by a node that reads one.
 """
 
 from __future__ import annotations
@@ -46,6 +47,11 @@ def granted_libraries(key: str) -> list[str]:
 def sigterm_request(key: str) -> str:
     """Return the request for the event `sigterm` in the system with *key*."""
     return f"{key}+sigterm"
+
+
+def file_times_request(key: str) -> str:
+    """Return the request for the timestamps of files in the system with *key*."""
+    return f"{key}+times"
 
 
 def can_restart() -> bool:
@@ -107,6 +113,6 @@ def _repeatable(argument: object) -> object:
 def _grant() -> None:
     os.environ[GRANTS_VARIABLE] = " ".join(sorted(REQUESTS.union(grants())))
     for dependent, key in reversed(list(_DEPENDENTS.items())):  # the oldest system knows a library's first state
-        if any(request.partition(":")[0] in (key, sigterm_request(key)) for request in REQUESTS):
+        if any(request.partition(":")[0].partition("+")[0] == key for request in REQUESTS):
             dependent._forget_runtime()
     REQUESTS.clear()

@@ -85,7 +85,11 @@ def test_callers_of_the_loopback_interface_have_distinct_addresses_and_get_their
     ("text", "words"),
     [
         ("open('log', 'wb').truncate(1 << 31)", "larger than 1 GiB"),
-        ("sqlite3.connect('', factory=lambda *given, **named: None)", "a function as factory"),
+        ("sqlite3.connect('file:db?cache=shared', uri=True)", "the option cache=shared"),
+        ("see(os.dup, 1)", "the descriptor of a socket or of the real process"),
+        ("os.chown('.', 12345, -1)", "another owner"),
+        ("import logging; logging.basicConfig(filename='log'); open('log')", "reads a file of `logging`"),
+        ("os.kill(1, 0)", "for another process"),
         ("mmap.mmap(-1, 9, prot=0)", "PROT_NONE"),
         ("socket.close(socket.socket().detach())", "closes a socket by its number"),
         ("s = socket.socket(type=2); s.setsockopt(socket.IPPROTO_IP, 8, 1); s.recvmsg(1)", "ancillary data"),
@@ -104,14 +108,8 @@ def test_a_call_beyond_the_model_is_refused(text, words):
 @pytest.mark.parametrize(
     ("text", "words"),
     [
-        ("see(os.dup, 1)", "failed with EBADF"),
-        ("import logging; logging.shutdown()", "closed no handler"),
         ("io.BufferedWriter(io.FileIO('log', 'w'))", "a second thread gets RuntimeError"),
         ("import atexit; atexit.register(lambda: 1 / 0)", "an atexit function raised ZeroDivisionError"),
-        (
-            "async def g(): yield\nasync def main(): await anext(one)\none = g(); asyncio.run(main())",
-            "generator was still open",
-        ),
     ],
 )
 def test_an_error_that_only_a_node_gets_is_reported_although_the_program_catches_it(text, words):

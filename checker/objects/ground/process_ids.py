@@ -20,10 +20,7 @@ from checker.objects.ground.redirects import RUNNING, outside, real_thread
 
 _GO_BETWEENS: Final = ("checker", "threading", "multiprocessing")
 _IDENTS: Final = 1_000  # of one process
-_IDENT_GAP: Final = (
-    "a node without threads restarted, and unlike on Linux, threading.get_ident stayed the same: with the argument "
-    'interleave="locks", it changes'
-)
+_IDENT_GAP: Final = '{} may send or hash the id of its thread, and no restart changed it: interleave="locks" tries that'
 
 
 def _may_be_kept() -> bool:
@@ -72,17 +69,17 @@ def thread_ident(number: int, *, is_read: bool = True) -> int:
 
 
 def note_repeated_ident(node: Any, names: Container[str], libraries: Iterable[str]) -> None:
-    """Warn if *node*, which restarts without threads, has its ident in a file, or `get_ident` among its code's *names*.
+    """Request threads if *node*, which restarts without them, has its ident in a file, or `get_ident` in its *names*.
 
-    Such a node gets the real ident, because its modules may have stored that one when they were imported. A library
-    may only compare it, so its warning is a minor one.
+    A node without threads gets the real ident, because its modules may have stored that one when they were imported. A
+    library may only compare it, so that causes only a warning.
     """
     ident, files = str(real_thread()), node.memory.files.items()
     if "get_ident" in names or any(ident in path or (file and ident.encode() in file.data) for path, file in files):
-        node._note_run_gap(_IDENT_GAP)
+        node.request_threads("keeps the id of its thread across a restart")
     else:
         for name in filter(_mentions_ident, libraries):
-            node.gaps.add(untried(f"{name} may send or hash the id of its thread; {_IDENT_GAP}", Remedy.NONE))
+            node.gaps.add(untried(_IDENT_GAP.format(name), Remedy.NONE))
 
 
 @cache

@@ -6,7 +6,6 @@ import types
 from collections.abc import Hashable, Mapping
 from typing import Any
 
-from checker.errors import UsageError
 from checker.objects.runtimes.base import Action
 from checker.objects.world.node import Node
 
@@ -22,13 +21,11 @@ class PlainRuntime:
         return self.handle(node, make, "make")
 
     def handle(self, node: Node, act: Action, name: str | None, sender: Hashable = None) -> Any:
-        """Return what *act* returns. Raise UsageError for a coroutine, which nobody would run."""
+        """Return what *act* returns. For a coroutine, begin again with threads, whose runtime can run it."""
         result = act()
         if type(result) is types.CoroutineType:
             result.close()
-            raise UsageError(
-                f"{name} returned a coroutine, but its code does not use asyncio: write it as an `async def` function"
-            )
+            node.request_threads(f"returns a coroutine from {name}")
         return result
 
     def pending_events(self, node: Node) -> Mapping[str, Action]:

@@ -3,16 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, Final
+from typing import Any
 
-from checker.objects.runtimes.programs.finalizing import flush_files
+from checker.objects.runtimes.programs.finalizing import finalize_object
 from checker.objects.world.lifecycle import is_clean_exit, run_exit_hooks, stop
 from checker.objects.world.node import Node
-
-EXIT_GAP: Final = (
-    "a node called sys.exit and stayed down, without running {}finalizers: if your shutdown needs those, start the "
-    "node with node.run_program"
-)
 
 
 def run_or_exit(node: Node, handle: Callable[..., Any], *given: Any) -> Any:
@@ -25,7 +20,7 @@ def run_or_exit(node: Node, handle: Callable[..., Any], *given: Any) -> Any:
     memory = node.memory
     memory.has_main_exited = True
     run_exit_hooks(node)
-    flush_files()
+    finalize_object(memory)
     if memory.is_stopping:
         stop(node)
         return None
@@ -33,5 +28,4 @@ def run_or_exit(node: Node, handle: Callable[..., Any], *given: Any) -> Any:
         memory.sockets = memory.runtime.sockets = memory.sockets.after_exit()
         memory.runtime.halt()
     node.mark("exited")
-    node._note_run_gap(EXIT_GAP.format("atexit functions or " if "graceful_stops" in node.without else ""))
     return None

@@ -16,6 +16,7 @@ import socket
 import sys
 import threading
 import time
+import weakref
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
@@ -30,7 +31,6 @@ from checker.objects.ground.raw_memory import require_known_layout
 from checker.objects.ground.redirects import (
     RUNNING,
     Function,
-    note_run_gap,
     original,
     outside,
     redirect,
@@ -41,6 +41,7 @@ from checker.objects.memory.foreign import OF_NODE
 from checker.objects.memory.holders import BASIC, Holder, Items
 from checker.objects.world import (
     clocks,
+    disk,
     file_locks,
     files,
     identities,
@@ -51,6 +52,7 @@ from checker.objects.world import (
     replacements,
     shown_step,
     signals,
+    thread_pools,
 )
 from checker.objects.world.guard import GUARD, refuse
 from checker.objects.world.refusals import close_module
@@ -64,9 +66,6 @@ SUBMIT_GAP: Final = (
     "each function that was submitted to a thread pool ran immediately and atomically, so no other event was "
     'interleaved: the argument interleave="locks" gives it a thread'
 )
-_SHUTDOWN_GAP: Final = "logging.shutdown flushed and closed no handler: call the methods of the handler itself"
-_LOG_BUFFER_GAP: Final = "unlike in Python, an exit does not flush a buffering handler of `logging`: flush it yourself"
-_LOG_FILE_GAP: Final = "the files of `logging` stayed empty: if a program reads one back, write it with open()"
 _IP_ADVICE: Final = "a simulated node has a name and no IP address: give each node its own port on 127.0.0.1"
 _SUBMIT_ADVICE: Final = '; the function of a pool ran at once: the argument interleave="locks" gives it a thread'
 
@@ -208,9 +207,11 @@ def _install_logging() -> None:
     redirect(logging.Filterer.addFilter, _add_filter)
     redirect(logging.disable, _disable_logging)
     # Python keeps the handlers of all nodes and of the real process in one list.
-    redirect(logging.shutdown, lambda *_given, **_named: note_run_gap(_SHUTDOWN_GAP))
+    redirect(logging.shutdown, _shut_down_logging)
     redirect(logging.Handler.__init__, _make_handler)
+    redirect(logging.Handler.close, _close_handler)
     redirect(logging.Handler.handle, _handle)
+    redirect(logging.FileHandler._open, _open_log)
 
 
 def _watch_logger(logger: logging.Logger) -> None:
@@ -236,9 +237,28 @@ def _disable_logging(level: int = logging.CRITICAL) -> None:
 def _make_handler(handler: logging.Handler, level: int = logging.NOTSET) -> None:
     original(logging.Handler.__init__)(handler, level)
     setattr(handler, OF_NODE, True)
-    if hasattr(handler, "shouldFlush"):
+    if {handler.flush.__module__, handler.close.__module__} != {"logging"}:
         vars(logging)["_handlerList"].pop()  # or the exit of the real process would flush it
-        note_run_gap(_LOG_BUFFER_GAP)
+        RUNNING.node.memory.log_handlers += (handler,)
+
+
+def _close_handler(handler: logging.Handler) -> None:
+    original(logging.Handler.close)(handler)
+    memory = RUNNING.node.memory
+    disk.set_or_forget(memory, "log_handlers", tuple(one for one in memory.log_handlers if one is not handler))
+
+
+def _shut_down_logging() -> None:
+    handlers = RUNNING.node.memory.log_handlers
+    original(logging.shutdown)([*map(weakref.ref, handlers)])
+
+
+def _open_log(handler: logging.FileHandler) -> Any:
+    """Open the file of *handler*. That of a program stays empty, so nothing may read it."""
+    stream = original(logging.FileHandler._open)(handler)
+    if RUNNING.node.memory.process is not None and (file := disk.names().get(handler.baseFilename)):
+        file.is_muted = True
+    return stream
 
 
 def _handle(handler: logging.Handler, record: logging.LogRecord) -> Any:
@@ -256,7 +276,6 @@ def _handle_in_program(handler: logging.Handler, record: logging.LogRecord) -> A
         return False
     if not isinstance(handler, logging.FileHandler):
         return original(logging.Handler.handle)(handler, record)
-    note_run_gap(_LOG_FILE_GAP)
     if DEBUGGING.is_on:
         with suppress(Exception):  # `logging` survives a wrong format
             shown_step.show_output(f"{handler.format(record)}\n".encode())
@@ -318,6 +337,7 @@ class LibraryHooks:
             "_ssl": native_calls.install_tls,
             "_dbm": files.install_dbm,
             "_gdbm": files.install_dbm,
+            "multiprocessing.pool": thread_pools.install,
             "_multiprocessing": _install_multiprocessing,
             "_posixshmem": close_module,
             "_posixsubprocess": close_module,

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import sys
 import types
+from itertools import takewhile
 from typing import Final
 
-from checker.model.introspection import module_of_frame
+from checker.model.introspection import frames_from, module_of_frame
 from checker.objects.ground.libraries import is_service_module
 
 # These only pass on what the clock says, so their caller counts.
@@ -24,3 +25,11 @@ def calling_module() -> str:
 def is_called_by_service() -> bool:
     """Check whether the service's own code has made the call. Event loops and loggers make many too."""
     return is_service_module(calling_module())
+
+
+def service_functions() -> tuple[str, ...]:
+    """Return the names of the service's functions that are running in this step."""
+    frames = takewhile(
+        lambda frame: module_of_frame(frame) != "checker.objects.steps.driver", frames_from(sys._getframe())
+    )
+    return tuple(frame.f_code.co_qualname for frame in frames if is_service_module(module_of_frame(frame)))

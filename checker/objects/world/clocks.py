@@ -18,7 +18,7 @@ from collections.abc import Callable
 from functools import cache, partial
 from typing import Any, Final
 
-from checker.model.caveats import WALL_GAP, untried
+from checker.model.caveats import WALL_GAP, Remedy, untried
 from checker.objects.ground.clock import START
 from checker.objects.ground.loans import LOCK, Loan, borrow
 from checker.objects.ground.redirects import (
@@ -42,7 +42,7 @@ SERIAL_GAP: Final = untried(
     "until a node started a thread, its handlers ran one at a time, even during a timed wait: "
     'the argument interleave="lines" also tries them concurrently'
 )
-_PROCESSOR_GAP: Final = "the code reads the CPU time, which never advanced"
+_PROCESSOR_GAP: Final = untried("the code reads the CPU time, and no computation took any", Remedy.CODE)
 _PROCESSOR_S: Final = 0.125
 MOST_SEPARATED_READINGS: Final = 90  # in one step; a loop that polls the clock must repeat a state to be recognised
 

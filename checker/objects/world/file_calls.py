@@ -34,8 +34,11 @@ _ONLY_FOLDER: Final = getattr(os, "O_DIRECTORY", 0)
 _SEEK_DATA, _SEEK_HOLE = getattr(os, "SEEK_DATA", None), getattr(os, "SEEK_HOLE", None)
 _DEVICES: Final = ("/dev/null", "/dev/random", "/dev/urandom")
 FOLDER_CRASH_GAP: Final = untried("no fault came directly at mkdir or rmdir", Remedy.NONE)
-_SYNC_GAP: Final = "a write with O_SYNC also made earlier writes to its file durable, which Linux need not do"
-_OWNER_GAP: Final = "the code changes a file's owner or group, but all files kept their owner"
+_SYNC_GAP: Final = untried(
+    "no power failure lost the earlier writes to a file after a write with O_SYNC, although Linux allows that",
+    Remedy.CODE,
+)
+_DISK_STATUS: Final = (4096, 4096, 1 << 28, 1 << 27, 1 << 27, 1 << 26, 1 << 25, 1 << 25, 0, 255)  # 1 TiB, half full
 
 
 def _on_disk(number: int, error: int = errno.ESPIPE) -> OpenFile:
@@ -82,6 +85,7 @@ def mkdir(path: Any, mode: int = 0o777, *, dir_fd: int | None = None) -> None:
         fail(errno.EEXIST, path)
     _expect_parent(name, path)
     disk.add(name, None)
+    disk.touch(name)
     set_mode(name, None, mode & ~RUNNING.node.memory.umask)
     _note_spared_change()
 
@@ -117,6 +121,7 @@ def unlink(path: Any, *, dir_fd: int | None = None) -> None:
     if find(name, path) is None:
         fail(errno.EISDIR, path)
     del names()[name]
+    disk.touch(disk.parent_of(name))
     crash_point("removal", name)
 
 
@@ -225,10 +230,23 @@ def chmod(path: Any, mode: int, *, dir_fd: int | None = None, **_named: Any) -> 
 
 
 def chown(path: Any, uid: int, gid: int, *, dir_fd: int | None = None, **_named: Any) -> None:
-    """Leave the owner as it is."""
+    """Refuse to change the owner."""
     status = stat(path, dir_fd=dir_fd)
     if operator.index(uid) not in (-1, status.st_uid) or operator.index(gid) not in (-1, status.st_gid):
-        note_run_gap(_OWNER_GAP)
+        refuse("gives a file another owner or group, which is not modelled: replace the call during the test")
+
+
+def utime(path: Any, times: Any = None, *, ns: Any = None, dir_fd: int | None = None, **_named: Any) -> None:
+    """Set the time of the last change."""
+    name = resolve(path, dir_fd)
+    file = opened(path).file if isinstance(path, int) else find(name, path)
+    disk.touch(file or name, times[1] if times else ns and ns[1] / 10**9)
+
+
+def statvfs(path: Any) -> os.statvfs_result:
+    """Return the size of the disk, which never fills up."""
+    stat(path)
+    return os.statvfs_result(_DISK_STATUS)
 
 
 def umask(mask: int) -> int:
@@ -261,6 +279,8 @@ def file_to_open(name: str, given: Any, flags: int, mode: int) -> File | None:
         return fail(errno.EISDIR, given) if flags & (ACCESS | os.O_CREAT | os.O_TRUNC) else None
     if flags & _ONLY_FOLDER:
         fail(errno.ENOTDIR, given)
+    if file.is_muted and flags & ACCESS != os.O_WRONLY:
+        refuse("reads a file of `logging`, whose records are not stored: write that file with open()")
     disk.settle_maps()
     if flags & os.O_TRUNC:
         file.resize(0)
@@ -278,6 +298,7 @@ def _missing_file(name: str, given: Any, flags: int, mode: int) -> File | None:
         if not flags & (os.O_TRUNC | os.O_EXCL) and flags & os.O_RDWR:
             disk.note_real(name)
         disk.add(name, file := _new_file(mode))
+        disk.touch(file)
         crash_point("creation", name)
         return file
     if disk.is_real_folder(name):
@@ -468,7 +489,7 @@ def fsync(fd: Any) -> None:
 
 
 def _expect_file(path: Any, *_given: Any, dir_fd: int | None = None, **_named: Any) -> None:
-    """Take the place of `utime`, and of calls that change only the speed."""
+    """Take the place of calls that change only the speed."""
     stat(path, dir_fd=dir_fd)
 
 
@@ -484,7 +505,20 @@ def install() -> None:
     """Redirect the functions of `os`, as far as this system has them."""
     for_names = (stat, access, listings.listdir, listings.scandir, mkdir, rmdir, unlink, readlink, truncate, getcwd)
     for_descriptors = (open, dup2, fstat, pread, read, readv, pwrite, write, lseek, copy_file_range, sendfile)
-    own = (*for_names, chdir, chmod, chown, umask, *for_descriptors, posix_fallocate, lockf, fsync, pipe2)
+    own = (
+        *for_names,
+        chdir,
+        chmod,
+        chown,
+        utime,
+        statvfs,
+        umask,
+        *for_descriptors,
+        posix_fallocate,
+        lockf,
+        fsync,
+        pipe2,
+    )
     calls: dict[str, Any] = {
         call.__name__: call for call in (*own, get_inheritable, set_inheritable, get_blocking, set_blocking)
     }
@@ -493,6 +527,7 @@ def install() -> None:
         "replace": _with_both_names(rename),
         "link": _with_both_names(link),
         "lstat": stat,
+        "fstatvfs": statvfs,
         "remove": unlink,
         "ftruncate": truncate,
         "fchdir": chdir,
@@ -503,7 +538,6 @@ def install() -> None:
         "fdatasync": fsync,
         "sync": disk.sync_all,
         "close": disk.close_descriptor,
-        "utime": _expect_file,
         "posix_fadvise": _expect_file,
         "dup": lambda fd: disk.new_descriptor(opened(fd)),
         "pipe": lambda: pipe2(os.O_CLOEXEC),

@@ -8,30 +8,37 @@ import zlib
 from collections.abc import Iterator
 from typing import Any, Final
 
+from checker.model.caveats import Remedy, untried
+from checker.model.late_threads import REQUESTS, can_restart
 from checker.objects.ground.clock import START
 from checker.objects.ground.redirects import RUNNING, note_run_gap, original
 from checker.objects.world import disk
-from checker.objects.world.callers import calling_module
+from checker.objects.world.callers import calling_module, is_called_by_service
 from checker.objects.world.disk import File
+from checker.objects.world.guard import refuse
 from checker.objects.world.pipes import Pipe
 from checker.objects.world.sqlite.database_files import is_log
 
 FOLDER_MODE: Final = 0o755
-_TIMES_GAP: Final = "the code reads file timestamps, which were all the same: keep a time in the file or in its name"
-_RIGHTS_GAP: Final = "the code removes permissions from a file or folder, but they were not enforced, as for root"
-_LOG_GAP: Final = (
-    "the code reads the size of an SQLite write-ahead log, which had each page once: a real one has every version"
+_RIGHTS_GAP: Final = untried(
+    "the code removes permissions from a file or folder, and ran only as root, whom they do not restrict", Remedy.CODE
+)
+_LOG_GAP: Final = untried(
+    "the code reads the size of an SQLite write-ahead log, and only the smallest was tried: a real log can have "
+    "several versions of a page",
+    Remedy.CODE,
 )
 _FOLDER_INODES: Final = 1 << 32  # and above; those of files count from 1
 _FIELDS: Final = ("mode", "ino", "dev", "nlink", "uid", "gid", "size", "atime", "mtime", "ctime")
 
 
 class Status:
-    """Does what `os.stat_result` does. Times are not kept: they would make every state a new one."""
+    """Does what `os.stat_result` does. A file has one timestamp, that of its last change."""
 
     st_dev = st_rdev = st_flags = st_file_attributes = st_reparse_tag = 0
     st_uid, st_gid = (os.getuid(), os.getgid()) if hasattr(os, "getuid") else (0, 0)
     st_blksize = 4096
+    LATER_FIELDS = "_time"
 
     def __init__(self, path: str, file: File | None) -> None:
         self._subject = path if file is None else file
@@ -44,6 +51,7 @@ class Status:
                 len(file.data),
             )
             self.st_nlink = list(disk.names().values()).count(file)
+        self._time: float = RUNNING.node.memory.folder_times.get(path, START) if file is None else file.modified
         self.st_blocks = -(-self._size // self.st_blksize) * 8
 
     @property
@@ -59,20 +67,24 @@ class Status:
     @property
     def st_size(self) -> int:
         """Return the number of bytes."""
-        if isinstance(self._subject, File) and is_log(self._subject.data):
-            _note(_LOG_GAP)
+        if isinstance(self._subject, File) and is_log(self._subject.data) and calling_module() != "shutil":
+            note_run_gap(_LOG_GAP)
         return self._size
 
     @property
     def st_mtime(self) -> float:
-        """Return the time at which the node's clock began."""
-        _note(_TIMES_GAP)
-        return START
+        """Return the time of the last change. Begin the search again if its nodes do not keep such times yet."""
+        node = RUNNING.node
+        if not node.keeps_file_times and (is_called_by_service() or calling_module() == "genericpath"):
+            REQUESTS.add(node.file_times_request)
+            if can_restart():
+                refuse("reads the timestamp of a file in a run that began without timestamps")
+        return self._time
 
     @property
     def st_mtime_ns(self) -> int:
         """Return the same in nanoseconds."""
-        return int(self.st_mtime) * 10**9
+        return int(float(self.st_mtime) * 10**6) * 1000
 
     st_atime = st_ctime = st_birthtime = st_mtime
     st_atime_ns = st_ctime_ns = st_mtime_ns
@@ -94,11 +106,6 @@ class Status:
 
     def __hash__(self) -> int:
         return hash(tuple(self))
-
-
-def _note(gap: str) -> None:
-    if calling_module() != "shutil":  # it only copies what it reads
-        note_run_gap(gap)
 
 
 def is_same_file(one: Any, other: Any) -> bool:

@@ -19,6 +19,7 @@ from __future__ import annotations
 
 import dis
 import errno
+import logging
 import sys
 import traceback
 from collections.abc import Callable
@@ -27,6 +28,7 @@ from typing import Any, Final, NoReturn, cast
 from attrs import evolve
 
 from checker.errors import USER_ERRORS, CheckerError
+from checker.model.caveats import Remedy, untried
 from checker.model.network import PEERS_HEAR_NOTHING, SIGTERM, STREAMS_END, is_acceptance, segment_kind
 from checker.model.system import FinalSend, Send
 from checker.model.write_faults import MESSAGES_ARRIVE, faulty_write
@@ -38,9 +40,10 @@ from checker.objects.world.write_faults import CrashImage
 
 _MOST_CAUSES: Final = 20  # `raise error from error` makes a cycle
 _RAISE: Final = dis.opmap["RAISE_VARARGS"]
-_HOOKS_GAP: Final = (
-    "a node stopped after a failed write, and unlike in Python, its atexit functions did not run: raftframe then "
-    "runs them only in a program that has no other threads than daemons"
+_HOOKS_GAP: Final = untried(
+    "a node with other threads stopped after a failed write only as if it was killed, so no run tried its atexit "
+    "functions there",
+    Remedy.CODE,
 )
 
 
@@ -85,9 +88,19 @@ def is_injected(node: Node, error: BaseException | None, depth: int = 0) -> bool
         return all(is_injected(node, member, depth + 1) for member in error.exceptions)
     if isinstance(error, OSError) and error.errno == errno.EIO:  # the simulated disk has no other reason for it
         return True
+    if _reports_short_write(node, error):
+        return True
     if str(getattr(error, "sqlite_errorname", "")).startswith("SQLITE_IOERR"):
         return True
     return is_injected(node, error.__cause__ or (error.__context__ if _has_raise_statement(error) else None), depth + 1)
+
+
+def _reports_short_write(node: Node, error: BaseException) -> bool:
+    """Check whether code raises *error* in place of writing the rest: an OSError, or any error of the writer itself."""
+    if node.memory.short_write is None or not _has_raise_statement(error):
+        return False
+    *_, (frame, _line) = traceback.walk_tb(error.__traceback__)
+    return isinstance(error, OSError) or frame.f_code.co_qualname in node.memory.short_write[1]
 
 
 def _has_raise_statement(error: BaseException) -> bool:
@@ -108,7 +121,9 @@ def run_main(node: Node, act: Callable[[], bool | None]) -> bool | None:
         is_exit = isinstance(error, SystemExit | ProgramExitError) and node.memory.has_failed_write
         if isinstance(error, CheckerError) or not (node.crash_image or is_exit or is_injected(node, error)):
             raise
-        if not node.crash_image and (node.memory.process or node.memory).exit_hooks:
+        if not (node.crash_image or getattr(node.memory.runtime, "threads", None)):
+            run_exit_hooks(node)
+        elif not node.crash_image and (node.memory.process or node.memory).exit_hooks:
             node._note_run_gap(_HOOKS_GAP)
         stop(node)
         return None
@@ -127,6 +142,13 @@ def run_exit_hooks(node: Node) -> None:
             if hook in node.memory.exit_hooks:
                 call_at_exit(hook)
         node.memory.exit_hooks = ()
+    shut_down_logging()
+
+
+def shut_down_logging() -> None:
+    """Flush and close the node's handlers of `logging`, as the last `atexit` function does."""
+    if RUNNING.node.memory.log_handlers:
+        call_at_exit(logging.shutdown)
 
 
 def call_at_exit(function: Callable[[], object], title: str = "an atexit function") -> None:

@@ -18,7 +18,7 @@ from hashlib import blake2b
 from random import Random
 from typing import Any, Final
 
-from checker.model.caveats import untried
+from checker.model.caveats import Remedy, untried
 from checker.model.channels import ExactMessage
 from checker.model.system import Step, Steps
 from checker.model.write_faults import SHUFFLE_LISTINGS
@@ -28,9 +28,10 @@ from checker.objects.world.callers import calling_module
 from checker.objects.world.file_status import Status
 
 MOST_NAMES_PERMUTED: Final = 3
-ORDER_GAP: Final = (
+ORDER_GAP: Final = untried(
     "folders were listed sorted, in reverse and in a few other orders, but a real file system has any order: sort the "
-    "names, if their order matters"
+    "names, if their order matters",
+    Remedy.CODE,
 )
 SORTED_START_GAP: Final = untried(
     "make listed a folder in sorted order when its node began, but a real file system has any order: the budget "

@@ -16,6 +16,7 @@ _OF_THE_PROCESS: Final = (
     *("armed_fault", "restart_fault", "has_failed_write", "has_failed_sync", "refuses_connect", "task_names"),
     *("has_main_exited", "can_repeat_start", "on_sigterm", "exit_hooks", "is_stopping", "has_kept_channels"),
     *("used_ids", "stopping_s", "withheld", "swallowed", "may_redraw"),
+    *("signal_handlers", "was_signalled", "log_handlers", "short_write"),
 )
 
 
@@ -52,6 +53,7 @@ class NodeMemory:
     maps: tuple[Any, ...] = ()  # weak references to the shared maps of files
     umask = 0o022
     folder_modes: Mapping[str, int] = MappingProxyType({})  # the permissions of folders, where they are unusual
+    folder_times: Mapping[str, float] = MappingProxyType({})  # of their last changes; see `Node.keeps_file_times`
     moved_folders: tuple[tuple[str, str], ...] = ()  # unsynced renames: the path in `synced`, and the present one
     earlier_ids = used_ids = 0  # by earlier processes with their threads, and by this one; see ground/process_ids.py
     inodes = 0  # that files have got
@@ -64,11 +66,15 @@ class NodeMemory:
     has_main_exited = False  # a node that runs no program has called `sys.exit`
     on_sigterm: Any = 0  # the handler, or the number of SIG_DFL or SIG_IGN
     exit_hooks: tuple[Any, ...] = ()  # of `atexit`, in a node that runs no program
+    signal_handlers: Mapping[int, Any] = MappingProxyType({})  # the changed ones of all other signals
+    was_signalled = False  # a handler has run since the last `signal.pause`
+    log_handlers: tuple[Any, ...] = ()  # of `logging`, if they have something to flush or to close
     is_stopping = False  # the process has got SIGTERM
     stopping_s = 0.0  # of its grace period that it has used
     is_dead = False  # it stands in for the memory of a crashed process, while the tasks of that one are unwound
     has_kept_channels = False  # segments for the previous process may still arrive
     has_failed_write = False
+    short_write: tuple[str, tuple[str, ...]] | None = None  # its path and its callers, until the next write there
     has_failed_sync = False  # whose data the disk has kept
     refuses_connect = False  # the next blocking `connect` without a timeout
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import Any, Final, Protocol, TypeVar, cast
 
 from checker.objects.ground.redirects import RUNNING
@@ -14,7 +15,7 @@ AnyCall = TypeVar("AnyCall", bound=Callable[..., Any])
 
 
 class NodeThreads(Protocol):
-    """The part of the thread scheduler that files and databases use."""
+    """The part of the thread scheduler that files, databases and signals use."""
 
     @property
     def ident(self) -> int:
@@ -31,6 +32,12 @@ class NodeThreads(Protocol):
 
     def deadline_in(self, timeout_s: float | None) -> float | None:
         """Return the moment in *timeout_s* seconds."""
+
+    def pass_signal(self, handle: Callable[[], None], *, is_raised: bool) -> bool:
+        """Let the main thread call *handle*. Return False if the caller has to do that."""
+
+    def set_alarm(self, ring: partial[None], seconds: float) -> tuple[float, float]:
+        """Replace the alarm, or cancel it with 0 *seconds*. Return the time and the interval that the old one had."""
 
     def wait_for_file_lock(self, is_free: Callable[[], Any], deadline: float | None) -> bool:
         """Let the running thread wait until is_free(). Return False if *deadline* has come first."""

@@ -30,6 +30,7 @@ from checker.model.write_faults import (
 )
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.world import disk
+from checker.objects.world.callers import service_functions
 from checker.objects.world.node import Node
 
 INJECTED: Final = " (injected by raftframe)"  # in the text of the error
@@ -116,6 +117,8 @@ def accepted_bytes(target: disk.OpenFile, start: int, count: int, file_size: int
     overwritten atomically, but a limit on the size of a file can end it anywhere.
     """
     node = RUNNING.node
+    if node.memory.short_write is not None and node.memory.short_write[0] == target.path:
+        del node.memory.short_write
     if target in node.refused_writes:
         node.refused_writes.remove(target)
     elif not write_fails("write", target.path):
@@ -125,6 +128,7 @@ def accepted_bytes(target: disk.OpenFile, start: int, count: int, file_size: int
         aligned = dict.fromkeys(end if end > file_size else end - end % disk.SECTOR_BYTES for end in ends)
         if parts := [end - start for end in aligned if end > start]:
             node.refused_writes = [target] * _REFUSALS
+            node.memory.short_write = target.path, service_functions()
             return next((part for part in parts[1:] if node.choices.decide(STORES_PART.format(part, count))), parts[0])
     return disk.fail(errno.EIO, hint=INJECTED)
 

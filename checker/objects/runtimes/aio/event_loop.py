@@ -10,12 +10,14 @@ from __future__ import annotations
 
 import asyncio
 import bisect
+import gc
 import itertools
 import sys
 from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
+from types import AsyncGeneratorType, MethodType
 from typing import Any, Final, NoReturn
 
 from checker.errors import is_refusal
@@ -347,9 +349,10 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
         return f"continue {place_of(tasks[0]) if tasks else name_of(handles[0]._callback)}"
 
     def _postpones_exit(self, end: SystemExit) -> bool:
-        """Cancel the tasks, as `asyncio.run` does. Raise any unhandled exception, or the exit would hide it.
+        """Cancel the tasks and close the generators, as `asyncio.run` does.
 
-        Return True if a task has yet to end. The loop then goes on, and exits again after the last one.
+        Raise any unhandled exception, or the exit would hide it. Return True if a task has yet to end. The loop then
+        goes on, and exits again after the last one.
         """
         if not is_clean_exit(self.node, end):
             return False
@@ -357,7 +360,9 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
         tasks.sort(key=lambda one: (one.get_name(), hash(one)))
         for task in tasks:
             task.cancel()
-        for _ in range(MAX_TURNS):
+        for turn in range(2 * MAX_TURNS):
+            if turn == MAX_TURNS and all(task.done() for task in tasks):
+                tasks += self._close_generators()
             for call in list(self._threads.unfinished()):  # Python joins the threads of pools
                 call.finish()
             try:
@@ -457,7 +462,7 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
             )
 
     def close(self) -> None:
-        """Cancel the tasks, and let them end. The outer loop learns whether the exceptions of others are read."""
+        """End the tasks and the generators. The outer loop learns whether the exceptions of failed tasks are read."""
         if self._outer is not None:
             self._outer.tasks.update(task for task in self.tasks if task.done() and task._log_traceback)
         tasks = sorted((task for task in self.tasks if not task.done()), key=hash)
@@ -465,9 +470,22 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
             task.cancel()
         if tasks:
             self.run_until_complete(asyncio.wait(tasks))
+        if tasks := self._close_generators():
+            self.run_until_complete(asyncio.wait(tasks))
 
     async def shutdown_asyncgens(self) -> None:
-        """Do nothing: generators are closed when nobody refers to them any more."""
+        """Close the asynchronous generators that have begun in this loop, and not ended."""
+        if tasks := self._close_generators():
+            await asyncio.wait(tasks)
+
+    def _close_generators(self) -> list[NumberedTask]:
+        """Return a task for each of them. A generator refers to the hook of the loop in which it has begun."""
+        return [
+            self.create_task(one.aclose(), name="aclose")
+            for one in self.node.finalizers.objects()
+            if type(one) is AsyncGeneratorType and one.ag_frame and not one.ag_running
+            if any(type(part) is MethodType and part == self._close_generator for part in gc.get_referents(one))
+        ]
 
     async def shutdown_default_executor(self, _timeout: float | None = None) -> None:
         """Do nothing: there is no thread."""

@@ -16,24 +16,23 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any, Final, NoReturn
 
+from checker.model.caveats import Remedy, untried
 from checker.model.introspection import module_of_frame
 from checker.model.support.own_code import PACKAGES, package_of
+from checker.objects.ground.libraries import is_service_module
 from checker.objects.ground.raw_memory import mark_finalized
 from checker.objects.ground.redirects import RUNNING, note_run_gap, referrers
 from checker.objects.ground.sources import is_copy, source_named
 from checker.objects.memory.lifetimes import has_finalizer
-from checker.objects.memory.namespaces import source_of
+from checker.objects.memory.namespaces import locals_of, source_of
 from checker.objects.memory.paths import identity
 from checker.objects.world import disk
 from checker.objects.world.files import BinaryUpdater, BinaryWriter
 from checker.objects.world.lifecycle import call_at_exit
+from checker.objects.world.node_memory import NodeMemory
 
 _COMPRESSORS: Final = ("gzip", "bz2", "lzma")  # their files are incomplete until they are closed
 _OPAQUE: Final = frozenset({*PACKAGES, "logging", "greenlet"})  # their objects lead out of the process
-_GENERATOR_GAP: Final = (
-    "an asynchronous generator was still open at exit, and unlike in asyncio.run, its `finally` block did not run: "
-    "close it with contextlib.aclosing"
-)
 _call: Final = partial(call_at_exit, title="a finalizer")
 
 
@@ -60,8 +59,6 @@ class ProgramObjects:
         own = [thing for thing in tracked if is_copy(type(thing)) and not gc.is_finalized(thing)]
         held = _reachable(self._held, enters_modules=False)
         dying = _reachable([self._modules, own])
-        if any(type(thing) is types.AsyncGeneratorType and thing.ag_frame for thing in dying.values()):
-            note_run_gap(_GENERATOR_GAP)
         spaces = [vars(module) for module in self._modules if "open" not in vars(module)]
         main = source_of(sys.modules["__main__"])
         if main and any(not name.startswith("<") for name in main.definitions):
@@ -79,12 +76,22 @@ class ProgramObjects:
             if identity(thing) in ages or is_copy(type(thing)):
                 things.append(thing)
             else:  # a library shares it
-                note_run_gap(f"a {type(thing).__name__} was not finalized at exit: close it yourself")
+                text = f"a {type(thing).__name__} was not finalized at exit, as all nodes share it: close it yourself"
+                note_run_gap(untried(text, Remedy.CODE))
         owners = Counter(key for thing in things for key in _reachable([thing], enters_modules=False))
         for thing in sorted(things, key=lambda thing: (owners[identity(thing)], ages.get(identity(thing), 0))):
             if finalizer := _finalizer_of(thing):
                 mark_finalized(thing)
                 _call(finalizer)
+
+
+def finalize_object(memory: NodeMemory) -> None:
+    """Do what the end of the interpreter does to a node without a program. Its daemon threads keep what they hold."""
+    threads = getattr(memory.runtime, "threads", ())
+    held = [locals_of(frame) for thread in threads if thread.thread is not None for frame in thread.own_frames()]
+    call_pending_finalizers()
+    ProgramObjects([], held).finalize_locals([memory.object], ())
+    flush_files()
 
 
 def call_pending_finalizers() -> None:
@@ -116,7 +123,7 @@ def _finalizer_of(thing: Any) -> Callable[[], object] | None:
     if gc.is_finalized(thing) and kind.__weakrefoffset__:  # `Finalizers.keep` has only disarmed the others
         return None
     if kind is types.GeneratorType:
-        return thing.close if thing.gi_suspended and source_named(module_of_frame(thing.gi_frame)) else None
+        return thing.close if thing.gi_suspended and is_service_module(module_of_frame(thing.gi_frame)) else None
     file = thing.buffer if kind is io.TextIOWrapper else thing
     if has_finalizer(kind) or (type(file).__module__ in _COMPRESSORS and hasattr(kind, "__del__")):
         return partial(kind.__del__, thing)

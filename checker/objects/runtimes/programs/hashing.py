@@ -98,7 +98,7 @@ class ProcessHash:
 
     def _note(self, gap: str) -> None:
         if self._is_random:
-            note_run_gap(gap)
+            note_run_gap(untried(gap, Remedy.CODE))
 
 
 class _KnownHash:

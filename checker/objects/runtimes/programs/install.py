@@ -151,9 +151,10 @@ def _unregister(program: RunningProgram, function: Function) -> None:
 
 
 def _pause(_program: RunningProgram) -> None:
-    """Wait for SIGTERM, which comes at most once."""
+    """Wait until the handler of a signal has run."""
     node = RUNNING.node
-    need_scheduler().wait(never if node.memory.is_stopping else lambda: node.memory.is_stopping)
+    vars(node.memory).pop("was_signalled", None)
+    need_scheduler().wait(lambda: node.memory.was_signalled)
 
 
 def _spin(is_endless: bool) -> None:

@@ -7,6 +7,7 @@ import inspect
 import logging
 import multiprocessing.context
 import os
+import signal
 import sys
 import tempfile
 import traceback
@@ -35,10 +36,10 @@ from checker.objects.runtimes.threads.scheduler import Scheduler
 from checker.objects.runtimes.threads.stacks import passes_on
 from checker.objects.runtimes.threads.thread import place_of
 from checker.objects.world import disk
-from checker.objects.world.lifecycle import ProgramExitError, call_at_exit, is_injected, stop
+from checker.objects.world.lifecycle import ProgramExitError, call_at_exit, is_injected, shut_down_logging, stop
 from checker.objects.world.node import ProgramLaunch
 from checker.objects.world.process import HIDDEN, NodeProcess
-from checker.objects.world.signals import call_handler, handle_sigterm
+from checker.objects.world.signals import call_handler
 
 _MAIN_FUNCTIONS: Final = 3  # the locals of so many outermost functions are variables of the program
 _QUOTED_LINES: Final = 5
@@ -217,9 +218,10 @@ class RunningProgram(NodeProcess):
                 self._importer.run_script(self._main, self._script)
         except SystemExit as end:
             code, cause = self._code_of(end), end
-        except (KeyboardInterrupt, asyncio.CancelledError):  # Many handlers of SIGTERM end the main function so.
-            if not self._scheduler.node.memory.is_stopping:
+        except (KeyboardInterrupt, asyncio.CancelledError):  # Many handlers of signals end the main function so.
+            if not self._scheduler.node.memory.was_signalled:
                 raise
+            code = -signal.SIGINT
         except Exception as error:
             if is_injected(self._scheduler.node, error) and self._has_only_daemons():
                 self._shut_down(error)
@@ -240,12 +242,13 @@ class RunningProgram(NodeProcess):
             if (function, given, named) in self.exit_hooks:
                 call_at_exit(partial(function, *given, **named))
         self.exit_hooks = []
+        shut_down_logging()
         self._objects().finalize_rest()
         self._flush_output()
         flush_files(self._held_by_threads())
 
     def _handle_sigterm(self) -> None:
-        (handle_sigterm if self.has_main_ended else call_handler)(self._scheduler.node)
+        call_handler(self._scheduler.node)
 
     def interrupt(self) -> None:
         """Deliver SIGTERM to the main thread."""

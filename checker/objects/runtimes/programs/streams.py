@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any, Final, Self
 
+from checker.model.caveats import Remedy, untried
 from checker.objects.ground.redirects import RUNNING, note_run_gap
 from checker.objects.runtimes.threads.scheduler import Scheduler
 from checker.objects.runtimes.threads.thread import NodeThread
@@ -24,9 +25,10 @@ _NAMES: Final = ("<stdin>", "<stdout>", "<stderr>")
 _TEXT_GAP: Final = (
     "sys.stdout.buffer was used while text was pending, which Python writes later: flush sys.stdout first"
 )
-_READ_AHEAD_GAP: Final = (
+_READ_AHEAD_GAP: Final = untried(
     "a node polls stdin, and reads it through a buffer: of two lines that arrive together, the second then waits "
-    "unseen until a third comes. Read with os.read, or from open(0, 'rb', buffering=0)"
+    "unseen until a third comes. Read with os.read, or from open(0, 'rb', buffering=0)",
+    Remedy.CODE,
 )
 
 

@@ -52,6 +52,7 @@ class ThreadLoop(VirtualLoop):
         self._expect_idle()
         self._is_running = True
         asyncio._set_running_loop(self)
+        sys.set_asyncgen_hooks(None, self._close_generator)
         try:
             self._run_until_stopped()
         except SystemExit as end:
@@ -65,6 +66,7 @@ class ThreadLoop(VirtualLoop):
         finally:
             self._is_running = self._is_stopped = False
             asyncio._set_running_loop(None)
+            sys.set_asyncgen_hooks(None, None)
 
     def _expect_idle(self) -> None:
         self._expect_open()

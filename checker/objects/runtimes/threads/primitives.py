@@ -35,7 +35,7 @@ from checker.objects.runtimes.threads.idle_waits import SLEEP
 from checker.objects.runtimes.threads.read_only import LOOKS
 from checker.objects.runtimes.threads.scheduler import Scheduler, running_scheduler
 from checker.objects.runtimes.threads.stacks import passes_on
-from checker.objects.runtimes.threads.thread import NodeThread, never
+from checker.objects.runtimes.threads.thread import ALARM, NodeThread, never
 from checker.objects.world.clocks import TIMED_WAITS, checked_duration, wall_time
 from checker.objects.world.guard import refuse
 from checker.objects.world.refusals import REPLACE, STARTS_THREAD, refusal
@@ -219,7 +219,7 @@ def _current_thread(scheduler: Scheduler) -> threading.Thread:
 
 
 def _all_threads(scheduler: Scheduler) -> list[threading.Thread]:
-    return [threading.main_thread(), *(one.thread for one in scheduler.threads if one.thread is not None)]
+    return [threading.main_thread(), *(one.thread for one in scheduler.threads if one.thread not in (None, ALARM))]
 
 
 def _make_thread(_scheduler: Scheduler, thread: Any, *given: Any, **named: Any) -> None:

@@ -17,7 +17,7 @@ from collections import Counter
 from collections.abc import Callable, Container, Hashable
 from contextlib import suppress
 from functools import partial
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, cast
 
 from attrs import Factory, define
 from greenlet import GreenletExit, getcurrent
@@ -31,7 +31,7 @@ from checker.objects.runtimes.threads.call_sites import caller, is_logging, is_p
 from checker.objects.runtimes.threads.idle_waits import RECEIVE, SLEEP
 from checker.objects.runtimes.threads.polling import MAX_POLLS, Fingerprint, PollVerdict, PollWatch
 from checker.objects.runtimes.threads.silence import are_constant, lookups_since, only_returns
-from checker.objects.runtimes.threads.thread import NodeThread, always, never, place_of
+from checker.objects.runtimes.threads.thread import ALARM, NodeThread, always, never, place_of
 from checker.objects.runtimes.threads.tracing import Follower
 from checker.objects.runtimes.threads.usage import ThreadUsage
 from checker.objects.world.clocks import SERIAL_GAP
@@ -151,7 +151,7 @@ class Scheduler:
 
     def add(self, function: Callable[[], Any], thread: threading.Thread | None = None) -> NodeThread:
         """Return a new thread, which is ready."""
-        if thread is not None:
+        if thread is not None and thread is not ALARM:
             self.become_threaded()
             if self.node.line_chooser is not None or self.node.memory.process is not None:
                 self.has_started_thread = True
@@ -212,7 +212,7 @@ class Scheduler:
             self.run()
 
     def _waits_for_worker(self, thread: NodeThread | None) -> bool:
-        is_signal = thread is not None and (thread.host is not None or thread.pending_exit is not None)
+        is_signal = thread is not None and (thread.host or thread.pending_exit or thread.thread is ALARM)
         return any(one.is_working and one is not thread for one in self.threads) and not is_signal
 
     def _handlers(self) -> list[NodeThread]:
@@ -361,8 +361,10 @@ class Scheduler:
         node, outer, thread.stack_contents = self.node, asyncio._get_running_loop(), None
         thread.stack.parent, self.current, node.is_in_thread = getcurrent(), thread, thread.number
         thread.own_functions, thread.is_entered = None, True
+        hooks = sys.get_asyncgen_hooks()
         if outer is not thread.running_loop:
             asyncio._set_running_loop(thread.running_loop)
+            sys.set_asyncgen_hooks(None, thread.running_loop and thread.running_loop._close_generator)
         try:
             if sys.gettrace() is None:
                 switch()
@@ -372,8 +374,11 @@ class Scheduler:
             thread.running_loop, self.current, node.is_in_thread = asyncio._get_running_loop(), None, 0
             thread.stack_contents = None  # a thread that polls takes snapshots while it runs
             thread.is_entered = False
+            if GUARD.interruption is not None:  # the thread has set a trace function
+                self.step.follower.resume()
             if outer is not thread.running_loop:
                 asyncio._set_running_loop(outer)
+                sys.set_asyncgen_hooks(*hooks)
 
     def timers(self) -> list[NodeThread]:
         """Return the threads that wait with a deadline, the next one first."""
@@ -515,6 +520,34 @@ class Scheduler:
                 self.block(self.has_only_daemons, None)
             run_exit_hooks(self.node)  # here, where they can wait for threads
         return False
+
+    def pass_signal(self, handle: Callable[[], None], *, is_raised: bool) -> bool:
+        """Let the main thread call *handle*, the handler of a signal. Return False if the running thread is as good.
+
+        In a node without a program, the main thread is the first handler that waits, or else a new one.
+        """
+        current, process = self.current, self.node.memory.process
+        assert current is not None, "a thread receives the signal"
+        is_main = current.thread is None if process is None else current.is_main or current.host is not None
+        waiting = [one for one in self._handlers() if one.stack and not one.is_held and one is not current]
+        host = next(iter(waiting), None) if process is None else process.main_thread
+        if (is_main and (is_raised or host is None)) or (host is not None and host.awaits_handler):
+            return False
+        handler = self.add(handle)
+        if host is not None:
+            handler.interrupt(host)
+        return True
+
+    def set_alarm(self, ring: partial[None], seconds: float) -> tuple[float, float]:
+        """Replace the alarm, or cancel it with 0 *seconds*. Return the time and the interval that the old one had."""
+        left = 0.0, 0.0
+        for old in [one for one in self.threads if one.thread is ALARM and not one.stack]:
+            self.threads.remove(old)
+            left = max(0.0, float((old.deadline or 0) - self.node.monotonic_now())), cast(Any, old.function).args[0]
+        if seconds:
+            new = self.add(ring, ALARM)
+            new.is_ready, new.deadline = never, self.deadline_in(seconds)
+        return left
 
     def halt(self) -> None:
         """Stop all threads for ever, as the exit of a process does. No `finally` block runs."""
@@ -713,8 +746,10 @@ class Scheduler:
         finally:
             if task is not None:
                 asyncio.tasks._enter_task(loop, task)
-        if self.step.traces_lines:
+        if sys.gettrace() is not None:
             self.step.follower.resume()
+        if self.step.is_over:
+            raise GreenletExit
 
 
 def running_scheduler() -> Scheduler | None:
@@ -733,7 +768,7 @@ def count_queued_items(_object: object) -> int:
 
 def _unwind(thread: NodeThread) -> None:
     try:
-        thread.stack.throw()
+        thread.stack.switch()
     finally:
         GUARD.interruption = None  # at once, or a signal handler, such as a profiler's, would raise it in our code
 

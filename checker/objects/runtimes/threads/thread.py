@@ -14,6 +14,7 @@ from greenlet import GreenletExit, greenlet
 
 from checker.model.introspection import frames_from
 from checker.objects.ground.libraries import is_service_module
+from checker.objects.ground.raw_memory import CAN_READ_FRAMES, UNREADABLE_FRAMES
 from checker.objects.ground.redirects import RUNNING, real_thread
 from checker.objects.memory.awaitables import read_only_attributes
 from checker.objects.runtimes.aio.turns import name_of
@@ -23,6 +24,8 @@ from checker.objects.runtimes.threads.stacks import read_stack
 from checker.objects.world.lifecycle import is_injected
 
 _DEFAULT_NAME: Final = re.compile(r"(Thread|ThreadPoolExecutor)-\d|asyncio_\d")
+ALARM: Final = threading.Thread(name="of the alarm", daemon=True)  # sends SIGALRM; the service never sees it
+vars(ALARM).update(_stderr=None, _invoke_excepthook=None)  # they belong to the real process
 
 
 def never() -> bool:
@@ -40,9 +43,13 @@ class _Stack(greenlet):  # type: ignore[misc]  # greenlet has no types
         "a thread waits inside a C function, as in `sum(ask(peer) for peer in peers)`, whose state cannot be read, so "
         "every order of the node's events is a separate state, and there are too many: lower the bounds, or write a "
         "loop or a list comprehension"
+        if CAN_READ_FRAMES
+        else UNREADABLE_FRAMES
     )
 
 
+# From Python 3.15 on, the garbage collector would unwind the threads of a forgotten node, outside of any step.
+_UNFINISHED: Final = set[_Stack]()
 _USED_UP: Final = _Stack(bool)
 _USED_UP.switch()
 
@@ -98,6 +105,7 @@ class NodeThread:
         self.stack, self.real_thread = _Stack(self._run), real_thread()
 
     def _run(self) -> None:
+        _UNFINISHED.add(stack := self.stack)
         try:
             self.result = self._call()
             if self.before_end is not None:
@@ -107,6 +115,8 @@ class NodeThread:
         except BaseException as error:
             if self.thread is None or not isinstance(error, SystemExit):  # `sys.exit()` only ends a thread
                 self.error = error
+        finally:
+            _UNFINISHED.discard(stack)
 
     def interrupt(self, host: NodeThread) -> None:
         """Become the handler of a signal on *host*."""
@@ -224,6 +234,8 @@ class NodeThread:
         """Return what the deadline is for: `sleep in Server.run`, `timeout in Server.ask`, or a timer's function."""
         if (loop := self.idle_loop) is not None and loop.timers:
             return str(loop.timer_names()[0])
+        if self.thread is ALARM:
+            return "alarm"
         frame = self.stack.gr_frame
         while frame is not None and not is_service_module(frame.f_globals.get("__name__")):
             frame = frame.f_back

@@ -45,10 +45,14 @@ class Follower:
                 GUARD.restore_tracer(outer)
 
     def resume(self) -> None:
-        """Trace the thread that goes on. From Python 3.12 on, only a new trace function reaches frames that run."""
-        if sys.version_info >= (3, 12) and sys.gettrace() == self._on_call:
+        """Trace the greenlet that goes on. From Python 3.12 on, only a new trace function reaches frames that run.
+
+        Python 3.15 crashes on an exception in a frame that the trace function has not reached.
+        """
+        tracer = sys.gettrace()
+        if sys.version_info >= (3, 15) or (sys.version_info >= (3, 12) and tracer == self._on_call):
             sys.settrace(None)
-            sys.settrace(self._on_call)
+            sys.settrace(tracer)
 
     def adopt(self, frames: list[types.FrameType]) -> None:
         """Trace the lines of *frames*, which may have begun in a step without tracing."""

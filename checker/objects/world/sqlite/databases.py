@@ -16,7 +16,8 @@ from functools import cache, partial, update_wrapper
 from typing import Any, Final
 from urllib.parse import parse_qsl, quote, urlencode, urlsplit
 
-from checker.objects.ground.redirects import RUNNING, note_run_gap, original, outside, redirect
+from checker.objects.ground.raw_memory import constructor_of
+from checker.objects.ground.redirects import RUNNING, change_of, outside, redirect_method
 from checker.objects.memory.holders import Holder, add_holder
 from checker.objects.world import refusals
 from checker.objects.world.guard import StepInterrupted, refuse
@@ -35,14 +36,12 @@ _SETTINGS: Final = frozenset(  # the pragmas that belong to a connection, and ch
     }
 )
 _MOST_LATER_STATEMENTS: Final = 8  # that tell open cursors apart; without a limit, no state would repeat
+_NEW_CONNECTION: Final = constructor_of(sqlite3.Connection)
+_OPEN_CONNECTION: Final = sqlite3.Connection.__init__
 _IN_MEMORY: Final = ("", ":memory:")
 _VACUUM_INTO: Final = re.compile(r"\bvacuum\s+(\w+\s+)?into\b", re.IGNORECASE)
 _ATTACH: Final = "attaches the database {!r}, which would be a real file: open it with a connection of its own"
-_THREAD_GAP: Final = (
-    "an SQLite connection was used outside the thread that created it, and worked there: a real one raises "
-    "ProgrammingError, unless it has check_same_thread=False"
-)
-_OPTION_GAP: Final = "SQLite opened a file without the option {}={}, and so with a cache and locks of its own"
+_OPTION: Final = "opens an SQLite file with the option {}={}, which is not modelled: leave it out during the test"
 
 
 class Cursor(sqlite3.Cursor):
@@ -145,10 +144,8 @@ class _Settings:
         """Raise ProgrammingError if the connection belongs to another thread. A property may use any connection."""
         if not self.is_bound_to_thread or not RUNNING.is_here or self.was_made_in_thread == _thread_number():
             return
-        if running_threads() is not None:
+        if running_threads() is not None or (RUNNING.node.ids.is_open and not RUNNING.node.can_start_threads):
             raise sqlite3.ProgrammingError("SQLite objects created in a thread can only be used in that same thread.")
-        if not RUNNING.node.can_start_threads:
-            note_run_gap(_THREAD_GAP)
 
     def note_statement(self, sql: object) -> None:
         """Check the thread of a statement. Allow `VACUUM INTO`, which attaches its file for a moment."""
@@ -189,7 +186,7 @@ class DatabaseConnection(sqlite3.Connection):
     """A connection to a file of the node, or to a database in its memory."""
 
     _handle = Handle()  # of the main database; one in memory has no path
-    _settings = _Settings()  # until `_join_node`: the constructor of a subclass may run statements
+    _settings = _Settings()  # until `_join_node`
     _is_closed = False
 
     def _join_node(self, handle: Handle) -> None:
@@ -324,8 +321,13 @@ for _kind, _names in ((Cursor, "close fetchall"), (DatabaseConnection, _OF_CONNE
         setattr(_kind, _name, _in_own_thread(getattr(_kind, _name)))
 
 
-def connect(database: Any, *given: Any, **named: Any) -> DatabaseConnection:
-    """Do what `sqlite3.connect` does."""
+def _new_connection(kind: type, /, *_given: Any, **_named: Any) -> Any:
+    """Do what `sqlite3.Connection.__new__` does. `sqlite3.connect` calls it too."""
+    return _NEW_CONNECTION(_combined(kind, DatabaseConnection) if RUNNING.is_here else kind)
+
+
+def _connect(connection: DatabaseConnection, /, database: Any, *given: Any, **named: Any) -> None:
+    """Do what `sqlite3.Connection.__init__` does."""
     order = ("timeout", "detect_types", "isolation_level", "check_same_thread", "factory", "cached_statements", "uri")
     named |= dict(zip(order, given, strict=False))
     io_point(BEFORE_IO, is_direct=False)
@@ -337,18 +339,12 @@ def connect(database: Any, *given: Any, **named: Any) -> DatabaseConnection:
         if name and options.get("cache") == "shared":  # SQLite shares it by its name, in the whole real process
             name, options["mode"] = f"{handle.join().number}-{name}", "memory"
     elif options.get("cache") == "shared":
-        note_run_gap(_OPTION_GAP.format("cache", options.pop("cache")))
-    if not isinstance(factory := named.pop("factory", DatabaseConnection), type):
-        refuse("gives sqlite3.connect a function as factory, which is not modelled: use a subclass of Connection")
-    kind = _combined(factory, DatabaseConnection)
+        refuse(_OPTION.format("cache", "shared"))
     address = f"file:{name}?{urlencode(options | {'vfs': vfs.NAME})}"
-    connection: DatabaseConnection = original(sqlite3.connect)(
-        address, **named | {"factory": kind, "uri": True, "check_same_thread": False}
-    )
+    _OPEN_CONNECTION(connection, address, **named | {"uri": True, "check_same_thread": False})
     connection._join_node(handle or vfs.last_database())
     connection._settings.is_bound_to_thread = named.get("check_same_thread", True)
     connection._settings.was_made_in_thread = _thread_number()
-    return connection
 
 
 def _thread_number() -> int:
@@ -365,18 +361,21 @@ def _name_and_options(name: str, is_address: bool) -> tuple[str, dict[str, str]]
     if (system := options.pop("vfs", "unix")) == "memdb":
         options |= {"mode": "memory", "cache": "shared" if address.path.startswith("/") else "private"}
     elif system != "unix":
-        note_run_gap(_OPTION_GAP.format("vfs", system))
+        refuse(_OPTION.format("vfs", system))
     return address.path, options
 
 
 @cache
 def _combined(given: type, own: type) -> type:
     """Return a class with the methods of the user's class, and below them those of this module."""
+    if issubclass(given, own):
+        return given
     return own if issubclass(own, given) else type(given.__name__, (given, own), {"__module__": given.__module__})
 
 
 def install(_module: object) -> None:
-    """Redirect `sqlite3.connect`."""
-    redirect(sqlite3.connect, connect)
+    """Redirect the constructor of connections."""
+    change_of(sqlite3.Connection, "__new__", lambda _real: staticmethod(_new_connection)).make()
+    redirect_method(sqlite3.Connection, "__init__", _connect)
     refusals.allow("sqlite3.connect", lambda address: str(address).endswith(f"vfs={vfs.NAME}"))
     refusals.allow("sqlite3.connect/handle", lambda _connection: True)

@@ -132,7 +132,8 @@ def _open(name: bytes | None, address: int, flags: int, flags_taken: Any) -> int
     if path and not disk.exists(path):
         if flags & MAIN_DATABASE:
             disk.note_real(path)
-        if flags & _CREATES and disk.names().get(disk.parent_of(path)) is None:
+        folder = disk.parent_of(path)
+        if flags & _CREATES and (disk.is_folder(folder) or (not disk.exists(folder) and disk.is_real_folder(folder))):
             disk.add(path, disk.File())
     file = disk.names().get(path) if path else disk.File()
     if file is None:

@@ -213,13 +213,13 @@ class HandsOverCoroutine(Toy):
         return self.work()
 
     async def work(self) -> None:
-        pass
+        raise KeyError
 
 
-def test_a_coroutine_that_nobody_would_run_is_named() -> None:
+def test_a_coroutine_runs_although_no_code_names_asyncio() -> None:
     report = check(system_of(HandsOverCoroutine), bounds=GO)
 
-    assert "go returned a coroutine, but its code does not use asyncio" in report.violations[0].reason
+    assert "raised KeyError" in report.violations[0].reason
 
 
 def test_ctrl_c_at_the_end_of_a_step_leaves_the_world_of_the_node():

@@ -46,7 +46,6 @@ def run(tmp_path, monkeypatch):
         ("hash('k')", "differs between processes"),
         ("import time; time.process_time()", "CPU time"),
         ("import sys; sys.setrecursionlimit(200)", "recursion limit"),
-        ("open('no/file', 'w').close()", "assumed to exist"),
     ],
 )
 def test_a_scenario_warns_of_what_the_simulation_does_not_model(run, code, words):

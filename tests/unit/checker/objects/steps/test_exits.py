@@ -1,10 +1,16 @@
 """`sys.exit` in the handlers of a node, without a disk fault."""
 
 import asyncio
+import atexit
+import json
+import logging.handlers
+import os
 import queue
+import signal
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from multiprocessing.pool import ThreadPool
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -102,6 +108,110 @@ def test_a_search_reports_only_an_exit_with_another_code(stop, interleave, code,
 
     assert report.verdict == ("pass" if code == 0 else "fail")
     assert all("raised SystemExit" in one.reason and "test_exits.py:" in one.reason for one in report.violations)
+
+
+def note(text):
+    with Path("notes").open("a") as file:
+        file.write(f"{text} ")
+
+
+class Audit(logging.Handler):
+    def emit(self, record):
+        note(record.msg)
+
+
+async def feed():
+    try:
+        yield
+    finally:
+        await asyncio.sleep(0)
+        note("generator")
+
+
+class Tidy:
+    """Has each kind of cleanup that an exit runs."""
+
+    def __init__(self, *_):
+        self.found = Path("notes").read_text() if Path("notes").exists() else ""
+        logging.getLogger("tidy").addHandler(logging.handlers.MemoryHandler(9, target=Audit()))
+        logging.getLogger("tidy").propagate = False
+        atexit.register(note, "atexit")
+
+    async def stop(self):
+        self.feed = feed()
+        await anext(self.feed)
+        logging.getLogger("tidy").warning("logging")
+        sys.exit()
+
+    def __del__(self):
+        note("finalizer")
+
+
+@pytest.mark.parametrize("named", [{}, {"interleave": "locks"}, {"without": ["graceful_stops"]}], ids=str)
+def test_an_exit_runs_all_cleanup_in_the_order_of_python(named):
+    system = ObjectSystem(["a"], Tidy, events={"stop": Tidy.stop}, **named)
+
+    assert after(system, "stop", "restart").found == "generator atexit logging finalizer "
+
+
+class Appender:
+    def __init__(self, on_short_write):
+        self.on_short_write, self.log = on_short_write, os.open("log", os.O_WRONLY | os.O_CREAT)
+        self.has_stopped = Path("notes").exists()
+        atexit.register(note, "atexit")
+
+    def append(self):
+        if os.write(self.log, b"record") < 6:
+            if self.on_short_write is None:
+                raise queue.Full
+            self.on_short_write()
+
+
+def stop_with_os_error():
+    raise OSError("short write")
+
+
+def after_short_write(react):
+    system = ObjectSystem(["a"], lambda *_: Appender(react), events={"append": Appender.append})
+    return after(system, "shorten failed writes", "fail write", "append")
+
+
+@pytest.mark.parametrize("react", [None, stop_with_os_error])
+def test_a_node_may_stop_after_a_short_write(react):
+    assert after_short_write(react).has_stopped
+
+
+@pytest.mark.parametrize(("react", "error"), [(lambda: json.loads("{"), ValueError), (lambda: {}[1], KeyError)])
+def test_a_short_write_excuses_no_accident(react, error):
+    with pytest.raises(error):
+        after_short_write(react)
+
+
+class Signalled:
+    def __init__(self, *_):
+        self.seen = []
+        for number in (signal.SIGUSR1, signal.SIGALRM):
+            signal.signal(number, lambda number, _: self.seen.append(number))
+
+    def ring(self):
+        os.kill(os.getpid(), signal.SIGUSR1)
+        signal.alarm(5)
+
+    def work(self):
+        with ThreadPool(1) as pool:
+            self.seen += pool.map(abs, [-1])
+
+
+@pytest.mark.parametrize("strategy", [None, Unbounded(runs=20, workers=1)], ids=["exhaustive", "random"])
+@pytest.mark.parametrize(("event", "seen"), [("ring", [signal.SIGUSR1, signal.SIGALRM]), ("work", [1])])
+def test_a_plain_class_gets_its_signals_and_a_thread_pool(event, seen, strategy):
+    def verdict(invariant):
+        system = ObjectSystem(["a"], Signalled, events={event: getattr(Signalled, event)}, without=["preemptions"])
+        report = check(system, properties=[invariant], bounds=Bounds({event: 1}), strategy=strategy)
+        return report.verdict, any("raised" in one.reason for one in report.violations)
+
+    assert verdict(lambda nodes: nodes["a"].seen != seen) == ("fail", False)
+    assert verdict(lambda nodes: len(nodes["a"].seen) <= len(seen)) == ("pass", False)
 
 
 def in_timer_thread(_worker):

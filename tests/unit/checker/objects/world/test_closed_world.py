@@ -21,7 +21,6 @@ import tempfile
 import time
 import uuid
 import weakref
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
 from pathlib import Path
 
@@ -102,8 +101,8 @@ def test_a_change_of_a_file_that_the_node_lacks_leaves_the_real_one(name, folder
         (lambda: type("Own", (io.FileIO,), {})("data/kept", "w"), "opens the real file 'data/kept'"),
         (lambda: Path("link").symlink_to("data"), "calls os.symlink"),
         (lambda: os.mkfifo("pipe"), "calls os.mkfifo"),
-        (lambda: os.kill(os.getpid(), signal.SIGCONT), "calls os.kill"),
-        (lambda: signal.alarm(0), "calls signal.alarm"),
+        (lambda: os.kill(os.getpid() + 1, 0), "calls os.kill"),
+        (lambda: signal.setitimer(signal.ITIMER_PROF, 0), "sets a timer of the CPU time"),
         (lambda: ctypes.string_at(b"text"), "calls ctypes."),
         (lambda: sqlite3.connect(":memory:").execute("ATTACH 'new.db' AS new"), "attaches the database 'new.db'"),
         (lambda: sqlite3.connect("").execute("VACUUM INTO 'file:new.db?vfs=unix'"), "attaches the database"),
@@ -112,7 +111,6 @@ def test_a_change_of_a_file_that_the_node_lacks_leaves_the_real_one(name, folder
             "waits for a lock on 'data'",
         ),
         (lambda: fcntl.fcntl(os.open("data", os.O_RDONLY), fcntl.F_GETOWN), "calls fcntl.fcntl with the command"),
-        (lambda: sqlite3.Connection("new.db"), "calls sqlite3.connect"),
     ],
 )
 def test_an_unmodelled_call_is_refused_with_its_place(act, words, folder):
@@ -302,16 +300,10 @@ def size_of_a_log():
 @pytest.mark.parametrize(
     ("act", "words"),
     [
-        (lambda: Path("missing/file").write_text(""), "the folder 'missing' was assumed to exist"),
-        (lambda: Path().stat().st_mtime, "file timestamps"),
-        (lambda: Path().stat().st_ctime_ns, "file timestamps"),
         (lambda: Path("key").touch(0o400), "removes permissions"),
-        (lambda: os.chown(".", 12345, -1), "all files kept their owner"),
         (time.time, "a real one can be set back"),
         (time.process_time, "CPU time"),
-        (lambda: sqlite3.connect("file:db?cache=shared", uri=True).close(), "without the option cache=shared"),
         (size_of_a_log, "write-ahead log"),
-        (lambda: ThreadPoolExecutor().submit(sqlite3.connect("db").execute, "SELECT 1").done(), "check_same_thread"),
         (lambda: sched.scheduler().enter(1, 0, print).priority, "time_jumps"),
         (lambda: os.urandom(1), "random bytes had one value"),
         (lambda: float(numpy.random.rand()), "numpy.random gave each node one sequence"),

@@ -16,7 +16,7 @@ import pytest
 from checker import Bounds, Local, ObjectSystem, Unbounded, UsageError, check
 from checker.model.late_threads import GRANTS_VARIABLE
 from checker.objects.steps.grace_periods import GRACE_GAP
-from checker.objects.world.signals import BESIDE_HANDLER_GAP, SIGTERM_GAP
+from checker.objects.world.signals import SIGTERM_GAP
 from checker.runs.run import Run
 from checker.views.text import render_text
 from checker.workloads import Service
@@ -199,26 +199,24 @@ slow = Service(ObjectSystem(["a"], Slow, interleave="lines"), recovered=lambda _
 
 class Waiter:
     def __init__(self, on_sigterm):
-        self.lock, self.other = threading.RLock(), threading.RLock()
+        self.lock, self.was_unwound = threading.RLock(), Path("unwound").exists()
         signal.signal(signal.SIGTERM, lambda *_: on_sigterm(self))
 
     def wait(self):
-        with self.lock:
-            threading.Event().wait()
+        try:
+            with self.lock:
+                threading.Event().wait()
+        finally:
+            Path("unwound").touch()
 
 
-@pytest.mark.parametrize(
-    ("on_sigterm", "differs"),
-    [(lambda one: one.lock.acquire(), True), (lambda _: sys.exit(), True), (lambda one: one.other.acquire(), False)],
-)
-@pytest.mark.parametrize("earlier", [["wait"], []], ids=str)
-def test_a_handler_that_would_run_inside_a_waiting_one_causes_a_warning(on_sigterm, differs, earlier):
-    events = {"wait": Waiter.wait}
-    system = ObjectSystem(["a"], lambda *_: Waiter(on_sigterm), events=events, interleave="locks")
+def waiters(on_sigterm):
+    return ObjectSystem(["a"], lambda *_: Waiter(on_sigterm), events={"wait": Waiter.wait}, interleave="locks")
 
-    system.state_after("a", map(Local, [*earlier, "sigterm"]))
 
-    assert (BESIDE_HANDLER_GAP in (system.not_explored() or "")) == bool(differs and earlier)
+@pytest.mark.parametrize("on_sigterm", [lambda one: (one.lock.acquire(), sys.exit()), lambda _: sys.exit()])
+def test_the_handler_runs_inside_a_waiting_one_and_unwinds_it(on_sigterm):
+    assert waiters(on_sigterm).state_after("a", map(Local, ["wait", "sigterm"])).was_unwound
 
 
 @pytest.mark.parametrize("named", [{}, {"without": ["graceful_stops"]}])
@@ -260,7 +258,7 @@ def test_a_program_that_dies_of_a_failed_write_runs_its_exit_functions_or_warns(
 
     state = system.state_after("a", [Local("fail write 1"), Local("timer")])
 
-    assert (state.earlier, "atexit functions did not run" in system.not_explored()) == (log, not log)
+    assert (state.earlier, "no run tried its atexit" in system.not_explored()) == (log, not log)
 
 
 class Tidy(Cache):
@@ -419,12 +417,11 @@ def test_a_grace_period_is_a_positive_number(seconds):
         caches(Cache, grace_period_s=seconds)
 
 
-def test_a_report_warns_of_a_log_handler_that_only_the_exit_would_flush():
+def test_the_real_process_never_flushes_a_log_handler_of_a_node():
     system = program("import logging.handlers\nheld = logging.handlers.MemoryHandler(9); done.wait()")
 
     state = system.initial("a")
 
-    assert "unlike in Python, an exit does not flush" in system.not_explored()
     assert not any(isinstance(one(), logging.handlers.MemoryHandler) for one in logging._handlerList), state
 
 

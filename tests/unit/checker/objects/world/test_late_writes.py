@@ -1,6 +1,7 @@
 """Searches and scenarios warn of the disk faults that they leave out."""
 
 import os
+import time
 from contextlib import suppress
 from pathlib import Path
 
@@ -90,13 +91,29 @@ def test_late_rewrites_of_a_whole_file_count_too():
     assert check(system, bounds=Bounds({"rewrite": 1, "tears": 1})).not_explored == LATE_CRASH_GAP
 
 
-stamping = ObjectSystem(["a"], lambda *_: [], events={"look": lambda seen: seen.append(Path().stat().st_mtime)})
+class Stamps:
+    def __init__(self, *_):
+        self.ages = None
+        Path("old").write_text("1")
+        Path("folder").mkdir()
+        Path("set").touch()
+        os.utime("set", (0, time.time() - 100))
+
+    def look(self):
+        time.sleep(60)
+        Path("folder/new").write_text("1")
+        time.sleep(1)
+        Path("old").rename("moved")
+        self.ages = [round(time.time() - os.path.getmtime(name)) for name in ("moved", "folder", "folder/new", "set")]  # noqa: PTH204  # it is tested
 
 
-def test_a_scenario_of_plain_objects_warns_where_the_simulation_differs_from_linux(tmp_path):
+stamping = ObjectSystem(["a"], Stamps, events={"look": Stamps.look})
+
+
+def test_a_file_has_the_time_of_its_last_change(tmp_path):
     path = tmp_path / "a.scenario"
-    path.write_text(f"scenario: times\nsystem: {__name__}:stamping\n\nlook a\n")
+    path.write_text(f"scenario: times\nsystem: {__name__}:stamping\n\nlook a\nexpect a.ages == [61, 1, 1, 161]\n")
 
     (result,) = run_file(path).instances
 
-    assert (result.ok, sum("file timestamps" in one.message for one in result.warnings)) == (True, 1)
+    assert result.ok, result.report()

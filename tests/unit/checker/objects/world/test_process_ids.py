@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from checker import Local, ObjectSystem
+from checker import Bounds, Local, ObjectSystem, check
 
 
 def in_thread(read):
@@ -87,26 +87,13 @@ def test_a_restart_adds_no_state_if_only_the_standard_library_reads_ids(interlea
     assert system.state_after("a", [Local("restart")]) == system.state_after("a", [Local("restart")] * 2)
 
 
-def touch(name):
-    Path(f"{name}.lock").touch()
-    return []
+class Locker:
+    def __init__(self, *_):
+        Path(f"{threading.current_thread().ident}.lock").touch(exist_ok=False)
 
 
-@pytest.mark.parametrize(
-    ("make", "named", "is_warned"),
-    [
-        (lambda *_: [threading.get_ident()], {}, True),
-        (lambda *_: touch(threading.current_thread().ident), {}, True),
-        (lambda *_: [threading.get_ident()], {"interleave": "locks"}, False),
-        (lambda *_: touch(os.getpid()), {}, False),
-    ],
-)
-def test_an_ident_that_repeats_after_a_restart_causes_a_warning(make, named, is_warned):
-    system = ObjectSystem(["a"], make, **named)
-
-    system.state_after("a", [Local("restart")])
-
-    assert ("get_ident" in (system.not_explored() or "")) == is_warned
+def test_a_search_gives_a_node_without_threads_another_ident_after_a_restart():
+    assert check(ObjectSystem(["a"], Locker), bounds=Bounds({"restarts": 2})).verdict == "pass"
 
 
 @pytest.mark.parametrize("call", ["get_ident", "active_count"])
