@@ -162,7 +162,8 @@ def unused_settings(header: Header, path: Path) -> tuple[str, str] | None:
     own = None if _PACKAGE in path.resolve().parents else settings_of(path.parent)
     settings, written = own or settings_of(Path.cwd()), header.texts.get("system")
     if settings and settings.system and header.system is None:
-        return f"the {STANDARD_NAME} would run, and not the project's {settings.system}", CHOOSING_A_SYSTEM
+        way_out = f"that is no RaftAdapter; write `system: {STANDARD_SYSTEM}`" if written else CHOOSING_A_SYSTEM
+        return f"the {STANDARD_NAME} would run, and not the project's {settings.system}", way_out
     if own and written in NAMED_SYSTEMS:
         if own.app and not header.app:
             way_out = f"remove that header, or write `system: {STANDARD_SYSTEM}`"

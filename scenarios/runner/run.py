@@ -116,9 +116,7 @@ class ScenarioRun(Generic[ClusterT]):
     misfits: Misfits = field(factory=dict)
     undecided: str = ""
     unmet_premise: UnmetPremise | None = None  # the first one
-    untested: list[tuple[tree.Statement | tree.VaryItem, str]] = field(
-        factory=list
-    )  # the lines that have tested nothing, and why
+    untested: list[tuple[tree.Statement | tree.VaryItem, str]] = field(factory=list)  # see `note_untested`
     losses: list[str] = field(factory=list)  # a note for each power failure whose loss this run has picked
     handled_at_premise: int | None = None  # the number of handled messages at the latest `premise`
     checks: list[tree.Statement] = field(factory=list)  # each `expect`, `eventually`, `always` and `never` that ran

@@ -176,21 +176,10 @@ class _KnownWords:
     @cached_property
     def _in_libraries(self) -> frozenset[str]:
         """The values in the installed packages that the user's modules import."""
-        values = [
-            one
-            for file, module in self._own_modules.items()
-            if not file.startswith(NOT_USER_CODE)
-            for one in vars(module).values()
-        ]
-        names = [
-            one.__name__ if isinstance(one, ModuleType) else one.__module__
-            for one in values
-            if isinstance(one, ModuleType | type | FunctionType)
-        ]
-        packages = {str(name).partition(".")[0] for name in names} - sys.stdlib_module_names - _OUR_PACKAGES
-        paths = [
-            Path(file) for file, module in _python_modules() if vars(module)["__name__"].partition(".")[0] in packages
-        ]
+        own = [module for file, module in self._own_modules.items() if not file.startswith(NOT_USER_CODE)]
+        values = [value for module in own for value in vars(module).values()]
+        packages = {*map(_package_of, values)} - sys.stdlib_module_names - _OUR_PACKAGES - {""}
+        paths = [Path(file) for file, module in _python_modules() if _package_of(module) in packages]
         return _parts(frozenset().union(*(_words_in(path, 0)[False] for path in paths if path.is_file())))
 
     @cached_property
@@ -211,6 +200,13 @@ class _KnownWords:
 
         system = self._cluster.system
         return isinstance(inner_system(system), PipeSystem)  # an adapter has its system
+
+
+def _package_of(value: object) -> str:
+    """Return the top-level package of a module, a class or a function, and else an empty text."""
+    if isinstance(value, ModuleType):
+        return str(vars(value).get("__name__")).partition(".")[0]
+    return str(value.__module__).partition(".")[0] if isinstance(value, type | FunctionType) else ""
 
 
 def _python_modules() -> Iterator[tuple[str, object]]:

@@ -25,6 +25,7 @@ def run(tmp_path, monkeypatch):
     """Return a function that runs a stand-in for a conformance scenario, and returns the exit code."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(portable, "FOLDER", tmp_path.resolve() / "suite")
+    monkeypatch.setattr("scenarios.language.project.LIBRARY", portable.FOLDER)
 
     def run(name, flag, *, is_exercised=False):
         path = portable.FOLDER / f"{name.removeprefix('portable/')}.scenario"

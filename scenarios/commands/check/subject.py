@@ -147,6 +147,8 @@ def _after_scenario(options: CheckOptions, path: Path) -> Iterator[Subject]:
     from scenarios.runner.errors import ActionError
     from scenarios.runner.exploration import plan_of
     from scenarios.runner.files import load_to_run
+    from scenarios.runner.setting_up import code_folders
+    from scenarios.runner.typos import typos_in
     from scenarios.runner.unbounded import open_arguments
     from scenarios.session import LineError, ScenarioSession
 
@@ -162,7 +164,11 @@ def _after_scenario(options: CheckOptions, path: Path) -> Iterator[Subject]:
         raise UsageError(f"{path} does not run to its end: {error}; see `raftframe run {path}`") from error
     if session.violations():
         raise UsageError(f"{path} fails before the search begins: see `raftframe run {path}`")
+    if (premise := session.run.unmet_premise) is not None:
+        raise UsageError(f"{path} is {premise}; a search from there would test something else")
     with session.importing():
+        for typo in typos_in(session.run.instance, session.cluster, session.run.misfits, code_folders(instances[0])):
+            raise UsageError(f"{typo.statement.span}: {typo.message}")
         try:
             plan = plan_of(session.run, (), ())
             for one in plan.temporal:

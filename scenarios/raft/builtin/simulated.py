@@ -135,7 +135,8 @@ class SimCluster(BuiltInCluster):
         """
         if count and not self._has_deferred(name, kind):
             return False  # A replay would take the recorded line for one that cannot happen.
-        if not self._is_recorded_singly(name):
+        place, has_line = len(self.run.moves), not self._is_recorded_singly(name)
+        if has_line:
             self.recorder.act("disk", name, f"release {kind}" if count is None else f"release {kind} {count}")
         if count is None:
             held = self.run.set_hold((self.indexes[name], EVENT_OF[kind]), is_held=False)
@@ -143,6 +144,8 @@ class SimCluster(BuiltInCluster):
             self.catch_up(name)
             return held
         completed = sum(self.complete(name, kind) for _ in range(count))
+        if has_line and 0 < completed < count:
+            self.recorder.reword(place, detail=f"release {kind} {completed}")
         self.catch_up(name)
         return completed == count
 

@@ -50,7 +50,7 @@ def test_a_named_file_without_statements_is_an_error(call: Call) -> None:
     code, _, errors = call("run", "good.scenario", "folder/empty.scenario")
 
     assert code == 2 and "folder/empty.scenario has no statement" in errors
-    assert call("run", "folder")[0] == 0
+    assert [call("run", *paths)[0] for paths in (["folder"], ["folder", "good.scenario"])] == [3, 0]
 
 
 def test_a_failure_leaves_a_picture(call: Call, tmp_path: Path) -> None:

@@ -290,19 +290,19 @@ def test_a_scenario_that_is_no_longer_exercised_fails_until_it_is_recorded():
     project(lines)
     exercised = run_project()
 
-    assert (grown.exit_code, listed.exit_code, exercised.exit_code) == (1, 0, 0)
+    assert (grown.exit_code, listed.exit_code, exercised.exit_code) == (1, 3, 0)
     assert "known.json does not list it" in grown.output
-    assert "1 skipped" in listed.output
+    assert "1 skipped" in listed.output and "nothing was tested" in listed.output
     assert "tests/a.scenario passes now" in exercised.output
 
 
-def test_an_old_baseline_does_not_fail_a_scenario_that_is_not_exercised():
+def test_an_old_baseline_gives_no_verdict_on_a_scenario_that_is_not_exercised():
     project("premise a.balance > 0\nexpect a.fees == 0")
     write({})
 
     done = run_project()
 
-    assert (done.exit_code, "hint:" in done.output) == (0, True)
+    assert (done.exit_code, "hint:" in done.output) == (3, True)
 
 
 def test_failures_are_grouped_by_signature():

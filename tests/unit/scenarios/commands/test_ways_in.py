@@ -195,10 +195,12 @@ def test_the_portable_suite_refuses_a_system_of_the_table_that_is_no_raft(call, 
     assert code == 2 and "peers.py:peers is not a RaftAdapter" in errors
 
 
-def test_a_file_for_any_raft_runs_on_the_built_in_one_if_the_table_has_another_kind_of_system(call, peers):
+def test_a_file_for_any_raft_is_an_error_if_the_table_has_another_kind_of_system(call, peers):
     Path("any.scenario").write_text("scenario: an election\nsystem: raft\n\nelect s1\n")
 
-    assert call("run", "any.scenario")[0] == 0
+    code, _, errors = call("run", "any.scenario")
+
+    assert code == 2 and "that is no RaftAdapter" in errors
 
 
 def test_system_replaces_that_of_the_table_in_a_folder(call, peers):

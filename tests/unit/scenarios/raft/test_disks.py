@@ -116,3 +116,13 @@ def test_a_held_disk_that_fails_ends_the_server_when_it_writes() -> None:
         "disk s2 fail append\ndisk s2 release append 1\nexpect s2 is crashed and s2.last == 1",
         header=LATER,
     )
+
+
+def test_a_release_of_too_many_writes_is_recorded_with_those_that_were_held() -> None:
+    result = passes(
+        "disk s2 hold\nelect s1 by s3\nsettle\ndisk s2 release append 9",
+        header="servers: 3\noptions: async_storage=on\n",
+    )
+
+    (line,) = (str(event) for event in result.replayable_events if "release" in str(event))
+    assert line == "disk s2 release append 2"

@@ -329,3 +329,14 @@ def test_a_search_whose_cause_never_holds_is_not_exercised(run):
     result = run("explore\n  vary start, deliver\n  limit starts 1\n  whenever a.sent == 5 eventually b.sent == 1")
 
     assert "a property was never at risk" in untested(result)
+
+
+@pytest.mark.parametrize(
+    ("line", "message"), [("premise a.sent == 1", "is not exercised"), ("never b.phase == comitted", "can never match")]
+)
+def test_check_refuses_to_search_from_a_file_that_is_not_exercised(run, call, line, message):
+    run(line)
+
+    code, _, errors = call("check", "a.scenario", "--bound=starts=1")
+
+    assert code == 2 and message in " ".join(errors.split())

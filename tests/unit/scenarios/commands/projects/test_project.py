@@ -144,14 +144,14 @@ def test_the_workflow_installs_from_a_public_url_or_from_a_copy(origin, url, mon
     assert (installed_by_the_workflow(), len(copies)) == ((f"raftframe @ {url}", 0) if url else (copies[0], 1))
 
 
-def test_a_command_that_the_application_refuses_unnoticed_gets_a_warning():
+def test_a_command_that_the_application_refuses_unnoticed_is_not_exercised():
     invoke("init")
     lines = (f"client c1 {rest}\n" for rest in ("restok 1", "restok 1 => refused", "restok 1 as op1", "restock 1"))
     Path("typo.scenario").write_text(f"scenario: a\n\nelect s1\n{''.join(lines)}")
 
     code, output = invoke("run", "typo.scenario")
 
-    assert code == 0 and re.findall(r":(\d+):1: warning: the application refuses this command: ", output) == ["4"]
+    assert code == 3 and "line 4: the application refuses" in " ".join(output.split()) and "warning" not in output
 
 
 def test_the_usual_gitignore_of_python_hides_no_file_of_the_project():
