@@ -195,7 +195,7 @@ def _after_scenario(options: CheckOptions, path: Path) -> Iterator[Subject]:
             properties=properties,
             network=start["network"],
             write=write,
-            ignored=start["properties"].ignored,
+            ignored=frozenset(session.cluster.ignored),
             start=start,
             missed=tuple(plan.held()),
             ruled_out=session.run.instance.header.without,
