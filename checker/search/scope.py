@@ -16,6 +16,7 @@ from checker.errors import EmptyPassWarning
 from checker.model.abilities import abilities_of
 from checker.model.introspection import module_of_frame
 from checker.model.network import FAULT_EVENTS
+from checker.model.socket_faults import REPAIR_NETWORK
 from checker.model.state_space import DROPS, DUPLICATES, FAULTS, StateSpace
 from checker.model.support.own_code import origin_of, package_of
 from checker.model.system import EventKind, Feature
@@ -126,7 +127,7 @@ def _missed_events(report: Report, space: StateSpace) -> Iterator[Missed]:
     may_happen = {DROPS: space.allow.drop, DUPLICATES: space.allow.duplicate}
     faults = [(EventKind(FAULT_EVENTS[name], name), may_happen.get(name, True)) for name in FAULTS[space.network]]
     for kind, is_allowed in (*offered, *faults):
-        if kind.name in report.happened:
+        if kind.name in report.happened or kind == REPAIR_NETWORK:
             continue
         event = partial(Missed, name=kind.name, sort="event", budget=kind.budget)
         if not is_allowed:

@@ -269,6 +269,7 @@ class ServiceStrategy(RandomStrategy):
         """Mostly call an operation."""
         if CALLS not in self.names or not self.chance(CALL_RATE):
             return super().request(timers)
+        self._announce_socket_faults()
         return self.call(self._service.client_events[self.random.choice(self.budgets[CALLS]).name][0])
 
     def begin_rival(self, actor: int) -> bool:

@@ -219,6 +219,37 @@ def test_a_bind_that_time_wait_fails_causes_a_warning(when, clients):
     assert ("TIME_WAIT" in warnings) == ("OSError" in real) == (clients == 1 and when != "before")
 
 
+def lines_after(event, system):
+    """Return the lines of a program that sleeps first, and gets *event* meanwhile."""
+    with Run(system) as run:
+        run.take("a", event)
+        run.finish("a", lambda lines: "end" in lines)
+        return run.read("a", list)[:-1]
+
+
+CLOSING = """
+def listen(port):
+    one = socket.socket(); {option}; one.bind(("127.0.0.1", port)); one.listen(); return one
+port = int(sys.argv[1:] and sys.argv[1] or 7000); listener = listen(port); time.sleep(0.01)
+client = socket.create_connection(listener.getsockname()); server = listener.accept()[0]
+for end in {order}: end.close(); time.sleep(0.05)
+listener.close(); see(lambda: bool(listen(port)))
+"""
+
+
+@pytest.mark.parametrize("order", ["server, client", "client, server"])
+@pytest.mark.parametrize("option", ["pass", setting("SO_REUSEADDR")])
+def test_time_wait_fails_the_binds_that_it_fails_on_loopback(option, order):
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        port = free.getsockname()[1]
+    Path("main.py").write_text(START.removesuffix("time.sleep(0.001)\n") + CLOSING.format(**locals()) + END)
+
+    found = lines_after("keep closed ports", system_of({"a": "main.py"}))
+
+    real = subprocess.check_output([sys.executable, "-S", "main.py", str(port)], text=True, timeout=60)
+    assert found == real.splitlines()[:-1] == ["OSError" if (option, order) == ("pass", "server, client") else "True"]
+
+
 @pytest.mark.parametrize("reuses", [None, False])
 def test_time_wait_outlasts_the_process_of_an_asyncio_server(reuses):
     serve = f"await asyncio.start_server(lambda *_: None, '127.0.0.1', 7000, reuse_address={reuses})"
@@ -279,3 +310,34 @@ def test_an_option_that_is_left_out_causes_a_warning():
     simulated_lines(system)
 
     assert any("SO_SNDTIMEO" in warning for warning in system.take_warnings())
+
+
+SILENCE = """
+def calls(*functions):
+    for function in functions:
+        try: print(function())
+        except OSError as error: print(repr(error))
+one = socket.socket(); one.setsockopt(6, socket.TCP_USER_TIMEOUT, 200)
+if is_real := not sys.argv[1:]:  # A full listen queue does not answer, and neither does a full receive buffer.
+    listener = socket.create_server(("127.0.0.1", 0), backlog=0); listener.setsockopt(S, socket.SO_RCVBUF, 1)
+address = listener.getsockname() if is_real else ("b", 7000)
+"""
+TIMEOUTS = {
+    "next connect times out": "first = is_real and socket.create_connection(address)\n"
+    "calls(lambda: one.connect(address), one.getpeername)",
+    "next send times out": "one.connect(address); one.setsockopt(S, socket.SO_SNDBUF, LARGE); one.send(bytes(60_000))\n"
+    "calls(*[lambda: one.recv(1)] * 2, lambda: one.send(b'x'), one.getpeername)",
+}
+
+
+@pytest.mark.parametrize("event", TIMEOUTS)
+def test_a_timeout_of_the_kernel_has_the_errors_that_it_has_on_loopback(event):
+    Path("main.py").write_text(START + SILENCE + TIMEOUTS[event] + END)
+    Path("idle.py").write_text(
+        "import socket, threading\nport = socket.create_server(('', 7000))\nthreading.Event().wait()"
+    )
+
+    found = lines_after(event, system_of({"a": "main.py simulated", "b": "idle.py"}))
+
+    assert found == real_lines()
+    assert found[0].startswith("TimeoutError(110")
