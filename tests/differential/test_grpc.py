@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from checker import ObjectSystem
+from checker.model.describing.logged_errors import LOGGED_ERRORS
 
 from .network import rpc_programs
 from .network.runs import Run
@@ -48,7 +49,7 @@ def test_a_client_sees_what_real_grpc_gives_it(server, client):
     make = make_on_threads if server == "threads" else make_on_asyncio
     system = ObjectSystem(["client", "bank"], make, events={"call": getattr(Client, f"on_{client}")})
 
-    with Run(system) as run:
+    with LOGGED_ERRORS.ignored_if(True), Run(system) as run:  # One of the handlers raises.
         run.take("client", "call")
         run.finish("client", lambda node: node.seen)
 

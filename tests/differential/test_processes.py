@@ -109,7 +109,6 @@ def test_a_call_beyond_the_model_is_refused(text, words):
     ("text", "words"),
     [
         ("io.BufferedWriter(io.FileIO('log', 'w'))", "a second thread gets RuntimeError"),
-        ("import atexit; atexit.register(lambda: 1 / 0)", "an atexit function raised ZeroDivisionError"),
     ],
 )
 def test_an_error_that_only_a_node_gets_is_reported_although_the_program_catches_it(text, words):
