@@ -26,6 +26,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, BinaryIO, Final, NoReturn
 
+from checker.model.caveats import Remedy, untried
 from checker.model.determinism.second_process import SWITCH
 from checker.model.introspection import is_main_thread
 from checker.model.support.machine import ProcessStopwatch
@@ -35,7 +36,7 @@ from checker.objects.world.guard import GUARD, MAX_TICK_S, BlockingCallError
 
 FIRST_STEPS: Final = 24  # all are judged; later the first, second, fourth, eighth ... of each kind
 SPARE_S: Final = 20.0  # to fork and to import libraries, beyond the time of a step
-NO_FORK_GAP: Final = "this system cannot fork, so no step was replayed in a fresh process"
+NO_FORK_GAP: Final = untried("this system cannot fork, so no step was replayed in a fresh process", Remedy.OWN_TEST)
 
 
 class NoAnswer(Exception):

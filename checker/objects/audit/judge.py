@@ -9,6 +9,7 @@ from functools import partial
 from typing import Any, Final
 
 from checker.errors import USER_ERRORS, UsageError
+from checker.model.caveats import Remedy, untried
 from checker.model.environment import is_environment
 from checker.model.forward import FORWARD
 from checker.model.late_threads import REQUESTS
@@ -89,7 +90,7 @@ class Judge:
         try:
             answer = self._process.ask(request, needs)
         except fresh.NoAnswer as error:
-            self.gaps.add(f"some steps were not replayed in a fresh process, because {error}")
+            self.gaps.add(untried(f"some steps were not replayed in a fresh process, because {error}", Remedy.CODE))
             return None
         if isinstance(answer, BlockingCallError):
             raise answer
