@@ -287,7 +287,14 @@ def _with_job_threads(problem: SearchProblem, strategy: Strategy, report: Report
         _THREADED
     )
     watch = evolve(problem.watch, level_sizes=[])
-    return evolve(problem, space=config.space, properties=config.properties, watch=watch, tables=[], reports=[])
+    threaded = evolve(config.space, state_constraint=partial(_queues_no_event, space.state_constraint))
+    return evolve(problem, space=threaded, properties=config.properties, watch=watch, tables=[], reports=[])
+
+
+def _queues_no_event(within: Callable[[ActorId, State], bool] | None, actor: ActorId, state: State) -> bool:
+    """Check that no event waits for its handler. It could as well happen later, and each queue multiplies states."""
+    has_queue = getattr(type(state), "_has_queued_event", None)
+    return not (has_queue and has_queue(state)) and (within is None or within(actor, state))
 
 
 def _explore_reduced(problem: SearchProblem) -> Report:

@@ -199,6 +199,9 @@ class NodeState(ObjectState):
     def _is_interrupted(self) -> bool:
         return self.__record.histories[0].is_interrupted
 
+    def _has_queued_event(self) -> bool:
+        return self.__record.histories[0].has_queued_event
+
     def _without_clock(self) -> Hashable:
         return self.__record.key
 

@@ -178,6 +178,11 @@ class Scheduler:
             return bool(self._handlers()) or self.has_held()
         return any(thread.is_at_line and thread.is_held for thread in self.threads)
 
+    @property
+    def has_queued_event(self) -> bool:
+        """True if only jobs have threads, and the handler of an event waits for an earlier one to end."""
+        return self.step.has_serial_handlers and len(self._handlers()) > 1
+
     def has_held(self) -> bool:
         """Check whether any thread is held."""
         return True in [thread.is_held for thread in self.threads]

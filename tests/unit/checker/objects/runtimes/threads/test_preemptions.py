@@ -6,10 +6,11 @@ import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import nullcontext
+from functools import partial
 
 import pytest
 
-from checker import Bounds, Invariant, ObjectSystem, StepRule, Unbounded, check
+from checker import Bounds, Full, Invariant, Limits, ObjectSystem, StepRule, Unbounded, check
 from checker.model.system import Local
 from checker.simulation.strategy import PREEMPTION_COUNTS
 from checker.workloads import Service, UniqueIds
@@ -287,3 +288,37 @@ def test_the_handler_of_a_real_signal_is_not_preempted():
     choices = [step.choice for step in system.step("a", armed, Local("order"))]
 
     assert sum("before the line" in choice for choice in choices) == 1, choices
+
+
+def test_the_search_with_job_threads_queues_no_event_behind_a_handler():
+    class Adder:
+        def __init__(self, *_given):
+            self.pool = ThreadPoolExecutor(1)
+
+        def add(self):
+            self.pool.submit(int).result()
+
+    system = ObjectSystem(["a"], Adder, events={"add": Adder.add})
+
+    report = check(system, bounds=Bounds({"add": 3}), strategy=Full(), limits=Limits(states=250))
+
+    assert report.verdict == "pass"
+
+
+def test_an_exhaustive_search_preempts_once_unless_its_bounds_forbid_that():
+    class Counter:
+        count = done = 0
+
+        def add(self):
+            threading.Thread(target=self.work).start()
+
+        def work(self):
+            count = self.count
+            self.count = count + 1
+            self.done += 1
+
+    system = ObjectSystem(["a"], lambda *_: Counter(), events={"add": Counter.add})
+    search = partial(check, system, properties=[lambda nodes: nodes["a"].count == nodes["a"].done], strategy=Full())
+
+    assert search(bounds=Bounds({"add": 2})).verdict == "fail"
+    assert search(bounds=Bounds({"add": 2, "preemptions": 0})).verdict == "pass"
