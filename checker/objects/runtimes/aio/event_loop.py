@@ -3,7 +3,8 @@
 A step runs turns of the loop until all tasks wait. What they wait for comes with a later event: a message, or a timer
 that the search fires. In another outcome of the step, the loop stops between two turns (`turns.py`), a function in a
 thread takes longer (`executors.py`), or data is read later (`sockets.py`). Any other event can come then, and the event
-`loop_turn` continues the unfinished work.
+`loop_turn` continues the unfinished work. In an extra outcome, a turn is held back, so that a second callback joins the
+last one.
 """
 
 from __future__ import annotations
