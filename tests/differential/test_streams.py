@@ -274,13 +274,11 @@ def test_a_send_that_takes_less_than_on_loopback_causes_a_warning(call):
 
 
 @pytest.mark.parametrize("flushes", [False, True])
-def test_bytes_that_overtake_the_text_of_standard_output_cause_a_warning(flushes, monkeypatch):
+def test_bytes_overtake_the_pending_text_of_standard_output(flushes, monkeypatch):
     monkeypatch.delenv("PYTHONUNBUFFERED", raising=False)
     system = alone(f"print('text', flush={flushes}); sys.stdout.buffer.write(b'bytes\\n')")
 
-    is_equal = simulated_lines(system) == real_lines()
-
-    assert ("sys.stdout.buffer" not in " ".join(system.take_warnings())) == is_equal == flushes
+    assert simulated_lines(system) == real_lines()
 
 
 UNMODELLED = {

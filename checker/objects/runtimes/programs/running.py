@@ -20,6 +20,7 @@ from itertools import chain, islice
 from typing import Any, Final
 
 from checker.errors import CannotCheckError
+from checker.model.caveats import Caveat, CaveatKind, Remedy, untried
 from checker.model.introspection import frames_from
 from checker.model.support.own_code import top_level
 from checker.objects.ground.sources import source_named
@@ -315,7 +316,11 @@ class RunningProgram(NodeProcess):
             raise error
         node.mark("exited")
         if self._is_first:
-            node._note_run_gap(f"{text} when {node.name} started, so that node handled no event{quote}")
+            gap = f"{text} when {node.name} started, so that node handled no event{quote}"
+            if node.sends or node.writes:
+                node._note_run_gap(untried(gap, Remedy.CODE))
+            else:  # such as a script that never calls its main function
+                node._note_run_gap(Caveat(gap, CaveatKind.INCONCLUSIVE))
 
 
 read_only_attributes(RunningProgram, "contents")

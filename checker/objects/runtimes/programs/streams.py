@@ -11,7 +11,7 @@ from functools import partial
 from typing import Any, Final, Self
 
 from checker.model.caveats import Remedy, untried
-from checker.objects.ground.redirects import RUNNING, note_run_gap
+from checker.objects.ground.redirects import RUNNING
 from checker.objects.runtimes.threads.scheduler import Scheduler
 from checker.objects.runtimes.threads.thread import NodeThread
 from checker.objects.world.network.buffers import READABLE, WRITABLE, os_error
@@ -22,9 +22,6 @@ _TAIL_BYTES: Final = 2_000
 _POLLS_PER_PAUSE: Final = 8
 _PAUSES_S: Final = (0.002, 0.008, 0.032)
 _NAMES: Final = ("<stdin>", "<stdout>", "<stderr>")
-_TEXT_GAP: Final = (
-    "sys.stdout.buffer was used while text was pending, which Python writes later: flush sys.stdout first"
-)
 _READ_AHEAD_GAP: Final = untried(
     "a node polls stdin, and reads it through a buffer: of two lines that arrive together, the second then waits "
     "unseen until a third comes. Read with os.read, or from open(0, 'rb', buffering=0)",
@@ -235,7 +232,7 @@ class BinaryPipeFile(_PipeFile, _ByteQueue):
     """
 
     _read_bytes: int = _BUFFER_BYTES
-    has_text = False  # in `data`, where Python would still keep it in the text file
+    text_bytes = 0  # at the end of `data`; the text file has not handed them over, so later bytes overtake them
 
     def __init__(self, pipe: InputPipe | OutputPipe, *, is_buffered: bool) -> None:
         self.pipe, self.data = pipe, b""
@@ -284,10 +281,10 @@ class BinaryPipeFile(_PipeFile, _ByteQueue):
         """Write *data*, or keep it until the buffer is full."""
         if not self.pipe.number:
             raise io.UnsupportedOperation("not writable")
-        self._note_text()
         data = data if type(data) is bytes else bytes(memoryview(data))
         if self._is_buffered and RUNNING.is_here:
-            self.data += data
+            end = len(self.data) - self.text_bytes
+            self.data = self.data[:end] + data + self.data[end:]
             if len(self.data) > _BUFFER_BYTES:
                 self.flush()
         else:
@@ -296,13 +293,8 @@ class BinaryPipeFile(_PipeFile, _ByteQueue):
 
     def flush(self) -> None:
         """Write the buffer into the pipe."""
-        if self.data and self.pipe.number and RUNNING.is_here:
-            self._note_text()
-            self.pipe.write(self.take(-1))
-
-    def _note_text(self) -> None:
-        if vars(self).pop("has_text", False):
-            note_run_gap(_TEXT_GAP)
+        if len(self.data) > self.text_bytes and self.pipe.number and RUNNING.is_here:
+            self.pipe.write(self.take(len(self.data) - self.text_bytes))
 
 
 class RawPipeFile(BinaryPipeFile):
@@ -356,17 +348,17 @@ class TextPipeFile(_PipeFile):
         """Write *text*."""
         if not isinstance(text, str):
             raise TypeError(f"write() argument must be str, not {type(text).__name__}")
-        vars(self.buffer).pop("has_text", None)
-        self.buffer.write(text.encode(errors=self.errors))
+        pending = vars(self.buffer).pop("text_bytes", 0)
+        pending += self.buffer.write(text.encode(errors=self.errors))
         if self.line_buffering and "\n" in text:
             self.buffer.flush()
         if self.buffer.data:
-            self.buffer.has_text = True
+            self.buffer.text_bytes = min(pending, len(self.buffer.data))
         return len(text)
 
     def flush(self) -> None:
         """Write the buffer into the pipe."""
-        vars(self.buffer).pop("has_text", None)
+        vars(self.buffer).pop("text_bytes", None)
         self.buffer.flush()
 
 

@@ -190,7 +190,7 @@ def check_shop(payments, **named):
 @needs_fork
 def test_a_fresh_process_finds_state_in_a_library(payments, fresh_process):
     assert check_shop(payments).verdict == "fail"
-    assert [grant.partition(":")[2] for grant in grants()] == ["payments"]
+    assert [grant.partition(":")[2] for grant in grants() if ":" in grant] == ["payments"]
 
 
 @needs_fork
@@ -221,7 +221,7 @@ def test_each_program_gets_its_own_copy_of_a_library_whose_state_has_escaped(pay
     report = check(system, bounds=TWICE)
 
     assert report.verdict == "pass"
-    assert [grant.partition(":")[2] for grant in grants()] == ["payments"]
+    assert [grant.partition(":")[2] for grant in grants() if ":" in grant] == ["payments"]
 
 
 def test_the_order_of_a_set_fails_although_a_library_has_changed(payments, fresh_process):

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from checker import Bounds, ObjectSystem, Unbounded, check
+from checker import Bounds, Local, ObjectSystem, Unbounded, check
 
 from .launching import after, write
 
@@ -69,7 +69,21 @@ def hosted():
     return ObjectSystem(["a"], Host, events={"end": Host.end}, interleave="none")
 
 
-@pytest.mark.parametrize("name", ENDINGS)
+FAILING = {"raises": "AttributeError", "open is gone": "NameError"}
+
+
+@pytest.mark.parametrize(("name", "error"), FAILING.items())
+def test_an_exception_of_a_finalizer_fails_the_exit(name, error):
+    write(START + ENDINGS[name])
+    system = hosted()
+
+    with pytest.raises(Exception) as caught:  # its class is compared below
+        system.step("a", system.initial("a"), Local("end"))
+
+    assert error in f"{caught.typename} {caught.value}"
+
+
+@pytest.mark.parametrize("name", [name for name in ENDINGS if name not in FAILING])
 def test_an_exit_leaves_the_files_that_python_leaves(name):
     write(START + ENDINGS[name])
 

@@ -269,7 +269,8 @@ def test_an_exit_waits_for_threads_runs_hooks_and_stops_daemons():
 def test_a_pass_warns_of_a_program_that_ends_at_once():
     write("def main(): pass")
 
-    assert "main.py exited with code 0" in check(programs(), bounds=Bounds()).not_explored
+    report = check(programs(), bounds=Bounds())
+    assert report.verdict == "unknown" and "main.py exited with code 0" in report.not_explored
 
 
 # --- states and properties --------------------------------------------------------------------------------------------
@@ -590,16 +591,16 @@ def test_output_arrives_only_when_it_is_flushed(command, lines):
 @pytest.mark.parametrize("mute", [nullcontext, without_logs])
 def test_logging_has_the_same_effects_in_every_command(mute):
     write("""
-        import logging, sys
+        import logging, os, sys
         logging.basicConfig(level="INFO", handlers=[logging.FileHandler("log"), logging.StreamHandler(sys.stdout)])
         logging.info(input())
-        stored = open("log").read()
+        stored = os.path.getsize("log")
     """)
 
     with mute():
         state = after(piped(), "feed")
 
-        assert (state.lines, state.program.stored) == (["INFO:root:é1"], "")
+        assert (state.lines, state.program.stored) == (["INFO:root:é1"], 0)
 
 
 def test_a_program_cannot_catch_the_error_of_on_stdout():
