@@ -273,7 +273,7 @@ def end_run(run: AnyRun, folders: Folders) -> InstanceResult:
 def _judge_untested(run: AnyRun, folders: Folders) -> None:
     """Let the first line of *run* that has tested nothing count as a false premise. Warn of the others.
 
-    A fix may leave the lines of a saved counterexample with nothing to test, and a shipped file is about any Raft.
+    A fix may leave the lines of a saved counterexample with nothing to test, and a shipped file is about any system.
     """
     saved = [*walk_all(saved_lines(run.instance))]
     others, run.untested = run.untested, []

@@ -1,6 +1,6 @@
 """Lets a duration of a line pass on the nodes' own clocks, so that no timer fires before it is due.
 
-Messages and background work take no time, unless a line has delayed them. A Raft has its own rules for time.
+Messages and background work take no time, unless a line has delayed them. A dialect may have its own rules.
 """
 
 from __future__ import annotations

@@ -13,7 +13,6 @@ from scenarios.language.terms import Pattern, Selector
 from scenarios.runner.cluster import scheduler
 from scenarios.runner.cluster.pauses import ScenarioPausePoint
 from scenarios.runner.cluster.write_faults import ArmedFault
-from scenarios.runner.counterexamples.saved_steps import saved_lines
 from scenarios.runner.dialect import Handlers
 from scenarios.runner.errors import ActionError, NothingToActOn, NotReached, Unresolved
 from scenarios.runner.node_clocks import NodeClocks, has_clocks
@@ -41,8 +40,9 @@ def event(run: AnyRun, statement: tree.Event) -> None:
 
     for name in acting(run, statement, statement.servers, objection):
         choice = chosen_outcome(run, name, cluster.local_event(kind), statement.choice)
-        if fault and fault[0] == POWER_FAILURE and run.sweep_points is not None and not saved_lines(run.instance):
-            cluster.armed.add(name)  # a saved step names its loss, if it has one
+        is_saved = run.instance.header.generated or run.instance.header.minimised  # such a step names its loss
+        if fault and fault[0] == POWER_FAILURE and run.sweep_points is not None and not is_saved:
+            cluster.armed.add(name)
         if kind in ("crash", "restart"):
             (cluster.crash if kind == "crash" else cluster.start)(name, choice=choice)
         else:

@@ -37,6 +37,10 @@ def test_simulated_assertion(simulated_cluster):
     assert False
 
 
+def test_simulated_premise(simulated_cluster):
+    simulated_cluster().execute("premise one leader")
+
+
 def test_simulated_header(simulated_cluster):
     simulated_cluster(sevrers=3)
 
@@ -121,6 +125,7 @@ def test_a_correct_cluster_passes_and_is_stopped(project, name):
     [
         ("simulated_violation", "one_vote_per_term"),
         ("simulated_assertion", "assert False"),
+        ("simulated_premise", "not exercised"),
         ("threads_violation", "commit_on_majority"),
         ("threads_stale_read", "linearizable: no order explains"),
         ("threads_exception", "no_handler_error: s1 raised KeyError"),
