@@ -7,10 +7,13 @@ import random
 import secrets
 
 import pytest
+from click.testing import CliRunner
 
 from checker import Bounds, Local, ObjectSystem, Unbounded, check
 from checker.model.preemption import PREEMPTION
 from checker.model.system import as_steps
+from scenarios.commands.check import command as check_command
+from scenarios.commands.run import command as run_command
 from tests.unit.scenarios.runner.support import passes
 
 
@@ -126,3 +129,19 @@ def test_under_an_adapter_decisions_vary_and_timeouts_do_not(draw, varies):
     system.keep_whole(len)
 
     assert (len(results(system)) > 1) == varies
+
+
+def pick(_it, _sender, _message):
+    return "ab"[random.randint(0, 2)]
+
+
+pickers = ObjectSystem(["it"], lambda _, node: [node], pick, events={"go": lambda it: it[0].send("it", "pick")})
+
+
+def test_the_saved_scenario_of_an_exception_fails_again(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    path = tmp_path / "found.scenario"
+    CliRunner().invoke(check_command, ["--system", f"{__name__}:pickers", "--bound", "go=1", "--write", str(path)])
+
+    assert "(random draw 1 gives 2)" in path.read_text()
+    assert "IndexError" in CliRunner().invoke(run_command, [str(path), "--workers=1"]).output
