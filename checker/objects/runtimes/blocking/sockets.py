@@ -533,7 +533,7 @@ class BlockingSocket(StandIn, VirtualSocket):
         """Return an option, or the pending error."""
         self._expect_open()
         buffer = self._file and self._file.buffer
-        if (level, option) == (socket.SOL_SOCKET, socket.SO_ERROR) and buffer is not None:
+        if (level, option) == (socket.SOL_SOCKET, socket.SO_ERROR) and isinstance(buffer, Buffer):
             return buffer.take_error()
         if (level, option) == (socket.SOL_SOCKET, socket.SO_ACCEPTCONN) and isinstance(buffer, Port):
             return int(buffer.is_listening)
