@@ -70,12 +70,13 @@ class Lamp:
 @pytest.mark.parametrize(
     ("kind", "is_on", "warns"), [(Eventually, False, True), (Eventually, True, False), (AlwaysEventually, False, False)]
 )
-def test_eventually_warns_if_the_initial_state_decides_it(kind, is_on, warns):
+def test_eventually_is_unknown_if_the_initial_state_decides_it(kind, is_on, warns):
     lamps = ObjectSystem(["a"], lambda _name, _node: Lamp(), events={"toggle": Lamp.toggle}, unbounded=["toggle"])
 
     report = check(lamps, properties=[kind(lambda nodes: nodes["a"].is_on == is_on)], bounds=Bounds())
 
-    assert (report.verdict, "holds in the initial state" in "".join(report.vacuous)) == ("pass", warns)
+    assert report.verdict == ("unknown" if warns else "pass")
+    assert ("holds in the initial state" in "".join(report.vacuous)) == warns
 
 
 def test_a_search_with_free_timers_warns_if_the_initial_state_decides_it(call):
