@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import Mapping
 from typing import Any
 
@@ -142,6 +143,16 @@ def test_an_unknown_address_is_named(host: str, reason: str) -> None:
     report = check(stores(host), bounds=Bounds({"put": 1}), network="fifo")
 
     assert reason in report.not_explored
+
+
+def test_a_refused_address_rules_out_a_pass_although_the_program_catches_the_error() -> None:
+    async def call(_self: object) -> None:
+        with contextlib.suppress(Exception):
+            await asyncio.open_connection("127.0.0.1", 7000)
+
+    report = check(ObjectSystem(["a"], lambda *_: [], events={"call": call}), bounds=Bounds({"call": 1}), network="tcp")
+
+    assert (report.verdict, "no node had bound" in report.warnings[0]) == ("unknown", True)
 
 
 @pytest.mark.parametrize(("network", "faults"), [("unordered", {}), ("fifo", {"drops": 1})])
