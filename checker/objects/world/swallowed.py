@@ -43,7 +43,7 @@ _UNREACHABLE: Final = (
 # Their errors describe a peer or a connection, often without an OSError as their cause.
 _PROTOCOLS: Final = LIBRARIES | {"grpc", "http", "requests", "starlette", "urllib", "urllib3", "werkzeug", "xmlrpc"}
 _PARSE_ERRORS: Final = (ValueError, IndexError, EOFError, struct.error)
-_REPORTERS: Final = (__name__, "checker.objects.ground.redirects", "checker.model.exclusive", "logging", "traceback")
+_REPORTERS: Final = (__name__, redirect.__module__, watch_logged_errors.__module__, "logging", "traceback")
 
 
 class Swallowed(NamedTuple):

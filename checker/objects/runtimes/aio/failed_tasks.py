@@ -32,7 +32,7 @@ _CARRIERS: Final = ("builtins", "_asyncio", "asyncio", "collections", "_collecti
 _NO_DATA: Final = (type, types.ModuleType, types.CodeType, types.BuiltinFunctionType, BaseException)
 
 
-def can_be_awaited(failed: asyncio.Task[Any], running: Iterable[asyncio.Task[Any]], gaps: set[str]) -> bool:
+def can_be_awaited(failed: asyncio.Future[Any], running: Iterable[asyncio.Task[Any]], gaps: set[str]) -> bool:
     """Check whether a *running* task leads to the *failed* one.
 
     It can do so through its variables, through collections and iterators, through `gather` and the like, and through an
