@@ -108,11 +108,11 @@ def run(tmp_path, monkeypatch):
         ("unread", f"invariant: {__name__}:no_totals", []),
     ],
 )
-def test_a_scenario_warns_if_it_reads_an_ignored_attribute(run, system, line, names):
+def test_a_scenario_has_no_verdict_if_it_reads_an_ignored_attribute(run, system, line, names):
     result = run(system, line)
 
-    assert result.verdict.value == "pass"
-    assert [warning.message.split("`")[1] for warning in result.warnings if "ignore=" in warning.message] == names
+    assert result.verdict.value == ("unknown" if names else "pass")
+    assert result.reason.split("`")[1:2] == names
 
 
 def test_scenarios_and_searches_warn_if_a_handler_reads_an_ignored_attribute(run):
