@@ -8,11 +8,12 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Hashable, Iterator, Mapping, Sequence
+from functools import partial
 from itertools import islice, pairwise
 from typing import Any, Final, TypeAlias
 
 from checker.model.abilities import state_reader
-from checker.objects.steps.waiters import local_numbers
+from checker.objects.steps.waiters import numbers_in
 from checker.runs.run import Run
 
 DEPTH, MOST_FIELDS = 4, 64
@@ -31,22 +32,19 @@ def sizes_in(run: Run) -> Sizes:
 def counters_in(run: Run, *, has_floats: bool) -> Hashable:
     """Return all numbers with which the nodes might count their ticks. Floats tend to be readings of a clock."""
     read, kinds = state_reader(run.rules.system), (int, float) if has_floats else (int,)
-    states = (run.states[node] for node in run.rules.nodes)
-    return tuple(read(state, lambda thing: (*_numbers(thing, (), kinds), *local_numbers())) for state in states)
+    return tuple(read(run.states[node], partial(numbers_in, kinds=kinds)) for node in run.rules.nodes)
 
 
-def _numbers(
-    thing: Any, path: tuple[object, ...], kinds: tuple[type, ...] = (int,)
-) -> Iterator[tuple[tuple[object, ...], int]]:
+def _numbers(thing: Any, path: tuple[object, ...]) -> Iterator[tuple[tuple[object, ...], int]]:
     kind = type(thing)
-    if kind in kinds:
+    if kind is int:
         yield path, thing
     elif issubclass(kind, _COLLECTIONS):
         yield (*path, _SIZE), len(thing)
     if len(path) < DEPTH and not (callable(thing) or hasattr(kind, "IS_ENVIRONMENT")):
         for name, part in islice(_fields(thing).items(), MOST_FIELDS):
             if type(name) in (str, int):
-                yield from _numbers(part, (*path, name), kinds)
+                yield from _numbers(part, (*path, name))
 
 
 def _fields(thing: Any) -> Mapping[Any, object]:

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import gc
 import types
+from collections import deque
 from collections.abc import Iterable, Iterator
-from typing import Any
+from itertools import islice
+from typing import Any, Final
 
 from checker.model.describing.tracebacks import OUR_FOLDERS, lines_of
 from checker.model.introspection import frames_from
@@ -13,6 +15,8 @@ from checker.objects.ground.redirects import RUNNING, outside
 from checker.objects.memory.awaitables import frames_of_task
 from checker.objects.memory.paths import identity
 from checker.objects.runtimes.threads.stacks import read_stack
+
+MOST_OBJECTS: Final = 20_000
 
 
 def stack_with(value: object, _object: object) -> list[str] | None:
@@ -30,12 +34,12 @@ def stack_with(value: object, _object: object) -> list[str] | None:
         return lines_of([(frame, frame.f_lineno) for frame in shown])
 
 
-def local_numbers() -> list[int]:
-    """Return the whole numbers in the variables of the tasks and threads, if a Python node is being read."""
-    if RUNNING.node is None:
-        return []
+def numbers_in(thing: object, kinds: tuple[type, ...]) -> tuple[object, ...]:
+    """Return the nearest numbers of these *kinds* in *thing*, and in the tasks and threads of a node that is read."""
     with outside():
-        return [one for _, held in _stacks_in(RUNNING.node.memory.runtime) for one in held if type(one) is int]
+        stacks = () if RUNNING.node is None else _stacks_in(RUNNING.node.memory.runtime)
+        roots = [getattr(thing, "__dict__", None), thing, *(held for _, held in stacks)]
+        return tuple(one for one in islice(_reachable(roots, object), MOST_OBJECTS) if type(one) in kinds)
 
 
 def _stacks_in(runtime: object) -> Iterator[tuple[list[types.FrameType], list[Any]]]:
@@ -48,15 +52,17 @@ def _stacks_in(runtime: object) -> Iterator[tuple[list[types.FrameType], list[An
 
 
 def _reaches(roots: Iterable[Any], value: object, through: Any) -> bool:
-    """Check whether references lead from *roots* to *value*, *through* the node's objects of these classes."""
-    pending, seen = list(roots), set()
+    return any(type(thing) is type(value) and thing == value for thing in _reachable(roots, through))
+
+
+def _reachable(roots: Iterable[Any], through: Any) -> Iterator[Any]:
+    """Yield the objects to which references lead from *roots*, *through* the node's objects of these classes."""
+    pending, seen = deque(roots), set()
     while pending:
-        kind = type(thing := pending.pop())
-        if kind is type(value) and thing == value:
-            return True
+        kind = type(thing := pending.popleft())
+        yield thing
         is_foreign = issubclass(kind, type | types.ModuleType | types.FrameType) or hasattr(kind, "IS_ENVIRONMENT")
         if identity(thing) not in seen and issubclass(kind, through) and not is_foreign:
             seen.add(identity(thing))
             is_function = kind is types.FunctionType
             pending += (thing.__closure__, thing.__defaults__) if is_function else gc.get_referents(thing)
-    return False

@@ -510,8 +510,25 @@ class CountingTask(Counting):
         self.count = self.limit
 
 
+class CountingInList:
+    def __init__(self, limit):
+        self.limit, self.waits = limit, {("any", "key"): [0]}
+
+    def tick(self):
+        self.waits["any", "key"][0] += 1
+
+    def start(self, request):
+        request.ok(request.id) if self.waits["any", "key"][0] >= self.limit else request.fail()
+
+
 @pytest.mark.parametrize(
-    ("make", "events"), [(Counting, ["tick"]), (lambda limit: Counting(limit, 1.0), ["tick"]), (CountingTask, [])]
+    ("make", "events"),
+    [
+        (Counting, ["tick"]),
+        (lambda limit: Counting(limit, 1.0), ["tick"]),
+        (CountingInList, ["tick"]),
+        (CountingTask, []),
+    ],
 )
 def test_a_timeout_that_a_node_counts_is_no_hang(make, events):
     services = (
