@@ -101,7 +101,7 @@ def test_elections_and_heartbeats_have_bounds_of_their_own():
 
     def states(**bounds):
         report = check(raft, properties=[*raft.properties, *raft.rules], bounds=Bounds(bounds))
-        assert report.verdict == "pass"
+        assert report.verdict == ("pass" if "timeouts" in bounds else "unknown")
         return report.states
 
     assert states(heartbeats=3) == 1

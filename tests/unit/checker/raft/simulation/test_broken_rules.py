@@ -12,8 +12,6 @@ from checker.raft.view import APPEND, MessageView
 from checker.search.known import without_known
 from examples import small_raft
 from raftframe import Entry, Log
-from tests.unit.checker.raft.adapter import test_promises as promises
-from tests.unit.checker.raft.simulation.test_witnesses import RefusesAfterClearingItsVote
 
 ELECTION = Bounds({"timeouts": 1, "heartbeats": 1})
 SEARCHES = pytest.mark.parametrize(
@@ -21,7 +19,25 @@ SEARCHES = pytest.mark.parametrize(
 )
 
 
-def adapted(program=RefusesAfterClearingItsVote, **arguments):
+class ClearsItsVoteSafely(small_raft.Server):
+    """Clears its vote when it hears the leader, and votes for nobody else in that term."""
+
+    def on_append(self, *given, **named):
+        self.vote, self.closed_term = None, self.term
+        super().on_append(*given, **named)
+
+    def on_request_vote(self, *given, **named):
+        if getattr(self, "closed_term", 0) < self.term:
+            super().on_request_vote(*given, **named)
+
+
+class VoterStoresNothing(small_raft.Server):
+    def store(self, text):
+        if self.role != "follower":
+            super().store(text)
+
+
+def adapted(program=ClearsItsVoteSafely, **arguments):
     return RaftAdapter(
         lambda names: small_raft.cluster(names, program), server=small_raft.server, servers=3, **arguments
     )
@@ -64,7 +80,7 @@ def test_a_baseline_accepts_the_rule_behind_a_known_violation(entry, verdict):
 
 @pytest.mark.parametrize(("restarts", "violated"), [(0, []), (1, ["persistence"])])
 def test_a_vote_must_be_stored_only_if_servers_restart(restarts, violated):
-    raft = promises.adapted(promises.VoterStoresNoTerm, events={"restart": "restart"}, without=["promises"])
+    raft = adapted(VoterStoresNothing)
 
     report = check(raft, properties=ExactProperties(), bounds=Bounds({"timeouts": 1, "restarts": restarts}))
 
