@@ -44,6 +44,7 @@ MOST_MESSAGES = 3_000  # in flight: many verbs search all of them
 MOST_FAILURES = 100
 STEPS_AFTER_VIOLATION = 100  # they show its consequences
 MAX_RAISING_STEPS = 30  # of background events, in a row
+_CHECKS = (tree.Expect, tree.Eventually, tree.Always, tree.Never, tree.Explore, tree.Reach)
 _WAITING_CHECKS = ("eventually", "elect", "measure")
 _NO_VARIABLES: Variables = {}
 
@@ -137,6 +138,7 @@ class ScenarioRun(Generic[ClusterT]):
     _began_at: int = 0  # the steps before the current line
     _reported: int = 0
     _statements: int = 0
+    _has_checked: bool = False
     _raising_since: tuple[int, int] = (0, 0)  # a step and its time; all later steps are background events that raised
 
     def __attrs_post_init__(self) -> None:
@@ -173,6 +175,7 @@ class ScenarioRun(Generic[ClusterT]):
         if self.to_line is not None and not self.chain and statement.span.line > self.to_line:
             raise StopRun
         self._begin(statement)
+        self._has_checked |= isinstance(statement, _CHECKS)
         try:
             self._count()
             if self.loop is not None and not isinstance(statement, tree.Eventually | tree.Note | tree.Section):
@@ -474,6 +477,7 @@ class ScenarioRun(Generic[ClusterT]):
         if is_whole:
             self._report_unused()
             self._report_unreached_premise()
+            self._report_unreached_checks()
             self._report_ignored()
             last = self.instance.statements[-1] if self.instance.statements else last
         try:
@@ -513,6 +517,11 @@ class ScenarioRun(Generic[ClusterT]):
             outermost = next(line for line in self.instance.statements if first in tree.walk_all([line]))
             place = first.span if first.span.path == self.instance.path else outermost.span
             self.unmet_premise = UnmetPremise(place.line, "the run reached no premise")
+
+    def _report_unreached_checks(self) -> None:
+        for block in () if self._has_checked else tree.walk_all(self.instance.statements):
+            if isinstance(block, tree.When) and any(isinstance(one, _CHECKS) for one in tree.walk_all(block.body)):
+                self.note_untested("this block was left out, and the run has no other check", block)
 
     def _report_unused(self) -> None:
         for point in self.cluster.pauses.points:

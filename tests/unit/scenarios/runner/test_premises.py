@@ -278,3 +278,16 @@ def test_a_baseline_accepts_a_file_that_is_not_exercised(path):
     flags = [], ["--record-failures=known.json"], ["--known-failures=known.json"]
 
     assert [CliRunner().invoke(raftframe, ["run", ".", *flag]).exit_code for flag in flags] == [3, 0, 0]
+
+
+@pytest.mark.parametrize(
+    ("lines", "verdict"),
+    [
+        ("when s2 is leader\n  expect s2.term == 1", "unknown"),
+        ("when s1 is leader\n  expect s2.term == 1", "pass"),
+        ("when s2 is leader\n  expect s2.term == 1\nexpect one leader", "pass"),
+        ("when s2 is leader\n  crash s2", "pass"),
+    ],
+)
+def test_a_run_that_leaves_out_all_its_checks_does_not_pass(result_of, lines, verdict):
+    assert result_of(f"elect s1\n{lines}").verdict == verdict
