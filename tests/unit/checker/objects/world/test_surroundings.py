@@ -10,6 +10,7 @@ import shutil
 from pathlib import Path
 
 from checker import Bounds, check
+from checker.model.preemption import PREEMPTION
 from checker.objects import Node, ObjectSystem
 from tests.unit.checker.objects.toys import Toy
 
@@ -67,14 +68,15 @@ class Drawing(Toy):
         self.drawn = [random.random(), GENERATOR.random(), self.own.random(), self.own.gauss(0, 1)]
 
 
-def test_random_numbers_are_the_same_in_every_step() -> None:
+def test_the_usual_random_numbers_are_the_same_in_every_step() -> None:
     system = ObjectSystem(("a", "b"), make=lambda _name, node: Drawing(node), events={"go": Drawing.go})
 
-    report = check(
-        system,
-        properties=[lambda nodes: all(number > 0 for node in nodes.values() for number in node.drawn[:3])],
-        bounds=Bounds({"go": 3}),
-    )
+    with PREEMPTION.only_if(False):
+        report = check(
+            system,
+            properties=[lambda nodes: all(number > 0 for node in nodes.values() for number in node.drawn[:3])],
+            bounds=Bounds({"go": 3}),
+        )
 
     assert report.verdict == "pass", report
     assert report.distinct_steps == 4  # each node, before and after its first step
