@@ -187,11 +187,13 @@ class DatabaseConnection(sqlite3.Connection):
 
     _handle = Handle()  # of the main database; one in memory has no path
     _settings = _Settings()  # until `_join_node`
-    _is_closed = False
+    _is_closed = (
+        True  # A thread can be held before the connection is open, and a statement would crash then.
+    )
 
     def _join_node(self, handle: Handle) -> None:
         """Take the place of SQLite's sources of randomness, and watch the settings."""
-        self._handle, self._settings = handle, _Settings()
+        self._handle, self._settings, self._is_closed = handle, _Settings(), False
         self.set_authorizer(None)
         self.create_function("random", 0, lambda: int.from_bytes(unique_bytes(8), signed=True))
         self.create_function("randomblob", 1, lambda size: unique_bytes(max(1, size)))

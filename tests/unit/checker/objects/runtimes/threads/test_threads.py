@@ -552,6 +552,17 @@ def test_another_thread_can_read_between_the_rows_of_executemany():
     assert report.reached
 
 
+def test_a_thread_can_be_held_before_its_database_is_open():
+    def work(log):
+        start(lambda: sqlite3.connect("data").close())
+        sqlite3.connect("data").close()
+        log.append("closed")
+
+    report = check(workers(work), bounds=Bounds({"go": 1}), goal=lambda nodes: nodes["it"].log == ["opened"])
+
+    assert report.complete and not report.reached
+
+
 def test_zeromq_is_refused_by_name(monkeypatch):
     zmq = types.ModuleType("zmq")
     zmq.Context, zmq.Socket, zmq.Poller = (type(name, (), {}) for name in ("Context", "Socket", "Poller"))
