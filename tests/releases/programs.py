@@ -1,4 +1,4 @@
-"""The programs that follow the manual of the last release. They get no edits but those of `files/upgrade.py`."""
+"""The programs that follow the manual of the last release. They get only the edits of `upgrade` and `CORRECTED`."""
 
 import os
 import shlex
@@ -12,6 +12,13 @@ from tests.tidy.commands import run_raftframe
 from .files.upgrade import upgrade
 from .support import BIN, FILES, RELEASES
 
+# The release let a race without a lock pass, and its program asserts that wrong result.
+CORRECTED = {
+    "races.py": (
+        'search(HallWithoutLock, no_overbooking).verdict == "pass"',
+        'search(HallWithoutLock, no_overbooking).verdict == "fail"',
+    )
+}
 WITH_TOOLCHAIN = ("python in_go.py",)
 
 
@@ -29,6 +36,8 @@ def assert_program_works(commit, line, tmp_path):
     program, *arguments = shlex.split(command)
     place = shutil.copytree(FILES / "programs" / commit, tmp_path / "programs")
     upgrade(place)
+    for name, (wrong, right) in CORRECTED.items():
+        (place / name).write_text((place / name).read_text().replace(wrong, right))
     environment = os.environ | {"NO_COLOR": "1", "COLUMNS": "200", "PYTHONPATH": str(place)}
 
     output = tmp_path / "output"
