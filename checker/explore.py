@@ -70,6 +70,7 @@ from checker.search.strategy import (
 )
 from checker.simulation.application import after_application
 from checker.simulation.findings import with_settings_label
+from checker.simulation.guide import guide_of
 from checker.simulation.search import JOB_GAPS, explore_unbounded, report_if_too_slow, without_bounds
 from checker.simulation.variants import SimulationConfig, Variation
 from checker.traces.baseline import Baseline
@@ -158,7 +159,8 @@ def check(
         problem = SearchProblem(space, checked, predicates, watchdog, stop_at_first, workers, sample, liveness=liveness)
         problem = evolve(problem, ignored=properties.ignored) if isinstance(properties, ExactProperties) else problem
         report = _solve(problem, strategy, test_every_step=test_every_step)
-        report = _with_search_bounds(with_scope(report, problem), space, predicates)
+        report = with_scope(report, problem, lambda: guide_of(space.system).fatal_properties())
+        report = _with_search_bounds(report, space, predicates)
     report = without_known(report, known, has_goal=goal is not None, is_interrupted=bool(known) and stop())
     return _flag_empty_pass(system, bounds, report)
 

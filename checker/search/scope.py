@@ -6,7 +6,7 @@ import os
 import sys
 import traceback
 import warnings
-from collections.abc import Iterable, Iterator, Set
+from collections.abc import Callable, Collection, Iterable, Iterator, Set
 from functools import partial
 from typing import Final
 
@@ -27,15 +27,15 @@ from checker.search.evidence import allowed_kinds
 from checker.search.facts import Gap, GapKind, Missed, Why
 from checker.search.problem import SearchProblem
 from checker.search.report import Counterexample, Report
-from checker.simulation.guide import guide_of
 
 _PLAIN_FAULTS: Final = ("crashes", "restarts", "time_jumps")  # the budgets that the table of faults lacks
 
 
-def with_scope(report: Report, problem: SearchProblem) -> Report:
+def with_scope(report: Report, problem: SearchProblem, own_properties: Callable[[], Collection[str]]) -> Report:
     """Return *report* with the names of the properties, and the events, faults and features that never happened.
 
     Every search ends here, so all have the same warnings. A search only has to say what has happened.
+    own_properties() names the properties that the system has brought along.
     """
     space, checked = problem.space, problem.properties
     given = checked.all
@@ -56,7 +56,9 @@ def with_scope(report: Report, problem: SearchProblem) -> Report:
     nothing = tuple(_nothing_happened(report, space))
     no_success = tuple(_no_success(report, problem, seen, has_property=not no_property))
     is_moot = (report.verdict == "fail" and problem.stop_at_first) or Gap(GapKind.NO_SUCCESS) in no_success
-    gaps = [_with_excuse(gap, space) for gap in report.gaps if not (is_moot and gap.kind is GapKind.NEVER_SUCCEEDS)]
+    gaps = [
+        _with_excuse(gap, own_properties) for gap in report.gaps if not (is_moot and gap.kind is GapKind.NEVER_SUCCEEDS)
+    ]
     has_torn = any(kind.budget == "tears" and kind.name in seen for kind in space.system.local_kinds)
     unspent = [name for name, count in space.bounds.budgets.items() if not count] if report.sampling else []
     fault_model = describe_fault_model(space.system, space.network, excluded, has_torn=has_torn, unspent=unspent)
@@ -74,9 +76,9 @@ def with_scope(report: Report, problem: SearchProblem) -> Report:
     return evolve(report, verdict="unknown") if report.verdict == "pass" and report._is_void else report
 
 
-def _with_excuse(gap: Gap, space: StateSpace) -> Gap:
+def _with_excuse(gap: Gap, own_properties: Callable[[], Collection[str]]) -> Gap:
     """Excuse an idle monitor that the system has brought along. A search of elections gives `linearizable` no call."""
-    is_own = gap.kind is GapKind.IDLE_MONITOR and gap.subject in guide_of(space.system).fatal_properties()
+    is_own = gap.kind is GapKind.IDLE_MONITOR and gap.subject in own_properties()
     return evolve(gap, is_excused=is_own)
 
 

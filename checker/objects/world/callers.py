@@ -29,7 +29,5 @@ def is_called_by_service() -> bool:
 
 def service_functions() -> tuple[str, ...]:
     """Return the names of the service's functions that are running in this step."""
-    frames = takewhile(
-        lambda frame: module_of_frame(frame) != "checker.objects.steps.driver", frames_from(sys._getframe())
-    )
+    frames = takewhile(lambda frame: "BEGINS_STEPS" not in frame.f_globals, frames_from(sys._getframe()))
     return tuple(frame.f_code.co_qualname for frame in frames if is_service_module(module_of_frame(frame)))

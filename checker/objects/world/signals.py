@@ -36,12 +36,19 @@ BESIDE_HANDLER_GAP: Final = untried(
     Remedy.CODE,
 )
 _SIGNALS: Final = sys.modules["_signal"]
+
+
+def _numbers(*names: str) -> list[int]:
+    """Return those of the signals that this platform has."""
+    return [getattr(signal, name) for name in names if hasattr(signal, name)]
+
+
 _FIRST_HANDLERS: Final[dict[int, object]] = {
     signal.SIGINT: signal.default_int_handler,
-    signal.SIGPIPE: _SIGNALS.SIG_IGN,
+    **dict.fromkeys(_numbers("SIGPIPE"), _SIGNALS.SIG_IGN),
 }
-_HARMLESS: Final = (signal.SIGCHLD, signal.SIGCONT, signal.SIGURG, signal.SIGWINCH)  # without a handler
-_PAUSING: Final = (signal.SIGSTOP, signal.SIGTSTP, signal.SIGTTIN, signal.SIGTTOU)
+_HARMLESS: Final = _numbers("SIGCHLD", "SIGCONT", "SIGURG", "SIGWINCH")  # without a handler
+_PAUSING: Final = _numbers("SIGSTOP", "SIGTSTP", "SIGTTIN", "SIGTTOU")
 
 
 def install() -> None:
@@ -49,8 +56,9 @@ def install() -> None:
     redirect(_SIGNALS.signal, set_handler)
     redirect(_SIGNALS.getsignal, _get_handler)
     redirect(signal.raise_signal, _raise_signal)
-    redirect(signal.alarm, lambda seconds: math.ceil(_set_timer(signal.ITIMER_REAL, seconds)[0]))
-    redirect(signal.setitimer, _set_timer)
+    if hasattr(signal, "setitimer"):
+        redirect(signal.alarm, lambda seconds: math.ceil(_set_timer(signal.ITIMER_REAL, seconds)[0]))
+        redirect(signal.setitimer, _set_timer)
     redirect(os.kill, _kill)
     redirect(atexit.register, _register)
     redirect(atexit.unregister, _unregister)
