@@ -31,7 +31,7 @@ from checker.model.without import budgets_of, left_out
 from checker.model.write_faults import LATE_CRASH_GAP, LATE_FAILURE_GAP, MEDIA_FAULTS
 from checker.objects.runtimes.aio.executors import THREAD_GAP
 from checker.objects.world.boundary import SUBMIT_GAP
-from checker.objects.world.listings import ORDER_GAP
+from checker.objects.world.filesystem.listings import ORDER_GAP
 from checker.objects.world.randomness import FIXED_GAP
 from checker.objects.world.replacements import TIMER_GAP
 from checker.objects.world.time_jumps import CLOCK_GAP

@@ -42,7 +42,6 @@ from checker.objects.memory.holders import BASIC, Holder, Items
 from checker.objects.world import (
     clocks,
     disk,
-    file_locks,
     files,
     identities,
     native_calls,
@@ -54,6 +53,7 @@ from checker.objects.world import (
     signals,
     thread_pools,
 )
+from checker.objects.world.filesystem import file_locks
 from checker.objects.world.guard import GUARD, refuse
 from checker.objects.world.refusals import close_module
 

@@ -23,9 +23,9 @@ from checker.objects.memory.awaitables import read_only_attributes
 from checker.objects.runtimes.blocking.waiting import bad_descriptor, is_in_own_step, need_scheduler, wait
 from checker.objects.runtimes.threads.idle_waits import CALL, RECEIVE
 from checker.objects.runtimes.threads.thread import always
-from checker.objects.world import file_calls
 from checker.objects.world.callers import is_called_by_service
 from checker.objects.world.disk import set_or_forget
+from checker.objects.world.filesystem import file_calls
 from checker.objects.world.guard import refuse
 from checker.objects.world.network.buffers import (
     Buffer,

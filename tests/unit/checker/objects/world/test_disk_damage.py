@@ -14,7 +14,8 @@ from checker import Bounds, ObjectSystem, RaftAdapter, StepRule, Unbounded, chec
 from checker.model.caveats import split_caveats
 from checker.model.system import Local, as_steps
 from checker.model.write_faults import DAMAGE_BUDGETS, DISK_MODES, NOT_ON_EXT4
-from checker.objects.world import disk, file_calls, write_faults
+from checker.objects.world import disk, write_faults
+from checker.objects.world.filesystem import file_calls
 from checker.objects.world.sqlite import vfs
 from checker.runs.run import Run
 from checker.simulation.hints import Hints

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from checker.objects.ground.redirects import RUNNING, StandIn, redirect_constructor
 from checker.objects.world import disk
-from checker.objects.world.file_calls import ACCESS
+from checker.objects.world.filesystem.file_calls import ACCESS
 from checker.objects.world.guard import refuse
 from checker.objects.world.write_faults import crash_point, sync_point
 

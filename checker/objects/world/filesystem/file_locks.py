@@ -14,7 +14,8 @@ from functools import partial
 from typing import Any, Final
 
 from checker.objects.ground.redirects import original, redirect
-from checker.objects.world import disk, file_calls
+from checker.objects.world import disk
+from checker.objects.world.filesystem import file_calls
 from checker.objects.world.guard import refuse
 from checker.objects.world.refusals import REPLACE
 from checker.objects.world.switches import running_threads, system_call

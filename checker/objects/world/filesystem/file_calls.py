@@ -17,9 +17,10 @@ from checker.model.caveats import Remedy, untried
 from checker.model.write_faults import FAIL_READ
 from checker.objects.ground.installation import is_installed
 from checker.objects.ground.redirects import RUNNING, note_run_gap, original, outside, redirect
-from checker.objects.world import disk, listings
+from checker.objects.world import disk
 from checker.objects.world.disk import File, OpenFile, fail, find, names, opened, resolve
-from checker.objects.world.file_status import FOLDER_MODE, Status, is_same_file, set_mode
+from checker.objects.world.filesystem import listings
+from checker.objects.world.filesystem.file_status import FOLDER_MODE, Status, is_same_file, set_mode
 from checker.objects.world.guard import refuse
 from checker.objects.world.pipes import PipeEnd, pipe2
 from checker.objects.world.randomness import unique_bytes

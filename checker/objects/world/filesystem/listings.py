@@ -25,7 +25,7 @@ from checker.model.write_faults import SHUFFLE_LISTINGS
 from checker.objects.ground.redirects import RUNNING, StandIn, outside
 from checker.objects.world import disk
 from checker.objects.world.callers import calling_module
-from checker.objects.world.file_status import Status
+from checker.objects.world.filesystem.file_status import Status
 
 MOST_NAMES_PERMUTED: Final = 3
 ORDER_GAP: Final = untried(
