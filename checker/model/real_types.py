@@ -16,7 +16,7 @@ from contextlib import contextmanager
 from typing import Any, Final
 
 from checker.model.introspection import codes_in, names_used_by, read_cell
-from checker.model.named_objects import note_named_objects
+from checker.model.support.named_objects import note_named_objects
 from checker.model.support.own_code import package_of
 
 _OWN_PACKAGES: Final = frozenset({"checker", "raftframe", "scenarios", *sys.stdlib_module_names})

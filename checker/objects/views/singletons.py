@@ -10,7 +10,7 @@ import sys
 import types
 from typing import Any
 
-from checker.model.named_objects import NAMED, is_named
+from checker.model.support.named_objects import NAMED, is_named
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.ground.sources import public_class
 from checker.objects.memory.foreign import global_sentinels
