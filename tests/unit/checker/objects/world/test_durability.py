@@ -73,7 +73,10 @@ def test_a_name_that_only_the_sync_of_its_file_has_kept_is_named():
         system = ObjectSystem(["a"], lambda _name, _node: [], events={"save": lambda _thing: save() and None})
         return check(system, bounds=Bounds({"save": 1, "power_failures": 1})).not_explored or ""
 
-    assert "fsynced, but not its folder" in gaps(lambda: write("vote"))
+    assert "a new file was fsynced, but not its folder" in gaps(lambda: write("vote"))
+    renamed = gaps(lambda: (write("new"), Path("new").replace("vote")))
+    assert "can undo the rename" in renamed
+    assert "Btrfs" not in renamed
     assert gaps(lambda: (write("vote"), os.fsync(os.open(".", os.O_RDONLY)))) == ""
 
 
