@@ -39,11 +39,15 @@ class Remedy(IntEnum):
 
 
 class Caveat(str):
-    """A warning of one line. If *text* is a `Caveat` already, it keeps its kind, and the `path` of a missed file."""
+    """A warning of one line. If *text* is a `Caveat` already, it keeps its kind, and the `path` of a missed file.
+
+    `settles` is another warning, which this one answers. `join_caveats` leaves that out, whichever worker gave it.
+    """
 
     kind: CaveatKind
     path: str
     remedy: Remedy
+    settles: str
 
     def __new__(
         cls, text: str, kind: CaveatKind = CaveatKind.OTHER, path: str = "", remedy: Remedy = Remedy.CODE
@@ -51,6 +55,7 @@ class Caveat(str):
         made = super().__new__(cls, text)
         made.kind, made.path = (text.kind, text.path) if isinstance(text, Caveat) else (kind, path)
         made.remedy = text.remedy if isinstance(text, Caveat) else remedy
+        made.settles = text.settles if isinstance(text, Caveat) else ""
         return made
 
 
@@ -58,14 +63,18 @@ class _Joined(str):
     caveats: tuple[Caveat, ...]
 
 
-def untried(text: str, remedy: Remedy = Remedy.SEARCH) -> Caveat:
+def untried(text: str, remedy: Remedy = Remedy.SEARCH, *, settles: str = "") -> Caveat:
     """Return a warning that names runs which were not tried."""
-    return Caveat(text, CaveatKind.UNTRIED, remedy=remedy)
+    caveat = Caveat(text, CaveatKind.UNTRIED, remedy=remedy)
+    caveat.settles = settles
+    return caveat
 
 
 def join_caveats(texts: Iterable[str | None]) -> str | None:
     """Return the distinct warnings in *texts*, one on each line, or None if there are none."""
-    caveats = tuple(dict.fromkeys(caveat for text in texts for caveat in split_caveats(text)))
+    distinct = dict.fromkeys(caveat for text in texts for caveat in split_caveats(text))
+    settled = {caveat.settles for caveat in distinct if caveat.settles}
+    caveats = tuple(caveat for caveat in distinct if caveat not in settled)
     joined = _Joined("\n".join(caveats))
     joined.caveats = caveats
     return joined or None

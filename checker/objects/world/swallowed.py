@@ -1,7 +1,8 @@
 """Notices the exceptions of the user's code that a library catches. `steps/unread_errors.py` fails their steps.
 
 1. A server catches the exception of a handler, and logs or prints its traceback. It logs no deliberate HTTP error.
-2. A pool, or asyncio, puts the exception of a job into a future, which nobody may ever read.
+2. Flask gives it to an error handler for all exceptions, which answers with status 500.
+3. A pool, or asyncio, puts the exception of a job into a future, which nobody may ever read.
 
 An exception that the user's own code catches is handled. So is one that a fault explains: a handler need not catch the
 error of a failed write, or that of a peer which has gone away.
@@ -12,6 +13,7 @@ from __future__ import annotations
 import asyncio
 import errno
 import itertools
+import os
 import struct
 import sys
 import traceback
@@ -19,8 +21,10 @@ import types
 from collections.abc import Iterator
 from concurrent.futures import Future
 from functools import cache, partial
+from http import HTTPStatus
 from typing import Any, Final, NamedTuple
 
+from checker.model.caveats import Remedy, untried
 from checker.model.describing.logged_errors import IGNORED_GAP, LOGGED_ERRORS
 from checker.model.exclusive import watch_logged_errors
 from checker.model.introspection import frames_from, module_of_frame
@@ -47,10 +51,38 @@ _REPORTERS: Final = (__name__, redirect.__module__, watch_logged_errors.__module
 
 
 class Swallowed(NamedTuple):
-    """An `error` that no code of the user has seen, and the `future` from which it can still be read, or None."""
+    """An `error` that no code of the user has seen, and the `future` from which it can still be read, or None.
+
+    `kept_as` names the error and its line, once the node has come to rest with the future unread.
+    """
 
     error: Exception
     future: Any = None
+    kept_as: str = ""
+
+    def kept(self) -> Swallowed:
+        """Return this record with its `kept_as`."""
+        if self.kept_as:
+            return self
+        places = [*traceback.walk_tb(self.error.__traceback__)][::-1]
+        kept_as = type(self.error).__name__
+        if places:  # the code may have removed the traceback
+            frame, line = max(places, key=lambda place: _owner_of(place[0]))
+            kept_as += f" at {frame.f_code.co_filename.rpartition(os.sep)[2]}:{line}"
+        return self._replace(kept_as=kept_as)
+
+
+def unread_gap(kept_as: str) -> str:
+    """Return the warning that rules out a pass, until some run reads a future that was kept with this error."""
+    return f"a job raised {kept_as}, and no run read its future: read the future, or catch the exception in the job"
+
+
+def forget_read(node: Node, read: list[Swallowed]) -> None:
+    """Forget the errors whose futures were *read*, and settle the `unread_gap` of each."""
+    for kept_as in filter(None, (one.kept_as for one in read)):
+        text = f"a job raised {kept_as}, and some run read its future later, so only a dropped future counted as unread"
+        node.gaps.add(untried(text, Remedy.OWN_TEST, settles=unread_gap(kept_as)))
+    node.memory.keep_swallowed([one for one in node.memory.swallowed if one not in read])
 
 
 def is_connection_failure(error: object) -> bool:
@@ -113,9 +145,9 @@ def _note_if_foreign(error: object, future: Any = None) -> None:
 
 
 def _note_read(future: Any) -> None:
-    memory = RUNNING.node.memory
-    if memory.swallowed and RUNNING.node.ids.is_open:  # else a property reads it
-        memory.keep_swallowed([one for one in memory.swallowed if one.future is not future])
+    node = RUNNING.node
+    if node.memory.swallowed and node.ids.is_open:  # else a property reads it
+        forget_read(node, [one for one in node.memory.swallowed if one.future is future])
 
 
 def _on_logged_error(info: Any) -> None:
@@ -155,7 +187,7 @@ def _read(method: Function, future: Any, *given: Any, **named: Any) -> Any:
 
 @cache
 def install() -> None:
-    """Watch logs, printed tracebacks and futures."""
+    """Watch logs, printed tracebacks, error handlers and futures."""
     watch_logged_errors(_on_logged_error)
     redirect(traceback.print_exception, _print_exception)
     redirect(Future.set_exception, watching_failure(Future.set_exception))
@@ -164,6 +196,21 @@ def install() -> None:
     gathering = vars(asyncio.tasks)["_GatheringFuture"]
     redirect_method(gathering, "set_exception", watching_failure(gathering.set_exception))
     LIBRARY_HOOKS.add("multiprocessing.pool", _install_pool)
+    LIBRARY_HOOKS.add("flask.app", _install_flask)
+
+
+def _install_flask(module: Any) -> None:
+    """Watch the error handlers of Flask. One for a certain class, or one that chooses another status, is deliberate."""
+
+    def handle_user_exception(app: Any, *given: Any) -> Any:
+        response, error = app.make_response(original(module.Flask.handle_user_exception)(app, *given)), given[-1]
+        kinds = {kind for scope in app.error_handler_spec.values() for table in scope.values() for kind in table}
+        is_expected = isinstance(error, tuple(kinds - {Exception}))
+        if response.status_code == HTTPStatus.INTERNAL_SERVER_ERROR and not is_expected:
+            note_swallowed(error)
+        return response
+
+    redirect(module.Flask.handle_user_exception, handle_user_exception)
 
 
 def _install_pool(module: Any) -> None:

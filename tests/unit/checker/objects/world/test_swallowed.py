@@ -8,6 +8,7 @@ import errno
 import http.server
 import json
 import logging
+import pickle
 import socket
 import socketserver
 import sys
@@ -24,6 +25,7 @@ from starlette import applications, exceptions, routing
 from werkzeug import serving
 
 from checker import Bounds, ObjectSystem, check
+from checker.model.caveats import join_caveats
 from checker.model.describing.logged_errors import LOGGED_ERRORS
 from checker.objects.world.output import OUTPUT
 from checker.runs.run import Found, Run
@@ -135,6 +137,25 @@ def test_only_a_bug_in_a_handler_fails(serve, act, fails):
     assert "server raised KeyError" in reason if fails else not reason
 
 
+@pytest.mark.parametrize(
+    ("kind", "status", "act", "fails"),
+    [
+        *((Exception, 500, bug, True), (Exception, 404, bug, False), (LookupError, 500, bug, False)),
+        *((Exception, 500, unreachable, False), (Exception, 500, int, False)),
+    ],
+)
+def test_an_error_handler_for_all_exceptions_hides_no_bug(kind, status, act, fails):
+    def make(name, _node):
+        app = flask.Flask("shop")
+        app.get("/")(lambda: act() or flask.abort(503))
+        app.register_error_handler(kind, lambda _: app.logger.exception("failed") or ({}, status))
+        return in_thread(serving.make_server("0.0.0.0", 80, app)) if name == "server" else []
+
+    reason = error_of(make, get)
+
+    assert "server raised KeyError" in reason if fails else not reason
+
+
 @pytest.mark.parametrize(("data", "fails"), [(b"{\n", True), (b"", False)])
 def test_a_parser_may_fail_only_if_its_client_has_gone(data, fails):
     class Handler(socketserver.StreamRequestHandler):
@@ -233,6 +254,30 @@ def test_an_exhaustive_search_knows_which_future_was_read(last, verdict):
     events = {"go": lambda jobs: last(jobs) if jobs.futures else jobs.keep()}
 
     assert check(ObjectSystem(["it"], lambda *_: Jobs(), events=events), bounds=Bounds({"go": 2})).verdict == verdict
+
+
+@pytest.mark.parametrize("other_job", [int, bug])
+def test_a_kept_future_that_no_run_reads_rules_out_a_pass(other_job):
+    def go(jobs):
+        jobs.pool.submit(other_job).exception()
+        jobs.keep()
+
+    report = check(ObjectSystem(["it"], lambda *_: Jobs(), events={"go": go}), bounds=Bounds({"go": 2}))
+
+    assert report.verdict == "unknown"
+    assert f"KeyError at test_swallowed.py:{bug.__code__.co_firstlineno + 1}, and no run" in report.not_explored
+
+
+def test_a_read_in_one_worker_settles_the_doubt_of_another():
+    def gaps_of_worker(times):
+        events = {"go": lambda jobs: jobs.read() if jobs.futures else jobs.keep()}
+        report = check(ObjectSystem(["it"], lambda *_: Jobs(), events=events), bounds=Bounds({"go": times}))
+        return pickle.loads(pickle.dumps(report.not_explored))
+
+    kept, read = gaps_of_worker(1), gaps_of_worker(2)
+
+    assert "no run read" in kept
+    assert "no run read" not in join_caveats([kept, read])
 
 
 def test_a_bug_in_an_atexit_function_fails():
