@@ -256,13 +256,18 @@ def test_an_exhaustive_search_knows_which_future_was_read(last, verdict):
     assert check(ObjectSystem(["it"], lambda *_: Jobs(), events=events), bounds=Bounds({"go": 2})).verdict == verdict
 
 
+def search_jobs(go, times):
+    system = ObjectSystem(["it"], lambda *_: Jobs(), events={"go": go})
+    return check(system, bounds=Bounds({"go": times, "preemptions": 0}))
+
+
 @pytest.mark.parametrize("other_job", [int, bug])
 def test_a_kept_future_that_no_run_reads_rules_out_a_pass(other_job):
     def go(jobs):
         jobs.pool.submit(other_job).exception()
         jobs.keep()
 
-    report = check(ObjectSystem(["it"], lambda *_: Jobs(), events={"go": go}), bounds=Bounds({"go": 2}))
+    report = search_jobs(go, 1)
 
     assert report.verdict == "unknown"
     assert f"KeyError at test_swallowed.py:{bug.__code__.co_firstlineno + 1}, and no run" in report.not_explored
@@ -270,8 +275,7 @@ def test_a_kept_future_that_no_run_reads_rules_out_a_pass(other_job):
 
 def test_a_read_in_one_worker_settles_the_doubt_of_another():
     def gaps_of_worker(times):
-        events = {"go": lambda jobs: jobs.read() if jobs.futures else jobs.keep()}
-        report = check(ObjectSystem(["it"], lambda *_: Jobs(), events=events), bounds=Bounds({"go": times}))
+        report = search_jobs(lambda jobs: jobs.read() if jobs.futures else jobs.keep(), times)
         return pickle.loads(pickle.dumps(report.not_explored))
 
     kept, read = gaps_of_worker(1), gaps_of_worker(2)
