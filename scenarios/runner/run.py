@@ -58,13 +58,14 @@ class Watcher:
     """An `always` or `never` that is checked after every step.
 
     `variables` are those at its line. `meaningful` has the places of those of its conditions that had a meaning in
-    some check.
+    some check. `undefined` has the latest reason why one had none.
     """
 
     statement: tree.Always | tree.Never
     baseline: ClusterState
     variables: Variables
     meaningful: set[int] = field(factory=set)
+    undefined: dict[int, str] = field(factory=dict)
     over: bool = False
     has_held: bool = False
     is_from_start: bool = False  # no step precedes its line
@@ -455,7 +456,8 @@ class ScenarioRun(Generic[ClusterT]):
         for place, condition in enumerate(statement.conditions):
             try:
                 failed = conditions.failed_part(condition)
-            except Unresolved:
+            except Unresolved as error:
+                watcher.undefined[place] = str(error)
                 continue
             watcher.meaningful.add(place)
             if isinstance(statement, tree.Always) and failed is not None:
@@ -535,11 +537,12 @@ class ScenarioRun(Generic[ClusterT]):
             if not watcher.meaningful and watcher.over:
                 self.warn("this was never checked: its `until` held at once", watcher.statement)
             elif not watcher.meaningful:
-                self.note_untested("this was never checked: no later step gives it a meaning", watcher.statement)
+                reason = "; ".join(watcher.undefined.values()) or "no later step gives it a meaning"
+                self.note_untested(f"this was never checked: {reason}", watcher.statement)
             for place, condition in enumerate(watcher.statement.conditions if watcher.meaningful else ()):
                 if place not in watcher.meaningful:
-                    text = self.text_of(condition)
-                    self.note_untested(f"`{text}` was never checked: it was undefined in every step", watcher.statement)
+                    reason = watcher.undefined.get(place, "it was undefined in every step")
+                    self.note_untested(f"`{self.text_of(condition)}` was never checked: {reason}", watcher.statement)
 
     def _report_ignored(self) -> None:
         for name, line in self.cluster.ignored.items():

@@ -179,6 +179,14 @@ def test_a_condition_that_never_had_a_meaning_is_named(run, lines):
     assert "`a.done[3] == 1` was never checked" in untested(run(lines))
 
 
+@pytest.mark.parametrize("others", ["", "a.sent == 5, "])
+def test_a_key_that_never_existed_is_named_with_the_latest_value(run, others):
+    reason = untested(run(f"never {others}b.done[3] == 1\nstart a\nsettle"))
+
+    assert "job_0" in reason
+    assert "without 3" in reason
+
+
 @pytest.mark.parametrize("search", ["reach a.sent == 1\n  vary start", "explore\n  limit runs 5"])
 def test_a_search_that_leaves_out_the_header_eventually_does_not_stand_for_its_check(run, search):
     assert [failure.check for failure in run(search, "eventually: jobs.py:anything").failures] == ["vacuous"]
