@@ -43,7 +43,7 @@ VARIANTS = {
     "fail_stop": (*CRASHES, "failed_writes"),
     "second_sync": (*CRASHES, "failed_writes"),
 }
-REAL_CALLS = {  # a part of the line that a warning or a refusal must name
+REAL_CALLS = {  # a part of the line that a refusal must name
     "real_file": "WORLD_FILE",
     "real_socket": "127.0.0.1",
     "real_http": "WORLD_URL",
@@ -140,9 +140,7 @@ def result_of_real_call(name, row, real_file):
         assert line_of(name, row) in str(error) and not real_file.exists()
         return "refused"
     assert report.reached and not report.violations
-    if name == "python":
-        return "missed" if real_file.exists() else "simulated"
-    return "warning" if any(line_of(name, row) in warning for warning in report.warnings) else "missed"
+    return "simulated" if name == "python" and not real_file.exists() else "missed"
 
 
 def line_of(name, row):
@@ -161,8 +159,8 @@ def line_of(name, row):
         ("java", "identity_hashes", "found"),
         ("go", "real_http", "refused"),
         ("rust", "real_process", "refused"),
-        ("rust", "real_sleep", "warning"),
-        ("rust", "real_thread", "warning"),
+        ("rust", "real_sleep", "refused"),
+        ("rust", "real_thread", "refused"),
         ("rust", "blocking_task", "refused"),
     ],
 )

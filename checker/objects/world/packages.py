@@ -7,19 +7,23 @@ databases are refused by name for the machines that cannot dispatch system calls
 from __future__ import annotations
 
 import asyncio
+import datetime
 import types
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from functools import lru_cache, partial
 from typing import Any, Final
 
 from checker.errors import CannotCheckError
+from checker.model.caveats import Caveat, CaveatKind
 from checker.objects.ground.redirects import (
+    RUNNING,
     Function,
     note_run_gap,
     redirect,
     redirect_constructor,
     redirect_method,
 )
+from checker.objects.memory.paths import attributes, identity
 from checker.objects.world.guard import refuse
 from checker.objects.world.refusals import refusal
 
@@ -33,6 +37,7 @@ _REAL_CLOCK: Final = (
     "pydantic compares its Past and Future types with the real clock, which is decades ahead of a node's: let a "
     "validator compare with datetime.now()"
 )
+_REAL_NOW: Final = datetime.datetime.now(datetime.UTC)
 
 
 def _refuse_connect(module: Any) -> None:
@@ -48,11 +53,11 @@ def _refuse_methods(package: str, module: Any, **methods: str) -> None:
 
 
 def _refuse_process(module: Any) -> None:
-    """Raise an error that the code may catch to do without its metrics. If it does not, that is no bug of its own."""
+    """Raise an error that is no bug of the code. If the code catches it, it takes a path that a real process may not."""
     error = type("NoSuchProcess", (module.NoSuchProcess, CannotCheckError), {})
 
     def fail(_process: object, pid: int | None = None) -> None:
-        note_run_gap(_NO_PROCESS)
+        note_run_gap(Caveat(_NO_PROCESS, CaveatKind.INCONCLUSIVE))
         raise error(pid, msg=_NO_PROCESS)
 
     redirect_method(module.Process, "__init__", fail)
@@ -90,15 +95,41 @@ def _watch_pydantic(module: Any) -> None:
 
 
 def _validate(method: Function, validator: Any, /, *given: Any, **named: Any) -> Any:
-    """Warn of a validator that reads the real clock. Refuse if that has rejected a value as not in the future."""
-    if _reads_clock(validator):
-        note_run_gap(_REAL_CLOCK)
+    """Refuse if the real clock has rejected a value as not in the future. Note it if that may have accepted one."""
     try:
-        return method(validator, *given, **named)
+        result = method(validator, *given, **named)
     except ValueError as error:
         if any(one["type"] in ("date_future", "datetime_future") for one in getattr(error, "errors", list)()):
             refuse(f"validates a time in the future, but {_REAL_CLOCK}")
         raise
+    if _reads_clock(validator) and _has_disputed_time(result):
+        note_run_gap(Caveat(_REAL_CLOCK, CaveatKind.INCONCLUSIVE))
+    return result
+
+
+def _has_disputed_time(result: Any) -> bool:
+    """Check whether *result* has a time that is past for the real clock, but not for the node's."""
+    now, found = datetime.datetime.fromtimestamp(float(RUNNING.node.now), datetime.UTC), [result]
+    seen = set()
+    for value in found:
+        if isinstance(value, datetime.datetime):
+            if now < value.replace(tzinfo=value.tzinfo or datetime.UTC) < _REAL_NOW:
+                return True
+        elif isinstance(value, datetime.date):
+            if now.date() <= value < _REAL_NOW.date():
+                return True
+        elif identity(value) not in seen:
+            seen.add(identity(value))
+            found += _parts_of(value)
+    return False
+
+
+def _parts_of(value: Any) -> Iterable[Any]:
+    if hasattr(type(value), "__pydantic_validator__"):
+        return attributes(value).values()
+    if isinstance(value, dict):
+        return value.values()
+    return value if isinstance(value, list | tuple | set | frozenset) else ()
 
 
 @lru_cache

@@ -103,7 +103,6 @@ pub struct Step {
     sends: Vec<Value>,
     marks: Vec<Value>,
     outputs: Vec<Value>,
-    warnings: Vec<Value>,
     disconnects: bool,
 }
 

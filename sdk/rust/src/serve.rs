@@ -139,7 +139,6 @@ fn answer<N: Node>(
         live.show(&mut answer, request["complete"] == true);
     }
     nodes.insert(id, live);
-    answer.extend((!step.warnings.is_empty()).then(|| ("warnings".into(), step.warnings.into())));
     if !step.is_quiet {
         let lists = [("sends", step.sends), ("marks", step.marks), ("outputs", step.outputs)];
         answer

@@ -33,7 +33,7 @@ from checker.objects.ground.libraries import is_service_module
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.memory.awaitables import coroutine_of
 from checker.objects.runtimes.aio.executors import AWAIT_GAP, Threads
-from checker.objects.runtimes.aio.failed_tasks import can_be_awaited
+from checker.objects.runtimes.aio.failed_tasks import can_be_awaited, forget_read_failures
 from checker.objects.runtimes.aio.loop_network import LoopNetwork
 from checker.objects.runtimes.aio.stand_ins import STAND_INS
 from checker.objects.runtimes.aio.turns import (
@@ -130,6 +130,8 @@ _AnyLoop: Any = asyncio.AbstractEventLoop  # its abstract methods that are missi
 
 class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class of type Any
     """Runs the tasks of one node, and keeps its timers, the next one first."""
+
+    kept_failures: tuple[Any, ...] = ()  # futures that have raised, and that a variable leads to
 
     _outer: VirtualLoop | None = None  # of an inner loop
     is_interrupted = False  # its next turn is held back, so no invariant may read what a callback has begun
@@ -538,6 +540,8 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
 
     def _forget_finished_tasks(self) -> None:
         """Forget the tasks that are done, and hand on the exceptions that nobody can await any more."""
+        if self.kept_failures:
+            forget_read_failures(self)
         done = [task for task in self.tasks if task.done()]
         if not done:
             return
@@ -548,6 +552,7 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
                 self.tasks.add(task)
             else:
                 self.abandon(task)
+                forget_read_failures(self)  # an exception handler may have got it
 
     def abandon(self, task: asyncio.Task[Any]) -> None:
         """Hand on the exception of a *task* that no other task can await."""

@@ -1,7 +1,8 @@
 """Decides whether the exception of a task can still be awaited.
 
 A real loop reports it when the task is collected, which may be never if an attribute has the task. A search reports it
-as soon as no running task has a way to it, so that the death of a background task is found.
+as soon as no running task has a way to it, so that the death of a background task is found. Until then a pass is
+`unknown`, unless some run goes on to read that exception.
 """
 
 from __future__ import annotations
@@ -15,19 +16,12 @@ from collections.abc import Iterable
 from functools import lru_cache
 from typing import Any, Final
 
+from checker.model.caveats import Caveat, CaveatKind, Remedy, untried
 from checker.model.support.own_code import top_level
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.memory.awaitables import coroutine_of
 from checker.objects.memory.paths import attributes, identity
 
-AWAITED_GAP: Final = (
-    "a task raised while another one could await it through an attribute, so the exception counted only if that await "
-    "raised it, or the other task ended"
-)
-READ_GAP: Final = (
-    "a task raised, and a variable kept it after its event loop had stopped, so the exception counted only once that "
-    "variable was gone"
-)
 _CARRIERS: Final = ("builtins", "_asyncio", "asyncio", "collections", "_collections", "itertools")
 _NO_DATA: Final = (type, types.ModuleType, types.CodeType, types.BuiltinFunctionType, BaseException)
 
@@ -43,7 +37,7 @@ def can_be_awaited(failed: asyncio.Future[Any], running: Iterable[asyncio.Task[A
         return True
     names = {name for thing in found if type(thing) is types.CoroutineType for name in _awaited_names(thing.cr_code)}
     if names and _leads_to(failed, found, names):
-        gaps.add(AWAITED_GAP)
+        _keep(failed, gaps)
         return True
     return False
 
@@ -52,8 +46,37 @@ def can_be_read(failed: asyncio.Task[Any], variables: list[Any], gaps: set[str])
     """Check whether the *variables* of a thread lead to a task whose loop has stopped, as after `asyncio.run`."""
     is_found = _leads_to(failed, [variables], set())
     if is_found:
-        gaps.add(READ_GAP)
+        _keep(failed, gaps)
     return is_found
+
+
+def forget_read_failures(loop: Any) -> None:
+    """Withdraw the doubt about each of the `kept_failures` of *loop* whose exception has been read."""
+    kept = vars(loop).pop("kept_failures", ())
+    for failed in kept:
+        if failed._log_traceback:
+            loop.kept_failures += (failed,)
+        else:
+            text = f"{_describe(failed)}, which was read later: whether every run reads it was not checked"
+            loop.node.gaps.add(untried(text, Remedy.NONE, settles=_unread_text(failed)))
+
+
+def _keep(failed: asyncio.Future[Any], gaps: set[str]) -> None:
+    loop: Any = failed.get_loop()
+    if failed not in loop.kept_failures:
+        loop.kept_failures += (failed,)
+    gaps.add(Caveat(_unread_text(failed), CaveatKind.INCONCLUSIVE))
+
+
+def _unread_text(failed: asyncio.Future[Any]) -> str:
+    return (
+        f"{_describe(failed)}, which a variable kept, and no run read: catch it where it is raised, or let the search "
+        "reach the code that awaits it"
+    )
+
+
+def _describe(failed: asyncio.Future[Any]) -> str:
+    return f"{getattr(failed, '_title', 'a job')} raised {type(failed._exception).__name__}"
 
 
 def _leads_to(wanted: Any, found: list[Any], names: set[str]) -> bool:

@@ -14,6 +14,7 @@ from functools import partial
 from typing import Any, Final
 
 from checker.errors import CannotCheckError
+from checker.model.caveats import Caveat, CaveatKind
 from checker.objects.ground.redirects import RUNNING, Function, note_run_gap, original
 from checker.objects.memory.holders import Holder
 from checker.objects.world.process import NodeProcess
@@ -25,10 +26,18 @@ _SETTERS_AND_GETTERS: Final[tuple[tuple[Function, Function], ...]] = (
     (logging.setLogRecordFactory, logging.getLogRecordFactory),
 )
 _LEAST_RECURSION_LIMIT: Final = 1_000  # Python's default; the simulator's own frames count too
-_RECURSION_GAP: Final = f"a recursion limit below {_LEAST_RECURSION_LIMIT:,} was not enforced"
-_READ_AT_START: Final = re.compile(r"(PYTHON|LC_|LD_|MALLOC_|OPENSSL_)\w+|LANG|TZDIR")
-_MODELLED_OR_HARMLESS: Final = re.compile("PYTHON(PATH|HASHSEED|UNBUFFERED|OPTIMIZE|DONTWRITEBYTECODE|FAULTHANDLER)")
-_VARIABLE_GAP: Final = "{} was only put into os.environ: for an effect on Python itself, set it for raftframe too"
+_RECURSION_GAP: Final = Caveat(
+    f"a recursion limit below {_LEAST_RECURSION_LIMIT:,} was not enforced: remove that call during the test",
+    CaveatKind.INCONCLUSIVE,
+)
+_READ_AT_START: Final = re.compile(r"(PYTHON|LC_|LD_|OPENSSL_)\w+|LANG|TZDIR")
+_MODELLED_OR_HARMLESS: Final = re.compile(
+    r"""PYTHON(PATH|HASHSEED|UNBUFFERED|OPTIMIZE|DONTWRITEBYTECODE|FAULTHANDLER)=.*
+    | PYTHONUTF8=1 | (PYTHONIOENCODING|LANG|LC_ALL|LC_CTYPE)=(C\.|en_US\.)?(?i:utf-?8)
+    """,
+    re.VERBOSE,
+)
+_WITHOUT_EFFECT: Final = "{} was only put into os.environ: for an effect on Python itself, set it for raftframe too"
 
 
 def check_environment(env: Mapping[str, str]) -> None:
@@ -36,8 +45,9 @@ def check_environment(env: Mapping[str, str]) -> None:
     if "PYTHONOPTIMIZE" in env and (env["PYTHONOPTIMIZE"] or "0") != str(sys.flags.optimize):
         raise CannotCheckError("PYTHONOPTIMIZE is not supported, like Python's option -O: remove it from the command")
     for name, value in env.items():
-        if _READ_AT_START.fullmatch(name) and not _MODELLED_OR_HARMLESS.fullmatch(name) and os.getenv(name) != value:
-            note_run_gap(_VARIABLE_GAP.format(name))
+        is_unmodelled = _READ_AT_START.fullmatch(name) and not _MODELLED_OR_HARMLESS.fullmatch(f"{name}={value}")
+        if is_unmodelled and os.getenv(name) != value:
+            note_run_gap(Caveat(_WITHOUT_EFFECT.format(name), CaveatKind.INCONCLUSIVE))
 
 
 def replacements() -> Iterator[tuple[Function, Function]]:

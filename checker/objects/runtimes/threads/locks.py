@@ -22,6 +22,7 @@ from checker.objects.ground.loans import C_METHODS, LOCK, RLOCK
 from checker.objects.ground.redirects import Function
 from checker.objects.memory.paths import identity
 from checker.objects.runtimes.threads.call_sites import caller
+from checker.objects.runtimes.threads.deadlocks import note_signal
 from checker.objects.runtimes.threads.scheduler import ENDED, Claim, Scheduler
 from checker.objects.runtimes.threads.stacks import arguments_of, passes_on
 from checker.objects.runtimes.threads.thread import never
@@ -32,10 +33,6 @@ from checker.objects.world.signals import note_overlap
 OWN_MODULES: Final = {__name__, loans.__name__}  # between a lock and its caller; `primitives` adds itself
 REAL_THREAD: Final = "{} a real thread, which was started before the search: start it in make="
 _QUEUE_METHODS: Final = ("Queue.put", "Queue.get", "Queue.empty", "Queue.qsize")
-_HANDOVER_GAP: Final = (
-    "no wait for a lock that {} acquires counted as a deadlock, since another function may release it: take it in a "
-    "`with` block"
-)
 
 T = TypeVar("T")
 
@@ -150,12 +147,7 @@ def acquire(scheduler: Scheduler, lock: Any, blocking: bool = True, timeout: flo
 
 def _is_kept_by(scheduler: Scheduler, code: types.CodeType) -> bool:
     """Check whether only the thread that acquires a lock in *code* will release it."""
-    if not releases_its_locks(code):
-        return False
-    may_hand_over = scheduler.step.usage.may_hand_over(code)
-    if may_hand_over and caller()[0]:
-        scheduler.node._note_run_gap(_HANDOVER_GAP.format(code.co_qualname))
-    return not may_hand_over
+    return releases_its_locks(code) and not scheduler.step.usage.may_hand_over(code)
 
 
 def release(scheduler: Scheduler, lock: Any, *_error: object) -> None:
@@ -169,6 +161,8 @@ def release(scheduler: Scheduler, lock: Any, *_error: object) -> None:
     if claim.depth > 1:
         scheduler.claims[lock] = claim._replace(depth=claim.depth - 1)
         return
+    if not claim.is_kept:
+        note_signal(scheduler, lock)
     del scheduler.claims[lock]
     if scheduler.step.watches_shown and not claim.is_inner:
         scheduler.note_lock(is_taken=False)

@@ -16,7 +16,7 @@ from checker.model.support.own_code import package_of
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.ground.redirects import original
 from checker.objects.runtimes.aio.event_loop import HandlerTask, VirtualLoop
-from checker.objects.runtimes.aio.failed_tasks import can_be_read
+from checker.objects.runtimes.aio.failed_tasks import can_be_read, forget_read_failures
 from checker.objects.runtimes.aio.turns import surely_runs_service
 from checker.objects.runtimes.threads.primitives import in_threads
 from checker.objects.runtimes.threads.scheduler import Scheduler
@@ -301,6 +301,8 @@ def judge_failed_tasks(scheduler: Scheduler) -> None:
             VirtualLoop.abandon(loop := task.get_loop(), task)
             if loop._errors:
                 raise loop._errors.pop(0)
+    for task in tasks:
+        forget_read_failures(task.get_loop())
 
 
 def make_object(scheduler: Scheduler, make: Callable[[], Any], needs_loop: bool) -> Any:

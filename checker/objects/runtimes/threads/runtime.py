@@ -13,7 +13,7 @@ from typing import Any, Final
 from greenlet import getcurrent
 
 from checker.errors import UsageError
-from checker.model.caveats import Remedy, untried
+from checker.model.caveats import Caveat, CaveatKind, Remedy, untried
 from checker.model.exclusive import owns_process, without_logs
 from checker.model.preemption import ADAPTER_GAP, CONTINUES, LOCK_GAP
 from checker.objects.ground.choices import Unfinished
@@ -34,7 +34,7 @@ from checker.objects.runtimes.threads.thread import NodeThread
 from checker.objects.runtimes.threads.tracing import Follower
 from checker.objects.runtimes.threads.usage import ThreadUsage
 from checker.objects.world.clocks import SERIAL_GAP
-from checker.objects.world.node import Node, RunGap
+from checker.objects.world.node import Node
 
 MAX_TIMERS_OF_MAKE: Final = 1_000  # no event can come before the object exists, so only time can end a wait of `make`
 _OVERSLEEP_S: Final = 0.1  # of the later ones, so that a `make` which polls fast outlasts a stale lock file
@@ -59,7 +59,7 @@ _OVERLAP_GAP: Final = (
     "an event could overlap other code while {}, although the program has one thread: to rule that out, let the event "
     "send the program a message"
 )
-_BOUND_GAP: Final = (
+_BOUND_EARLY: Final = (
     "{} is a method of a lock, a condition or a queue that was looked up before the search, so the node's threads did "
     "not see its calls: look it up where it is called"
 )
@@ -115,7 +115,8 @@ class ThreadRuntime:
             scheduler.become_threaded()
         if "excepthook" in scheduler.step.usage.names:
             RUNNING.watch(threading, "threading.excepthook", _EXCEPTHOOK)
-        node.gaps.update(RunGap(_BOUND_GAP.format(way.text)) for way in self._finder.bound_waits)
+        for way in self._finder.bound_waits:
+            node._note_run_gap(Caveat(_BOUND_EARLY.format(way.text), CaveatKind.INCONCLUSIVE))
         for place in self._finder.places:
             if type(place.thing) is LOCK and place.first == (True,):  # its module has taken it
                 scheduler.claims[place.thing] = Claim(ENDED)

@@ -1,21 +1,9 @@
-//! Notices a service that leaves the simulation. Sockets, processes and changes of files are refused. Threads and
-//! blocking sleeps are warnings.
+//! Notices a service that leaves the simulation. Sockets, processes, changes of files, threads and blocking sleeps
+//! are refused.
 //!
 //! On Linux with glibc, this module takes the place of the functions of the C library that `std` calls for these.
 
-use std::cell::RefCell;
-
-use serde_json::Value;
-
 use crate::panics::{self, Failure, REFUSAL};
-
-thread_local! {
-    static WARNINGS: RefCell<Vec<Value>> = const { RefCell::new(Vec::new()) };
-}
-
-pub fn take_warnings() -> Vec<Value> {
-    WARNINGS.take()
-}
 
 /// Ends the step with a usage error, at the line that has led to the function `entrance`.
 pub fn refuse(entrance: &str, reason: &str) {
@@ -26,20 +14,17 @@ pub fn refuse(entrance: &str, reason: &str) {
 mod glibc {
     use std::ffi::CStr;
     use std::ptr::null_mut;
-    use std::sync::atomic::{AtomicPtr, AtomicU32, Ordering::Relaxed};
+    use std::sync::atomic::AtomicPtr;
 
     use libc::{c_char, c_int, c_void, mode_t, timespec};
-    use serde_json::json;
 
-    use super::{panics, refuse, WARNINGS};
+    use super::refuse;
     use crate::tasks::system::glibc::{hidden, is_simulated};
 
     const FILE: &str = "a change of a real file; use the Disk";
     const PROCESS: &str = "a real process; replace it in the test";
-    const SLEEP: &str = "a node sleeps in real time, while its clock is frozen; use tokio::time::sleep";
-    const THREAD: &str = "a node starts a real thread, whose order no run controls; use a task";
-    /// A stack takes milliseconds, so only the first calls in a process are reported.
-    const MOST_WARNINGS: u32 = 16;
+    const SLEEP: &str = "a sleep in real time; use tokio::time::sleep";
+    const THREAD: &str = "a real thread, whose order no run controls; use a task";
 
     /// Defines a function that runs `$check` in the thread of a node, and then calls the one of the C library.
     macro_rules! intercept {
@@ -52,18 +37,6 @@ mod glibc {
                 let real: unsafe extern "C" fn($($type),*) -> c_int = std::mem::transmute(hidden(name, &REAL));
                 real($($argument),*)
             }
-        };
-    }
-
-    macro_rules! warn_of {
-        ($name:ident $arguments:tt => $text:expr) => {
-            intercept!($name $arguments {
-                static CALLS: AtomicU32 = AtomicU32::new(0);
-                if CALLS.fetch_add(1, Relaxed) < MOST_WARNINGS {
-                    let warning = json!({"error": $text, "stack": panics::current_stack(stringify!($name))});
-                    let _ = WARNINGS.try_with(|all| all.borrow_mut().push(warning)); // the thread may be ending
-                }
-            });
         };
     }
 
@@ -80,12 +53,11 @@ mod glibc {
         };
     }
 
-    warn_of!(nanosleep(time: *const timespec, left: *mut timespec) => SLEEP);
-    warn_of!(clock_nanosleep(clock: c_int, flags: c_int, time: *const timespec, left: *mut timespec) => SLEEP);
-    warn_of!(pthread_create(thread: *mut c_void, options: *mut c_void, start: *mut c_void, data: *mut c_void) => THREAD);
-
     type Address = *mut c_void;
 
+    forbid!(nanosleep(time: *const timespec, left: *mut timespec) => SLEEP, -1);
+    forbid!(clock_nanosleep(clock: c_int, flags: c_int, time: *const timespec, left: *mut timespec) => SLEEP, libc::EACCES);
+    forbid!(pthread_create(thread: Address, options: Address, start: Address, data: Address) => THREAD, libc::EACCES);
     forbid!(socket(domain: c_int, kind: c_int, protocol: c_int) => "a real socket; use Host::call or Host::send", -1);
     forbid!(open64(path: *const c_char, flags: c_int, mode: mode_t)
         if flags & libc::O_ACCMODE != libc::O_RDONLY && CStr::from_ptr(path).to_bytes() != b"/dev/null" => FILE, -1);

@@ -14,7 +14,7 @@ use tokio::task::coop::unconstrained;
 use super::disk::WRITE_FAILED;
 use super::host::{Identity, Message};
 use super::scheduler::{self, Scheduler};
-use super::{guard, system, Disk, Host, Service, FAIL_WRITE, UNSYNCED_WRITES};
+use super::{system, Disk, Host, Service, FAIL_WRITE, UNSYNCED_WRITES};
 use crate::panics::{self, Failure};
 use crate::serve::event_of;
 use crate::{Event, Step};
@@ -85,7 +85,7 @@ impl<S: Service> Life<S> {
         let (mut is_possible, mut disconnects) = (true, is_restart);
         scheduler::rest().await;
         loop {
-            let step = || Step { disconnects, warnings: guard::take_warnings(), ..self.host.take_step() };
+            let step = || Step { disconnects, ..self.host.take_step() };
             let _ = outcomes.send(Ok(is_possible.then(|| self.state(&service)).map(|state| (step(), state))));
             match requests.recv() {
                 Ok(Request::Event(fields)) if fields["name"] == "restart" => return Ending::Restart,

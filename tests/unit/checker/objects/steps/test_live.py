@@ -7,6 +7,7 @@ import gc
 import multiprocessing
 import random
 import socket
+import sys
 import time
 import tracemalloc
 import weakref
@@ -176,6 +177,35 @@ def test_a_cache_with_a_size_needs_steps_unless_it_is_ignored(ignore, is_live):
     system = ObjectSystem(["a"], lambda _name, _node: remembered(1), ignore=ignore)
 
     assert (system.live() is not None) == is_live
+
+
+class Slotted:
+    __slots__ = ("parts",)
+
+    def __del__(self):
+        Path("by_del").touch()
+
+
+def keep_slotted(kept):
+    kept.append(Slotted())
+
+
+def use_late_cache(kept):
+    import late_cache  # noqa: PLC0415
+
+    kept.append(late_cache.square(2))
+
+
+@pytest.mark.parametrize(("event", "words"), [(keep_slotted, "__del__ of Slotted"), (use_late_cache, "an lru_cache")])
+def test_state_that_live_nodes_lose_rules_out_a_pass(event, words, tmp_path, monkeypatch):
+    (tmp_path / "late_cache.py").write_text("import functools\nsquare = functools.lru_cache(4)(lambda x: x * x)")
+    monkeypatch.syspath_prepend(tmp_path)
+    system = ObjectSystem(["a"], lambda _name, _node: [], events={"go": event})
+
+    report = check(system, strategy=Unbounded(seed=0, runs=2, workers=1))
+    sys.modules.pop("late_cache", None)
+
+    assert report.verdict == "unknown" and words in report.not_explored
 
 
 class Cleaner:

@@ -39,8 +39,11 @@ def test_pydantic_is_refused_where_the_real_clock_rejects_a_time():
     assert Lease(until=in_a_minute()).until
 
 
-def test_pydantic_warns_only_of_models_that_read_the_real_clock():
-    assert "pydantic compares" in report_of(lambda: Lease(since=in_a_minute()))
+def test_only_a_time_that_the_real_clock_may_have_let_through_rules_out_a_pass():
+    accepted = report_of(lambda: Lease(since=in_a_minute()))
+
+    assert accepted.startswith("unknown") and "pydantic compares" in accepted
+    assert report_of(lambda: Lease(since=in_a_minute() - datetime.timedelta(hours=1))).startswith("pass")
     assert "pydantic compares" not in report_of(lambda: Plain(until=in_a_minute()))
 
 
@@ -69,12 +72,14 @@ def test_a_process_of_psutil_is_refused_and_not_reported_as_a_bug(psutil):
         report_of(lambda: psutil.Process(os.getpid()))
 
 
-def test_code_that_does_without_its_process_gets_a_warning(psutil):
+def test_code_that_does_without_its_process_does_not_pass(psutil):
     def monitor():
         with suppress(psutil.NoSuchProcess):
             psutil.Process()
 
-    assert "uses psutil.Process" in report_of(monitor)
+    report = report_of(monitor)
+
+    assert report.startswith("unknown") and "uses psutil.Process" in report
 
 
 def test_aiodns_is_refused_before_it_asks_a_real_server():

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import threading
 from contextlib import suppress
 
 import pytest
 
 from checker import Bounds, ObjectSystem, check
+from tests.unit.checker.objects.runtimes.threads.thread_systems import workers
 
 
 async def fail():
@@ -66,6 +68,11 @@ class Service:
         await asyncio.Event().wait()
         self.task.cancel()
 
+    async def awaits_an_attribute_only_at_its_stop(self):
+        self.task = asyncio.create_task(fail())
+        await asyncio.Event().wait()
+        await self.task
+
     async def adds_across_a_look_up(self):
         count = self.count
         await asyncio.get_running_loop().getaddrinfo("peer", 80)
@@ -85,7 +92,7 @@ def test_an_exception_that_is_collected_later_is_no_violation(event):
     report = search(event)
 
     assert report.verdict == "pass", report
-    assert ("through an attribute" in (report.not_explored or "")) == (event in THROUGH_ATTRIBUTES)
+    assert ("was read later" in (report.not_explored or "")) == (event in THROUGH_ATTRIBUTES)
 
 
 @pytest.mark.parametrize(
@@ -99,6 +106,27 @@ def test_an_exception_that_is_collected_later_is_no_violation(event):
 )
 def test_an_exception_that_nothing_collects_is_a_violation(event):
     assert "TimeoutError" in search(event).violations[0].reason
+
+
+def test_an_exception_that_no_run_comes_to_await_rules_out_a_pass():
+    report = search(Service.awaits_an_attribute_only_at_its_stop)
+
+    assert report.verdict == "unknown"
+    assert "fail raised TimeoutError, which a variable kept" in report.not_explored
+
+
+async def leave_a_failed_task():
+    return (await asyncio.wait([asyncio.create_task(fail())]))[0]
+
+
+@pytest.mark.parametrize(("reads", "verdict"), [(True, "pass"), (False, "unknown")])
+def test_a_task_that_outlives_its_loop_must_be_read_in_some_run(reads, verdict):
+    def work(_log):
+        (task,) = asyncio.run(leave_a_failed_task())
+        threading.Event().wait(1 if reads else None)
+        task.exception()
+
+    assert check(workers(work), bounds=Bounds({"go": 1})).verdict == verdict
 
 
 def test_other_events_come_during_the_look_up_of_a_name():

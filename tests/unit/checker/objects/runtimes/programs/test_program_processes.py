@@ -116,6 +116,14 @@ def test_variables_without_their_effect_are_reported():
     assert names == {"PYTHONWARNINGS", "LC_ALL"}
 
 
+@pytest.mark.parametrize(("setting", "verdict"), [("PYTHONWARNINGS=error", "unknown"), ("LANG=en_US.UTF-8", "pass")])
+def test_a_variable_without_its_effect_rules_out_a_pass(setting, verdict):
+    write(WAIT)
+    system = programs(f"{setting} main.py", names="a", events={"look": lambda _main: None})
+
+    assert check(system, bounds=Bounds({"look": 1})).verdict == verdict
+
+
 def test_changes_to_the_shared_standard_library_are_reported():
     write(f"""import builtins, codecs, http.client, json as j, mimetypes, os, sqlite3, sys, queue
 from locale import setlocale as pick

@@ -178,7 +178,9 @@ def test_settings_of_the_interpreter_last_until_a_restart_and_stay_in_their_node
 def test_a_low_recursion_limit_is_reported():
     write("import sys\nsys.setrecursionlimit(20)" + WAIT)
 
-    assert "recursion limit below" in check(programs(names="a"), bounds=Bounds()).not_explored
+    report = check(programs(names="a", events={"look": lambda _main: None}), bounds=Bounds({"look": 1}))
+
+    assert report.verdict == "unknown" and "recursion limit below" in report.not_explored
 
 
 def test_a_missing_variable_names_the_wait_before_its_assignment():

@@ -434,11 +434,10 @@ def test_an_alias_of_a_method_of_threads_does_what_the_method_does():
 
 @pytest.mark.parametrize(("work", "count"), [(lambda _log: WAKE, 1), (lambda _log: EVENT.set(), 0)])
 def test_a_method_of_a_condition_that_was_looked_up_at_import_is_reported(work, count):
-    system = workers(work)
+    report = check(workers(work), bounds=Bounds({"go": 1}))
 
-    plain_step(system, "it", "go")
-
-    assert system.not_explored().count("was looked up before the search") == count
+    assert report.not_explored.count("was looked up before the search") == count
+    assert report.verdict == ("unknown" if count else "pass")
 
 
 def two_give_way(log):
@@ -487,6 +486,62 @@ def leaks_a_lock(log):
 def test_a_lock_that_no_other_function_releases_is_a_deadlock_once_its_thread_has_ended():
     with pytest.raises(RuntimeError, match="a lock whose thread has ended"):
         plain_step(workers(leaks_a_lock), "it", "go")
+
+
+def begin(lock):
+    lock.acquire()
+
+
+def commit(lock):
+    lock.release()
+
+
+def transfer(first, second):
+    begin(first)
+    time.sleep(1)
+    begin(second)
+    commit(second)
+    commit(first)
+
+
+def locks_in_opposite_orders(_log):
+    one, other = threading.Lock(), threading.Lock()
+    start(transfer, one, other)
+    start(transfer, other, one)
+
+
+def locks_in_one_order(_log):
+    one, other = threading.Lock(), threading.Lock()
+    start(transfer, one, other)
+    start(transfer, one, other)
+
+
+def never_commits(_log):
+    lock = threading.Lock()
+    start(begin, lock)
+    start(begin, lock)
+
+
+def signals_with_a_lock(_log):
+    gate = threading.Lock()
+    begin(gate)
+    threading.Timer(1, commit, [gate]).start()
+    begin(gate)
+
+
+@pytest.mark.parametrize(
+    ("work", "verdict"),
+    [
+        (locks_in_opposite_orders, "unknown"),
+        (never_commits, "unknown"),
+        (locks_in_one_order, "pass"),
+        (signals_with_a_lock, "pass"),
+    ],
+)
+def test_a_wait_for_a_lock_that_may_be_a_signal_must_end_in_some_run(work, verdict):
+    report = check(workers(work), bounds=Bounds({"go": 1}))
+
+    assert (report.verdict, "is a deadlock unless" in report.not_explored) == (verdict, verdict == "unknown")
 
 
 @pytest.mark.parametrize(("method", "expected"), [("call_soon", []), ("call_soon_threadsafe", ["called"])])
