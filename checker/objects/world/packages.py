@@ -53,7 +53,7 @@ def _refuse_methods(package: str, module: Any, **methods: str) -> None:
 
 
 def _refuse_process(module: Any) -> None:
-    """Raise an error that is no bug of the code. If the code catches it, it takes a path that a real process may not."""
+    """Raise an error that is no bug of the code. Code that catches it takes a path that a real process may not."""
     error = type("NoSuchProcess", (module.NoSuchProcess, CannotCheckError), {})
 
     def fail(_process: object, pid: int | None = None) -> None:

@@ -1,7 +1,7 @@
 """Finds threads that can never go on, because of locks and `join`. Any other wait may end with a later event.
 
-A lock can also be a signal that another thread releases. If the code may use it so, a pass is `unknown`, unless some run
-ends the wait in that way.
+A lock can also be a signal that another thread releases. If the code may use it so, a pass is `unknown`, unless some
+run ends the wait in that way.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ def _places_of(way: list[NodeThread]) -> str:
 
 
 def _dead_ends(scheduler: Scheduler) -> Iterator[tuple[list[NodeThread], bool, bool]]:
-    """Yield the threads of each such wait, whether they form a circle, and whether none of its locks can be a signal."""
+    """Yield the threads of each such wait, whether they form a circle, and whether no lock of it can be a signal."""
     stuck = [one for one in scheduler.threads if one.awaited is not None and one.deadline is None and not one.is_held]
     stuck = [one for one in stuck if not (one.awaits_handler and one.is_ready())]
     stuck = [one for one in stuck if isinstance(one.awaited, NodeThread) or one.awaited in scheduler.claims]

@@ -191,7 +191,7 @@ def keep_slotted(kept):
 
 
 def use_late_cache(kept):
-    import late_cache  # noqa: PLC0415
+    import late_cache
 
     kept.append(late_cache.square(2))
 

@@ -539,7 +539,7 @@ def signals_with_a_lock(_log):
     ],
 )
 def test_a_wait_for_a_lock_that_may_be_a_signal_must_end_in_some_run(work, verdict):
-    report = check(workers(work), bounds=Bounds({"go": 1}))
+    report = check(workers(work), bounds=Bounds({"go": 1, "preemptions": 0}))
 
     assert (report.verdict, "is a deadlock unless" in report.not_explored) == (verdict, verdict == "unknown")
 
