@@ -15,7 +15,7 @@ from typing import Any, Final
 from checker.model.introspection import names_used_by, read_cell
 from checker.model.support.own_code import PACKAGES, package_of
 
-NAMED: Final[dict[type, dict[int, tuple[Any, dict[str, Any]]]]] = {}  # by class and identity, each with its attributes
+_NAMED: Final[dict[type, dict[int, tuple[Any, dict[str, Any]]]]] = {}  # by class and identity, with attributes
 _CONSTANTS: Final = (int, float, str, bytes, frozenset, enum.Enum, types.NoneType)
 _OWN_PACKAGES: Final = frozenset({*PACKAGES, *sys.stdlib_module_names})
 _MOST_MEMBERS: Final = 100  # of a table of constants
@@ -30,16 +30,21 @@ def note_named_objects(function: object) -> None:
         if kind is types.FunctionType:
             names = names_used_by(thing.__code__)
         if _is_constant(thing):
-            NAMED.setdefault(kind, {})[object.__hash__(thing)] = thing, _attributes(thing)
+            _NAMED.setdefault(kind, {})[object.__hash__(thing)] = thing, _attributes(thing)
         for part in _parts(thing, names):
             if id(part) not in known:
                 known.add(id(part))
                 found.append((part, names))
 
 
+def has_named(kind: type) -> bool:
+    """Check whether a property names an object of the class *kind*."""
+    return kind in _NAMED
+
+
 def is_named(thing: object, twin: object) -> bool:
     """Check whether a property names *thing*, and *twin* has the attributes which that has outside of steps."""
-    entry = NAMED.get(type(thing), {}).get(object.__hash__(thing))
+    entry = _NAMED.get(type(thing), {}).get(object.__hash__(thing))
     return entry is not None and _attributes(twin) == entry[1]
 
 

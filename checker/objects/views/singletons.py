@@ -10,7 +10,7 @@ import sys
 import types
 from typing import Any
 
-from checker.model.support.named_objects import NAMED, is_named
+from checker.model.support.named_objects import has_named, is_named
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.ground.sources import public_class
 from checker.objects.memory.foreign import global_sentinels
@@ -21,7 +21,7 @@ from checker.objects.memory.paths import identity
 def singleton_for(thing: Any) -> Any:
     """Return the object that properties get for *thing*, or None if they need a view."""
     kind = type(thing)
-    if kind is not object and public_class(kind) not in NAMED:
+    if kind is not object and not has_named(public_class(kind)):
         return None
     public = _imported_twin(thing) if RUNNING.is_here and RUNNING.node.memory.process is not None else thing
     is_sentinel = kind is object and identity(public) in global_sentinels(len(sys.modules))

@@ -359,7 +359,8 @@ class Cluster:
         """Let a local event of *kind* happen at *name*. Raise NothingToActOn if it is impossible."""
         event = self.local_event(kind) if number is None else Local(kind, number)
         chosen = self.choose(name, event, choice).step.choice
-        has_several = self._has_several(name, event)
+        # To look for other outcomes can cost a replay of the node.
+        has_several = (not chosen or kind == POWER_FAILURE) and self._has_several(name, event)
         line = (self.setup.choosing_line if chosen or has_several else self.setup.event_line)(kind, name)
         wording = Wording("event", kind, text=line, names_plain=has_several and kind == POWER_FAILURE)
         self.take(name, StepCause(event, kind, choice=chosen, wording=wording))
