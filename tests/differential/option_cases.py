@@ -38,6 +38,7 @@ CASES: dict[str, tuple[dict[str, Any], dict[str, Any]]] = {  # by option: the op
         {"bounds": ONE_COMMAND, "requests": READS},
     ),
     "sessions": ({**QUIET, "sessions": True}, {"bounds": ONE_COMMAND, "requests": AGAIN}),
+    "filter_retries": ({**QUIET, "sessions": True, "filter_retries": True}, {"bounds": ONE_COMMAND, "requests": AGAIN}),
     "most_sessions": ({**QUIET, "sessions": True, "most_sessions": 1}, {"bounds": ONE_COMMAND, "requests": AGAIN}),
     "progress": ({**QUIET, "progress": True}, {"bounds": ONE_COMMAND}),
     "pipelining": ({**QUIET, "pipelining": True}, {"bounds": ONE_COMMAND}),

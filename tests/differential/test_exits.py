@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from checker import ObjectSystem
+from checker.model.describing.logged_errors import LOGGED_ERRORS
 from checker.runs.run import Run
 
 from .world.comparing import cases_in, only_linux
@@ -66,6 +67,7 @@ def simulated_log(has_signal):
 def test_a_program_leaves_the_log_that_it_leaves_in_python(text):
     Path("main.py").write_text(START + text)
 
-    found = simulated_log("ready()" in text)
+    with LOGGED_ERRORS.ignored_if("1 / 0" in text):  # the exception of an exit function is a violation
+        found = simulated_log("ready()" in text)
 
     assert found == real_log("ready()" in text)

@@ -50,7 +50,7 @@ CORPUS_BUGS = [  # Each row has the program, its bug, the limit of runs, and the
     ("ids", "allocates_without_lock", 1_000, {"unique_ids"}),
 ]
 PYSYNCOBJ_RUNS = 500
-CORRECT_RUNS = 80
+CORRECT_RUNS = 100
 LEAST_PASSED = 184  # The other scenarios need features that `raft_membership` lacks.
 
 

@@ -30,6 +30,7 @@ SETTINGS = {
     "forget_leader": {"forget_leader": True},
     "linearizable_reads": {"linearizable_reads": True},
     "sessions": {"sessions": True},
+    "filter_retries": {"sessions": True, "filter_retries": True},
     "most_sessions": {"sessions": True, "most_sessions": 1},
     "lease_reads": {"lease_reads": True, "check_quorum": True, "linearizable_reads": True},
     "progress": {"progress": True},

@@ -10,7 +10,6 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any, Final, Self
 
-from checker.model.caveats import Remedy, untried
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.runtimes.threads.scheduler import Scheduler
 from checker.objects.runtimes.threads.thread import NodeThread
@@ -22,10 +21,9 @@ _TAIL_BYTES: Final = 2_000
 _POLLS_PER_PAUSE: Final = 8
 _PAUSES_S: Final = (0.002, 0.008, 0.032)
 _NAMES: Final = ("<stdin>", "<stdout>", "<stderr>")
-_READ_AHEAD_GAP: Final = untried(
+_READ_AHEAD_GAP: Final = (
     "a node polls stdin, and reads it through a buffer: of two lines that arrive together, the second then waits "
-    "unseen until a third comes. Read with os.read, or from open(0, 'rb', buffering=0)",
-    Remedy.CODE,
+    "unseen until a third comes. Read with os.read, or from open(0, 'rb', buffering=0)"
 )
 
 

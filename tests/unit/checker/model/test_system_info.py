@@ -100,7 +100,7 @@ def test_the_built_in_raft_is_named_and_the_counts_stay_last(call, header, name)
 
 
 def test_check_warns_if_a_flag_replaces_the_system_of_the_project(call, project):
-    _, output, errors = call("check", "--option", "prevote=on", "--servers", "1", "--bound", "timeouts=1")
+    _, output, errors = call("check", "--app", "bank", "--servers", "1", "--bound", "timeouts=1")
 
     assert "system: built-in Raft" in output and f"{NAME} is not checked" in errors
 

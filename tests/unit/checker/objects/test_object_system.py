@@ -57,7 +57,7 @@ def test_time_passes_only_in_sleep() -> None:
     report = check(system_of(Clocked), bounds=Bounds({"go": 9}), strategy=Full())
 
     assert report.verdict == "pass"
-    assert report.states == 4  # after 0, 2, 4 and 6 seconds
+    assert report.states == 18 * 4  # for each outcome of the three random draws: after 0, 2, 4 and 6 seconds
 
 
 def test_global_variables_belong_to_a_node_and_are_as_before_afterwards() -> None:

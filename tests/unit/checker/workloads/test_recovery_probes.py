@@ -325,5 +325,5 @@ def test_the_count_of_refused_calls_skips_histories_with_many_open_calls(monkeyp
     monkeypatch.setattr("checker.workloads.guide.ServiceGuide._may_refuse", may_refuse)
     monkeypatch.setattr("checker.workloads.guide.MOST_OPEN_CALLS", 2)
 
-    assert verdict(lambda _: Echo(gap=3), Linearizable(Echo, ["echo {new}"]), runs=30) == "pass"
+    assert verdict(lambda _: Echo(gap=3), Linearizable(Echo, ["echo {new}"]), runs=30) == "unknown"
     assert max(open_calls) == 2

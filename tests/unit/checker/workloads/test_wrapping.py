@@ -23,6 +23,7 @@ OWN = {
     "complete_properties",
     "recovered",
     "success_mark",
+    "tick_period_ms",
     "owner",
 }
 """The hooks of a service itself, and those that it uses to wrap a system."""
@@ -38,6 +39,7 @@ WITHHELD = {
     "only a Raft has them, and it has its own clients": {
         *("APPLICATION_SEARCH", "commands_between", "show_step", "deadlines", "scripted_kinds", "_other_meanings"),
         *("describe_own_message", "describe_own_state", "reader", "_default_properties", "_has_own_application"),
+        "_step_rules",
     },
 }
 

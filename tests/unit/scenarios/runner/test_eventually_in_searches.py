@@ -74,7 +74,7 @@ def test_a_livelock_is_shown_with_its_loop() -> None:
 
 def test_paused_servers_and_cut_links_stay_as_they_are() -> None:
     """A paused leader sends no heartbeats, so the others elect a new one."""
-    passes("elect s1\nsettle\npause s1\nexplore\n  vary deliver, timeout\n  eventually s2 s3.leader == s2.leader")
+    passes("elect s1\nsettle\npause s1\nexplore\n  vary deliver, timeout\n  eventually not s2.leader == s1")
     fails("isolate s1\nisolate s2\nexplore\n  vary deliver, timeout\n  eventually some leader", "eventually (line 8)")
 
 

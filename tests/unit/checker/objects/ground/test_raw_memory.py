@@ -89,7 +89,8 @@ def test_no_other_module_touches_raw_memory():
     files = [file for package in ("checker", "scenarios", "raftframe") for file in (ROOT / package).rglob("*.py")]
     raw = re.compile(r"\b(from_address|memmove|memset|string_at)\(|pythonapi|\bpy_object")
 
-    assert [file.name for file in files if raw.search(file.read_text("utf-8"))] == ["raw_memory.py"]
+    # One module knows the layouts of CPython and SQLite, and one those of the kernel.
+    assert {file.name for file in files if raw.search(file.read_text("utf-8"))} == {"raw_memory.py", "dispatch.py"}
 
 
 @pytest.mark.parametrize("name", ["_MultiThreadedRendezvous", "_InactiveRpcError", "Channel.subscribe"])

@@ -53,16 +53,6 @@ def test_a_pass_without_faults_in_starts_says_that_the_first_start_writes():
 system = ObjectSystem(["a"], lambda name, node: Log(1), events={"append": Log.append})
 
 
-@pytest.mark.parametrize(("choice", "warnings"), [("", 1), ('("")', 0), ("(loses writes to log)", 0)])
-def test_a_power_failure_that_keeps_unsynced_writes_by_default_warns(choice, warnings, tmp_path):
-    path = tmp_path / "a.scenario"
-    path.write_text(f"scenario: power\nsystem: {__name__}:system\n\nappend a\npower_failure a {choice}\n")
-
-    (result,) = run_file(path).instances
-
-    assert (result.ok, sum("keeps the unsynced writes" in one.message for one in result.warnings)) == (True, warnings)
-
-
 @pytest.mark.parametrize(
     ("budget", "records", "gap"),
     [

@@ -94,7 +94,9 @@ def test_a_server_without_a_vote_may_ask_for_votes_and_then_grant_a_request():
     raft = with_events(AsksAsAnOutsider, fields=lambda one: {**server(one), "members": ["s1", "s2"]}, trial=False)
     votes = [one for one in raft.properties if one.name == "one_vote_per_term"]
 
-    assert check(raft, properties=votes, bounds=Bounds({"timeouts": 2})).verdict == "pass"
+    report = check(raft, properties=votes, bounds=Bounds({"timeouts": 2}))
+
+    assert [found.property for found in report.violations] == ["majority_of_votes"]  # the others count its vote
 
 
 class ReadsInItsLease(Server):

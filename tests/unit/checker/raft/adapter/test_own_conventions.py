@@ -22,7 +22,7 @@ unguarded = partial(RaftAdapter, partial(cluster, program=Unguarded), server=ser
 strict, denied = unguarded(), unguarded(habits=["unguarded_commands"])
 
 
-@pytest.mark.parametrize(("name", "exit_code", "text"), [("strict", 1, "1 failed"), ("denied", 0, "1 skipped")])
+@pytest.mark.parametrize(("name", "exit_code", "text"), [("strict", 1, "1 failed"), ("denied", 3, "1 skipped")])
 def test_a_follower_that_appends_a_command_fails_unless_that_is_a_habit(name, exit_code, text):
     result = CliRunner().invoke(raftframe, ["run", f"portable/{COMMANDS}", "--system", f"{__name__}:{name}"])
 

@@ -79,7 +79,7 @@ def test_an_unwritable_folder_changes_no_verdict(check):
 
     code, output, errors = check()
 
-    assert (code, "was not saved" in errors, "search again: raftframe check" in output) == (1, True, True)
+    assert (code, "no scenario was saved" in errors, "search again: raftframe check" in output) == (1, True, True)
 
 
 def test_a_pass_and_json_save_nothing(check):
