@@ -37,7 +37,8 @@ def stack_with(value: object, _object: object) -> list[str] | None:
 def numbers_in(thing: object, kinds: tuple[type, ...]) -> tuple[object, ...]:
     """Return the nearest numbers of these *kinds* in *thing*, and in the tasks and threads of a node that is read."""
     with outside():
-        stacks = () if RUNNING.node is None else _stacks_in(RUNNING.node.memory.runtime)
+        node = getattr(RUNNING, "node", None)  # A test of other programs has none.
+        stacks = () if node is None else _stacks_in(node.memory.runtime)
         roots = [getattr(thing, "__dict__", None), thing, *(held for _, held in stacks)]
         return tuple(one for one in islice(_reachable(roots, object), MOST_OBJECTS) if type(one) in kinds)
 

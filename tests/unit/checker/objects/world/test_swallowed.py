@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import inspect
 import atexit
 import errno
 import http.server
@@ -130,7 +131,7 @@ async def get_in_loop(_client):
 @pytest.mark.parametrize("serve", [with_http_server, with_wsgiref, with_flask, with_aiohttp, with_uvicorn])
 @pytest.mark.parametrize(("act", "fails"), [(bug, True), (bug_after_a_reset, True), (unreachable, False), (int, False)])
 def test_only_a_bug_in_a_handler_fails(serve, act, fails):
-    call = get_in_loop if asyncio.iscoroutinefunction(serve) else get
+    call = get_in_loop if inspect.iscoroutinefunction(serve) else get
 
     reason = error_of(lambda name, _: serve(act) if name == "server" else [], call)
 
