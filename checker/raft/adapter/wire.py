@@ -126,9 +126,20 @@ def _msgpack(data: bytes) -> list[Any]:
 def _json(data: bytes) -> list[Any]:
     values, text, end = [], data.decode(errors="replace"), 0
     while (start := _JSON_START.search(text, end, end + _MOST_HEADER_BYTES)) is not None:
-        value, end = json.JSONDecoder().raw_decode(text, start.start())
+        value, end = _json_at(text, start.start(), has_header=start.start() > end)
         values.append(value)
     return values
+
+
+def _json_at(text: str, place: int, *, has_header: bool) -> tuple[Any, int]:
+    """Return the value at *place*, and its end. The last bytes of a checksum can look like the start of a value."""
+    try:
+        return json.JSONDecoder().raw_decode(text, place)
+    except ValueError:
+        later = _JSON_START.search(text, place + 1, place + _MOST_HEADER_BYTES)
+        if not has_header or later is None or ":" in text[place : later.start()]:
+            raise
+        return _json_at(text, later.start(), has_header=True)
 
 
 def _literals(data: bytes) -> list[Any]:

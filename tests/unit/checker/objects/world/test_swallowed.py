@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-import inspect
 import atexit
 import errno
 import http.server
+import inspect
 import json
 import logging
 import pickle
