@@ -187,9 +187,7 @@ class DatabaseConnection(sqlite3.Connection):
 
     _handle = Handle()  # of the main database; one in memory has no path
     _settings = _Settings()  # until `_join_node`
-    _is_closed = (
-        True  # A thread can be held before the connection is open, and a statement would crash then.
-    )
+    _is_closed = True  # A thread can be held before the connection is open, and a statement would crash then.
 
     def _join_node(self, handle: Handle) -> None:
         """Take the place of SQLite's sources of randomness, and watch the settings."""
