@@ -121,7 +121,7 @@ def test_a_discarded_message_is_not_received(result_of, sender, reason):
         ("expect not s1.log contains r", True),
         ("expect x is not ok", False),
         ("expect r is redirected and r is not ok", False),
-        ("when y is started\n  expect all lacks y", False),
+        ("expect s3 is crashed\nwhen y is started\n  expect all lacks y", False),
     ],
 )
 def test_a_negative_check_on_an_operation_that_never_started_warns(result_of, check, warns):
