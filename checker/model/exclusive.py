@@ -20,7 +20,7 @@ _LOCK: Final[Any] = threading.RLock()
 acquire_process, release_process, owns_process = _LOCK.acquire, _LOCK.release, _LOCK._is_owned
 LOG_MUTE: Final = {"is_lifted": False}  # while a program runs: its logs reach nothing real
 _MUTES: Final[list[None]] = []  # an item for each open `without_logs`
-_WATCHERS: Final[list[Callable[[Any], None]]] = []
+_WATCHERS: Final[set[Callable[[Any], None]]] = set()  # `reachable_code.py` passes over a private set
 
 
 @contextmanager
@@ -53,7 +53,7 @@ def are_logs_muted() -> bool:
 def watch_logged_errors(watcher: Callable[[Any], None]) -> None:
     """Call watcher(exc_info) whenever an error is logged with its traceback, even if the logger is off or muted."""
     _install_mute()
-    _WATCHERS.append(watcher)
+    _WATCHERS.add(watcher)
 
 
 @cache
