@@ -47,8 +47,11 @@ nav:
       - The Raft adapter: docs/reference/adapter.md
       - Switches: docs/reference/switches.md
       - Faults and demands: docs/reference/faults.md
-      - Python nodes and services: docs/reference/python.md
+      - Python nodes: docs/reference/python.md
       - The simulated world: docs/reference/world.md
+      - Services and workloads: docs/reference/workloads.md
+      - Maelstrom tests: docs/reference/maelstrom_tests.md
+      - The SDKs: docs/reference/sdks.md
       - The built-in Raft: docs/reference/raft.md
       - Recordings: docs/reference/recordings.md
       - Commands and flags: docs/reference/cli.md
