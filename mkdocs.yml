@@ -20,6 +20,7 @@ nav:
   - raftframe: README.md
   - Start:
       - Tutorial: docs/tutorial.md
+      - The interface: docs/reference/switches.md
       - Write scenarios: docs/guides/writing_scenarios.md
       - Check invariants in CI: docs/guides/ci.md
       - Read and replay a counterexample: docs/guides/counterexamples.md
@@ -45,7 +46,6 @@ nav:
       - Simulation and search: docs/reference/search.md
       - Model checking: docs/reference/checking.md
       - The Raft adapter: docs/reference/adapter.md
-      - Switches: docs/reference/switches.md
       - Faults and demands: docs/reference/faults.md
       - Python nodes: docs/reference/python.md
       - The simulated world: docs/reference/world.md
